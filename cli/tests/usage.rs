@@ -279,7 +279,19 @@ fn a_build_without_s3_explains_how_to_enable_it() {
     let dir = tempfile::tempdir().unwrap();
     let trust = format!("1:{}", "ab".repeat(32));
     let words = ["snapshot", "verify", "s3://b/x", "--trust", &trust];
-    let document = json(dir.path(), &words, 1);
+    // Even a program that has S3 by mistake must reach no real server or metadata address.
+    let output = Command::new(env!("CARGO_BIN_EXE_tintype"))
+        .args(words)
+        .arg("--json")
+        .env_clear()
+        .env("TINTYPE_DIR", dir.path())
+        .env("AWS_ENDPOINT", "http://127.0.0.1:1")
+        .env("AWS_ACCESS_KEY_ID", "key")
+        .env("AWS_SECRET_ACCESS_KEY", "secret")
+        .output()
+        .unwrap();
+    assert_eq!(output.status.code(), Some(1));
+    let document: Value = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!(document["error"]["code"], "no_s3", "{document}");
     let help = document["error"]["help"].as_str().unwrap();
     assert!(help.contains("--features s3"), "{document}");

@@ -168,7 +168,7 @@ async fn only_valid_address_hints_are_dialled() {
     let port = nobody.local_addr().expect("bound").port();
     drop(nobody);
     let hints = vec![
-        tell("/dns4/example.invalid/tcp/1", PeerId::random()),
+        tell("/dns4/localhost/tcp/1", PeerId::random()),
         tell("/ip4/0.0.0.0/tcp/1", PeerId::random()),
         tell(&own_text, local),
         Payload(vec![1, 2, 3]),

@@ -157,7 +157,8 @@ async fn configured_addresses_may_be_of_any_kind() {
     let plain = plain.split("/p2p/").next().expect("an address");
     let named = plain.replace("/ip4/127.0.0.1/", "/dns4/localhost/");
     for (seed, address) in [(2, plain), (3, &named)] {
-        let nobody = "/dns4/nobody.invalid/tcp/1".parse().expect("an address");
+        // The lookup of a name with a NUL fails before any resolver is asked.
+        let nobody = "/dns4/no\0body/tcp/1".parse().expect("an address");
         let mut config = config(seed, &[nobody, address.parse().expect("an address")]);
         let own = free_address();
         config.listen = vec![own.clone()];

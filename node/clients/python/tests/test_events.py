@@ -8,6 +8,7 @@ import threading
 import unittest
 from collections.abc import Iterator
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from socketserver import TCPServer
 from typing import Any
 from unittest import mock
 from urllib.parse import parse_qs, urlsplit
@@ -52,6 +53,11 @@ class FakeNode(ThreadingHTTPServer):
         self.lengths = itertools.cycle([1, 0, 5, 2])
         self.url = f"http://127.0.0.1:{self.server_port}"
         threading.Thread(target=self.serve_forever, args=[0.01]).start()
+
+    def server_bind(self) -> None:
+        # `HTTPServer` would ask a resolver for the name of its address.
+        TCPServer.server_bind(self)
+        self.server_port = self.server_address[1]
 
 
 class Handler(BaseHTTPRequestHandler):

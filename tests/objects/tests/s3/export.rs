@@ -182,7 +182,9 @@ fn only_differing_chunks_are_compared(world: &World, old: u64, new: u64) {
 }
 
 fn the_picture_is_in_the_bucket(world: &World, height: u64) {
-    let check = world.program.ok(&format!("picture check {}", world.url(height)));
+    let check = world
+        .program
+        .ok(&format!("picture check {}", world.url(height)));
     assert_eq!(check["ok"], true, "{check}");
     assert_eq!(number(&check, "height"), height, "{check}");
 }

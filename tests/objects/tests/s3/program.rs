@@ -40,6 +40,9 @@ impl Program {
     /// Starts a command with `--json`. The arguments are separated by spaces.
     pub fn start(&self, line: &str) -> Child {
         Command::new(env!("CARGO_BIN_EXE_tintype-with-s3"))
+            // Inherited variables, such as `AWS_ENDPOINT_URL` or a proxy, could lead to a real
+            // server. Without keys, the program would ask a cloud's metadata address for some.
+            .env_clear()
             .args(line.split(' '))
             .arg("--json")
             .env("TINTYPE_DIR", &self.dir)
@@ -47,7 +50,7 @@ impl Program {
             .env("AWS_ALLOW_HTTP", self.is_http_allowed.to_string())
             .env("AWS_ACCESS_KEY_ID", KEY)
             .env("AWS_SECRET_ACCESS_KEY", self.secret)
-            .env("NO_PROXY", "127.0.0.1")
+            .env("TMPDIR", std::env::temp_dir())
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
             .spawn()
