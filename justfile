@@ -8,6 +8,14 @@ default:
 ci:
     .ci/run
 
+# Install the tools that `just ci` needs. Uses apt-get for those of the system.
+tools:
+    CI=true .ci/tools
+
+# Update the lock files of the workspaces in tests/ after a change of dependencies.
+locks:
+    for manifest in tests/*/Cargo.toml; do cargo update --workspace --manifest-path "$manifest" || exit; done
+
 # Format all code.
 fmt:
     cargo fmt --all
@@ -39,6 +47,20 @@ steady TIMES="3":
 objects:
     cargo test --release --locked --manifest-path tests/objects/Cargo.toml --target-dir target
 
+# Upgrade a running testnet of an earlier release to this program, under load.
+upgrade-test *ARGS: python-client
+    cargo build --release --locked
+    target/python/bin/python tests/releases/upgrade.py {{ARGS}}
+
+# Record the fixtures of a release with its own program.
+record-release COMMIT *ARGS: python-client
+    target/python/bin/python tests/releases/record.py {{COMMIT}} {{ARGS}}
+
+[private]
+python-client:
+    python3 -m venv target/python
+    target/python/bin/pip install --quiet ./node/clients/python
+
 # Attack a testnet on this machine; `just hostile list` shows the attacks.
 hostile *ARGS="list":
     cargo run --release --locked --manifest-path tests/hostile/Cargo.toml --target-dir target -- {{ARGS}}
@@ -49,11 +71,11 @@ bench:
 
 # Compare the state tree with the crate `jmt`.
 peers:
-    cargo run --release --manifest-path tests/peers/Cargo.toml
+    cargo run --release --locked --manifest-path tests/peers/Cargo.toml
 
 # Measure all figures in docs/benchmarks.md and draw its plots, in about 35 minutes.
 figures:
-    cargo run --release --manifest-path tests/figures/Cargo.toml
+    cargo run --release --locked --manifest-path tests/figures/Cargo.toml
 
 # Measure what a feature costs, for example `just compare history --accounts 100000`.
 compare FEATURE *ARGS:

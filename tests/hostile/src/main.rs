@@ -110,7 +110,7 @@ pub enum AttackResult {
     Skipped,
 }
 
-/// Runs the modes one after another. Returns whether none failed.
+/// Runs the modes one after another. Returns whether the testnet withstood all of them.
 ///
 /// With `one_testnet` all modes use the same testnet as long as it withstands them. A failed mode is then tried again on a new testnet,
 /// because a busy machine can look like a successful attack, but rarely twice.
@@ -133,7 +133,7 @@ fn run(modes: &[&'static Mode], plan: Plan, one_testnet: bool) -> bool {
     report::print_summary(&verdicts);
     verdicts
         .iter()
-        .all(|(_, verdict)| *verdict != AttackResult::Failed)
+        .all(|(_, verdict)| *verdict == AttackResult::Withstood)
 }
 
 /// Runs a mode. An error counts as a failure, so that the remaining modes still run.
