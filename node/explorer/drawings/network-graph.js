@@ -44,7 +44,7 @@ export function activity(node, { certificate, speed, now, last }) {
 }
 
 /** @type {(node: NetworkNode) => boolean} */
-export const isFailing = ({ condition }) => ['down', 'slow', 'silent', 'diverged'].includes(condition);
+export const isFailing = ({ condition }) => ['down', 'slow', 'silent', 'diverged', 'outdated'].includes(condition);
 
 /** Whether the page knows a node only by its votes. @type {(node: NetworkNode) => boolean} */
 export const isUnseen = ({ url, condition }) => url === null || condition === 'unreachable';

@@ -103,9 +103,18 @@ export function describe(operation, names, isWaiting) {
   return [isWaiting ? does : did, ...rest];
 }
 
+/**
+ * Whether a validator approves a protocol version. This is encoded as a put without a space. It
+ * writes no record and uses no nonce.
+ * @type {(operation: any) => boolean}
+ */
+export const isUpgrade = ({ kind, space, key, value }) => kind === 'put' && space === '' && key === 'upgrade' && /^\d{1,10}$/.test(value);
+
 /** @type {(operation: any, names: Names) => [string, string, ...Content[]]} */
-const wordsFor = (operation, names) =>
-  OPERATIONS[operation.kind]?.(operation, names) ?? ['did', 'do', ' something that this page does not know'];
+function wordsFor(operation, names) {
+  if (isUpgrade(operation)) return ['approves', 'approve', ` protocol ${operation.value}`];
+  return OPERATIONS[operation.kind]?.(operation, names) ?? ['did', 'do', ' something that this page does not know'];
+}
 
 /** @type {(transaction: Transaction, names: Names) => Content} */
 export function sentence({ sender, operations, outcome, status }, names) {

@@ -16,6 +16,7 @@ const STOP_MS = 1500;
 /** Why nodes do not vote: "node1 is down", "node1 and node2 are down". @type {Partial<Record<Condition, [string, string]>>} */
 const TROUBLES = {
   diverged: ['has left the chain', 'have left the chain'],
+  outdated: ['needs a newer program', 'need a newer program'],
   down: ['is down', 'are down'],
   slow: ['does not answer', 'do not answer'],
   silent: ['does not vote', 'do not vote'],
@@ -52,6 +53,10 @@ function describeChain({ nodes, failuresToBear, validatorsNeeded, last, now, pro
   const connecting = standsStill
     ? [{ text: 'The chain stands still.', isWrong: true }]
     : [{ text: isRunning ? 'The chain is running.' : 'Connecting to the network…' }];
+  // Before the genesis time, the nodes say what they wait for.
+  if (!last && problems[0] && reachable.every(({ height }) => height === 0)) {
+    return [{ text: `The chain has no block yet. ${asSentence(problems[0])}` }];
+  }
   if (!last && failures.every((since) => since === 0)) return connecting;
   if (failures.every((since) => since > 0) && !(last && last.arrived > Math.max(...failures))) {
     const isOne = reachable.length === 1;

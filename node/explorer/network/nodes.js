@@ -9,9 +9,10 @@ import { short } from '../lib/text.js';
  * - `silent`: its votes are in none of the last certificates, although it may answer
  * - `unreachable`: this page cannot ask it, but it votes, or other nodes are connected to it. So only the way from this browser is closed
  * - `diverged`: its state is not that of the chain, or it has another problem that an operator must look at
+ * - `outdated`: its program lacks the rules of the chain's protocol
  * - `unknown`: it was not asked yet
  * @typedef {'votes' | 'follows' | 'joining' | 'behind' | 'starting' | 'down' | 'slow' | 'silent' | 'unreachable' | 'diverged'
- *   | 'unknown'} Condition
+ *   | 'outdated' | 'unknown'} Condition
  */
 /**
  * `number` is its place in all lists, and decides its color. `since` is the time at which it failed. `share` is how often its votes are in the
@@ -113,6 +114,8 @@ function conditionOf({ isNew, status, failed, isSlow, isConnected, behind, votes
   }
   if (!status) return 'unknown';
   if (status.alarm) return 'diverged';
+  // The status has only the text of the alarm `needs_upgrade`.
+  if (status.problems.some((problem) => problem.includes('needs protocol'))) return 'outdated';
   if (status.sync) return 'joining';
   // Its answer is a moment old.
   if (behind > 3 + 2 * blocksPerSecond) return 'behind';

@@ -1,19 +1,23 @@
-// Finds playwright-core and a browser, if they are installed.
+// Starts a Chromium that reaches only this machine.
 
 import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
+import { delimiter, join } from 'node:path';
 
-const PROGRAMS = ['chromium', 'chromium-browser', 'google-chrome'].map((name) => `/usr/bin/${name}`);
+const FOLDERS = (process.env.PATH ?? '').split(delimiter);
+const PROGRAMS = ['chromium', 'chromium-browser', 'google-chrome'].flatMap((name) => FOLDERS.map((folder) => join(folder, name)));
+/** Chromium looks up its maker's hosts at each start. With these flags it asks no resolver or proxy. */
+const FLAGS = ['--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.0.0.1', '--no-proxy-server', '--disable-quic'];
 
-/** Returns what is missing, or a browser. @type {() => Promise<{ missing: string } | { browser: import('playwright-core').Browser }>} */
+/** If a tool is missing, the error says how to install it. @type {() => Promise<import('playwright-core').Browser>} */
 export async function startBrowser() {
   let playwright;
   try {
     playwright = createRequire(import.meta.url)('playwright-core');
-  } catch {
-    return { missing: 'playwright-core is not installed: run `npm install` in node/explorer' };
+  } catch (cause) {
+    throw new Error('playwright-core is not installed: run `npm install` in node/explorer', { cause });
   }
   const executablePath = process.env.CHROMIUM ?? PROGRAMS.find(existsSync);
-  if (!executablePath) return { missing: 'there is no Chromium: install it, or set CHROMIUM to its path' };
-  return { browser: await playwright.chromium.launch({ executablePath }) };
+  if (!executablePath) throw new Error('there is no Chromium: run `apt-get install chromium`, or set CHROMIUM to its path');
+  return playwright.chromium.launch({ executablePath, args: FLAGS });
 }

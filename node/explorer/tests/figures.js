@@ -9,9 +9,7 @@ const [VIEWS, TABS, SECONDS] = [15, 10, 20];
 /** Linux counts processor time in this unit. */
 const TICKS_PER_SECOND = 100;
 
-const found = await startBrowser();
-if ('missing' in found) throw new Error(found.missing);
-const { browser } = found;
+const browser = await startBrowser();
 const testnet = await startTestnet();
 const [{ http: url }] = testnet.nodes;
 

@@ -297,3 +297,17 @@ test('a state root that is not that of the block is found', () => {
     ['same', 'same', 'none', 'differs'],
   );
 });
+
+test('a node that lacks the rules of the chain needs a newer program', () => {
+  const network = testnet(4);
+  const problems = ['the chain was upgraded: block 11 needs protocol version 7'];
+  network.answered(urlOf('node2'), statusOf('node2', { ready: false, problems }), START);
+  assert.equal(sentence(network, 100), 'The chain is running. node2 needs a newer program, and any further failure would stop it.');
+});
+
+test('before the first block, the first line says what the nodes wait for', () => {
+  const network = new Network();
+  network.add([listed('node0')]);
+  network.answered(urlOf('node0'), statusOf('node0', { height: 0, ready: false, problems: ['waiting for the genesis time'] }), START);
+  assert.equal(sentence(network, 100), 'The chain has no block yet. Waiting for the genesis time.');
+});

@@ -2,9 +2,11 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { alice, alterAnswers, bob, newestPicture, open, openAnew, shows, skip, testnet } from './pages.js';
+import { alice, alterAnswers, bob, newestPicture, open, openAnew, shows, testnet, useTestnet } from './pages.js';
 
-test('a payment appears as a sentence, has a page, and can be found', { skip }, async (t) => {
+useTestnet();
+
+test('a payment appears as a sentence, has a page, and can be found', async (t) => {
   const page = await open(t, `chain=${testnet.chain}`);
   await shows(page, 'The chain is running. It would survive the failure of one validator.', 'h1');
   const { id, height, block_hash } = await alice.send({ kind: 'transfer', to: bob, amount: 4321 });
@@ -43,7 +45,7 @@ test('a payment appears as a sentence, has a page, and can be found', { skip }, 
   }
 });
 
-test('a search suggests names that contain the text, and finds nodes', { skip }, async (t) => {
+test('a search suggests names that contain the text, and finds nodes', async (t) => {
   const page = await open(t, '/search/ode2');
   await shows(page, 'Found', 'h1');
   await page.getByRole('searchbox').fill('node2');
@@ -54,7 +56,7 @@ test('a search suggests names that contain the text, and finds nodes', { skip },
   await shows(page, '4 nodes', 'h1');
 });
 
-test('while a page opens, it says no less than before, and shows no old block as the newest', { skip }, async (t) => {
+test('while a page opens, it says no less than before, and shows no old block as the newest', async (t) => {
   await newestPicture();
   const page = await open(t, '/nodes', { isAlone: true });
   // The node writes this into the page.
@@ -89,7 +91,7 @@ test('while a page opens, it says no less than before, and shows no old block as
   assert.doesNotMatch(shown, /Connecting|stands still|stopped|\d s ago|0 validators|still to come|[0-9a-f]{8} proposed/);
 });
 
-test('a search that is sent before the chain is known is answered later', { skip }, async (t) => {
+test('a search that is sent before the chain is known is answered later', async (t) => {
   const page = await open(t, '', { isAlone: true });
   await page.route('**/v1/genesis', async (route) => {
     await new Promise((resolve) => setTimeout(resolve, 500));
@@ -105,7 +107,7 @@ test('a search that is sent before the chain is known is answered later', { skip
   await shows(page, 'No node answers', 'h1');
 });
 
-test('a slow search does not replace the result of a newer one', { skip }, async (t) => {
+test('a slow search does not replace the result of a newer one', async (t) => {
   const page = await open(t, `chain=${testnet.chain}`, { isAlone: true });
   await shows(page, 'verified', '#trust');
   const search = async (/** @type {string} */ query) => {
@@ -125,7 +127,7 @@ test('a slow search does not replace the result of a newer one', { skip }, async
   assert.equal(page.url(), address);
 });
 
-test('older transactions are added to a history, as far as it goes', { skip }, async (t) => {
+test('older transactions are added to a history, as far as it goes', async (t) => {
   const address = 'cd'.repeat(32);
   await Promise.all(Array.from({ length: 130 }, (_, index) => alice.send({ kind: 'transfer', to: address, amount: index + 1 })));
   const page = await open(t, `/account/${address}`);
@@ -143,7 +145,7 @@ test('older transactions are added to a history, as far as it goes', { skip }, a
   await rows.nth(129).waitFor();
 });
 
-test('stored text cannot become markup, or hide what it says', { skip }, async (t) => {
+test('stored text cannot become markup, or hide what it says', async (t) => {
   const [space, key, value] = ['<b>space</b>', '<img src=x onerror=alert(1)>\u202e', '<script>alert(1)</script> \u202egnp.exe'];
   const shownKey = '<img src=x onerror=alert(1)>⟨202E⟩';
   await alice.send([
@@ -163,7 +165,7 @@ test('stored text cannot become markup, or hide what it says', { skip }, async (
   assert.equal(await page.locator('main :is(img, script, b)').count(), 0);
 });
 
-test('lying nodes do not deceive a page that knows the chain', { skip }, async (t) => {
+test('lying nodes do not deceive a page that knows the chain', async (t) => {
   const { height } = await alice.send({ kind: 'transfer', to: bob, amount: 1 });
   const moment = await newestPicture();
   const other = 'ab'.repeat(32);
@@ -199,7 +201,7 @@ test('lying nodes do not deceive a page that knows the chain', { skip }, async (
   await shows(await open(t, `chain=${other}`), 'This node belongs to another chain', 'h1');
 });
 
-test('the page says what it trusts', { skip }, async (t) => {
+test('the page says what it trusts', async (t) => {
   const page = await open(t, '');
   await shows(page, 'trusts this node', '#trust');
   await page.locator('#trust a').click();
@@ -207,7 +209,7 @@ test('the page says what it trusts', { skip }, async (t) => {
   await shows(page, 'It cannot expose the node that served it.');
 });
 
-test('each address names the chain, so that others also verify it', { skip }, async (t) => {
+test('each address names the chain, so that others also verify it', async (t) => {
   const page = await open(t, `chain=${testnet.chain}`);
   const start = page.url();
   await page.getByRole('link', { name: 'State' }).click();
@@ -227,7 +229,7 @@ test('each address names the chain, so that others also verify it', { skip }, as
   await shows(await open(t, address.slice(1)), '✓ verified here');
 });
 
-test('without cryptography, the page works and says that nothing is verified', { skip }, async (t) => {
+test('without cryptography, the page works and says that nothing is verified', async (t) => {
   const [from, to] = [await newestPicture(), await newestPicture(true)];
   const page = await open(t, '', { isAlone: true });
   await page.addInitScript(() => Object.defineProperty(Crypto.prototype, 'subtle', { value: undefined }));
@@ -247,7 +249,7 @@ test('without cryptography, the page works and says that nothing is verified', {
   await shows(page, new RegExp(`ssh -L.*http:.*#chain=${testnet.chain}`, 's'));
 });
 
-test('a joining node fills chunk by chunk', { skip }, async (t) => {
+test('a joining node fills chunk by chunk', async (t) => {
   const page = await open(t, '', { isAlone: true });
   const sync = { mode: 'snapshot', height: 20, chunks_done: 3, chunks_total: 12, bytes_per_second: 48e6, seconds_left: 3, peers: 3 };
   const keys = new Map();
@@ -266,7 +268,7 @@ test('a joining node fills chunk by chunk', { skip }, async (t) => {
   await shows(page, 'joining, 25 %', '.node');
 });
 
-test('a node that joined faster than one can see is shown with its chunks', { skip }, async (t) => {
+test('a node that joined faster than one can see is shown with its chunks', async (t) => {
   await newestPicture(true);
   const page = await open(t, '');
   // The new node allows the pages of other nodes, and not that of the tests' server.
@@ -276,7 +278,7 @@ test('a node that joined faster than one can see is shown with its chunks', { sk
   await shows(page, /chunks?, each verified on arrival · from node/);
 });
 
-test('a node with another state is seen at once, and what differs', { skip }, async (t) => {
+test('a node with another state is seen at once, and what differs', async (t) => {
   const page = await open(t, '', { isAlone: true });
   const wrong = testnet.nodes[3].http;
   let height = 0;
@@ -295,7 +297,7 @@ test('a node with another state is seen at once, and what differs', { skip }, as
   await shows(page, 'pictures');
 });
 
-test('the page shows which nodes failed, and outlives its own', { skip }, async (t) => {
+test('the page shows which nodes failed, and outlives its own', async (t) => {
   const page = await open(t, '');
   await shows(page, 'would survive', 'h1');
   await testnet.run('testnet', 'kill', 'node0');

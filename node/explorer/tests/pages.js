@@ -6,8 +6,7 @@ import { Client, Key } from '../../clients/javascript/src/index.js';
 import { startBrowser } from './browser.js';
 import { startTestnet } from './testnet.js';
 
-const found = await startBrowser();
-export const skip = 'missing' in found && found.missing;
+const browser = await startBrowser();
 
 /** @type {Awaited<ReturnType<typeof startTestnet>>} */
 export let testnet;
@@ -18,17 +17,19 @@ export let alice;
 /** @type {string} */
 export let bob;
 
-before(async () => {
-  if (skip) return;
-  testnet = await startTestnet();
-  client = new Client(testnet.nodes.map(({ http }) => http));
-  alice = client.sender(await Key.import(await testnet.key('alice')));
-  bob = (await Key.import(await testnet.key('bob'))).address;
-});
-after(async () => {
-  if ('browser' in found) await found.browser.close();
-  await testnet?.stop();
-});
+/** Runs a testnet for the tests of a file. @param {string[]} flags further flags of `tintype testnet` */
+export function useTestnet(...flags) {
+  before(async () => {
+    testnet = await startTestnet(...flags);
+    client = new Client(testnet.nodes.map(({ http }) => http));
+    alice = client.sender(await Key.import(await testnet.key('alice')));
+    bob = (await Key.import(await testnet.key('bob'))).address;
+  });
+  after(async () => {
+    await browser.close();
+    await testnet?.stop();
+  });
+}
 
 /**
  * Opens a page in a new profile. Each error of the page fails the test.
@@ -37,8 +38,7 @@ after(async () => {
  * @param {{ isAlone?: boolean }} [options] `isAlone` keeps all requests in the page, so that a test can change the answers
  */
 export async function open(t, address, { isAlone = false } = {}) {
-  assert.ok('browser' in found);
-  const context = await found.browser.newContext({ reducedMotion: 'reduce' });
+  const context = await browser.newContext({ reducedMotion: 'reduce' });
   if (isAlone) await context.addInitScript(() => Reflect.deleteProperty(globalThis, 'SharedWorker'));
   const page = await context.newPage();
   t.after(async () => {

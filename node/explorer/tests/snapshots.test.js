@@ -2,9 +2,11 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { alice, alterAnswers, bob, client, newestPicture, open, openAnew, shows, skip, testnet } from './pages.js';
+import { alice, alterAnswers, bob, client, newestPicture, open, openAnew, shows, testnet, useTestnet } from './pages.js';
 
-test('the lights of the traffic demo are a map, now and at an earlier moment', { skip }, async (t) => {
+useTestnet();
+
+test('the lights of the traffic demo are a map, now and at an earlier moment', async (t) => {
   const lights = ['A1 north-south', 'A1 east-west', 'B1 north-south', 'B1 east-west'];
   const put = (/** @type {string} */ key, /** @type {string} */ value) => ({ kind: 'put', space: 'demo', key, value });
   const red = lights.map((key) => put(key, 'red'));
@@ -21,7 +23,7 @@ test('the lights of the traffic demo are a map, now and at an earlier moment', {
   await page.getByRole('img', { name: '1 of 4 lights are green' }).waitFor();
 });
 
-test('a slider moves through the pictures of the whole system', { skip }, async (t) => {
+test('a slider moves through the pictures of the whole system', async (t) => {
   await newestPicture(true);
   await newestPicture(true);
   const page = await open(t, '/snapshots');
@@ -37,7 +39,7 @@ test('a slider moves through the pictures of the whole system', { skip }, async 
   await shows(page, 'waiting', '.picture');
 });
 
-test('a picture is shown before any node has reported', { skip }, async (t) => {
+test('a picture is shown before any node has reported', async (t) => {
   const page = await open(t, '/snapshots');
   await shows(page, 'What was waiting');
   // The reports come with the next block, which takes a second on an idle chain.
@@ -46,7 +48,7 @@ test('a picture is shown before any node has reported', { skip }, async (t) => {
   await shows(page, `The whole system at block ${height}`, 'h1');
 });
 
-test('a picture shows what was in flight, as the nodes do', { skip }, async (t) => {
+test('a picture shows what was in flight, as the nodes do', async (t) => {
   await testnet.run('bench', '--rate', '400', '--seconds', '3');
   const { pictures } = await client.get('/v1/pictures');
   let busy;
@@ -63,7 +65,7 @@ test('a picture shows what was in flight, as the nodes do', { skip }, async (t) 
   assert.deepEqual(drawn, busy.in_flight.map(({ transactions }) => transactions.length).sort());
 });
 
-test('each snapshot is listed with its time', { skip }, async (t) => {
+test('each snapshot is listed with its time', async (t) => {
   const height = await newestPicture(true);
   const { header } = await client.get(`/v1/light/${height}`);
   const page = await open(t, '/snapshots');
@@ -73,7 +75,7 @@ test('each snapshot is listed with its time', { skip }, async (t) => {
   await time.first().waitFor();
 });
 
-test('all changes between two snapshots are shown on demand', { skip }, async (t) => {
+test('all changes between two snapshots are shown on demand', async (t) => {
   const from = await newestPicture(true);
   await alice.send({ kind: 'create_space', space: 'many', writers: [] });
   for (let batch = 0; batch < 5; batch++) {
@@ -88,7 +90,7 @@ test('all changes between two snapshots are shown on demand', { skip }, async (t
   await page.getByRole('button', { name: 'Show more' }).waitFor({ state: 'detached' });
 });
 
-test('a snapshot without a picture is on all pages', { skip }, async (t) => {
+test('a snapshot without a picture is on all pages', async (t) => {
   await newestPicture(true);
   const { pictures } = await client.get('/v1/pictures');
   const heights = [...pictures.earlier, pictures.newest].map((/** @type {{ height: number }} */ one) => one.height);
@@ -110,7 +112,7 @@ test('a snapshot without a picture is on all pages', { skip }, async (t) => {
   await shows(page, 'There is no snapshot of block 1.');
 });
 
-test('a busy moment shows all transactions on demand, and which nodes had them', { skip }, async (t) => {
+test('a busy moment shows all transactions on demand, and which nodes had them', async (t) => {
   const sent = await Promise.all(Array.from({ length: 35 }, (_, index) => alice.send({ kind: 'transfer', to: bob, amount: 100 + index })));
   const height = await newestPicture(true);
   const page = await open(t, '/verification', { isAlone: true });
@@ -130,7 +132,7 @@ test('a busy moment shows all transactions on demand, and which nodes had them',
   assert.equal(await rows.filter({ hasText: 'only at' }).count(), 1);
 });
 
-test('nothing is covered in the drawing of a busy moment, whatever its width', { skip }, async (t) => {
+test('nothing is covered in the drawing of a busy moment, whatever its width', async (t) => {
   const page = await open(t, '/verification');
   for (const width of [390, 1280]) {
     await page.setViewportSize({ width, height: 800 });

@@ -10,7 +10,8 @@ import { startServer } from './server.js';
 
 const PROGRAM = process.env.TINTYPE ?? fileURLToPath(new URL('../../../target/release/tintype', import.meta.url));
 
-export async function startTestnet() {
+/** @param {string[]} flags further flags of `tintype testnet` */
+export async function startTestnet(...flags) {
   const dir = await mkdtemp(join(tmpdir(), 'tintype-explorer-'));
   /** Runs a command on this testnet, and returns its output. @type {(...command: string[]) => Promise<any>} */
   const run = async (...command) => {
@@ -20,7 +21,11 @@ export async function startTestnet() {
   /** @type {{ name: string, http: string }[]} */
   const nodes = [];
   const server = await startServer(nodes);
-  const started = await run('testnet', '--detach', '--snapshot-interval', '10', '--allow-origin', server.url);
+  const started = await run('testnet', '--detach', '--snapshot-interval', '10', '--allow-origin', server.url, ...flags).catch((error) => {
+    // A server that listens would keep the failed test from ending.
+    server.stop();
+    throw error;
+  });
   nodes.push(...started.nodes.map(({ name, http }) => ({ name, http })));
   return {
     run,

@@ -36,6 +36,8 @@ test('transactions are sentences', () => {
     say([{ kind: 'delete', space: 'notes', key: 'hello', key_hex: '' }], 'some_new_code'),
     'alice could not delete notes / hello: some new code',
   );
+  assert.equal(say([{ ...put, space: '', key: 'upgrade', value: '6' }]), 'alice approves protocol 6');
+  assert.equal(say([{ ...put, key: 'upgrade', value: '6' }]), 'alice wrote notes / upgrade = “6”');
   assert.equal(say([{ kind: 'from the future' }]), 'alice did something that this page does not know');
   const wait = (/** @type {any[]} */ ...operations) => textOf(sentence({ sender: ALICE, operations, status: 'pending' }, names));
   assert.equal(wait(pay), 'alice wants to send 9,000 to bob');

@@ -59,6 +59,7 @@ export const block = {
           ['hash', hash(found.hash)],
           ['state root', hash(found.state_root)],
           ['block before', height > 1 ? blockLink(height - 1) : 'the genesis'],
+          ['protocol', count(found.protocol_version)],
           ['failed rounds', round > 0 ? count(round) : null],
         ]),
       ),

@@ -20,6 +20,9 @@ const TITLES = {
 
 /** @type {(error: any, chain: Chain | null) => Content} */
 export function failure({ code, message, help, details }, chain) {
+  if (details?.protocol) {
+    return heading(`This page does not know protocol ${details.protocol}`, 'Reload it from a node whose program supports this protocol.');
+  }
   // A node can prove that something does not exist.
   const isProven = code === 'not_found' && Boolean(details?.verified);
   const title = isProven ? 'There is no such thing' : (TITLES[code] ?? 'This did not work');

@@ -2,7 +2,7 @@
 
 import { h } from '../lib/element.js';
 import { text } from '../lib/routes.js';
-import { account, describe, reason, sentence } from '../lib/sentences.js';
+import { account, describe, isUpgrade, reason, sentence } from '../lib/sentences.js';
 import { count } from '../lib/text.js';
 import { block, card, facts, hash, heading, proof, time } from './parts.js';
 
@@ -57,7 +57,7 @@ export const transaction = {
         facts([
           ['id', hash(found.id)],
           ['sender', sender && account(sender, names)],
-          ['nonce', found.nonce === undefined ? null : count(found.nonce)],
+          ['nonce', found.nonce === undefined || operations?.some(isUpgrade) ? null : count(found.nonce)],
           ['place in the block', found.index === null ? null : count(found.index + 1)],
           ['error', code && `${reason(code)} (${code})`],
         ]),

@@ -23,7 +23,7 @@ import { concerns, isInBlock, readContent, verifyTransactions } from './transact
 /**
  * `outcomes` has an item for each of the `transactions`.
  * @typedef {{ height: number, hash: string, parent: string, time: number, proposer: string, state_root: string, transactions: string[],
- *   outcomes: string[], transactions_detail?: TransactionDetail[], verified: boolean }} Block
+ *   outcomes: string[], transactions_detail?: TransactionDetail[], protocol_version: number, verified: boolean }} Block
  */
 /**
  * `code`, `message` and `help` say why it failed.
@@ -155,9 +155,9 @@ export class Client {
   block(name = 'latest', { details } = {}) {
     return this.ask(async (node) => {
       const answer = await request(node, `/v1/blocks/${escape(`${name}`)}${query({ details })}`);
-      answer.transactions_detail &&= await Promise.all(answer.transactions_detail.map(readContent));
       const header = await this.#verifyHeader(node, answer);
-      if (!header) return { ...withoutProof(answer), verified: false };
+      answer.transactions_detail &&= await Promise.all(answer.transactions_detail.map(readContent));
+      if (!header) return { ...withoutProof(answer), protocol_version: answer.header?.protocol_version, verified: false };
       const hash = await headerHash(header);
       if (name !== 'latest' && `${name}` !== `${header.height}` && !hash.startsWith(`${name}`)) throw invalid('it is another block');
       await verifyTransactions(header, answer.transactions, answer.outcomes);

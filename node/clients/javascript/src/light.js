@@ -19,7 +19,9 @@ import { isValidSignature } from './keys.js';
  *   Trusted
  */
 
-const PROTOCOL_VERSION = 5;
+/** The versions of the chain protocol that this library verifies. They share all encodings. */
+const PROTOCOL_VERSION_MIN = 5;
+const PROTOCOL_VERSION = 6;
 
 const vote = struct({ chain: id, kind: u32, height: u64, round: u32, block: option(id), validator: id });
 const genesisHead = struct({
@@ -42,8 +44,22 @@ const validatorsHash = (set) => hash(Tag.validators, validators.write(set));
 /** @type {(set: Validators) => number} */
 const totalPower = (set) => set.reduce((sum, { power }) => sum + power, 0);
 
+/**
+ * Refuses a header or genesis of an unknown protocol. This comes before all other checks: another
+ * version may have other encodings, so an honest answer would look false.
+ * @type {(content: { protocol_version: number }) => void}
+ */
+function checkProtocol({ protocol_version: protocol }) {
+  if (protocol < PROTOCOL_VERSION_MIN || protocol > PROTOCOL_VERSION) {
+    const message = `the chain needs protocol ${protocol}, and this library supports ${PROTOCOL_VERSION_MIN} to ${PROTOCOL_VERSION}`;
+    const help = protocol > PROTOCOL_VERSION ? 'update the tintype library' : 'use a library that supports this protocol';
+    throw new TintypeError('unverified', message, help, { protocol });
+  }
+}
+
 /** Trusts a genesis: the parsed file. @type {(genesis: any) => Promise<Trusted>} */
 export async function trustGenesis(genesis) {
+  checkProtocol(genesis);
   // Fields that the genesis does not have are left out.
   const parts = [genesisHead.write(genesis)];
   if (genesis.generated) parts.push(generated.write(genesis.generated));
@@ -64,6 +80,7 @@ export async function trustGenesis(genesis) {
 
 /** Trusts the block with this hash. @type {(trustedHash: string, block: LightBlock) => Promise<Trusted>} */
 export async function trustBlock(trustedHash, block) {
+  checkProtocol(block.header);
   const trusted = await verifyAlone(normalize(lightBlock, block));
   if (trusted.hash !== trustedHash) throw invalid('it is not the trusted block');
   return trusted;
@@ -76,6 +93,7 @@ export async function trustBlock(trustedHash, block) {
  */
 export async function verifyLightBlock(from, block) {
   const { header, certificate } = block;
+  checkProtocol(header);
   if (header.chain !== from.header.chain) throw invalid('it belongs to another chain');
   if (header.height <= from.header.height) throw invalid('it does not come after the trusted block');
   const isNext = header.height === from.header.height + 1;
@@ -97,9 +115,6 @@ export async function verifyLightBlock(from, block) {
  * @type {(block: LightBlock) => Promise<Trusted>}
  */
 async function verifyAlone({ header, certificate, validators }) {
-  if (header.protocol_version !== PROTOCOL_VERSION) {
-    throw new TintypeError('unverified', `this client does not know the protocol version ${header.protocol_version}`, 'use a newer client');
-  }
   const hash = await headerHash(header);
   if (certificate.height !== header.height || certificate.block !== hash) throw invalid('its certificate is for another block');
   if ((await validatorsHash(validators)) !== header.validators) throw invalid('its header names other validators');
@@ -137,6 +152,7 @@ export class LightClient {
 
   /** Returns the verified header. @type {(header: Header, certificate: Certificate, fetchBlock: FetchBlock) => Promise<Header>} */
   async verify(untrusted, certificate, fetchBlock) {
+    checkProtocol(untrusted);
     const target = normalize(header, untrusted);
     if ([this.start.hash, this.newest.hash].includes(await headerHash(target))) return target;
     const from = target.height > this.newest.header.height ? this.newest : this.start;

@@ -65,7 +65,7 @@ before(async () => {
   for (let height = 1; height <= HEIGHTS; height++) {
     const [own, next] = [height, height + 1].map((at) => validatorsOf(signersOf(at)));
     const header = {
-      protocol_version: 5,
+      protocol_version: height < HEIGHTS / 2 ? 5 : 6,
       chain: genesis.header.chain,
       height,
       round: 0,

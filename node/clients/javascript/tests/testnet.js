@@ -10,15 +10,15 @@ import { Key } from '../src/index.js';
 
 const PROGRAM = process.env.TINTYPE ?? fileURLToPath(new URL('../../../../target/release/tintype', import.meta.url));
 
-/** Starts a testnet of four validators, with accounts for alice, bob, carol and dave. */
-export async function startTestnet() {
+/** Starts a testnet of four validators, with accounts for alice, bob, carol and dave. @param {string[]} flags */
+export async function startTestnet(...flags) {
   const dir = await mkdtemp(join(tmpdir(), 'tintype-js-'));
   /** Runs a command on this testnet, and returns its output. @type {(...command: string[]) => Promise<any>} */
   const run = async (...command) => {
     const options = { env: { ...process.env, TINTYPE_DIR: dir }, maxBuffer: 1 << 26 };
     return JSON.parse((await promisify(execFile)(PROGRAM, [...command, '--json'], options)).stdout);
   };
-  const { nodes } = await run('testnet', '--detach');
+  const { nodes } = await run('testnet', '--detach', ...flags);
   return {
     run,
     dir,

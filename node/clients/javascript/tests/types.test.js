@@ -12,19 +12,19 @@ import { isDeepStrictEqual } from 'node:util';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 
-/** The compiler, or undefined if it is not installed. */
+/** The path of the compiler. */
 function compiler() {
   try {
     return join(dirname(createRequire(import.meta.url).resolve('typescript/package.json')), 'bin/tsc');
-  } catch {
-    return undefined;
+  } catch (cause) {
+    throw new Error('TypeScript is not installed: run `npm install` in node/clients/javascript', { cause });
   }
 }
 
-test('the types are correct and current', { skip: !compiler() && 'TypeScript is not installed' }, () => {
+test('the types are correct and current', () => {
   const made = mkdtempSync(join(tmpdir(), 'tintype-types-'));
   try {
-    execFileSync(process.execPath, [String(compiler()), '--project', root, '--outDir', made], { stdio: 'inherit' });
+    execFileSync(process.execPath, [compiler(), '--project', root, '--outDir', made], { stdio: 'inherit' });
     const read = (/** @type {string} */ folder) =>
       readdirSync(folder)
         .sort()

@@ -54,6 +54,7 @@ export type Block = {
     transactions: string[];
     outcomes: string[];
     transactions_detail?: TransactionDetail[];
+    protocol_version: number;
     verified: boolean;
 };
 export type TransactionStatus = Partial<Content> & {

@@ -13,7 +13,9 @@ from .keys import address_of, verify
 
 LEAF_TAG, INNER_TAG, HEADER_TAG, VALIDATORS_TAG, IDS_TAG, VOTE_TAG = 0x14, 0x15, 0x16, 0x18, 0x19, 0x21
 PRECOMMIT = 1
-PROTOCOL_VERSION = 5
+# The versions of the chain protocol that this library verifies. They share all encodings.
+PROTOCOL_VERSION_MIN = 5
+PROTOCOL_VERSION = 6
 VALIDATORS_MAX = 256
 POWER_TOTAL_MAX = 2**50
 
@@ -178,3 +180,13 @@ def transactions_root(ids: Sequence[str], outcomes: Sequence[str]) -> str:
         pairs = [tagged_hash(INNER_TAG, *nodes[at : at + 2]) for at in range(0, len(nodes) - 1, 2)]
         nodes = pairs + nodes[len(pairs) * 2 :]
     return tagged_hash(INNER_TAG, len(ids).to_bytes(8, "big"), nodes[0] if nodes else bytes(32)).hex()
+
+
+def explain_unsupported(version: int) -> tuple[str, str] | None:
+    """The message and the help for a protocol that this library lacks. `None` if it supports the version."""
+    if PROTOCOL_VERSION_MIN <= version <= PROTOCOL_VERSION:
+        return None
+    return (
+        f"the chain needs protocol {version}, and this library supports {PROTOCOL_VERSION_MIN} to {PROTOCOL_VERSION}",
+        "update the tintype library" if version > PROTOCOL_VERSION else "use a library that supports this protocol",
+    )

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
 
-from .blocks import PROTOCOL_VERSION, Validator, check_validators
+from .blocks import Validator, check_validators, explain_unsupported
 from .codec import U32, U64, Hash, encode, from_json, tagged_hash
 from .entries import (
     PARAMETERS,
@@ -102,6 +102,10 @@ class Genesis:
         """Reads the text of a genesis file."""
         try:
             document = json.loads(text)
+            # The genesis of another version may have other fields.
+            match document:
+                case {"protocol_version": int(version)} if explanation := explain_unsupported(version):
+                    raise Error("malformed", *explanation, {"protocol": version})
             self._content = from_json(_Content, document)
             additions = from_json(_Additions, document)
             self._generated, self.continues = additions.generated, additions.continues
@@ -134,9 +138,6 @@ class Genesis:
         return tagged_hash(GENESIS_TAG, encoded).hex()
 
     def _validators(self) -> tuple[Validator, ...]:
-        if self._content.protocol_version != PROTOCOL_VERSION:
-            version = self._content.protocol_version
-            raise ValueError(f"it is for protocol version {version}, this package supports {PROTOCOL_VERSION}")
         validators = [Validator(address_of(v.public_key), v.public_key, v.power) for v in self._content.validators]
         validators.sort(key=lambda validator: validator.address)
         check_validators(validators)

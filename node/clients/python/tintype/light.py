@@ -12,10 +12,10 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from .blocks import (
-    PROTOCOL_VERSION,
     LightBlock,
     Validator,
     check_certificate,
+    explain_unsupported,
     signed_power,
     total_power,
     validators_hash,
@@ -33,6 +33,21 @@ class Unproven(ValueError):
 
 class TooFar(Unproven):
     """Too few of the trusted validators signed the header. The validators may have changed."""
+
+
+class UnsupportedProtocol(Unproven):
+    """A header has a protocol version that this library lacks."""
+
+    def __init__(self, message: str, help: str, version: int) -> None:
+        super().__init__(message)
+        self.help = help
+        self.version = version
+
+
+def check_protocol(version: int) -> None:
+    """Raises `UnsupportedProtocol` unless this library can verify headers of this version."""
+    if explanation := explain_unsupported(version):
+        raise UnsupportedProtocol(*explanation, version)
 
 
 @dataclass(frozen=True)
@@ -72,6 +87,7 @@ class TrustedHeader:
     @classmethod
     def from_checkpoint(cls, checkpoint: Checkpoint, block: LightBlock) -> TrustedHeader:
         """Trusts the block that a checkpoint names. Raises `ValueError` if this is another one."""
+        check_protocol(block.header.protocol_version)
         if (block.header.height, block.header.hash) != (checkpoint.height, checkpoint.hash):
             raise ValueError(f"the block at height {block.header.height} is not the trusted one")
         check_certificate(block)
@@ -91,10 +107,7 @@ class TrustedHeader:
         header = block.header
         if header.chain != self.chain:
             raise ValueError("the header belongs to another chain")
-        if header.protocol_version != PROTOCOL_VERSION:
-            raise Unproven(
-                f"the header has protocol version {header.protocol_version}, this package supports {PROTOCOL_VERSION}"
-            )
+        check_protocol(header.protocol_version)
         if header.height <= self.height:
             raise ValueError(f"height {header.height} is not ahead of the trusted height {self.height}")
         is_next = header.height == self.height + 1

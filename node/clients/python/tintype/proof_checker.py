@@ -46,7 +46,7 @@ from .entries import (
 )
 from .errors import Error, NotVerifiedError, RefusedError, error_from
 from .genesis import Genesis
-from .light import Checkpoint, TrustedHeader, Unproven, follow
+from .light import Checkpoint, TrustedHeader, Unproven, UnsupportedProtocol, check_protocol, follow
 from .transactions import Parameters
 from .tree import Entry, verify_proof, verify_range
 
@@ -91,7 +91,9 @@ class ProofChecker:
                 if self.trust is not None and error.code == "not_found":
                     raise Unproven(f"it does not prove that {error.message}")
                 raise error
-            return from_json(StateProof, document.get("absence", document))
+            state = document.get("absence", document)
+            _check_protocol_of(state)
+            return from_json(StateProof, state)
 
     def account(self, document: Document, address: str) -> Account:
         with _checks():
@@ -137,6 +139,7 @@ class ProofChecker:
     def block(self, document: Document, name: str | int) -> Block:
         """The block that was requested as `name`: a height, a hash or its first digits, or `latest`."""
         with _checks():
+            _check_protocol_of(document)
             block = from_json(Block, {**document, "verified": self.trust is not None})
             header = block.header
             has_name = name in ("latest", block.height, str(block.height))
@@ -275,6 +278,13 @@ def _proof_of(state: StateProof) -> bytes:
     return state.proof
 
 
+def _check_protocol_of(document: Document) -> None:
+    """Comes before all other checks: another version may have other encodings, so an honest answer would look false."""
+    match document:
+        case {"header": {"protocol_version": int(version)}}:
+            check_protocol(version)
+
+
 def _check(is_true: bool, otherwise: str) -> None:
     if not is_true:
         raise ValueError(otherwise)
@@ -285,6 +295,8 @@ def _checks() -> Iterator[None]:
     """Converts the errors of all checks inside it."""
     try:
         yield
+    except UnsupportedProtocol as error:
+        raise NotVerifiedError("unverified", str(error), error.help, {"protocol": error.version}) from error
     except Unproven as error:
         help = "ask another node, or name a trusted block of the answer's height"
         raise NotVerifiedError("unverified", f"cannot verify the answer: {error}", help) from error

@@ -26,6 +26,8 @@ class Parameters:
     chunk_bytes_max: U64
     snapshot_interval: U64
     entry_deposit: U64
+    """The deposit for an entry of the state. From protocol 6 on, a record costs this for each started KiB of its value,
+    and at least once."""
 
 
 class Proposal(Choice):
@@ -76,7 +78,11 @@ class SetWriters(Operation):
 @dataclass(frozen=True)
 class Put(Operation):
     """Writes a record. With `if_version`, this fails unless the record has this version; version 0 means that there is
-    no record."""
+    no record.
+
+    In a block, a put with an empty `space` and the key `upgrade` writes nothing: a validator approves the protocol
+    version in `value`.
+    """
 
     space: str
     key: bytes
