@@ -1,0 +1,228 @@
+"""Lets a release write its data, packs it with the release's own answers, and unpacks it for tests.
+
+In `testnet`, node4 joined from a snapshot and replaced node3 as a validator, and node5 follows the
+space `notes`. All nodes were killed while transactions waited. `expected.json` has the answers.
+"""
+
+import re
+import subprocess
+import tarfile
+import threading
+import time
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import bucket
+from program import Program, eventually, fetch
+
+FILE = "data.tar.xz"
+# These describe processes of the recording machine.
+LEFT_OUT = ("node.log", "run.json", "launcher.lock", "api-token")
+PORT = re.compile(r"(?:(?<=127\.0\.0\.1:)|(?<=/tcp/))\d+")
+LONG_LIVED = "--valid-for 5000"
+
+
+def ask(program: Program, node: str, query: str, height: int) -> Any:
+    """The verified answer of a node such as `testnet/node0`, as far as it is fixed at `height`."""
+    testnet, name = node.split("/")
+    line = f"query {query} --dir {testnet} --node {name}"
+    if query.startswith("history"):
+        eventually("the history is indexed", lambda: program(line)["to_height"] >= height)
+        answer = program(f"{line} --limit 100")
+        assert answer["verified"] and answer["next"] is None, answer
+        return [transaction for transaction in answer["transactions"] if transaction["height"] <= height]
+    answer = program(line if query.startswith("block") else f"{line} --height {height}")
+    assert answer["verified"], answer
+    return answer
+
+
+def contents(program: Program, node: str, height: int) -> Any:
+    """Every account, space, record, history and block that a node has at a height."""
+    program.reach(node, height)
+    answers = {query: ask(program, node, query, height) for query in ("accounts", "spaces", "validators", "changes")}
+    for space in answers["spaces"]["spaces"]:
+        answers[f"space {space['name']} --all"] = ask(program, node, f"space {space['name']} --all", height)
+    queries = [f"history {account['address']}" for account in answers["accounts"]["accounts"]]
+    for space in answers["spaces"]["spaces"]:
+        history = f"history --space {space['name']}"
+        keys = [record["key"] for record in answers[f"space {space['name']} --all"]["records"]]
+        queries += [history, *(f"{history} --key {key}" for key in [*keys, "deleted"])]
+    queries += [f"block {block}" for block in range(program.status(node)["earliest_block"], height + 1)]
+    answers |= {query: ask(program, node, query, height) for query in queries}
+    return {"node": node, "height": height, "answers": answers}
+
+
+def differences(old: Any, new: Any, path: str = "") -> Iterator[str]:
+    """Where `new` departs from `old`. It may have more fields, and other words for people."""
+    if isinstance(old, dict) and isinstance(new, dict):
+        for field in old.keys() - {"message", "about"}:
+            yield from differences(old[field], new.get(field, "<missing>"), f"{path}.{field}")
+    elif isinstance(old, list) and isinstance(new, list) and len(old) == len(new):
+        for index, value in enumerate(old):
+            yield from differences(value, new[index], f"{path}[{index}]")
+    elif old != new:
+        yield f"{path}: was {old!r:.200}, is {new!r:.200}"
+
+
+def write(program: Program, with_s3: Path, file: Path) -> None:
+    program(f"testnet --detach --snapshot-interval 10 --base-port {program.reserve_ports()}")
+    write_entries(program)
+    expected = {"proofs": write_proofs(program), "keys": program("keys list")}
+    program("snapshot take")
+    program("testnet add --validator --sync snapshot")
+    program("tx validator remove node3")
+    program("testnet add --space notes")
+    program("tx parameter entry_deposit 3")
+    program("tx parameter operations_max 32 --key testnet/node0/key")
+    program(f"tx put notes dearer {'d' * 1025} --from bob")
+    expected |= write_copies(program, with_s3)
+    expected |= write_crash(program)
+    expected |= write_restored(program)
+    program.write("expected.json", expected | {"time": int(time.time())})
+    program.assert_no_damage()
+    pack(program.folder, file)
+
+
+def write_entries(program: Program) -> None:
+    (program.folder / "value.bin").write_bytes(bytes(range(256)) * 20)
+    for line in (
+        "keys add erin",
+        "keys export erin erin.key",
+        "tx transfer alice erin 500",
+        "tx space create notes --writer bob",
+        "tx space create other --from carol",
+        "tx space writers other --from carol --writer bob",
+        "tx put notes hello world",
+        "tx put notes hello again --from bob --if-version 1",
+        "tx put notes large --value-file value.bin",
+        "tx put notes deleted soon",
+        "tx delete notes deleted",
+        "tx put other empty '' --from carol",
+    ):
+        program(line)
+    for line in ("tx transfer bob alice 99999999", "tx put notes hello no --if-version 9", "tx put other k no"):
+        assert program(line, 3)["height"], "a failed transaction is in a block"
+    program.write("signed.json", program(f"tx transfer erin bob 7 --sign-only {LONG_LIVED}"))
+
+
+def write_proofs(program: Program) -> Any:
+    """Saves proofs. Returns the commands that check them offline, with their results."""
+    queries = ("account alice", "record notes large", "space notes", "validators")
+    proofs = {query.split()[0]: program(f"query {query} --proof --node node0") for query in queries}
+    url = program.url("testnet/node0")
+    proofs["http-block"] = fetch(f"{url}/v1/blocks/latest")
+    proofs["http-parameters"] = fetch(f"{url}/v1/parameters?proof=true")
+    proofs["http-record"] = fetch(f"{url}/v1/spaces/notes/records/hello?proof=true")
+    for name, proof in proofs.items():
+        program.write(f"proof-{name}.json", proof)
+    return {line: program(line) for line in (f"verify answer proof-{name}.json" for name in proofs)}
+
+
+def busy_picture(program: Program) -> Any:
+    """Takes snapshots while three accounts pay, until a picture shows a waiting transaction."""
+    done = threading.Event()
+
+    def pay(sender: str) -> None:
+        while not done.is_set():
+            program(f"tx transfer {sender} alice 1 {LONG_LIVED}")
+
+    def take() -> Any:
+        line = f"picture show {program('snapshot take')['height']}"
+        eventually("the picture is complete", lambda: program(line)["complete"])
+        picture = program(line)
+        return picture["waiting"] and picture
+
+    with ThreadPoolExecutor() as pool:
+        pool.map(pay, ("bob", "carol", "dave"))
+        try:
+            return eventually("a picture shows a waiting transaction", take)
+        finally:
+            done.set()
+
+
+def write_copies(program: Program, with_s3: Path) -> Any:
+    """Writes the archive and the bucket, both with waiting transactions, and the saved copy."""
+    picture = busy_picture(program)
+    height = picture["height"]
+    program.write("proof-picture.json", program(f"picture prove {picture['waiting'][0]} {height}"))
+    program(f"snapshot export {height} state.tintype")
+    bucket.serve(program)
+    replace(program, binary=with_s3)(f"snapshot export {height} {bucket.URL}")
+    # The validators are no longer those of the genesis.
+    proven = program(f"query block {program.read('proof-picture.json')['header']['height']}")
+    trusted = "verify answer proof-picture.json --trust {height}:{hash}".format(**proven)
+    checks = ("snapshot verify state.tintype", "picture check state.tintype", trusted)
+    return {
+        "checks": {line: program(line) for line in checks},
+        "snapshot": contents(program, "testnet/node0", height),
+        "saved": program("testnet save before"),
+    }
+
+
+def write_crash(program: Program) -> Any:
+    """Kills the testnet. Only node0 knows the last of the waiting transactions."""
+    program("tx put notes later 'than the saved copy'")
+    program.reach("testnet/node5", program("snapshot take")["height"])
+    program("tx transfer carol alice 13")
+    for name in ("node1", "node2", "node3"):
+        program(f"testnet kill {name}")
+    eventually("the chain stands still", lambda: program.status("testnet/node0")["stands_still_seconds"])
+    killed = [contents(program, node, program.status(node)["height"]) for node in ("testnet/node0", "testnet/node4")]
+    followed = program("query space notes --all --node node5")
+    options = f"--no-wait --node node0 {LONG_LIVED}"
+    waiting = [program(f"tx put notes waiting {'w' * 3000} {options}")["id"]]
+    program("testnet kill node4")
+    waiting.append(program(f"tx transfer carol bob 17 {options}")["id"])
+    assert all(program(f"query tx {id} --node node0")["status"] == "pending" for id in waiting)
+    program("testnet kill node0")
+    program("testnet kill node5")
+    return {"killed": killed, "followed": followed, "waiting": waiting}
+
+
+def write_restored(program: Program) -> Any:
+    report = program("restore state.tintype --dir restored --validators 1 --genesis testnet/genesis.json")
+    options = "--dir restored --key testnet/keys/alice"
+    program(f"tx put notes restored {'r' * 2000} {options}")
+    restored = contents(program, "restored/node0", program("snapshot take --dir restored --local")["height"])
+    program("testnet down --dir restored")
+    return {"restored": restored, "carried": report["carried"]}
+
+
+def pack(folder: Path, file: Path) -> None:
+    def anonymous(entry: tarfile.TarInfo) -> tarfile.TarInfo | None:
+        path = folder / entry.name
+        if path.name in LEFT_OUT:
+            return None
+        assert path.is_dir() or bytes(folder) not in path.read_bytes(), f"{entry.name} names {folder}"
+        entry.uid, entry.gid, entry.uname, entry.gname = 0, 0, "", ""
+        return entry
+
+    with tarfile.open(file, "x:xz") as archive:
+        archive.add(folder, ".", filter=anonymous)
+
+
+def unpack(program: Program, release: Path) -> Any:
+    """Unpacks a release's data, and moves its nodes to reserved ports. Returns what to expect."""
+    with tarfile.open(release / FILE) as archive:
+        archive.extraction_filter = lambda entry, _: entry
+        archive.extractall(program.folder)
+    patterns = ("*/*/tintype.toml", "*/*/testnet.json", "*/sending/*")
+    texts = {file: file.read_text() for pattern in patterns for file in program.folder.glob(pattern)}
+    ports, first = sorted(set(PORT.findall(" ".join(texts.values())))), program.reserve_ports()
+    for file, text in texts.items():
+        file.write_text(PORT.sub(lambda port: str(first + ports.index(port[0])), text))
+    return program.read("expected.json")
+
+
+def set_clock(program: Program, unix_seconds: int) -> None:
+    """Shifts the wall clock of all later commands and nodes with libfaketime."""
+    library = subprocess.check_output(["faketime", "-m", "-f", "+0", "printenv", "LD_PRELOAD"], text=True)
+    program.env |= {
+        "LD_PRELOAD": library.strip(),
+        "FAKETIME": f"{unix_seconds - int(time.time()):+}",
+        "FAKETIME_DONT_FAKE_MONOTONIC": "1",
+        "FAKETIME_DISABLE_SHM": "1",
+    }

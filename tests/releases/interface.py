@@ -1,0 +1,120 @@
+"""Lists what scripts and apps can rely on in a program and its clients, as names under subjects.
+
+The same code reads a release and today's program. Every name of a release must still be there.
+"""
+
+import json
+import re
+import subprocess
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+from program import HERE, Program, fetch, request, sandbox
+from tour import Interface, Tour
+
+FILE = "interface.json"
+# In a1a4e2f, only unit tests called the function that returned this code.
+UNREACHABLE_CODES = {"other_block"}
+
+
+def observe(binary: Path, source: Path) -> Interface:
+    with sandbox(binary) as program:
+        tour = Tour(program)
+        tour.begin()
+        url = program.url("testnet/node0")
+        metrics = re.findall(r"^# TYPE (\S+) (\w+)", request(f"{url}/metrics")[1], re.MULTILINE)
+        seen = routes(fetch(f"{url}/openapi.json")) | {"metrics": {f"{name}:{kind}" for name, kind in metrics}}
+        tour.end()
+        program("init --dir configured")
+        seen["configuration"] = set(configuration_keys(program))
+    return seen | tour.seen | commands(binary) | clients(source) | {"error codes": error_codes(source)}
+
+
+def commands(binary: Path, *words: str) -> Interface:
+    """Walks through the help. A flag that takes a value ends with `=`."""
+    text = subprocess.check_output([binary, *words, "-h"], text=True)
+    names = set()
+    for short, flag, value, rest in re.findall(r"^ +(?:(-\w), )?(--[\w-]+)( <)?(.*)", text, re.MULTILINE):
+        names |= {short, flag + ("=" if value else ""), *re.findall(r"\[env: (\w+)", rest)} - {""}
+        for choices in re.findall(r"\[possible values: (.*?)\]", rest):
+            names |= {f"{flag}={choice}" for choice in choices.split(", ")}
+    found = {" ".join(("command tintype", *words)): names}
+    for section in re.findall(r"^Commands:\n((?:.+\n)+)", text, re.MULTILINE):
+        for name in re.findall(r"^  (?!help )(\S+)", section, re.MULTILINE):
+            found |= commands(binary, *words, name)
+    return found
+
+
+def routes(api: Any) -> Interface:
+    """Flattens an OpenAPI document, so that the names of its schemas do not matter."""
+
+    def fields(schema: Any, path: str, inside: tuple[str, ...] = ()) -> Iterator[str]:
+        yield path
+        if (name := schema.get("$ref", "").rpartition("/")[2]) and name not in inside:
+            yield from fields(api["components"]["schemas"][name], path, (*inside, name))
+        yield from (f"{path}={value}" for value in schema.get("enum", []))
+        for part in schema.get("allOf", []) + schema.get("anyOf", []) + schema.get("oneOf", []):
+            yield from fields(part, path, inside)
+        for field, inner in schema.get("properties", {}).items():
+            yield from fields(inner, f"{path}.{field}", inside)
+        if schema.get("items"):
+            yield from fields(schema["items"], f"{path}[]", inside)
+
+    found = {}
+    for path, methods in api["paths"].items():
+        for method, route in methods.items():
+            names = {f"?{parameter['name']}" for parameter in route.get("parameters", []) if parameter["in"] == "query"}
+            for kind, body in {"request": route.get("requestBody", {}), **route["responses"]}.items():
+                for media, content in body.get("content", {}).items():
+                    schema = {} if media == "application/octet-stream" else content.get("schema", {})
+                    names.update(fields(schema, kind if kind in ("request", "200") else "error"))
+            found[f"route {method.upper()} {re.sub('{.*?}', '{}', path)}"] = names
+    return found
+
+
+def configuration_keys(program: Program, section: str = "") -> Iterator[str]:
+    """The error about an unknown key lists the known ones, also those that `init` leaves out."""
+    (program.folder / "configured/tintype.toml").write_text(f"{section}no_such_key = 1\n")
+    message = program("node --dir configured", 1)["error"]["message"]
+    for key in re.findall(r"`(\w+)`", message.partition("`no_such_key`, expected")[2]):
+        yield section + key
+        if not section:
+            yield from configuration_keys(program, f"{key}.")
+
+
+def error_codes(source: Path) -> set[str]:
+    """Reads the codes where the source constructs errors: a tour cannot cause a full disk."""
+    codes = set()
+    for file in (file for crate in ("cli", "ledger", "node", "snapshot") for file in (source / crate).rglob("*.rs")):
+        if re.search("tests|fake|benches", str(file.relative_to(source))):
+            continue
+        text = re.split(r"#\[cfg\(test\)\]\s*mod \w+ \{", file.read_text())[0]
+        codes.update(re.findall(r'(?:::failed\(|\bcode =|(?:Exit|ErrorKind|StatusCode)::\w+,)\s*"([a-z_]+)"', text))
+        if file.name in ("codes.rs", "error.rs", "failure.rs"):
+            codes.update(re.findall(r'(?:=> [({]?|\w\(|status,)\s*"(io|[a-z]+_[a-z_]+)"', text))
+    return codes - UNREACHABLE_CODES
+
+
+def clients(source: Path) -> Interface:
+    found: Interface = {}
+    for language, runner, script in (("python", sys.executable, "names.py"), ("javascript", "node", "names.mjs")):
+        if (folder := source / "node/clients" / language).exists():
+            names = json.loads(subprocess.check_output([runner, HERE / script, folder]))
+            found |= {f"{language} {name}": set(members) for name, members in names.items()}
+    return found
+
+
+def lost(old: Interface, new: Interface) -> list[str]:
+    changed = [f"{subject}: {name}" for subject in old.keys() & new.keys() for name in old[subject] - new[subject]]
+    return sorted([*(old.keys() - new.keys()), *changed])
+
+
+def save(interface: Interface, file: Path) -> None:
+    lines = (f"{json.dumps(subject)}: {json.dumps(sorted(interface[subject]))}" for subject in sorted(interface))
+    file.write_text("{\n" + ",\n".join(lines) + "\n}\n")
+
+
+def load(release: Path) -> Interface:
+    return {subject: set(names) for subject, names in json.loads((release / FILE).read_text()).items()}

@@ -1,0 +1,168 @@
+"""Today's program opens the data of every release, finds everything in it, and goes on."""
+
+import functools
+import unittest
+
+import bucket
+import fixtures
+from program import binary, eventually, fetch, releases, sandbox, stop
+
+DAY_SECONDS = 86_400
+ALICE = "--key testnet/keys/alice"
+
+
+def for_each_release(test):
+    @functools.wraps(test)
+    def run(self):
+        for release in releases(fixtures.FILE):
+            with self.subTest(release.name), sandbox(binary()) as self.program:
+                self.expected = fixtures.unpack(self.program, release)
+                fixtures.set_clock(self.program, self.expected["time"] + self.DAYS * DAY_SECONDS)
+                test(self, self.program, self.expected)
+                self.program.stop_testnets()
+                self.program.assert_no_damage()
+
+    return run
+
+
+class NextDay(unittest.TestCase):
+    """The clock counts from the recording, so that these tests do not change as the data ages."""
+
+    DAYS = 1
+    maxDiff = None
+
+    def assert_same(self, old, new, what=""):
+        self.assertEqual(list(fixtures.differences(old, new, what)), [])
+
+    def assert_contents(self, contents, node=None, only=("",)):
+        node, height = node or contents["node"], contents["height"]
+        self.program.reach(node, height)
+        for query, answer in contents["answers"].items():
+            if query.startswith(only):
+                self.assert_same(answer, fixtures.ask(self.program, node, query, height), f"{node}: {query}")
+
+    def assert_commits(self, id, testnet="testnet"):
+        eventually(f"{id} commits", lambda: self.program(f"query tx {id} --dir {testnet}")["status"] == "committed")
+
+    def assert_goes_on(self, testnet="testnet"):
+        """Commits a block, switches to the newest protocol, and gets an old deposit back."""
+
+        def run(line):
+            return self.program(f"{line} --dir {testnet} --node node0")
+
+        height = run(f"tx put notes further block {ALICE}")["height"]
+        day = (run(f"query block {height}")["time"] // 1000 - self.expected["time"]) // DAY_SECONDS
+        self.assertEqual(day, self.DAYS, "the nodes use the shifted clock")
+        url = self.program.url(f"{testnet}/node0")
+        newest = fetch(f"{url}/v1/upgrade")["supports"]
+        if run("query upgrade")["protocol"] < newest:
+            eventually("all validators connect", lambda: all(v["supports"] for v in run("query upgrade")["validators"]))
+            self.assertEqual(run("tx upgrade")["status"], "committed")
+        record = run("query record notes large")
+        balance = run(f"query account {record['writer']}")["balance"]
+        height = run(f"tx delete notes large {ALICE}")["height"]
+        self.assertEqual(fetch(f"{url}/v1/light/{height}")["header"]["protocol_version"], newest)
+        paid = self.program.read("proof-record.json")["deposit"]
+        self.assertEqual(run(f"query account {record['writer']}")["balance"], balance + paid)
+        self.assertTrue(self.program(f"verify roots --dir {testnet}")["agree"])
+        self.assertGreaterEqual(run("verify ledger node0")["to"], height)
+
+    def assert_restores(self, place):
+        program, snapshot = self.program, self.expected["snapshot"]
+        program("init --dir testnet/imported --listen /ip4/127.0.0.1/tcp/0 --http 127.0.0.1:0")
+        program.write("testnet/imported/genesis.json", program.read("testnet/genesis.json"))
+        program(f"snapshot import {place} testnet/imported")
+        program.start_node("testnet/imported")
+        self.assert_contents(snapshot, "testnet/imported", only=("accounts", "space", "validators", "changes"))
+        restored = program(f"restore {place} --dir new --validators 1 --genesis testnet/genesis.json")
+        self.assertEqual(restored["continues"]["root"], snapshot["answers"]["accounts"]["state_root"])
+        self.assert_same(self.expected["carried"], restored["carried"])
+        records = program("query space notes --all --dir new")["records"]
+        self.assert_same(snapshot["answers"]["space notes --all"]["records"], records)
+        self.assert_goes_on("new")
+
+    @for_each_release
+    def test_killed_testnet(self, program, expected):
+        # A node without peers can answer only from its own files.
+        for contents in expected["killed"]:
+            node = program.start_node(contents["node"])
+            self.assert_contents(contents)
+            stop(node)
+        program("testnet --detach")
+        for id in expected["waiting"]:
+            self.assert_commits(id)
+        self.assert_goes_on()
+        self.assert_contents(expected["snapshot"])
+        # It was signed before the switch.
+        self.assertEqual(program("tx send signed.json")["status"], "committed")
+        for index in range(1, 5):
+            self.assertTrue(program(f"verify ledger node{index}")["ok"])
+
+    @for_each_release
+    def test_node_that_follows_one_space(self, program, expected):
+        follower = program.start_node("testnet/node5")
+        self.assert_same(expected["followed"], eventually("it answers", lambda: program("query space notes --all")))
+        for index in range(5):
+            program.start_node(f"testnet/node{index}")
+        for id in expected["waiting"]:
+            self.assert_commits(id)
+        self.assert_goes_on()
+        # A node distrusts the validators that it knew more than 14 days ago.
+        if self.DAYS > 14:
+            stop(follower)
+            program.start_node("testnet/node5", "--trust {height}:{hash}".format(**program("query block latest")))
+        program.reach("testnet/node5", program("snapshot take")["height"])
+        full, partial = (program(f"query space notes --all --node {name}") for name in ("node0", "node5"))
+        self.assertEqual(partial["records"], full["records"])
+
+    @for_each_release
+    def test_saved_copy(self, program, expected):
+        saved = expected["saved"]
+        self.assertEqual(program("testnet load before")["root"], saved["root"])
+        program("testnet down")
+        program("testnet --detach")
+        self.assert_contents(expected["snapshot"])
+        program.reach("testnet/node0", saved["height"])
+        self.assertEqual(program(f"query block {saved['height']} --node node0")["state_root"], saved["root"])
+        program("query record notes later", 3)
+        self.assert_goes_on()
+
+    @for_each_release
+    def test_restored_chain(self, program, expected):
+        program("testnet --detach --dir restored")
+        self.assert_contents(expected["restored"])
+        self.assert_goes_on("restored")
+
+    @for_each_release
+    def test_archive(self, program, expected):
+        self.assert_restores("state.tintype")
+
+    @for_each_release
+    def test_bucket(self, program, expected):
+        program.binary = binary("TINTYPE_S3", "tintype-with-s3")
+        bucket.serve(program)
+        self.assert_restores(bucket.URL)
+        program.start_node("testnet/node0")
+        exported = program(f"snapshot export {expected['snapshot']['height']} {bucket.URL} --node node0")
+        self.assertEqual(exported["chunks_uploaded"], 0)
+
+    @for_each_release
+    def test_keys_and_saved_proofs(self, program, expected):
+        self.assert_same(expected["keys"], program("keys list"))
+        self.assertEqual(program("keys import copy erin.key")["address"], program("keys show erin")["address"])
+        for line, result in (expected["proofs"] | expected["checks"]).items():
+            self.assert_same(result, program(line), line)
+        program.write("false.json", program.read("proof-account.json") | {"balance": 1})
+        program("verify answer false.json", 4)
+
+
+class NextYear(NextDay):
+    DAYS = 366
+
+
+class Comparison(unittest.TestCase):
+    def test_only_new_fields_are_allowed(self):
+        old = {"accounts": [{"balance": 1, "name": None}]}
+        self.assertFalse(list(fixtures.differences(old, old | {"new": 1})))
+        for accounts in ([], old["accounts"] * 2, [{"balance": 1}], [{"balance": 0, "name": None}]):
+            self.assertTrue(list(fixtures.differences(old, {"accounts": accounts})), accounts)

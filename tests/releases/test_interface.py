@@ -1,0 +1,57 @@
+"""Nothing that a release offered to scripts and apps has disappeared."""
+
+import shutil
+import tempfile
+import unittest
+from pathlib import Path
+
+import interface
+from program import ROOT, binary, releases
+from tour import fields
+
+
+class Interface(unittest.TestCase):
+    maxDiff = None
+
+    @classmethod
+    def setUpClass(cls):
+        cls.today = interface.observe(binary(), ROOT)
+
+    def test_nothing_has_disappeared(self):
+        for release in releases(interface.FILE):
+            with self.subTest(release.name):
+                self.assertEqual(interface.lost(interface.load(release), self.today), [])
+
+    def test_each_kind_of_loss_is_noticed_in_each_release(self):
+        samples = {
+            "command tintype testnet add": "--sync=snapshot",
+            "command tintype tx put": "--if-version=",
+            "exit 0: query account alice": ".balance:number",
+            "exit 3: tx transfer alice bob 99999999": ".error.code=insufficient_balance",
+            "route GET /v1/accounts/{}": "?proof",
+            "GET /v1/status": ".height",
+            "error codes": "disk_full",
+            "metrics": "tintype_height:gauge",
+            "configuration": "sync.trust",
+        }
+        for old in map(interface.load, releases(interface.FILE)):
+            for subject, name in samples.items():
+                others = {other: names for other, names in self.today.items() if other != subject}
+                self.assertIn(subject, interface.lost(old, others))
+                self.assertIn(
+                    f"{subject}: {name}", interface.lost(old, others | {subject: self.today[subject] - {name}})
+                )
+
+    def test_a_changed_field_is_noticed(self):
+        old = {"answer": set(fields({"nodes": [{"height": 1}]}))}
+        for nodes in (None, [], [{"block": 1}], [{"height": "1"}], [{"height": None}]):
+            self.assertTrue(interface.lost(old, {"answer": set(fields({"nodes": nodes}))}), nodes)
+
+    def test_a_renamed_method_of_a_client_is_noticed(self):
+        with tempfile.TemporaryDirectory() as source:
+            clients = shutil.copytree(ROOT / "node/clients", Path(source, "node/clients"))
+            for file in (clients / "python/tintype/client.py", clients / "javascript/src/client.js"):
+                file.write_text(file.read_text().replace(" history(", " renamed("))
+            renamed = self.today | interface.clients(Path(source))
+        lost = {name for old in map(interface.load, releases(interface.FILE)) for name in interface.lost(old, renamed)}
+        self.assertLessEqual({"python Client: history", "javascript Client: history"}, lost)

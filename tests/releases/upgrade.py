@@ -1,0 +1,190 @@
+"""Upgrades four validators of a release to today's program under load, and checks that nothing is lost."""
+
+import argparse
+import subprocess
+from dataclasses import replace
+from itertools import pairwise
+from pathlib import Path
+from typing import Any
+
+from load import Load
+from program import Program, binary, build, eventually, fetch, sandbox, stop
+
+from tintype import SecretKey
+
+RELEASE = "1807688"
+OLD_PROTOCOL, NEW_PROTOCOL = 5, 6
+VALIDATORS = ("paris", "rome", "oslo", "bern")
+
+
+def step(text: str) -> None:
+    print(f"  {text}", flush=True)
+
+
+class Network:
+    """Nodes as on separate hosts: each has a folder with one key, and its own binary."""
+
+    def __init__(self, new: Program, old_binary: Path) -> None:
+        self.new, self.old = new, replace(new, binary=old_binary)
+        self.first_port = new.reserve_ports()
+        self.processes: dict[str, subprocess.Popen[str]] = {}
+        old = self.old
+        step(f"start four validators of {RELEASE}")
+        for index, name in enumerate(VALIDATORS):
+            self.init(old, name, index)
+        payee, *clients = (old(f"keys add client{index} --dir clients") for index in range(5))
+        accounts = " ".join("--account {name}={address}=100000000".format(**client) for client in clients)
+        old(f"genesis {' '.join(VALIDATORS)} {accounts} --snapshot-interval 50")
+        for name in VALIDATORS:
+            self.processes[name] = old.start_node(name)
+        for name in VALIDATORS:
+            self.wait_until_voting(name)
+        assert self.protocol_at(1) == OLD_PROTOCOL, f"{old_binary} is not the program of {RELEASE}"
+        keys = [SecretKey.load(new.folder / "clients/keys" / client["name"]) for client in clients]
+        self.load = Load(keys, [old.url(name) for name in VALIDATORS], payee["address"])
+        new.cleanup.callback(self.load.abort)
+        self.load.advance()
+        self.first_height = self.height()
+
+    def init(self, program: Program, name: str, index: int) -> None:
+        port = self.first_port + 2 * index
+        others = (self.first_port + 2 * other for other in range(len(VALIDATORS)) if other != index)
+        peers = " ".join(f"--peer /ip4/127.0.0.1/tcp/{other}" for other in others)
+        program(f"init --dir {name} --listen /ip4/127.0.0.1/tcp/{port} --http 127.0.0.1:{port + 1} {peers}")
+
+    def height(self) -> int:
+        return max(int(self.new.status(name)["height"]) for name in self.processes)
+
+    def protocol_at(self, height: int) -> Any:
+        self.new.reach("paris", height)
+        return fetch(f"{self.new.url('paris')}/v1/light/{height}")["header"]["protocol_version"]
+
+    def wait_until_voting(self, name: str) -> None:
+        self.new.reach(name, self.height() + 1)
+        eventually(f"{name} votes", lambda: (status := self.new.status(name))["ready"] and status["voting"])
+
+    def restart(self, name: str, program: Program) -> None:
+        """The chain must go on meanwhile, which needs the votes of all three other validators."""
+        step(f"restart {name} with the {'new' if program is self.new else 'old'} binary")
+        stop(self.processes.pop(name))
+        self.load.advance()
+        self.processes[name] = program.start_node(name)
+        self.wait_until_voting(name)
+        self.load.advance()
+
+    def wait_until_reported(self, node: str, old: set[str], approved: set[str]) -> None:
+        def reports() -> bool:
+            upgrade = self.new(f"query upgrade --dir {node}")
+            validators = upgrade["validators"]
+            assert upgrade["protocol"] == OLD_PROTOCOL and all(v["supports"] for v in validators), upgrade
+            assert {v["name"] for v in validators if v["supports"] < NEW_PROTOCOL} == old, upgrade
+            assert {v["name"] for v in validators if v["approved"]} == approved, upgrade
+            return True
+
+        eventually(f"{node} knows who runs what and who has approved", reports)
+
+    def approve(self, name: str, status: str, options: str = "") -> Any:
+        step(f"approve with the key of {name} {options}".rstrip())
+        answer = self.new(f"tx upgrade {NEW_PROTOCOL} --dir {name} {options}")
+        assert answer["status"] == status and (answer["height"] is None) == (status == "pending"), answer
+        if height := answer["height"]:
+            assert (self.protocol_at(height - 1), self.protocol_at(height)) == (OLD_PROTOCOL, NEW_PROTOCOL)
+            step(f"protocol {NEW_PROTOCOL} applies from block {height}")
+        self.load.advance()
+        return height
+
+    def assert_refused(self, name: str, code: str) -> None:
+        answer = self.new(f"tx upgrade {NEW_PROTOCOL} --dir {name}", 3)
+        assert answer["error"]["code"] == code, answer
+
+    def join(self, name: str, switch: int) -> None:
+        step(f"join {name} from a snapshot")
+        new = self.new
+        eventually(
+            "all validators have a snapshot of the new protocol",
+            lambda: all((new.status(node)["snapshot"] or {"height": 0})["height"] >= switch for node in VALIDATORS),
+        )
+        self.init(new, name, len(self.processes))
+        new.write(f"{name}/genesis.json", new.read("genesis.json"))
+        new.configure(name, 'mode = "auto"', 'mode = "snapshot"')
+        self.processes[name] = new.start_node(name)
+        new.reach(name, self.height() + 1)
+        origin = new.status(name)["origin"]
+        assert origin["from"] != "genesis" and origin["height"] >= switch, origin
+
+    def verify(self) -> None:
+        step("verify the roots, the ledgers, and everything that was acknowledged")
+        new, load = self.new, self.load
+        load.finish()
+        last = self.height()
+        for name in self.processes:
+            new.reach(name, last)
+        roots = new(f"verify roots --dir . --height {last}")
+        assert [node["root"] for node in roots["nodes"]] == [roots["root"]] * len(self.processes), roots
+        new("verify chain --dir .")
+        blocks = [fetch(f"{new.url('paris')}/v1/blocks/{height}") for height in range(1, last + 1)]
+        load.assert_in_blocks(blocks)
+        for name in self.processes:
+            load.assert_in_state(new, name)
+            ledger = new(f"verify ledger {name} --dir .")
+            assert ledger["ok"] and ledger["to"] >= last, ledger
+            assert name not in VALIDATORS or ledger["executed_from"] == 1, ledger
+        new.assert_no_damage()
+        gap_ms, height = max((b["time"] - a["time"], b["height"]) for a, b in pairwise(blocks[self.first_height :]))
+        step(f"{len(load.accepted)} transactions acknowledged in {last} blocks, none lost")
+        step(f"longest gap between blocks: {gap_ms / 1000:.2f} s, before block {height} (aim: under 2 s)")
+
+
+def one_by_one(network: Network) -> None:
+    """Replace the validators one by one, take two back, and switch"""
+    for name in VALIDATORS:
+        network.restart(name, network.new)
+    network.restart("rome", network.old)
+    network.wait_until_reported("paris", old={"rome"}, approved=set())
+    network.assert_refused("paris", "unsupported_protocol")
+    network.restart("rome", network.new)
+    network.approve("paris", "pending")
+    network.restart("paris", network.old)
+    network.wait_until_reported("rome", old={"paris"}, approved={"paris"})
+    # While bern is down, the old binary must vote from a folder that holds an approval.
+    network.restart("bern", network.new)
+    network.restart("paris", network.new)
+    network.approve("rome", "pending")
+    network.wait_until_reported("oslo", old=set(), approved={"paris", "rome"})
+    switch = network.approve("oslo", "committed")
+    network.new.reach("bern", switch)
+    network.assert_refused("bern", "nothing_to_change")
+    network.join("lima", switch)
+
+
+def left_behind(network: Network) -> None:
+    """Force the switch while one validator has the old binary"""
+    for name in VALIDATORS[:3]:
+        network.restart(name, network.new)
+    network.assert_refused("paris", "unsupported_protocol")
+    network.approve("paris", "pending", "--force")
+    network.approve("rome", "pending", "--force")
+    network.wait_until_reported("oslo", old={"bern"}, approved={"paris", "rome"})
+    switch = network.approve("oslo", "committed", "--force")
+    network.new.reach("paris", switch + 60)
+    assert network.old.status("bern")["height"] < switch, "the old binary accepted a block of the new protocol"
+    network.restart("bern", network.new)
+    # While rome is down, every block needs the vote of bern.
+    network.restart("rome", network.new)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--old", type=Path, help=f"the program of {RELEASE} [default: build it from git]")
+    args = parser.parse_args()
+    new, old = binary(), args.old.resolve() if args.old else build(RELEASE)
+    for scenario in (one_by_one, left_behind):
+        print(scenario.__doc__, flush=True)
+        with sandbox(new) as program:
+            network = Network(program, old)
+            scenario(network)
+            network.verify()
+
+
+if __name__ == "__main__":
+    main()
