@@ -29,6 +29,7 @@ pub mod sender;
 pub mod table;
 pub mod testnet;
 pub mod transaction_text;
+mod version;
 
 use args::Cli;
 use clap::{Parser, error::ErrorKind};
@@ -67,8 +68,7 @@ fn print_parse_result(error: &clap::Error, json: bool) -> ExitCode {
     let text = error.render().to_string();
     match error.kind() {
         ErrorKind::DisplayVersion => {
-            let version = env!("CARGO_PKG_VERSION");
-            out.result(&serde_json::json!({"version": version}), || text.clone());
+            out.result(&version::document(), || text.clone());
             ExitCode::SUCCESS
         }
         ErrorKind::DisplayHelp => {

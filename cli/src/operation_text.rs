@@ -22,8 +22,17 @@ fn record_key(key: &RecordKey) -> String {
     key_text(&key.key, key.key_hex.as_deref().unwrap_or_default())
 }
 
+/// The version that an operation names, if it is the approval of an upgrade.
+pub fn approved_protocol(operation: &Operation) -> Option<u32> {
+    let signed = ledger::transaction::Operation::try_from(operation.clone());
+    signed.ok()?.approved_protocol()
+}
+
 /// One operation, such as `transfer 5 to bob`.
 pub fn describe(operation: &Operation, names: &Names) -> String {
+    if let Some(version) = approved_protocol(operation) {
+        return format!("approve protocol {version}");
+    }
     let name = |address: &Address| {
         let name = names.name_of(address);
         name.unwrap_or_else(|| address.to_string())

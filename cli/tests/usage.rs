@@ -198,7 +198,11 @@ fn nodes_can_be_created_without_a_testnet() {
 fn the_version_is_a_json_field() {
     let document = json(Path::new("."), &["--version"], 0);
     let version = env!("CARGO_PKG_VERSION");
-    assert_eq!(document, serde_json::json!({"version": version}));
+    assert_eq!(document["version"], version);
+    assert_eq!(document["commit"], env!("TINTYPE_BUILD_COMMIT"));
+    assert_eq!(document["chain_protocols"][0], 5);
+    assert_eq!(document["chain_protocols"][1], 6);
+    assert_eq!(document["peer_protocols"][0], 4);
 }
 
 #[test]

@@ -14,6 +14,7 @@ pub mod keys;
 pub mod light;
 pub mod outcome;
 pub mod picture;
+pub mod protocol;
 pub mod state;
 #[cfg(feature = "store")]
 pub mod store;
@@ -21,4 +22,5 @@ pub mod test_chain;
 pub mod transaction;
 pub mod units;
 pub mod untrusted;
+pub mod upgrade;
 pub mod validators;

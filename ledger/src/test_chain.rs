@@ -96,7 +96,7 @@ pub fn committed_block(
 ) -> CommittedBlock {
     let (height, sets) = (executed.state.height(), executed.state.validators());
     let header = Header {
-        protocol_version: PROTOCOL_VERSION,
+        protocol_version: executed.state.protocol_version(),
         chain,
         height,
         round: Round(0),

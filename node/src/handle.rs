@@ -5,7 +5,7 @@
 
 pub use crate::replica::Refusal;
 pub use api_types::{
-    Backfill, ChartSample, Event, Origin, Snapshot, Status, SyncProgress, VotesIncluded,
+    Backfill, ChartSample, Event, Origin, Snapshot, Status, SyncProgress, Upgrade, VotesIncluded,
 };
 use ledger::{
     block::{CertifiedHeader, CommittedBlock},
@@ -187,6 +187,14 @@ pub trait Backend: Send + Sync + 'static {
     }
     /// What a transaction would do in the next block, as far as this node knows. Nothing is sent.
     fn preview(&self, _transaction: Untrusted<SignedTransaction>) -> Result<Preview, Refusal> {
+        Err(Refusal::FollowsSpaces)
+    }
+    /// The protocol version in force, and how far an upgrade is.
+    fn upgrade(&self) -> Result<Upgrade, ReadError> {
+        Err(ReadError::FollowsSpaces)
+    }
+    /// Makes a validator's approval of an upgrade durable, and passes it on.
+    fn approve_upgrade(&self, _approval: Untrusted<SignedTransaction>) -> Result<(), Refusal> {
         Err(Refusal::FollowsSpaces)
     }
     /// The snapshots on this node's disk, newest first.

@@ -7,3 +7,5 @@ mod fair_queue;
 pub mod handle;
 pub mod replica;
 pub mod runtime;
+
+pub use p2p::PROTOCOL_VERSIONS as PEER_PROTOCOLS;

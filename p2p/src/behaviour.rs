@@ -12,6 +12,7 @@ use crate::{
     request_memory::RequestMemory,
     stale_connections::StaleConnections,
     transport,
+    versions::{PROTOCOL_VERSIONS, request_protocol},
 };
 use ledger::hash::ChainId;
 use libp2p::{
@@ -191,17 +192,22 @@ fn behaviour(
         .with_timeout(PING_TIMEOUT);
     // This crate has its own address book. The cache of identify is not limited in the way that is needed.
     let identify = identify::Config::new(protocol_version(chain), keypair.public())
-        .with_agent_version(concat!("tintype/", env!("CARGO_PKG_VERSION")).to_owned())
+        .with_agent_version(config.software.to_agent())
         .with_push_listen_addr_updates(true)
         .with_cache_size(0);
-    let protocol = StreamProtocol::try_from_owned(format!("/{}/request", protocol_version(chain)))
+    let protocols = PROTOCOL_VERSIONS
+        .rev()
+        .map(|version| StreamProtocol::try_from_owned(request_protocol(version, chain)))
+        .collect::<Result<Vec<_>, _>>()
         .map_err(|e| e.to_string())?;
     let requests = request_response::Behaviour::with_codec(
         FrameCodec {
             response_bytes_max: limits.response_bytes_max,
             memory: RequestMemory::default(),
         },
-        [(protocol, request_response::ProtocolSupport::Full)],
+        protocols
+            .into_iter()
+            .map(|protocol| (protocol, request_response::ProtocolSupport::Full)),
         request_response::Config::default()
             .with_request_timeout(limits.request_timeout)
             .with_max_concurrent_streams(REQUEST_STREAMS_MAX),

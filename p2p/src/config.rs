@@ -1,5 +1,6 @@
 //! The configuration of the network.
 
+use crate::versions::Software;
 use ledger::{hash::ChainId, keys::SecretKey};
 use libp2p::Multiaddr;
 use std::time::Duration;
@@ -21,6 +22,8 @@ pub struct Config {
     /// Whether this node subscribes to gossip and forwards it. A node that does not costs its peers no bandwidth. Peers
     /// notice it when it sends requests.
     pub receives_gossip: bool,
+    /// What this node tells its peers about its program.
+    pub software: Software,
     pub limits: Limits,
 }
 
@@ -34,6 +37,7 @@ impl Config {
             advertise: Vec::new(),
             peers: Vec::new(),
             receives_gossip: true,
+            software: Software::default(),
             limits: Limits::default(),
         }
     }

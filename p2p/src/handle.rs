@@ -198,6 +198,15 @@ impl Network {
         if !request.is_bounded() {
             return Err(RequestError::TooLarge);
         }
+        // An older peer would count the request as a fault of this node.
+        if let Some(version) = request.added_in()
+            && !self
+                .peers()
+                .iter()
+                .any(|info| info.peer == peer && info.protocol >= version)
+        {
+            return Err(RequestError::Refused);
+        }
         let encoded = EncodedRequest {
             answer_bytes_max: request.answer_bytes_max(),
             bytes: codec::encode(&WireRequest::Node(request.clone())),

@@ -5,8 +5,10 @@
 //! - **Identity.** A peer is identified by its Ed25519 node key. Noise authenticates it on every connection, so
 //!   [`Peer::public_key`] can be trusted. Peers with any other kind of key are disconnected.
 //! - **One chain.** The chain's id is part of every topic name, of the request protocol's name, and of the protocol
-//!   version in identify messages. A peer of another chain or protocol version is disconnected, and reported as
-//!   [`Event::WrongChain`].
+//!   version in identify messages. A peer of another chain, or without a common version, is disconnected
+//!   and reported as [`Event::WrongChain`].
+//! - **Versions.** Two peers use the highest of the [`PROTOCOL_VERSIONS`] that both speak. A peer
+//!   never gets a request that its version lacks.
 //! - **Connections.** [`Event::Connected`] is sent once a peer is identified as one of this chain and has subscribed to
 //!   gossip, so messages that are published after the event reach the peer. It comes before any other event from that
 //!   peer. `Connected` and [`Event::Disconnected`] alternate, and are never dropped. But if the node processes events
@@ -57,6 +59,7 @@ mod request_memory;
 mod stale_connections;
 mod task;
 mod transport;
+mod versions;
 
 pub use behaviour::{DUPLICATE_CACHE_TIME, VERDICT_TIMEOUT};
 pub use config::{Config, Limits};
@@ -68,12 +71,9 @@ pub use gossip::{Channel, Gossip, GossipId, GossipPermit, PublishOutcome, Verdic
 pub use handle::{Network, Publication};
 pub use libp2p::Multiaddr;
 pub use messages::{
-    BLOCKS_ASKED_MAX, BODIES_ASKED_MAX, BODIES_BYTES_MAX, Payload, Request, Response,
-    SNAPSHOTS_OFFERED_MAX, SnapshotOffer, Status,
+    APPROVALS_SENT_MAX, BLOCKS_ASKED_MAX, BODIES_ASKED_MAX, BODIES_BYTES_MAX, Payload, Request,
+    Response, SNAPSHOTS_OFFERED_MAX, SnapshotOffer, Status,
 };
 pub use metrics::Metrics;
 pub use peer::{Peer, PeerInfo};
-
-/// The version of the protocol and of all its messages. Peers of another version are treated like peers of another
-/// chain.
-pub const PROTOCOL_VERSION: u32 = 4;
+pub use versions::{PROTOCOL_VERSION, PROTOCOL_VERSIONS, Software};

@@ -37,6 +37,47 @@ fn a_network_without_faults_commits_transactions() {
     assert!(report.transactions >= 20, "{report:?}");
 }
 
+#[test]
+fn reports_of_validators_do_not_count_as_transactions() {
+    let idle = World {
+        transactions_per_second: 0,
+        ..World::calm(1)
+    };
+    let report = run(idle, 30).unwrap_or_else(|v| panic!("{v}"));
+    assert!(report.pictures >= 20, "{report:?}");
+    assert_eq!(report.transactions, 0);
+}
+
+#[test]
+fn the_protocol_switches_while_nodes_crash_and_an_outdated_node_continues_once_replaced() {
+    let world = |seed: u64| World {
+        upgrade_at: Some(seed % 7),
+        outdated_node: seed.is_multiple_of(3),
+        nodes: if seed % 5 == 1 { 6 } else { 4 },
+        joining: if seed % 5 == 1 { 2 } else { 0 },
+        malicious: seed % 15 == 2,
+        ..World::rough(80_000 + seed)
+    };
+    let reports = run_all((0..60).map(world), 24);
+    for (seed, report) in (0..).zip(&reports) {
+        let at = report
+            .upgraded_at
+            .unwrap_or_else(|| panic!("seed {seed}: {report:?}"));
+        assert!(
+            seed % 7 < at.0 && at.0 < report.height,
+            "seed {seed}: {report:?}"
+        );
+        assert_eq!(
+            report.programs_replaced,
+            u64::from(world(seed).outdated_node),
+            "seed {seed}"
+        );
+        assert!(report.transactions > 0, "seed {seed}: {report:?}");
+    }
+    let crashes: u64 = reports.iter().map(|r| r.crashes_in_upgrade).sum();
+    assert!(crashes > 300, "only {crashes} crashes around the switch");
+}
+
 /// Each simulation checks the theorem in `docs/pictures.md`. In some of them a validator lies about what waits with it.
 #[test]
 fn pictures_show_what_was_accepted_and_not_yet_committed() {

@@ -6,7 +6,7 @@ use api_types::paths::{
     TRANSACTION,
 };
 pub use api_types::paths::{
-    EVENTS, PARAMETERS, PICTURES, SNAPSHOTS, STATUS, TRANSACTIONS, VALIDATORS,
+    EVENTS, PARAMETERS, PICTURES, SNAPSHOTS, STATUS, TRANSACTIONS, UPGRADE, VALIDATORS,
 };
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use std::fmt::Display;

@@ -27,7 +27,7 @@ Exit codes: 0 success; 1 error; 2 invalid usage; 3 rejected by the ledger, or no
 #[derive(Debug, Parser)]
 #[command(
     name = "tintype",
-    version,
+    version = crate::version::TEXT.as_str(),
     propagate_version = true,
     after_help = FIRST_STEPS,
     max_term_width = 100

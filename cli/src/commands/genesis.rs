@@ -36,6 +36,9 @@ pub struct GenesisArgs {
     /// Number of generated records in the initial state, to test large states
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=Generated::COUNT_MAX))]
     pub entries: Option<u64>,
+    /// Protocol version that the chain begins with
+    #[arg(long, value_name = "N", default_value_t = PROTOCOL_VERSION, value_parser = crate::version::parse_protocol)]
+    pub protocol: u32,
     /// Output file; the genesis is also copied to the given node folders
     #[arg(long, default_value = "genesis.json", value_name = "FILE")]
     pub out: PathBuf,
@@ -58,7 +61,7 @@ pub fn run(context: &Context, args: &GenesisArgs) -> Result {
         parameters.snapshot_interval = interval;
     }
     let genesis = Genesis {
-        protocol_version: PROTOCOL_VERSION,
+        protocol_version: args.protocol,
         chain_name: args.chain_name.clone(),
         time: now(),
         parameters,

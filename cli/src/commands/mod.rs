@@ -17,6 +17,7 @@ pub mod restore;
 pub mod snapshot;
 pub mod testnet;
 pub mod tx;
+mod upgrade;
 pub mod validator;
 pub mod verify;
 

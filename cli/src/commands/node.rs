@@ -5,6 +5,7 @@ use crate::{
     failure::{Failure, Result},
     node_log,
     testnet::lock,
+    version,
 };
 use ::node::config::NodeDir;
 use clap::Args;
@@ -19,6 +20,9 @@ pub struct NodeArgs {
     /// Stop when the lock on FILE is released, which means that the launcher has ended
     #[arg(long, value_name = "FILE", hide = true)]
     pub until_lock_freed: Option<PathBuf>,
+    /// Execute no block of a higher protocol version, as an older program would
+    #[arg(long, value_name = "N", hide = true, value_parser = version::parse_protocol)]
+    pub protocol_max: Option<u32>,
     /// Vote from this height on, although this validator lost its data. Without this option, it first learns a safe height from the other
     /// validators. Danger: if its key has signed votes at this height or above, it signs conflicting ones
     #[arg(long, value_name = "HEIGHT")]
@@ -89,6 +93,8 @@ fn run_node(dir: &NodeDir, args: &NodeArgs) -> Result {
     with_spaces.sync.spaces.extend(args.space.iter().cloned());
     with_spaces.check(&config_file)?;
     let change = |config: &mut ::node::config::Config| {
+        config.software.version = version::with_commit();
+        config.software.chain_protocol = args.protocol_max.unwrap_or(ledger::protocol::NEWEST);
         config.sync.backfill |= backfill;
         config.sync.trust = trust.or(config.sync.trust);
         config.sync.spaces.extend(args.space.iter().cloned());

@@ -95,7 +95,7 @@ impl Chain {
             tree.apply(&[Change { place, op }]).unwrap();
         }
         self.states
-            .push(State::from_tree(state.height(), tree).unwrap());
+            .push(State::from_parts(state.protocol_version(), state.height(), tree).unwrap());
     }
 
     /// The ids of the committed and the failed transaction.

@@ -29,6 +29,7 @@ pub const BLOCK_BYTES_MAX: usize = 20 << 20;
 /// The part of a block that its hash covers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Header {
+    /// The version of the [rules](crate::protocol) under which the block is executed.
     pub protocol_version: u32,
     pub chain: ChainId,
     /// The first block has height 1.

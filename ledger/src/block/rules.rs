@@ -8,8 +8,8 @@
 use super::{Header, transaction_ids_hash};
 use crate::{
     certificate::{Certificate, CertificateError},
-    genesis::PROTOCOL_VERSION,
     hash::{Address, BlockHash, CertificateHash, ChainId, TxId, ValidatorSetHash},
+    protocol::{Rules, UnsupportedProtocol},
     units::{Height, TimestampMs},
     validators::ValidatorSet,
 };
@@ -20,7 +20,7 @@ pub const TIME_MAX: TimestampMs = TimestampMs(1 << 50);
 /// Why a header is invalid at its position in the chain.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HeaderError {
-    #[error("its protocol version is {0}, this chain's is {PROTOCOL_VERSION}")]
+    #[error("it is of {}", UnsupportedProtocol(*.0))]
     Version(u32),
     #[error("it belongs to chain {0:.8}")]
     Chain(ChainId),
@@ -51,12 +51,18 @@ pub enum HeaderError {
     OtherParentCertificate,
     #[error("the parent's certificate: {0}")]
     ParentCertificate(CertificateError),
+    #[error("its time {found} is not later than that of the genesis, {genesis}")]
+    BeforeGenesis {
+        found: TimestampMs,
+        genesis: TimestampMs,
+    },
 }
 
 /// The position in the chain that a header is checked against.
 #[derive(Clone, Copy, Debug)]
 pub struct HeaderContext<'a> {
     pub chain: &'a ChainId,
+    pub genesis_time: TimestampMs,
     /// The header of the previous block; `None` for the first block.
     pub parent: Option<&'a Header>,
     /// The validators who vote at this height.
@@ -74,6 +80,12 @@ impl HeaderContext<'_> {
     ) -> Result<(), HeaderError> {
         header.check_alone(self.chain)?;
         header.check_after(self.parent)?;
+        let rules =
+            Rules::of(header.protocol_version).map_err(|error| HeaderError::Version(error.0))?;
+        let (found, genesis) = (header.time, self.genesis_time);
+        if rules.first_block_follows_genesis && self.parent.is_none() && found <= genesis {
+            return Err(HeaderError::BeforeGenesis { found, genesis });
+        }
         header.check_proposer(self.voters)?;
         header.check_parent_certificate(parent_certificate)?;
         if let (Some(parent), Some(certificate)) = (self.parent, parent_certificate) {
@@ -88,7 +100,7 @@ impl HeaderContext<'_> {
 impl Header {
     /// Checks what does not depend on the position in the chain.
     pub fn check_alone(&self, chain: &ChainId) -> Result<(), HeaderError> {
-        if self.protocol_version != PROTOCOL_VERSION {
+        if Rules::of(self.protocol_version).is_err() {
             return Err(HeaderError::Version(self.protocol_version));
         }
         if self.chain != *chain {

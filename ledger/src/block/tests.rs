@@ -114,6 +114,7 @@ fn check_changed(
     change(&mut child, &mut beside);
     let set = set();
     let standing = HeaderContext {
+        genesis_time: TimestampMs(0),
         chain: &CHAIN,
         parent: Some(&parent),
         voters: &set,

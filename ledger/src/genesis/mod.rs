@@ -4,13 +4,14 @@ use crate::{
     codec,
     hash::{Address, BlockHash, ChainId, Domain, Hash, Hasher, StateRoot, hash},
     keys::PublicKey,
+    protocol::{self, Rules, UnsupportedProtocol},
     units::{Amount, Height, Power, TimestampMs},
     validators::{Validator, ValidatorSet, ValidatorSetError},
 };
 use serde::{Deserialize, Serialize};
 
-/// The protocol version of this program. A genesis with another version is refused.
-pub const PROTOCOL_VERSION: u32 = 5;
+/// The newest protocol version of this program. [`protocol`] lists all that it supports.
+pub const PROTOCOL_VERSION: u32 = protocol::NEWEST;
 /// The most bytes that the name of a chain, an account or a validator may have.
 pub const NAME_BYTES_MAX: usize = 64;
 
@@ -35,7 +36,8 @@ pub struct Parameters {
     /// The number of blocks from one snapshot to the next.
     pub snapshot_interval: u64,
     /// The price of a new account, space or record. The entry keeps the deposit, and a record's deposit is returned when the
-    /// record is deleted. So an attacker who fills the state runs out of money first.
+    /// record is deleted. So an attacker who fills the state runs out of money first. A large record
+    /// can cost a multiple, see [`Rules::record_deposit`].
     pub entry_deposit: Amount,
 }
 
@@ -167,6 +169,7 @@ impl Generated {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Genesis {
+    /// The version with which the chain begins. An upgrade does not change it.
     pub protocol_version: u32,
     pub chain_name: String,
     /// The creation time. The first block has a later time.
@@ -204,7 +207,7 @@ pub enum GenesisError {
     #[error("not a valid genesis: {0}")]
     Malformed(String),
     #[error(
-        "the genesis is for protocol version {0}, this program supports {PROTOCOL_VERSION}: use a program of that version, or create a new chain"
+        "the genesis is for {}", UnsupportedProtocol(*.0)
     )]
     Version(u32),
     #[error("the parameter {name} is {value}, allowed are {min} to {max}")]
@@ -253,7 +256,7 @@ impl Genesis {
             protocol_version: u32,
         }
         if let Ok(Versioned { protocol_version }) = serde_json::from_slice(bytes)
-            && protocol_version != PROTOCOL_VERSION
+            && Rules::of(protocol_version).is_err()
         {
             return Err(GenesisError::Version(protocol_version));
         }
@@ -275,9 +278,7 @@ impl Genesis {
 
     /// Checks everything that a chain relies on.
     pub fn check(&self) -> Result<(), GenesisError> {
-        if self.protocol_version != PROTOCOL_VERSION {
-            return Err(GenesisError::Version(self.protocol_version));
-        }
+        self.rules()?;
         self.parameters.check()?;
         let names = std::iter::once(&self.chain_name)
             .chain(self.accounts.iter().map(|a| &a.name))
@@ -306,6 +307,11 @@ impl Genesis {
         }
         self.validator_set()?;
         self.check_generated()
+    }
+
+    /// The rules with which the chain begins.
+    pub fn rules(&self) -> Result<Rules, GenesisError> {
+        Rules::of(self.protocol_version).map_err(|error| GenesisError::Version(error.0))
     }
 
     fn check_generated(&self) -> Result<(), GenesisError> {

@@ -1,7 +1,7 @@
 //! Verifies a header far ahead of a trusted validator set ("skipping verification").
 //!
 //! # What is checked
-//! 1. The header belongs to this chain and protocol, and names the hash of the validator set that came with it.
+//! 1. The header belongs to this chain and a supported protocol, and names the hash of the validator set that came with it.
 //! 2. The certificate is for this header, and its signers have more than 2/3 of that set's power.
 //! 3. Signers with more than 1/3 of the *trusted* set's power are among them. So at least one correct validator that was trusted
 //!    already vouches for the header, and with it for the new set. If both sets are the same, this follows from 2.
@@ -16,8 +16,8 @@
 use crate::{
     block::CertifiedHeader,
     certificate::CertificateError,
-    genesis::PROTOCOL_VERSION,
     hash::{BlockHash, ChainId, ValidatorSetHash},
+    protocol::{Rules, UnsupportedProtocol},
     units::{Height, Power, TimestampMs},
     validators::ValidatorSet,
 };
@@ -28,7 +28,7 @@ pub enum LightError {
     #[error("the header belongs to chain {found}, expected {expected}")]
     OtherChain { found: ChainId, expected: ChainId },
     #[error(
-        "the header is of protocol version {0}, this program supports {PROTOCOL_VERSION}; use a program of that version"
+        "the header is of {}", UnsupportedProtocol(*.0)
     )]
     OtherProtocol(u32),
     #[error("height 0 is the genesis, which has no block")]
@@ -103,7 +103,7 @@ pub fn verify_alone(
             expected: *chain,
         });
     }
-    if header.protocol_version != PROTOCOL_VERSION {
+    if Rules::of(header.protocol_version).is_err() {
         return Err(LightError::OtherProtocol(header.protocol_version));
     }
     if header.height == Height::GENESIS {

@@ -8,6 +8,7 @@ pub mod entries;
 mod execute;
 mod generated;
 pub mod places;
+mod read;
 mod subjects;
 mod successor;
 pub mod tree;
@@ -15,23 +16,25 @@ mod view;
 
 pub use crate::outcome::{Code, Outcome};
 pub use execute::{EntryChange, ExecutedBlock, Execution, Inadmissible, InvalidBlock, Preview};
+pub use read::UnreadableEntry;
 pub use subjects::subjects;
-pub use view::StateView;
+pub use view::{StateView, ViewError};
 
 use crate::{
+    block::Header,
     codec,
     genesis::{Generated, Genesis, GenesisError, Parameters},
     hash::{Address, StateRoot},
     picture::{self, Pictures, WaitingReport},
+    protocol::{Rules, UnsupportedProtocol},
     units::{Amount, Height},
+    upgrade::UpgradeContext,
     validators::ValidatorSet,
 };
-use entries::{Account, Entry, KEY_BYTES_MAX, Key, Record, Space, ValidatorSets};
+use entries::{Account, Entry, Space, ValidatorSets};
+use read::read;
 use std::sync::Arc;
-use tree::{Change, EntryRef, Op, Place, Tree};
-
-/// The most bytes that the encoded value of an entry may have: the largest record, or the largest validator sets.
-const VALUE_BYTES_MAX: usize = 1 << 20;
+use tree::{Change, Op, Place, Tree};
 
 /// A node that reports waiting transactions may be this many blocks ahead.
 const AHEAD_MAX: u64 = 10;
@@ -40,6 +43,8 @@ const AHEAD_MAX: u64 = 10;
 #[derive(Clone, Debug)]
 pub struct State {
     height: Height,
+    /// Not in the tree: the header that certifies the root also certifies the version.
+    rules: Rules,
     tree: Tree,
     parameters: Parameters,
     validators: Arc<ValidatorSets>,
@@ -47,10 +52,16 @@ pub struct State {
     snapshot_height: Height,
 }
 
-/// The tree lacks an entry that every state has, or the entry cannot be decoded.
+/// Why this program cannot use a tree as a state.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the tree is not a valid state: its {0} are missing or unreadable")]
-pub struct InvalidStateTree(&'static str);
+pub enum InvalidStateTree {
+    #[error("the tree is not a valid state: its {0} are missing")]
+    Missing(&'static str),
+    #[error(transparent)]
+    Unreadable(#[from] UnreadableEntry),
+    #[error("the state is of {0}")]
+    Protocol(#[from] UnsupportedProtocol),
+}
 
 impl State {
     /// The initial state of a chain, at height 0.
@@ -109,6 +120,7 @@ impl State {
         let (parameters, validators) = (genesis.parameters, Arc::new(sets));
         Ok(Self {
             height: Height::GENESIS,
+            rules: genesis.rules()?,
             tree,
             parameters,
             validators,
@@ -116,13 +128,31 @@ impl State {
         })
     }
 
-    /// The state in a verified tree after the block at `height`.
+    /// The state in a verified tree after the block with this header.
+    pub fn after(header: &Header, tree: Tree) -> Result<Self, InvalidStateTree> {
+        Self::from_parts(header.protocol_version, header.height, tree)
+    }
+
+    /// The state in a verified tree of protocol version 5.
+    #[deprecated(note = "use `State::after`, which takes the protocol version from the header")]
     pub fn from_tree(height: Height, tree: Tree) -> Result<Self, InvalidStateTree> {
-        let parameters = read::<Parameters>(&tree, &()).ok_or(InvalidStateTree("parameters"))?;
-        let validators = read::<ValidatorSets>(&tree, &()).ok_or(InvalidStateTree("validators"))?;
-        let pictures = read::<Pictures>(&tree, &());
+        Self::from_parts(5, height, tree)
+    }
+
+    /// The state in a verified tree after a block of this protocol version and height.
+    pub fn from_parts(
+        protocol_version: u32,
+        height: Height,
+        tree: Tree,
+    ) -> Result<Self, InvalidStateTree> {
+        use InvalidStateTree::Missing;
+        let rules = Rules::of(protocol_version)?;
+        let parameters = read::<Parameters>(&tree, &())?.ok_or(Missing("parameters"))?;
+        let validators = read::<ValidatorSets>(&tree, &())?.ok_or(Missing("validators"))?;
+        let pictures = read::<Pictures>(&tree, &())?;
         Ok(Self {
             height,
+            rules,
             tree,
             parameters,
             validators: Arc::new(validators),
@@ -157,9 +187,18 @@ impl State {
         &self.validators.next
     }
 
-    /// The pictures of the waiting transactions. `None` before the first snapshot height.
-    pub fn pictures(&self) -> Option<Pictures> {
-        read(&self.tree, &())
+    /// The version of the protocol under which this state was reached.
+    pub const fn protocol_version(&self) -> u32 {
+        self.rules.version
+    }
+
+    /// The next block, as far as approvals of an upgrade depend on it.
+    pub fn upgrade_context(&self) -> UpgradeContext<'_> {
+        UpgradeContext {
+            height: self.height.next(),
+            in_force: self.rules.version,
+            voters: self.next_validators(),
+        }
     }
 
     /// Whether a node's report of waiting transactions can be in one of the next blocks. The node may be ahead of this state.
@@ -169,13 +208,13 @@ impl State {
             return pictures.is_some_and(|pictures| {
                 let newest = &pictures.newest;
                 newest.accepts(node, report, self.height.next())
-                    && (newest.has_validator(node) || self.account(node).is_some())
+                    && (newest.has_validator(node) || self.has_account(node))
             });
         }
         let blocks_ahead = report.height.0.saturating_sub(self.height.0);
         let is_validator = self.next_validators().get(node).is_some();
         let is_page = (report.page as usize) < picture::pages_max(is_validator);
-        let may_report = is_validator || self.account(node).is_some();
+        let may_report = is_validator || self.has_account(node);
         is_page && blocks_ahead <= AHEAD_MAX && may_report
     }
 
@@ -187,48 +226,6 @@ impl State {
     /// Whether all nodes take a snapshot of this state.
     pub fn is_at_snapshot_height(&self) -> bool {
         self.height == self.snapshot_height && self.height != Height::GENESIS
-    }
-
-    /// The sum of all balances and deposits. No transaction changes it. Reads the whole state.
-    pub fn supply(&self) -> u128 {
-        let money = |entry: EntryRef<'_>| -> Option<u64> {
-            let value = entry.value;
-            Some(
-                match codec::decode_unchecked(entry.key, KEY_BYTES_MAX).ok()? {
-                    Key::Account(_) => {
-                        let account: Account =
-                            codec::decode_unchecked(value, VALUE_BYTES_MAX).ok()?;
-                        account.balance.0.saturating_add(account.deposit.0)
-                    }
-                    Key::Space(_) => {
-                        codec::decode_unchecked::<Space>(value, VALUE_BYTES_MAX)
-                            .ok()?
-                            .deposit
-                            .0
-                    }
-                    Key::Record { .. } => {
-                        codec::decode_unchecked::<Record>(value, VALUE_BYTES_MAX)
-                            .ok()?
-                            .deposit
-                            .0
-                    }
-                    _ => 0,
-                },
-            )
-        };
-        self.tree.iter().filter_map(money).map(u128::from).sum()
-    }
-
-    pub fn account(&self, address: &Address) -> Option<Account> {
-        read(&self.tree, address)
-    }
-
-    pub fn space(&self, name: &str) -> Option<Space> {
-        read(&self.tree, name)
-    }
-
-    pub fn record(&self, space: &str, key: &[u8]) -> Option<Record> {
-        read(&self.tree, &(space.to_owned(), key.to_vec()))
     }
 }
 
@@ -245,20 +242,4 @@ fn apply(mut tree: Tree, changes: &[Change<'_>]) -> Tree {
     tree.apply(changes)
         .expect("entries within the tree's limits");
     tree
-}
-
-fn read<E: Entry>(tree: &Tree, name: &E::Name) -> Option<E> {
-    read_at(tree, &E::key(name), &E::key(name).place())
-}
-
-fn read_at<E: Entry>(tree: &Tree, key: &Key, place: &Place) -> Option<E> {
-    decoded(tree.get(place)?, key)
-}
-
-/// The names of two spaces can have the same place. Only the key shows which one the entry belongs to.
-fn decoded<E: Entry>(entry: EntryRef<'_>, key: &Key) -> Option<E> {
-    if entry.key != key.encode() {
-        return None;
-    }
-    codec::decode_unchecked(entry.value, VALUE_BYTES_MAX).ok()
 }

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 pub fn subjects(transaction: &Transaction, outcome: &Outcome) -> BTreeSet<Key> {
     let sender = Key::Account(transaction.sender.address());
     let mut subjects = BTreeSet::from([sender]);
-    if *outcome != Outcome::APPLIED {
+    if *outcome != Outcome::APPLIED || transaction.approved_protocol().is_some() {
         return subjects;
     }
     for operation in &transaction.operations {

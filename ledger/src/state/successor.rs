@@ -16,6 +16,9 @@ use std::{collections::BTreeMap, sync::Arc};
 impl State {
     /// This state with other validators, for a new network. Everything else stays as it is, except that accounts in `funded` get these
     /// amounts in addition, that the old network's pictures are removed, and that only `impersonator` may act as other accounts.
+    ///
+    /// # Panics
+    /// If one of these accounts does not decode. [`State::checked_supply`] rules that out.
     pub fn for_new_network(
         &self,
         validators: ValidatorSet,
@@ -55,6 +58,7 @@ impl State {
         changes.extend(removals);
         Self {
             height: self.height,
+            rules: self.rules,
             tree: apply(self.tree.clone(), &changes),
             parameters: self.parameters,
             validators: Arc::new(sets),

@@ -1,8 +1,9 @@
 //! A read-only view of a state that may have only some of its entries, on a node that follows only some spaces.
 
 use super::{
-    State, decoded,
+    State,
     entries::Entry,
+    read::{UnreadableEntry, decoded},
     tree::{NotStored, PartialTree},
 };
 use crate::{hash::StateRoot, units::Height};
@@ -12,6 +13,15 @@ use crate::{hash::StateRoot, units::Height};
 pub struct StateView {
     height: Height,
     tree: PartialTree,
+}
+
+/// Why a view can neither return an entry nor say that there is none.
+#[derive(Debug, thiserror::Error)]
+pub enum ViewError {
+    #[error(transparent)]
+    NotStored(#[from] NotStored),
+    #[error(transparent)]
+    Unreadable(#[from] UnreadableEntry),
 }
 
 impl StateView {
@@ -35,11 +45,11 @@ impl StateView {
         &self.tree
     }
 
-    /// An entry, or `None` if it does not exist. Fails if this node does not store that part of the state.
-    pub fn entry<E: Entry>(&self, name: &E::Name) -> Result<Option<E>, NotStored> {
+    /// An entry, or `None` if it does not exist.
+    pub fn entry<E: Entry>(&self, name: &E::Name) -> Result<Option<E>, ViewError> {
         let key = E::key(name);
         let entry = self.tree.get(&key.place())?;
-        Ok(entry.and_then(|entry| decoded(entry, &key)))
+        Ok(decoded(entry, &key)?)
     }
 }
 

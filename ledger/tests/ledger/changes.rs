@@ -30,7 +30,12 @@ fn approve(parent: &State, approvers: &[u8], proposal: &Proposal) -> (State, Vec
 
 /// The same state, as if many empty blocks had followed.
 fn at(height: u64, state: &State) -> State {
-    State::from_tree(Height(height), state.tree().clone()).unwrap()
+    State::from_parts(
+        state.protocol_version(),
+        Height(height),
+        state.tree().clone(),
+    )
+    .unwrap()
 }
 
 /// The initial state of the sample genesis, which has the validators 1 to 4, each with power 1.

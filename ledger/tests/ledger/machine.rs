@@ -264,7 +264,8 @@ fn is_sound(state: &State) -> Result<(), TestCaseError> {
         "{:?}",
         state.parameters()
     );
-    let again = State::from_tree(
+    let again = State::from_parts(
+        state.protocol_version(),
         state.height(),
         Tree::build(state.tree().iter()).expect("in order"),
     );
@@ -411,7 +412,7 @@ proptest! {
                         Inadmissible::StaleNonce { .. } => step.nonce_off < 0,
                         Inadmissible::FutureNonce { .. } => step.nonce_off > 0,
                         Inadmissible::Expired { .. } => step.expired,
-                        Inadmissible::Report(_) => false,
+                        Inadmissible::Report(_) | Inadmissible::Unreadable(_) => false,
                     };
                     prop_assert!(expected, "{}: {:?}", why, step);
                 }
@@ -460,7 +461,7 @@ proptest! {
         prop_assert_eq!(interrupted.state.root(), block.header.state_root);
         prop_assert_eq!(interrupted.transactions_root(), block.header.transactions_root);
         let tree = Tree::build(parent.tree().iter()).map_err(violation)?;
-        let rebuilt = State::from_tree(parent.height(), tree).map_err(violation)?;
+        let rebuilt = State::from_parts(parent.protocol_version(), parent.height(), tree).map_err(violation)?;
         let run = Execution::run(&rebuilt, &block).map_err(violation)?;
         prop_assert_eq!(run.outcomes, interrupted.outcomes);
 

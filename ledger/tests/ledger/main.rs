@@ -21,4 +21,6 @@ mod pictures;
 mod roots;
 mod samples;
 mod signed;
+mod unreadable;
+mod upgrades;
 mod vectors;

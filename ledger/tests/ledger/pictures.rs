@@ -40,7 +40,12 @@ fn a_snapshot_is_taken_at_each_interval_and_on_request() {
     let regular = after(second, 89);
     assert_eq!(regular.last_snapshot_height(), Height(100));
     // A node that starts from a snapshot finds the height in the tree.
-    let restored = State::from_tree(regular.height(), regular.tree().clone()).unwrap();
+    let restored = State::from_parts(
+        regular.protocol_version(),
+        regular.height(),
+        regular.tree().clone(),
+    )
+    .unwrap();
     assert!(restored.is_at_snapshot_height());
 }
 

@@ -4,7 +4,7 @@ use ledger::{
     block::{Header, UnverifiedBlock},
     certificate::{BlockProposal, Certificate, Vote, VoteKind},
     envelope::{Attestation, AttestedRoot, Envelope},
-    genesis::{Genesis, PROTOCOL_VERSION, Parameters},
+    genesis::{Genesis, Parameters},
     hash::{
         Address, BlockHash, CertificateHash, ChainId, StateRoot, TransactionIdsHash,
         TransactionsRoot, TxId,
@@ -114,7 +114,7 @@ pub fn attestation() -> Attestation {
 
 pub fn header() -> Header {
     Header {
-        protocol_version: PROTOCOL_VERSION,
+        protocol_version: 5,
         chain: CHAIN,
         height: Height(258),
         round: Round(2),
@@ -171,6 +171,7 @@ pub fn proposal() -> BlockProposal {
 pub fn genesis() -> Genesis {
     let accounts = vec![alice(&key(20), 1_000_000)];
     Genesis {
+        protocol_version: 5,
         time: TimestampMs(1_700_000_000_000),
         ..test_chain::genesis("sample", &voters(), accounts)
     }

@@ -14,6 +14,7 @@ mod state_entries;
 mod states;
 mod sync;
 mod transactions;
+mod upgrade;
 
 pub use events::{Alarm, BlockEvent, Event, Lagged};
 pub use lists::{Accounts, ListedAccount, ListedSpace, SpaceSummary, Spaces};
@@ -29,6 +30,7 @@ pub use sync::{Backfill, Origin, SyncProgress};
 pub use transactions::{
     DryRun, PendingTransactions, Submission, TransactionAnswer, TransactionStatusKind,
 };
+pub use upgrade::{Upgrade, UpgradeApproval, UpgradeValidator};
 
 use ledger::{
     block::Header,

@@ -29,6 +29,8 @@ pub const RECORDS: &str = "/v1/spaces/{space}/records";
 pub const RECORD: &str = "/v1/spaces/{space}/records/{key}";
 pub const VALIDATORS: &str = "/v1/validators";
 pub const PARAMETERS: &str = "/v1/parameters";
+/// The protocol version and the approvals of a newer one. `POST` adds an approval.
+pub const UPGRADE: &str = "/v1/upgrade";
 /// By the height, the hash, a prefix of the hash, or `latest`.
 pub const BLOCK: &str = "/v1/blocks/{name}";
 /// A block's header with everything that a light client needs, by the same names as [`BLOCK`].

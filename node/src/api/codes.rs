@@ -7,6 +7,7 @@ use axum::http::StatusCode;
 use ledger::{
     state::{Code, Inadmissible},
     transaction::TransactionError,
+    upgrade::UpgradeError,
 };
 
 /// A stable error code with its HTTP status and advice.
@@ -27,6 +28,7 @@ pub(super) const fn refusal(refusal: &Refusal) -> ErrorCode {
     match refusal {
         Refusal::Invalid(error) => transaction(error),
         Refusal::Inadmissible(reason) => inadmissible(reason),
+        Refusal::Upgrade(error) => upgrade(error),
         Refusal::NonceTaken { .. } => code(
             StatusCode::CONFLICT,
             "nonce_taken",
@@ -75,6 +77,29 @@ pub(super) const fn refusal(refusal: &Refusal) -> ErrorCode {
     }
 }
 
+/// The code for the approval of an upgrade that does not count.
+const fn upgrade(error: &UpgradeError) -> ErrorCode {
+    let (name, help) = match error {
+        UpgradeError::NotAnApproval | UpgradeError::NoQuorum => (
+            "not_an_approval",
+            "create one with `tintype tx upgrade --sign-only`",
+        ),
+        UpgradeError::Unsupported(_) => (
+            "unsupported_protocol",
+            "replace the program of this node first",
+        ),
+        UpgradeError::NotNewer { .. } => (
+            "nothing_to_change",
+            "a chain never returns to an older version",
+        ),
+        UpgradeError::NotAValidator(_) => ("not_a_validator", "only a validator can approve this"),
+        UpgradeError::Expired { .. } => {
+            ("expired", "sign it again with a later `last_valid` height")
+        }
+    };
+    code(StatusCode::CONFLICT, name, help)
+}
+
 /// The code for a transaction that cannot be in the next block.
 const fn inadmissible(reason: &Inadmissible) -> ErrorCode {
     match reason {
@@ -98,6 +123,11 @@ const fn inadmissible(reason: &Inadmissible) -> ErrorCode {
             StatusCode::CONFLICT,
             "report_refused",
             "validators report by themselves, once for each snapshot height",
+        ),
+        Inadmissible::Unreadable(_) => code(
+            StatusCode::INTERNAL_SERVER_ERROR,
+            "unreadable_state",
+            "use another node, and check the version of this node's program",
         ),
         Inadmissible::Expired { .. } => code(
             StatusCode::CONFLICT,

@@ -10,7 +10,7 @@ use axum::{
     http::{HeaderValue, StatusCode, header},
     response::{IntoResponse, Response},
 };
-use ledger::state::tree::NotStored;
+use ledger::state::{ViewError, tree::NotStored};
 
 /// A failed request: the status and the document it is answered with.
 #[derive(Debug)]
@@ -140,6 +140,15 @@ impl From<NotStored> for ApiError {
             message,
             help,
         )
+    }
+}
+
+impl From<ViewError> for ApiError {
+    fn from(error: ViewError) -> Self {
+        match error {
+            ViewError::NotStored(part) => part.into(),
+            ViewError::Unreadable(entry) => (&Refusal::Inadmissible(entry.into())).into(),
+        }
     }
 }
 

@@ -40,6 +40,7 @@ mod states;
 #[cfg(test)]
 mod tests;
 mod transactions;
+mod upgrade;
 pub use api_types as types;
 
 pub use server::serve;

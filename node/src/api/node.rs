@@ -49,6 +49,9 @@ fn why_not_ready(status: &types::Status) -> String {
     }
     match (&status.alarm, &status.sync) {
         (Some(alarm), _) => format!("the node disagrees with the chain: {alarm}"),
+        (None, sync) if !status.problems.is_empty() && !sync.as_ref().is_some_and(is_snapshot) => {
+            status.problems.join(". ")
+        }
         (None, Some(sync)) => {
             let (done, total) = (sync.chunks_done, sync.chunks_total);
             format!(

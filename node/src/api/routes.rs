@@ -2,7 +2,7 @@
 
 use super::{
     Api, blocks, error::ApiError, events, explorer, guard, history, lists, node, pending, pictures,
-    query, records, snapshots, states, transactions, types,
+    query, records, snapshots, states, transactions, types, upgrade,
 };
 use axum::{
     Extension, Router,
@@ -78,6 +78,7 @@ pub(super) fn router(api: Api) -> Router {
     // A body may arrive slowly, and must not count as a request in progress until it is complete.
     let submit = OpenApiRouter::new()
         .routes(routes!(transactions::submit))
+        .routes(routes!(upgrade::approve))
         .route_layer(from_fn(guard::limit_time));
     let limited = OpenApiRouter::new()
         .routes(routes!(openapi))
@@ -96,6 +97,7 @@ pub(super) fn router(api: Api) -> Router {
         .routes(routes!(history::record))
         .routes(routes!(query::validators))
         .routes(routes!(query::parameters))
+        .routes(routes!(upgrade::show))
         .routes(routes!(blocks::block))
         .routes(routes!(blocks::light))
         .routes(routes!(blocks::root))

@@ -139,7 +139,7 @@ pub fn verify_ledger(dir: &NodeDir, progress: &dyn Fn(u64, u64)) -> Result<Repor
     };
     let mut audit = Audit {
         chain: genesis.chain_id(),
-        verifier: ChainVerifier::from_genesis(genesis.chain_id(), state),
+        verifier: ChainVerifier::from_genesis(genesis.chain_id(), genesis.time, state),
         report: Report::default(),
         log,
         snapshots,

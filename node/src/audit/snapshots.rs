@@ -96,7 +96,7 @@ impl VerifiedSnapshots {
             .inspector
             .load(manifest)
             .map_err(|e| e.to_string())
-            .and_then(|tree| State::from_tree(height, tree).map_err(|e| e.to_string()))
+            .and_then(|tree| State::after(manifest.header(), tree).map_err(|e| e.to_string()))
             .and_then(|state| {
                 // Verified chunks of a verified manifest cannot have another root, unless there is a bug.
                 let (found, expected) = (state.root(), manifest.root());

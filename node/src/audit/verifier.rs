@@ -6,7 +6,7 @@ use ledger::{
     hash::{BlockHash, ChainId, Hash, ValidatorSetHash},
     state::{Execution, State},
     store::BlockRecord,
-    units::Height,
+    units::{Height, TimestampMs},
     untrusted::Untrusted,
     validators::ValidatorSet,
 };
@@ -66,8 +66,8 @@ impl BlockContent {
 
 /// What is known about the blocks before the next one.
 enum Previous {
-    /// The next block is the first of the chain.
-    Genesis,
+    /// The next block is the first of the chain, whose genesis has this time.
+    Genesis(TimestampMs),
     /// The previous block is not available.
     Unknown,
     Block(Box<Header>),
@@ -89,10 +89,10 @@ pub(super) struct ChainVerifier {
 
 impl ChainVerifier {
     /// Starts at height 1, with the state of the genesis.
-    pub(super) fn from_genesis(chain: ChainId, state: State) -> Self {
+    pub(super) fn from_genesis(chain: ChainId, time: TimestampMs, state: State) -> Self {
         Self {
             next: Height::GENESIS.next(),
-            previous: Previous::Genesis,
+            previous: Previous::Genesis(time),
             executed_from: Some(Height::GENESIS.next()),
             state: Some(state),
             ..Self::without_state(chain, Height::GENESIS.next(), vec![])
@@ -204,9 +204,14 @@ impl ChainVerifier {
         let voters = state.next_validators();
         let standing = HeaderContext {
             chain: &self.chain,
+            genesis_time: match self.previous {
+                Previous::Genesis(time) => time,
+                // Only the first block is compared with it.
+                Previous::Block(_) | Previous::Unknown => TimestampMs(0),
+            },
             parent: match &self.previous {
                 Previous::Block(parent) => Some(parent),
-                Previous::Genesis | Previous::Unknown => None,
+                Previous::Genesis(_) | Previous::Unknown => None,
             },
             voters,
             parent_voters: &state.validators().current,
@@ -291,7 +296,7 @@ impl ChainVerifier {
                 // The parent was already counted as a block with unknown validators.
                 None => Ok(()),
             },
-            Previous::Genesis | Previous::Unknown => {
+            Previous::Genesis(_) | Previous::Unknown => {
                 self.first_parent_unknown = true;
                 if (certificate.height, certificate.block) == (height, header.parent) {
                     Ok(())

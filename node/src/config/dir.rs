@@ -52,6 +52,11 @@ impl NodeDir {
         self.0.join("accepted")
     }
 
+    /// Validators' approvals of an upgrade that are in no block yet.
+    pub fn approvals(&self) -> PathBuf {
+        self.0.join("approvals.json")
+    }
+
     /// The index of the block log. It can be rebuilt.
     pub fn index(&self) -> PathBuf {
         self.0.join("index")

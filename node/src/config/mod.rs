@@ -52,6 +52,9 @@ pub struct Config {
     pub snapshots: Snapshots,
     #[serde(default)]
     pub sync: Sync,
+    /// The program that runs the node. It is no part of the file.
+    #[serde(skip)]
+    pub software: p2p::Software,
 }
 
 fn default_log_level() -> String {
@@ -185,6 +188,7 @@ impl Config {
             timing: Timing::default(),
             snapshots: Snapshots::default(),
             sync: Sync::default(),
+            software: p2p::Software::default(),
         }
     }
 

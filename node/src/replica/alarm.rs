@@ -65,6 +65,14 @@ pub enum Alarm {
         /// The reason, as text for the operator.
         why: String,
     },
+    /// The chain has switched to a protocol whose rules this program lacks.
+    NeedsUpgrade {
+        /// The height of a final block of that protocol.
+        height: Height,
+        needed: u32,
+        /// The highest version of this program.
+        supported: u32,
+    },
 }
 
 impl Alarm {
@@ -78,6 +86,7 @@ impl Alarm {
             Self::NotVoting { .. } => "not_voting",
             Self::Stalled { .. } => "stands_still",
             Self::CannotFollow { .. } => "cannot_follow",
+            Self::NeedsUpgrade { .. } => "needs_upgrade",
         }
     }
 
@@ -88,7 +97,10 @@ impl Alarm {
             Self::Equivocation { validator, .. }
             | Self::VotesMissing { validator, .. }
             | Self::NotVoting { validator, .. } => Some(*validator),
-            Self::Diverged { .. } | Self::Stalled { .. } | Self::CannotFollow { .. } => None,
+            Self::Diverged { .. }
+            | Self::Stalled { .. }
+            | Self::CannotFollow { .. }
+            | Self::NeedsUpgrade { .. } => None,
         }
     }
 }
@@ -136,6 +148,15 @@ impl fmt::Display for Alarm {
                 f,
                 "no block has become final for a long time: height {height} waits for {waiting_for}"
             ),
+            Self::NeedsUpgrade {
+                height,
+                needed,
+                supported,
+            } => write!(
+                f,
+                "the chain was upgraded: block {height} needs protocol version {needed}, and this program supports versions up to \
+                 {supported}. Replace the program and start the node again; it continues with its data"
+            ),
             Self::CannotFollow { why, .. } => {
                 write!(f, "this node cannot follow the chain: {why}")
             }
@@ -167,9 +188,9 @@ impl From<Alarm> for api_types::Alarm {
             | Alarm::NotVoting {
                 validator, height, ..
             } => (height, validator.to_string(), None, None),
-            Alarm::Stalled { height, .. } | Alarm::CannotFollow { height, .. } => {
-                (height, height.to_string(), None, None)
-            }
+            Alarm::Stalled { height, .. }
+            | Alarm::CannotFollow { height, .. }
+            | Alarm::NeedsUpgrade { height, .. } => (height, height.to_string(), None, None),
         };
         Self {
             alarm: name.into(),

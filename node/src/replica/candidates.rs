@@ -11,6 +11,7 @@ use ledger::{
     state::ExecutedBlock,
     transaction::VerifiedTransaction,
     units::Round,
+    validators::VALIDATORS_MAX,
 };
 use std::{
     cell::OnceCell,
@@ -299,8 +300,17 @@ impl Candidates {
         bytes_max: u64,
     ) -> Option<Vec<BlockProposal>> {
         let incomplete = self.incomplete.get_mut(hash)?;
+        // A block has extra room for one approval of an upgrade by each validator.
+        let approvals = incomplete
+            .have
+            .values()
+            .filter(|t| t.approved_protocol().is_some());
+        let free: u64 = approvals
+            .take(VALIDATORS_MAX)
+            .map(|t| t.encoded_bytes())
+            .sum();
         let bytes: u64 = incomplete.have.values().map(|t| t.encoded_bytes()).sum();
-        if bytes <= bytes_max {
+        if bytes - free <= bytes_max {
             return None;
         }
         incomplete.too_large = true;

@@ -5,7 +5,7 @@ use crate::replica::{
     candidates::Candidates,
     consensus::{Action, ConsensusError},
     inputs::peer_blocks,
-    io::{Committed, Effect, StepContext, Timer},
+    io::{Committed, Effect, Now, StepContext, Timer},
     mempool::{REPORTS_BLOCK_SHARE, Source},
     message::{Message, WalRecord},
     waiting::HeightPhase,
@@ -18,7 +18,10 @@ use ledger::{
     units::{Height, Nonce, Round},
     untrusted::Untrusted,
 };
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
+
+/// How often a node that waits for the genesis time reads its clock, which may be corrected.
+const GENESIS_CHECK_MS: u64 = 1_000;
 
 impl Replica {
     /// Handles actions until consensus has no more, and begins the next height when one is finished.
@@ -28,7 +31,7 @@ impl Replica {
     ) -> Result<(), ConsensusError> {
         loop {
             let mut actions = self.consensus.take_actions();
-            if self.diverged {
+            if self.halted {
                 return Ok(());
             }
             if actions.is_empty() && !self.validate_next(step)? && !self.advance(step)? {
@@ -38,7 +41,7 @@ impl Replica {
             // ends the height: the others need the block.
             actions.sort_by_key(|a| !matches!(a, Action::PublishProposal(_)));
             for action in actions {
-                if self.diverged {
+                if self.halted {
                     break;
                 }
                 self.handle_action(action, step)?;
@@ -58,7 +61,7 @@ impl Replica {
         if self.phase == HeightPhase::Pausing {
             let (height, set) = (self.next_height(), self.state.next_validators());
             let early = self.early.get(&height);
-            let work = !self.mempool.has_nothing_ready()
+            let work = !self.mempool.has_nothing_ready() && !self.is_before_genesis(step.now)
                 || early.is_some_and(|early| early.has_begun_elsewhere(set))
                 || self.block_sync.has_block(height);
             if work {
@@ -67,6 +70,23 @@ impl Replica {
             return Ok(work);
         }
         self.feed_synced(step)
+    }
+
+    pub(crate) fn is_before_genesis(&self, now: Now) -> bool {
+        self.head.is_none() && now.unix <= self.config.genesis_time
+    }
+
+    /// Pauses if the time of the genesis has not passed, and returns whether it did. Like any
+    /// pause, this one ends when others have begun: then this node's clock is slow.
+    pub(crate) fn wait_for_genesis(&mut self, now: Now) -> bool {
+        if !self.is_before_genesis(now) {
+            return false;
+        }
+        self.phase = HeightPhase::Pausing;
+        let left_ms = self.earliest_time().0 - now.unix.0;
+        let wait = Duration::from_millis(left_ms.min(GENESIS_CHECK_MS));
+        self.emit(Effect::SetTimer(Timer::Idle(self.next_height()), wait));
+        true
     }
 
     pub(crate) fn begin_height(
@@ -216,7 +236,7 @@ impl Replica {
     /// cannot report.
     fn report_waiting_transactions(&mut self) {
         let is_validator = self.state.next_validators().get(&self.address).is_some();
-        if !is_validator && self.state.account(&self.address).is_none() {
+        if !is_validator && !self.state.has_account(&self.address) {
             return;
         }
         let height = self.state.height();

@@ -15,6 +15,7 @@ use ledger::{
     state::{ExecutedBlock, State},
     transaction::VerifiedTransaction,
     units::{Height, Round, TimestampMs},
+    upgrade::ApprovalPool,
 };
 use std::{sync::Arc, time::Duration};
 
@@ -35,6 +36,10 @@ pub(crate) struct StepContext<'a> {
 pub struct Config {
     pub key: SecretKey,
     pub chain: ChainId,
+    /// The first height begins when this time has passed.
+    pub genesis_time: TimestampMs,
+    /// The highest protocol version whose blocks this replica executes.
+    pub protocol_max: u32,
     pub timeouts: Timeouts,
     /// How long an idle chain pauses between two blocks.
     pub idle: Duration,
@@ -110,6 +115,8 @@ pub enum Input {
         /// nothing to prove.
         proven: bool,
     },
+    /// All approvals of upgrades that this node has. The caller stores them and repeats this input.
+    UpgradeApprovals(ApprovalPool),
     /// A peer has disconnected.
     PeerDisconnected(PublicKey),
     /// Committed blocks that were requested. The caller has verified the transactions' signatures, and that the bodies match the headers

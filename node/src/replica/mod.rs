@@ -17,7 +17,8 @@
 //! # Trust
 //!
 //! A message counts only when its signer is known and its signature is valid. A block counts only when this node has executed it. If a
-//! block is certified but invalid here, *this* node has diverged: it raises an alarm and stops voting.
+//! block is certified but invalid here, *this* node has diverged: it raises an alarm and stops voting. It also stops at a
+//! certified block whose rules it lacks, and then names the version that it needs.
 
 pub mod alarm;
 mod candidates;
@@ -60,9 +61,10 @@ use io::StepContext;
 use ledger::{
     block::CertifiedHeader,
     hash::{Address, TxId},
-    state::State,
+    state::{State, UnreadableEntry, entries::Account},
     transaction::VerifiedTransaction,
     units::{Height, Nonce, Round},
+    upgrade::ApprovalPool,
 };
 use mempool::{Mark, Mempool, Source};
 use message::SignedProposal;
@@ -85,8 +87,9 @@ pub struct Replica {
     block_sync: BlockSync,
     voting: VotingStart,
     phase: HeightPhase,
-    /// Whether this node disagrees with the chain. Then it does not continue.
-    diverged: bool,
+    /// Whether this node disagrees with the chain, or lacks its rules. Then it does not continue.
+    halted: bool,
+    upgrade_approvals: ApprovalPool,
     /// This node's own proposal in the latest round of this height, to be published again.
     proposed: Option<SignedProposal>,
     proposers: Proposers,
@@ -132,7 +135,8 @@ impl Replica {
             block_sync: BlockSync::default(),
             voting,
             phase: HeightPhase::UnderWay,
-            diverged: false,
+            halted: false,
+            upgrade_approvals: ApprovalPool::default(),
             proposed: None,
             proposers: Proposers::default(),
             early: BTreeMap::new(),
@@ -147,7 +151,9 @@ impl Replica {
         replica.emit(Effect::SetTimer(Timer::Regossip, REGOSSIP_EVERY));
         // Before any block: a report of waiting transactions must contain them.
         replica.restore_transactions(restored);
-        replica.start_consensus(&wal, step)?;
+        if !wal.is_empty() || !replica.wait_for_genesis(now) {
+            replica.start_consensus(&wal, step)?;
+        }
         replica.run_consensus(step)?;
         let effects = replica.take_effects();
         Ok((replica, effects))
@@ -175,34 +181,28 @@ impl Replica {
     }
 
     /// The nonce for an account's next transaction, after its pending ones.
-    pub fn next_nonce(&self, address: &Address) -> Nonce {
-        let account = self
-            .state
-            .account(address)
-            .map(|a| a.nonce)
-            .unwrap_or_default();
-        self.mempool.next_nonce(address, account)
+    pub fn next_nonce(&self, address: &Address) -> Result<Nonce, UnreadableEntry> {
+        let account: Account = self.state.entry(address)?.unwrap_or_default();
+        Ok(self.mempool.next_nonce(address, account.nonce))
     }
 
     /// Whether this node votes at the current height: it is a validator, knows what it has signed, and agrees with the chain.
     pub fn is_voting(&self) -> bool {
         let set = self.state.next_validators();
-        !self.diverged
-            && set.get(&self.address).is_some()
-            && self.voting.may_vote(self.next_height())
+        !self.halted && set.get(&self.address).is_some() && self.voting.may_vote(self.next_height())
     }
 
     /// Why this validator does not vote yet. `None` if it votes, has diverged or is no validator.
     pub fn why_not_voting(&self) -> Option<NotVoting> {
         let set = self.state.next_validators();
-        set.get(&self.address).filter(|_| !self.diverged)?;
+        set.get(&self.address).filter(|_| !self.halted)?;
         self.voting
             .why_not_voting(self.state.height(), set, &self.address)
     }
 
     /// What the current height waits for. `None` between two heights, and if this node disagrees with the chain.
     pub fn waiting_for(&self) -> Option<WaitingFor> {
-        let is_deciding = !self.diverged && self.phase == HeightPhase::UnderWay;
+        let is_deciding = !self.halted && self.phase == HeightPhase::UnderWay;
         is_deciding.then(|| self.consensus.waiting_for())
     }
 
@@ -227,7 +227,7 @@ impl Replica {
     ) -> Result<Vec<Effect>, ConsensusError> {
         let step = &mut StepContext { now, journal };
         // A node that disagrees with the chain neither follows it nor signs anything.
-        if !self.diverged {
+        if !self.halted {
             self.handle(input, step)?;
         }
         self.run_consensus(step)?;
@@ -259,6 +259,14 @@ impl Replica {
                 block,
                 proven,
             } => self.receive_peer_head(peer, (height, block), proven),
+            Input::UpgradeApprovals(approvals) => {
+                self.upgrade_approvals = approvals;
+                let may_begin =
+                    self.phase == HeightPhase::Pausing && !self.is_before_genesis(step.now);
+                if may_begin && self.upgrade_quorum().is_some() {
+                    self.begin_height(step)?;
+                }
+            }
             Input::PeerDisconnected(peer) => self.block_sync.forget(&peer),
             Input::Blocks { peer, blocks } => self.receive_blocks(peer, &blocks, step)?,
         }

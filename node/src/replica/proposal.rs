@@ -13,9 +13,9 @@ use arc_malachitebft_core_types as core;
 use ledger::{
     block::{Block, Header},
     codec,
-    genesis::PROTOCOL_VERSION,
     hash::{BlockHash, CertificateHash},
     state::{ExecutedBlock, Execution},
+    transaction::VerifiedTransaction,
     units::{Height, Round, TimestampMs},
 };
 use std::sync::Arc;
@@ -80,13 +80,23 @@ impl Replica {
             .feed(library::Input::Propose(value), step.journal)
     }
 
+    /// The approvals with which the next block can switch to a newer protocol.
+    pub(crate) fn upgrade_quorum(&self) -> Option<Vec<VerifiedTransaction>> {
+        self.upgrade_approvals
+            .quorum(&self.state.upgrade_context(), self.config.protocol_max)
+    }
+
     fn make_block(&self, round: Round, now: Now) -> (Block, ExecutedBlock) {
-        let mut execution = Execution::new(&self.state);
-        let transactions = self.mempool.fill(&mut execution, PROPOSAL_TRANSACTIONS_MAX);
+        let mut transactions = self.upgrade_quorum().unwrap_or_default();
+        #[expect(clippy::expect_used, reason = "the pool applies the same check")]
+        let mut execution =
+            Execution::with_approvals(&self.state, &transactions).expect("a quorum or none");
+        let room = PROPOSAL_TRANSACTIONS_MAX - transactions.len();
+        transactions.extend(self.mempool.fill(&mut execution, room));
         let executed = execution.finish();
         let sets = executed.state.validators();
         let header = Header {
-            protocol_version: PROTOCOL_VERSION,
+            protocol_version: executed.state.protocol_version(),
             chain: self.config.chain,
             height: self.next_height(),
             round,
@@ -113,8 +123,13 @@ impl Replica {
 
     /// The earliest time that the next block may have.
     pub(crate) fn earliest_time(&self) -> TimestampMs {
-        let parent = self.head.as_ref().map(|head| head.header.time.0);
-        TimestampMs(parent.map_or(0, |time| time.saturating_add(1)))
+        let parent = self.head.as_ref().map(|head| head.header.time);
+        TimestampMs(
+            parent
+                .unwrap_or(self.config.genesis_time)
+                .0
+                .saturating_add(1),
+        )
     }
 
     fn parent(&self) -> BlockHash {

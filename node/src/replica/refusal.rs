@@ -6,7 +6,7 @@ use ledger::{hash::TxId, transaction::TransactionError, units::Nonce};
 pub type Answers = Vec<Result<TxId, Refusal>>;
 
 /// Why a node does not accept a transaction, or has dropped it. The replica returns most of these. The runtime adds `NonceUsedElsewhere`,
-/// `NotReady`, `NotStored` and `FollowsSpaces`.
+/// `NotReady`, `NotStored`, `FollowsSpaces` and `Upgrade`.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     /// The transaction is invalid in every state.
@@ -57,6 +57,9 @@ pub enum Refusal {
     NotStored(String),
     #[error("this node follows only some spaces and does not accept transactions")]
     FollowsSpaces,
+    /// The approval of an upgrade does not count.
+    #[error(transparent)]
+    Upgrade(#[from] ledger::upgrade::UpgradeError),
 }
 
 impl Refusal {

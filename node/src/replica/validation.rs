@@ -116,6 +116,17 @@ impl Replica {
             let Some(block) = self.block_sync.block(self.next_height(), &hash) else {
                 return Ok(());
             };
+            let (needed, supported) = (block.header.protocol_version, self.config.protocol_max);
+            if needed > supported {
+                self.halted = true;
+                let height = block.header.height;
+                self.emit(Effect::Alarm(Alarm::NeedsUpgrade {
+                    height,
+                    needed,
+                    supported,
+                }));
+                return Ok(());
+            }
             self.candidates.insert(block);
         }
         let valid = self.execute(&hash, step)?;
@@ -142,7 +153,8 @@ impl Replica {
             Some(Validity::Invalid(reason)) => reason.clone(),
             _ => String::new(),
         };
-        let own = self.own_state(block);
+        let own = Execution::run_body(&self.state, &block.transactions);
+        let own = own.ok().map(|executed| executed.state);
         let alarm = Alarm::Diverged {
             height: self.next_height(),
             block: hash,
@@ -150,20 +162,11 @@ impl Replica {
             own_root: own.as_ref().map(State::root),
             reason,
         };
-        self.diverged = true;
+        self.halted = true;
         if let Some(own) = own {
             self.emit(Effect::Diverged(own));
         }
         self.emit(Effect::Alarm(alarm));
-    }
-
-    /// The state that this node computes for a block, whatever its header says.
-    fn own_state(&self, block: &Block) -> Option<State> {
-        let mut execution = Execution::new(&self.state);
-        for transaction in &block.transactions {
-            execution.apply(transaction).ok()?;
-        }
-        Some(execution.finish().state)
     }
 
     /// Executes a complete block once, and returns whether it is valid. A valid block is written to the log before anything is signed for
@@ -193,6 +196,7 @@ impl Replica {
     pub(crate) fn validate(&self, block: &Block) -> Validity {
         let context = HeaderContext {
             chain: &self.config.chain,
+            genesis_time: self.config.genesis_time,
             parent: self.head.as_ref().map(|head| &head.header),
             voters: self.state.next_validators(),
             parent_voters: &self.state.validators().current,

@@ -31,6 +31,8 @@ pub struct Alarms {
     own_equivocation: Mutex<Option<(Instant, Height)>>,
     /// Why this node disagrees with the chain, if it does.
     diverged: Mutex<Option<String>>,
+    /// The lowest known block whose rules this program lacks, and the text of its alarm.
+    needs_upgrade: Mutex<Option<(Height, String)>>,
 }
 
 impl Alarms {
@@ -44,6 +46,7 @@ impl Alarms {
             recent: Mutex::default(),
             own_equivocation: Mutex::default(),
             diverged: Mutex::default(),
+            needs_upgrade: Mutex::default(),
         }
     }
 
@@ -57,6 +60,12 @@ impl Alarms {
         }
         if matches!(alarm, Alarm::Diverged { .. }) {
             *lock(&self.diverged) = Some(alarm.to_string());
+        }
+        if let Alarm::NeedsUpgrade { height, .. } = &alarm {
+            let mut lowest = lock(&self.needs_upgrade);
+            if lowest.as_ref().is_none_or(|(known, _)| height < known) {
+                *lowest = Some((*height, alarm.to_string()));
+            }
         }
         if !lock(&self.recent).is_due(alarm.name(), subject, Instant::now()) {
             return;
@@ -82,6 +91,11 @@ impl Alarms {
     /// Why this node disagrees with the chain, if it does.
     pub fn diverged(&self) -> Option<String> {
         lock(&self.diverged).clone()
+    }
+
+    /// Which version the chain needs, if this program lacks it.
+    pub fn needs_upgrade(&self) -> Option<String> {
+        lock(&self.needs_upgrade).clone().map(|(_, text)| text)
     }
 
     /// What to do about this node's own key, if it was recently seen to sign two conflicting messages.

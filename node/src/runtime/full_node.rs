@@ -6,11 +6,12 @@ use super::{
     metrics::{self, NodeFigures},
     sync::SyncContext,
     transactions::TransactionTracker,
+    upgrades::Upgrades,
 };
 use crate::{
     handle::{
         Backend, Backfill, BlockName, BoxFuture, ChartSample, Event, HistoryPage, Position,
-        ReadError, Refusal, Snapshot, Status, TransactionStatus,
+        ReadError, Refusal, Snapshot, Status, TransactionStatus, Upgrade,
     },
     replica::Answers,
 };
@@ -43,6 +44,7 @@ pub struct FullNode {
     pub health: Arc<Health>,
     pub events: broadcast::Sender<Event>,
     pub charts: Arc<Charts>,
+    pub upgrades: Arc<Upgrades>,
     /// Whether this node fetches the blocks from before its history.
     pub backfills: bool,
 }
@@ -72,6 +74,9 @@ impl FullNode {
         let not_ready = |why: &str| Refusal::NotReady(why.into());
         if !self.context.replica.is_running() {
             return vec![Err(not_ready(NO_STATE)); count];
+        }
+        if let Some(why) = self.health.alarms.needs_upgrade() {
+            return vec![Err(not_ready(&why)); count];
         }
         let Ok(checked) = checked else {
             return vec![Err(not_ready("it is stopping")); count];
@@ -133,7 +138,8 @@ impl Backend for FullNode {
             && sync.is_none()
             && !cut_off
             && stalled.is_none()
-            && alarm.is_none();
+            && alarm.is_none()
+            && self.health.alarms.needs_upgrade().is_none();
         let mut problems = self.health.problems();
         problems.extend(self.context.snapshots.problem().map(str::to_owned));
         Status {
@@ -305,6 +311,23 @@ impl Backend for FullNode {
         Ok(state.preview(&verified)?)
     }
 
+    fn upgrade(&self) -> Result<Upgrade, ReadError> {
+        if let Some(why) = self.health.alarms.needs_upgrade() {
+            return Err(ReadError::NotReady(why));
+        }
+        let state = self.context.chain.newest_state();
+        let state = state.ok_or_else(|| ReadError::NotReady(NO_STATE.into()))?;
+        Ok(self
+            .upgrades
+            .describe(&state, self.genesis(), &self.context.network))
+    }
+
+    fn approve_upgrade(&self, approval: Untrusted<SignedTransaction>) -> Result<(), Refusal> {
+        let state = self.context.chain.newest_state();
+        let state = state.ok_or_else(|| Refusal::NotReady(NO_STATE.into()))?;
+        self.upgrades.add(approval, &state)
+    }
+
     fn snapshots(&self) -> Vec<Snapshot> {
         self.context.snapshots.list()
     }
@@ -349,7 +372,10 @@ impl Backend for FullNode {
     }
 
     fn metrics(&self) -> String {
+        let state = self.context.chain.newest_state();
         let figures = NodeFigures {
+            protocol: state.map_or(0, |state| state.protocol_version()),
+            protocol_supported: self.upgrades.software.chain_protocol,
             transactions_total: self.context.chain.transactions_total(),
             snapshots: self.context.snapshots.figures(),
             attestations_agreed: self.context.chain.attestations_agreed(),

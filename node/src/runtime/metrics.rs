@@ -6,6 +6,8 @@ use std::fmt::Write;
 
 /// Figures that are not part of the status.
 pub struct NodeFigures {
+    pub protocol: u32,
+    pub protocol_supported: u32,
     pub transactions_total: u64,
     pub snapshots: SnapshotFigures,
     pub attestations_agreed: u64,
@@ -60,8 +62,18 @@ pub fn text(status: &Status, figures: &NodeFigures) -> String {
     text
 }
 
-fn chain_metrics(status: &Status, figures: &NodeFigures) -> [Metric; 6] {
+fn chain_metrics(status: &Status, figures: &NodeFigures) -> [Metric; 8] {
     [
+        gauge(
+            "protocol",
+            "The protocol version of the last committed block; 0 without a state.",
+            figures.protocol.into(),
+        ),
+        gauge(
+            "protocol_supported",
+            "The highest protocol version that this program supports.",
+            figures.protocol_supported.into(),
+        ),
         gauge("height", "The last committed height.", status.height.0),
         gauge(
             "ready",

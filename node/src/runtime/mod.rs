@@ -26,6 +26,7 @@ mod snapshots;
 mod spaces;
 mod sync;
 mod transactions;
+mod upgrades;
 mod vote_inclusion;
 
 pub use error::NodeError;

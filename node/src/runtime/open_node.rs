@@ -16,6 +16,7 @@ use super::{
         start::{Decision, choose_start},
     },
     transactions::TransactionTracker,
+    upgrades::Upgrades,
     vote_inclusion::VoteInclusion,
 };
 use crate::{
@@ -58,6 +59,7 @@ pub struct Node {
     pub id: Arc<Identity>,
     key: SecretKey,
     pub owners: Owners,
+    pub upgrades: Arc<Upgrades>,
     journal: DiskJournal,
     requests: Receiver<ReplicaRequest>,
 }
@@ -116,12 +118,15 @@ impl Node {
             network: network.clone(),
             events,
         };
+        let software = config.software.clone();
+        let upgrades = Upgrades::new(software, id.chain_id, dir.approvals(), recovered.approvals);
         let node = Self {
             dir,
             config,
             id: Arc::new(id),
             key: recovered.key,
             owners,
+            upgrades: Arc::new(upgrades),
             journal: recovered.journal,
             requests,
         };
@@ -229,6 +234,8 @@ impl Node {
         let config = replica::Config {
             key: self.key.clone(),
             chain: chain_id,
+            genesis_time: self.id.genesis.time,
+            protocol_max: self.config.software.chain_protocol,
             timeouts: Timeouts {
                 propose: Duration::from_millis(timing.propose_timeout_ms),
                 vote: Duration::from_millis(timing.vote_timeout_ms),

@@ -56,7 +56,7 @@ pub async fn serve(
     let health = Health::new(&context, &owners.alarms, &owners.vote_inclusion);
     let charts = Arc::new(Charts::open(node.dir.charts()));
     let backend = create_backend(&node, &context, &health, spaces.as_ref(), &charts);
-    let peers = Arc::new(create_peer_service(owners, &context, &backend));
+    let peers = Arc::new(create_peer_service(&node, &context, &backend));
 
     let http = listener.local_addr().map_err(unbound)?;
     announce(&node.dir, http, &network, &node.id)?;
@@ -196,6 +196,7 @@ fn create_backend(
             health: Arc::clone(health),
             events: owners.events.clone(),
             charts: Arc::clone(charts),
+            upgrades: Arc::clone(&node.upgrades),
             backfills: config.sync.backfill,
         }),
     }
@@ -210,7 +211,8 @@ fn create_api_config(node: &Node) -> Result<ApiConfig, NodeError> {
     })
 }
 
-fn create_peer_service(owners: &Owners, context: &SyncContext, backend: &Handle) -> PeerService {
+fn create_peer_service(node: &Node, context: &SyncContext, backend: &Handle) -> PeerService {
+    let owners = &node.owners;
     PeerService {
         id: Arc::clone(&context.id),
         network: owners.network.clone(),
@@ -219,6 +221,7 @@ fn create_peer_service(owners: &Owners, context: &SyncContext, backend: &Handle)
         snapshots: Arc::clone(&owners.snapshots),
         evidence: Arc::clone(&owners.evidence),
         alarms: Arc::clone(&owners.alarms),
+        upgrades: Arc::clone(&node.upgrades),
         heads: Arc::clone(&context.heads),
         diagnostics: Arc::clone(&context.diagnostics),
         backend: Arc::clone(backend),
@@ -234,6 +237,7 @@ async fn start_network(
     let mut p2p_config = p2p::Config::new(key.clone(), genesis.chain_id());
     p2p_config.listen = multiaddresses(&config.p2p.listen)?;
     p2p_config.peers = multiaddresses(&config.p2p.peers)?;
+    p2p_config.software = config.software.clone();
     p2p_config.receives_gossip = !follows_spaces;
     Ok(Network::start(p2p_config).await?)
 }

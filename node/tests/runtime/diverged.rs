@@ -36,7 +36,8 @@ fn diverge(recovered: &mut RecoveredNode) {
         },
     }])
     .unwrap();
-    recovered.folder.state = Some(State::from_tree(state.height(), tree).unwrap());
+    recovered.folder.state =
+        Some(State::from_parts(state.protocol_version(), state.height(), tree).unwrap());
 }
 
 /// A node's state at height 1, read over HTTP.

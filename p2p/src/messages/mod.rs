@@ -16,6 +16,8 @@ pub const BODIES_ASKED_MAX: usize = 4096;
 /// After this many bytes no further transaction is added to an answer. The requester then asks again for the rest. The
 /// whole answer is held in memory, and a few answers per second are enough to follow the fastest chain.
 pub const BODIES_BYTES_MAX: usize = 1 << 20;
+/// The maximum number of approvals in one request: one of each validator.
+pub const APPROVALS_SENT_MAX: usize = ledger::validators::VALIDATORS_MAX;
 /// The maximum number of snapshots in a status. A node keeps only a few.
 pub const SNAPSHOTS_OFFERED_MAX: usize = 64;
 /// The maximum number of addresses in the answer to [`WireRequest::Peers`].
@@ -74,6 +76,8 @@ pub enum Request {
     Root { height: Height },
     /// The data that a light client needs to verify a block's header.
     Light { height: Height },
+    /// Passes on approvals of an upgrade, up to [`APPROVALS_SENT_MAX`].
+    Approvals(Vec<Payload>),
 }
 
 /// The answer to the [`Request`] of the same name, or [`Response::Pruned`]. The maximum encoded size is
@@ -102,6 +106,8 @@ pub enum Response {
         /// The lowest height for which the peer still has this kind of data (blocks, roots or states).
         earliest: Height,
     },
+    /// The peer has received the approvals.
+    Approvals,
 }
 
 /// A node's report about itself. Nothing in it is verified.
@@ -135,10 +141,18 @@ pub struct SnapshotOffer {
 }
 
 impl Request {
+    /// The version of the peer protocol that added this request. `None` if all versions have it.
+    pub(crate) const fn added_in(&self) -> Option<u32> {
+        match self {
+            Self::Approvals(_) => Some(5),
+            _ => None,
+        }
+    }
+
     /// The maximum size of the answer in bytes, so that a peer cannot make the requester receive more.
     pub(crate) fn answer_bytes_max(&self) -> u32 {
         match self {
-            Self::Root { .. } => 1 << 10,
+            Self::Root { .. } | Self::Approvals(_) => 1 << 10,
             Self::Status => 64 << 10,
             Self::Light { .. } => 128 << 10,
             Self::Bodies { .. }
@@ -153,6 +167,7 @@ impl Request {
     pub(crate) fn is_bounded(&self) -> bool {
         match self {
             Self::Blocks { max, .. } => *max <= BLOCKS_ASKED_MAX,
+            Self::Approvals(approvals) => approvals.len() <= APPROVALS_SENT_MAX,
             Self::Bodies { ids } => ids.len() <= BODIES_ASKED_MAX && ids.is_sorted_by(|a, b| a < b),
             Self::Status
             | Self::Proposal { .. }
@@ -177,7 +192,8 @@ impl Request {
             | (Self::Manifest { .. }, Response::Manifest(_))
             | (Self::Chunk { .. }, Response::Chunk(_))
             | (Self::Root { .. }, Response::Root(_))
-            | (Self::Light { .. }, Response::Light(_)) => true,
+            | (Self::Light { .. }, Response::Light(_))
+            | (Self::Approvals(_), Response::Approvals) => true,
             (Self::Blocks { .. } | Self::Root { .. }, Response::Pruned { .. }) => true,
             _ => false,
         }

@@ -1,5 +1,6 @@
 //! The identity of peers, and the rules for their addresses.
 
+use crate::versions::Software;
 use ledger::keys::PublicKey;
 use libp2p::{
     Multiaddr, PeerId,
@@ -99,6 +100,10 @@ pub struct PeerInfo {
     pub outbound: bool,
     /// The round-trip time of the last ping.
     pub rtt: Option<Duration>,
+    /// The negotiated version of the peer protocol; the oldest until the peer is identified.
+    pub protocol: u32,
+    /// `None` until the peer is identified.
+    pub software: Option<Software>,
 }
 
 /// Splits the peer id from the end of an address.

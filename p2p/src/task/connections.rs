@@ -2,12 +2,13 @@
 
 use super::Task;
 use crate::{
-    behaviour::Gossipsub,
+    behaviour::{Gossipsub, protocol_version},
     event::Event,
     faults::{Fault, Outcome},
     gossip::Channel,
     metrics::{add, set},
     peer::{Peer, PeerInfo, can_know, is_dialable, split_identity},
+    versions::{PROTOCOL_VERSION, Software, negotiate},
 };
 use libp2p::{
     Multiaddr, PeerId,
@@ -45,7 +46,10 @@ struct ConnectedPeer {
     connections: Vec<Connection>,
     since: Instant,
     since_time: SystemTime,
-    identified: bool,
+    /// The negotiated version of the peer protocol.
+    protocol: u32,
+    /// Set when the peer has identified itself.
+    software: Option<Software>,
     /// The channels that the peer has subscribed to.
     subscribed: BTreeSet<Channel>,
     announced: bool,
@@ -94,6 +98,8 @@ impl Connections {
                     connected_since: connected.since_time,
                     outbound: connection.outbound,
                     rtt: connected.rtt,
+                    protocol: connected.protocol,
+                    software: connected.software.clone(),
                 })
             })
             .collect();
@@ -130,7 +136,8 @@ impl Task {
                 connections: Vec::new(),
                 since: Instant::now(),
                 since_time: SystemTime::now(),
-                identified: false,
+                protocol: PROTOCOL_VERSION,
+                software: None,
                 subscribed: BTreeSet::new(),
                 announced: false,
                 disconnect_at: None,
@@ -192,14 +199,15 @@ impl Task {
         let identify::Event::Received { peer_id, info, .. } = event else {
             return;
         };
-        if info.protocol_version != self.protocol_version {
+        let Some(protocol) = negotiate(&self.chain, &info.protocols) else {
             self.on_wrong_chain(peer_id, &info.protocol_version);
             return;
-        }
+        };
         let Some(connected) = self.connections.0.get_mut(&peer_id) else {
             return;
         };
-        connected.identified = true;
+        connected.protocol = protocol;
+        connected.software = Some(Software::from_agent(&info.agent_version));
         let from = connected.connections.first().map(|c| c.address.clone());
         connected.listen_addresses = info
             .listen_addrs
@@ -209,6 +217,7 @@ impl Task {
             .filter(|address| from.as_ref().is_some_and(|from| can_know(from, address)))
             .take(crate::address_book::ADDRESSES_MAX)
             .collect();
+        self.update_peers();
         self.announce_if_ready(peer_id);
     }
 
@@ -222,7 +231,7 @@ impl Task {
         connected.disconnect_at = Some(Instant::now() + WRONG_CHAIN_DELAY);
         let peer = connected.peer;
         let theirs: String = theirs.chars().take(THEIRS_CHARS_MAX).collect();
-        let ours = &self.protocol_version;
+        let ours = protocol_version(&self.chain);
         if self.dialing.is_configured(&id) {
             tracing::warn!(%peer, %theirs, %ours, "a configured peer belongs to another chain");
         } else {
@@ -243,8 +252,9 @@ impl Task {
 
     fn announce_if_ready(&mut self, id: PeerId) {
         let subscribed_to_all = |c: &ConnectedPeer| c.subscribed.len() == Channel::ALL.len();
-        let ready =
-            |connected: &ConnectedPeer| connected.identified && subscribed_to_all(connected);
+        let ready = |connected: &ConnectedPeer| {
+            connected.software.is_some() && subscribed_to_all(connected)
+        };
         if self.connections.0.get(&id).is_some_and(ready) {
             self.announce(id);
         }
@@ -306,10 +316,13 @@ impl Task {
         for (id, connected) in &self.connections.0 {
             let age = now.saturating_duration_since(connected.since);
             let is_silent =
-                !connected.identified && !connected.announced && age >= IDENTIFY_TIMEOUT;
+                connected.software.is_none() && !connected.announced && age >= IDENTIFY_TIMEOUT;
             if is_silent || connected.disconnect_at.is_some_and(|at| at <= now) {
                 unwanted.push(*id);
-            } else if connected.identified && !connected.announced && age >= SUBSCRIBE_TIMEOUT {
+            } else if connected.software.is_some()
+                && !connected.announced
+                && age >= SUBSCRIBE_TIMEOUT
+            {
                 without_gossip.push(*id);
             }
         }
@@ -325,6 +338,18 @@ impl Task {
     pub(super) fn penalize(&mut self, id: PeerId, fault: Fault) {
         // Faults in messages that a peer sent before it was blocked do not count again.
         if id == self.local || self.faults.is_blocked(&id) {
+            return;
+        }
+        // A newer program may rightly send what this one cannot decode. Lying about that gains
+        // an attacker no more than a new key does.
+        let software = self
+            .connections
+            .0
+            .get(&id)
+            .and_then(|c| c.software.as_ref());
+        let is_newer = software.is_some_and(|theirs| theirs.chain_protocol > self.chain_protocol);
+        if is_newer && matches!(fault, Fault::Malformed | Fault::Rejected) {
+            tracing::debug!(peer = %id, ?fault, "not counted against a peer with a newer program");
             return;
         }
         let Outcome::Block { forgotten } = self.faults.count(id, fault, Instant::now()) else {

@@ -48,8 +48,9 @@ struct Task {
     swarm: Swarm<Behaviour>,
     local: PeerId,
     limits: Limits,
-    /// The protocol version that peers of this chain announce.
-    protocol_version: String,
+    chain: ledger::hash::ChainId,
+    /// The highest chain protocol that this node can execute.
+    chain_protocol: u32,
     topics: HashMap<TopicHash, Channel>,
     shared: Arc<SharedState>,
     events: mpsc::Sender<Event>,
@@ -105,7 +106,8 @@ pub(crate) async fn start(
     let mut task = Task {
         local,
         swarm,
-        protocol_version: behaviour::protocol_version(&config.chain),
+        chain: config.chain,
+        chain_protocol: config.software.chain_protocol,
         topics: Channel::ALL.into_iter().map(topic).collect(),
         shared,
         events,

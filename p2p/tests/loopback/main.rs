@@ -12,3 +12,4 @@ mod net;
 mod pressure;
 mod requests;
 mod strangers;
+mod versions;

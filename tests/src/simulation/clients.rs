@@ -36,6 +36,7 @@ impl Simulation {
             self.client_nonce = account.nonce;
         }
         let next = replica.next_nonce(&self.client.address());
+        let next = next.map_err(|error| self.unexpected(node, error.to_string()))?;
         self.client_nonce = next.next();
         let to = Address([u8::try_from(next.0 % 251).unwrap_or(0); 32]);
         let amount = Amount(1);
@@ -72,6 +73,7 @@ impl Simulation {
                 continue;
             }
             let nonce = replica.next_nonce(&key.address());
+            let nonce = nonce.map_err(|error| self.unexpected(node, error.to_string()))?;
             let transaction = self.signed(&key, nonce, operation.clone());
             self.submit(node, transaction)?;
         }

@@ -1,7 +1,7 @@
 //! Crashes and restarts of nodes. A crashed node can lose its data.
 
-use super::{Event, Node, Simulation, Violation};
-use ledger::units::Height;
+use super::{EPOCH_MS, Event, Node, Simulation, Violation};
+use ledger::units::{Height, TimestampMs};
 use node::replica::{
     Config, ConsensusError, Replica, Timeouts, VotingStart, filter::MessageFilter, mempool::Limits,
 };
@@ -12,6 +12,8 @@ impl Simulation {
         let config = Config {
             key: self.nodes[node].key.clone(),
             chain: self.origin.chain,
+            genesis_time: TimestampMs(EPOCH_MS),
+            protocol_max: self.nodes[node].protocol_max,
             timeouts: Timeouts::default(),
             idle: Duration::from_millis(1000),
             mempool: Limits::default(),
@@ -60,6 +62,7 @@ impl Simulation {
 
     pub(super) fn crash(&mut self, node: usize) {
         self.report.crashes += 1;
+        self.report.crashes_in_upgrade += u64::from(self.is_switching(node));
         self.add_to_trace(b"crash");
         let wipe = self.random.chance(self.world.wipe_percent) && self.all_can_vote();
         let Node {

@@ -6,7 +6,7 @@ use ledger::{
     certificate::BlockProposal,
     hash::{Domain, StateRoot, TxId, ValidatorSetHash},
     keys::PublicKey,
-    transaction::VerifiedTransaction,
+    transaction::{Operation, VerifiedTransaction},
     units::Height,
 };
 use node::replica::{Alarm, Effect, Input, Timer, evidence::Equivocation, message::Message};
@@ -95,6 +95,9 @@ impl Simulation {
                 self.submissions.record(node, &changes, height);
             }
             Effect::Alarm(Alarm::Equivocation { .. }) | Effect::Diverged(_) => {}
+            Effect::Alarm(Alarm::NeedsUpgrade { height, .. }) => {
+                self.replace_program(node, height)?
+            }
             Effect::Alarm(alarm) => return Err(self.unexpected(node, format!("{alarm:?}"))),
             Effect::Fault { what, .. } => return Err(self.unexpected(node, what)),
         }
@@ -213,7 +216,9 @@ impl Simulation {
             }
             Some(_) => {}
             None => {
-                self.report.transactions += block.transactions.len() as u64;
+                let of_clients = block.transactions.iter().filter(|t| is_of_client(t));
+                self.report.transactions += of_clients.count() as u64;
+                self.record_protocol(block);
                 self.count_set_change(block.header.validators);
                 self.committed.insert(height, (hash, root));
             }
@@ -276,4 +281,8 @@ impl Simulation {
             round,
         })
     }
+}
+
+fn is_of_client(transaction: &VerifiedTransaction) -> bool {
+    transaction.uses_nonce() && !matches!(transaction.operations[..], [Operation::Approve { .. }])
 }

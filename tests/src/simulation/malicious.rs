@@ -7,7 +7,6 @@ use super::{Event, Simulation};
 use ledger::{
     block::Header,
     certificate::{BlockProposal, Certificate, SignedContent, Vote, VoteKind},
-    genesis::PROTOCOL_VERSION,
     hash::{BlockHash, Domain, StateRoot, hash},
     state::Execution,
     transaction::{Operation, Transaction, VerifiedTransaction},
@@ -146,7 +145,7 @@ impl Simulation {
         let certificate = parent.map(|parent| &parent.certificate);
         let earliest = parent.map_or(0, |parent| parent.header.time.0 + 1);
         let header = Header {
-            protocol_version: PROTOCOL_VERSION,
+            protocol_version: replica.state().protocol_version(),
             chain: self.origin.chain,
             height,
             round,

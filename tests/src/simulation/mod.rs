@@ -20,6 +20,7 @@ mod malicious;
 mod origin;
 mod pictures;
 mod random;
+mod upgrades;
 mod world;
 
 pub use origin::{Origin, waiting_with};
@@ -32,6 +33,7 @@ use ledger::{
     certificate::VoteKind,
     hash::{Address, BlockHash, Domain, Hash, Hasher, StateRoot, ValidatorSetHash},
     keys::SecretKey,
+    protocol::{NEWEST, OLDEST},
     units::{Height, Nonce, Round, TimestampMs},
 };
 use node::replica::{
@@ -65,6 +67,7 @@ enum Event {
     SendPayment,
     SendApprovals,
     Misbehave,
+    ApproveUpgrade,
 }
 
 struct Node {
@@ -76,6 +79,8 @@ struct Node {
     starts: u64,
     /// The last height that the node reported as committed.
     acknowledged: Height,
+    /// The highest protocol version of its program.
+    protocol_max: u32,
 }
 
 /// A validator can sign one message for each of these. `None` stands for a proposal.
@@ -124,7 +129,8 @@ impl Simulation {
     /// # Errors
     /// If a replica does not start.
     pub fn new(world: World) -> Result<Self, Violation> {
-        let origin = Origin::genesis(world.nodes - world.joining, &client());
+        let protocol = world.upgrade_at.map_or(NEWEST, |_| OLDEST);
+        let origin = Origin::genesis(world.nodes - world.joining, &client(), protocol);
         Self::start(world, origin)
     }
 
@@ -143,6 +149,11 @@ impl Simulation {
             filter: MessageFilter::default(),
             starts: 0,
             acknowledged: Height::GENESIS,
+            protocol_max: if world.outdated_node && i == 1 {
+                OLDEST
+            } else {
+                NEWEST
+            },
         };
         let nodes: Vec<Node> = (0..nodes).map(node).collect();
         let mut simulation = Self {
@@ -178,6 +189,9 @@ impl Simulation {
         }
         if world.joining > 0 {
             simulation.schedule(0, Event::SendApprovals);
+        }
+        if world.upgrade_at.is_some() {
+            simulation.schedule(0, Event::ApproveUpgrade);
         }
         Ok(simulation)
     }
@@ -301,6 +315,7 @@ impl Simulation {
             }
             Event::SendPayment => self.send_payment(),
             Event::SendApprovals => self.send_approvals(),
+            Event::ApproveUpgrade => self.approve_upgrade(),
             Event::Misbehave => {
                 self.misbehave_again();
                 Ok(())

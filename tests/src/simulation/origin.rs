@@ -18,10 +18,11 @@ use std::collections::BTreeMap;
 const CLIENT_BALANCE: Amount = Amount(1 << 40);
 
 /// A genesis with this many validators and one rich client.
-fn genesis(validators: usize, client: &SecretKey) -> Genesis {
+fn genesis(validators: usize, client: &SecretKey, protocol_version: u32) -> Genesis {
     let keys: Vec<_> = (0..validators).map(key).collect();
     let accounts = vec![test_chain::alice(client, CLIENT_BALANCE.0)];
     Genesis {
+        protocol_version,
         time: TimestampMs(EPOCH_MS),
         parameters: Parameters {
             snapshot_interval: SNAPSHOT_INTERVAL,
@@ -46,8 +47,8 @@ impl Origin {
     /// # Panics
     /// Never: the genesis is valid.
     #[allow(clippy::expect_used, reason = "the simulation's own genesis is valid")]
-    pub fn genesis(validators: usize, client: &SecretKey) -> Self {
-        let genesis = genesis(validators, client);
+    pub fn genesis(validators: usize, client: &SecretKey, protocol_version: u32) -> Self {
+        let genesis = genesis(validators, client, protocol_version);
         Self {
             chain: genesis.chain_id(),
             state: State::genesis(&genesis).expect("a valid genesis"),
@@ -70,6 +71,7 @@ impl Origin {
         let funded = BTreeMap::from([(client.address(), CLIENT_BALANCE)]);
         let state = state.for_new_network(validator_set(&keys), &funded, None);
         let header = Header {
+            protocol_version: state.protocol_version(),
             state_root: state.root(),
             ..test_chain::header(chain, state.height().0, &keys)
         };

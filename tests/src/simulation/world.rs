@@ -36,6 +36,11 @@ pub struct World {
     pub malicious: bool,
     /// Whether replicas also get the messages that a real node filters out.
     pub unfiltered: bool,
+    /// The chain begins with the oldest protocol, and from this height on the validators approve
+    /// the newest. Nodes crash more often around the switch.
+    pub upgrade_at: Option<u64>,
+    /// Whether the second node lacks the newest protocol until it has stopped at the switch.
+    pub outdated_node: bool,
 }
 
 impl World {
@@ -57,6 +62,8 @@ impl World {
             silent_proposer: false,
             malicious: false,
             unfiltered: false,
+            upgrade_at: None,
+            outdated_node: false,
         }
     }
 
@@ -98,8 +105,14 @@ pub struct Report {
     pub crashes: u64,
     /// Number of times that a node lost its data.
     pub wipes: u64,
-    /// Number of committed transactions.
+    /// Number of committed transactions of clients, without validators' reports and approvals.
     pub transactions: u64,
+    /// The first block of the newest protocol, if the chain has switched.
+    pub upgraded_at: Option<Height>,
+    /// Crashes of nodes between the first approval and the block after the switch.
+    pub crashes_in_upgrade: u64,
+    /// Nodes that stopped at the switch and got a newer program.
+    pub programs_replaced: u64,
     /// How often the validator set changed.
     pub set_changes: u64,
     /// Number of delivered messages.

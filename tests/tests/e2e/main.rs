@@ -28,5 +28,6 @@ mod restored;
 mod snapshots;
 mod spaces;
 mod twins;
+mod upgrades;
 mod wait;
 mod walk;

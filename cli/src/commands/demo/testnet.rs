@@ -14,6 +14,7 @@ use std::sync::{Mutex, PoisonError};
 use tempfile::TempDir;
 
 const PLAN: create::Plan = create::Plan {
+    protocol: None,
     accounts: None,
     validators: Some(4),
     snapshot_interval: Some(25),

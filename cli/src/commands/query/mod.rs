@@ -5,6 +5,7 @@ mod changes;
 mod history;
 mod lists;
 mod space;
+mod upgrade;
 
 pub use history::summary;
 
@@ -97,6 +98,8 @@ pub enum QueryCommand {
     Validators,
     /// List changes of validators and parameters that need more approvals
     Changes,
+    /// Show the protocol version, what each validator runs, and who has approved an upgrade
+    Upgrade,
 }
 
 /// # Errors
@@ -111,6 +114,7 @@ pub fn run(context: &Context, args: &QueryArgs) -> Result {
             | QueryCommand::Block { .. }
             | QueryCommand::Space { all: true, .. }
             | QueryCommand::Changes
+            | QueryCommand::Upgrade
             | QueryCommand::Accounts
             | QueryCommand::Spaces
             | QueryCommand::History(_)
@@ -138,6 +142,7 @@ pub fn run(context: &Context, args: &QueryArgs) -> Result {
         QueryCommand::Tx { id } => block::show_transaction(context, id, args),
         QueryCommand::Block { block } => block::show_block(context, block, args),
         QueryCommand::Validators => show_validators(context, args),
+        QueryCommand::Upgrade => upgrade::show_upgrade(context, args),
         QueryCommand::Changes => changes::list_changes(context, args),
     }
 }

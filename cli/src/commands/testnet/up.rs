@@ -44,6 +44,9 @@ pub struct UpArgs {
     /// Number of generated records in the initial state of a new testnet, to test large states [default: 0]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(..=Generated::COUNT_MAX))]
     pub entries: Option<u64>,
+    /// Protocol version that a new testnet begins with; a fork keeps that of its source [default: the newest]
+    #[arg(long, value_name = "N", conflicts_with = "fork", value_parser = crate::version::parse_protocol)]
+    pub protocol: Option<u32>,
     /// Use ports from this one on, two per node; also moves an existing testnet [default: free ports from 26000]
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1024..))]
     pub base_port: Option<u16>,
@@ -82,6 +85,7 @@ impl UpArgs {
             snapshot_interval: self.snapshot_interval,
             accounts: self.accounts.map(usize::from),
             entries: self.entries,
+            protocol: self.protocol,
             base_port: self.base_port,
             fresh: self.fresh,
         }

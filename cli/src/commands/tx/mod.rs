@@ -1,6 +1,7 @@
 //! `tintype tx`: signs transactions locally and sends them through a node.
 
 mod signed;
+mod upgrade;
 
 use super::{
     parameter,
@@ -18,13 +19,12 @@ use crate::{
 };
 use clap::{Args, Subcommand};
 use ledger::{
-    codec,
     keys::SecretKey,
     transaction::Operation,
     units::{Amount, Nonce, Version},
 };
 use node::config::read_key;
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::{path::PathBuf, time::Duration};
 
 /// `tintype tx ...`
@@ -134,6 +134,21 @@ pub enum TxCommand {
         /// New value
         value: u64,
     },
+    /// Approve a newer version of the chain's protocol
+    ///
+    /// First update the client libraries of all apps and the program of every node: older ones cannot verify the new blocks. The new rules
+    /// apply as soon as validators with more than 2/3 of the voting power have approved them, and there is no way back.
+    ///
+    /// This command approves with all validator keys in the folder of the testnet or node, or only with the key given by --from or --key. An
+    /// approval counts for 1,000,000 blocks, or for those of --valid-for.
+    Upgrade {
+        /// Version to approve
+        #[arg(id = "protocol", value_name = "VERSION", default_value_t = ledger::protocol::NEWEST)]
+        version: u32,
+        /// Approve although a validator lacks the version or is not connected; such a node stops at the switch
+        #[arg(long)]
+        force: bool,
+    },
 }
 
 #[derive(Debug, Subcommand)]
@@ -174,11 +189,17 @@ pub fn run(context: &Context, args: &TxArgs) -> Result {
             return Err(Failure::usage(message).help("remove --dry-run and --sign-only"));
         }
         let signed = signed::parse_signed(&signed::read_file(file)?)?;
+        if let Some(version) = signed.transaction.approved_protocol() {
+            return upgrade::send_signed(context, args, version, signed);
+        }
         let client = context.client()?;
         let sender = sender(&client, context)?;
         let answer = sender.send_signed(&signed, args.options().wait)?;
         context.out.result(&answer, || text(&answer));
         return Ok(());
+    }
+    if let TxCommand::Upgrade { version, force } = args.command {
+        return upgrade::run(context, args, version, force, approver(args, &names)?);
     }
     match operations(&names, &args.command) {
         Ok(None) if args.dry_run || args.sign_only => {
@@ -213,15 +234,7 @@ fn send(context: &Context, args: &TxArgs, key: &SecretKey, operations: &[Operati
         };
     }
     if args.sign_only {
-        let signed = sender.sign(key, operations, options)?;
-        let document = json!({
-            "id": signed.id(),
-            "last_valid": signed.transaction.last_valid,
-            "transaction": hex::encode(codec::encode(&signed)),
-        });
-        context
-            .out
-            .result(&document, || hex::encode(codec::encode(&signed)));
+        signed::print(context, &sender.sign(key, operations, options)?);
         return Ok(());
     }
     let answer = sender.send(key, operations, options)?;
@@ -258,10 +271,7 @@ fn dry_run_text(answer: &DryRun, names: &Names) -> String {
 
 /// Runs the commands that approve a change, see [`super::approvals`].
 fn approve(context: &Context, args: &TxArgs, names: &Names) -> Result {
-    let approver = match (&args.from, &args.key) {
-        (None, None) => None,
-        _ => Some(signer(args, names)?.key),
-    };
+    let approver = approver(args, names)?;
     let (approver, options) = (approver.as_ref(), args.options());
     match &args.command {
         TxCommand::Validator(command) => validator::run(context, command, approver, options),
@@ -269,6 +279,14 @@ fn approve(context: &Context, args: &TxArgs, names: &Names) -> Result {
             parameter::run(context, name, *value, approver, options)
         }
         _ => Ok(()),
+    }
+}
+
+/// The one key to approve with, if the user has named one.
+fn approver(args: &TxArgs, names: &Names) -> Result<Option<SecretKey>> {
+    match (&args.from, &args.key) {
+        (None, None) => Ok(None),
+        _ => Ok(Some(signer(args, names)?.key)),
     }
 }
 
@@ -338,6 +356,7 @@ fn operation(names: &Names, command: &TxCommand) -> Result<Option<Operation>> {
         },
         TxCommand::Validator(_)
         | TxCommand::Parameter { .. }
+        | TxCommand::Upgrade { .. }
         | TxCommand::Batch { .. }
         | TxCommand::Send { .. } => {
             return Ok(None);

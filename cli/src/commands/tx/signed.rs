@@ -2,11 +2,12 @@
 
 use crate::{
     api,
+    context::Context,
     failure::{Failure, Result},
     names::Names,
 };
 use ledger::transaction::{Operation, SignedTransaction};
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::{fs, io::Read, path::Path};
 
 /// The fields of an operation that have addresses. Names are accepted there, too.
@@ -65,6 +66,17 @@ fn resolve_names(field: &mut Value, names: &Names) -> Result {
         _ => {}
     }
     Ok(())
+}
+
+/// Prints a transaction for `--sign-only`.
+pub fn print(context: &Context, signed: &SignedTransaction) {
+    let encoded = hex::encode(ledger::codec::encode(signed));
+    let document = json!({
+        "id": signed.id(),
+        "last_valid": signed.transaction.last_valid,
+        "transaction": encoded,
+    });
+    context.out.result(&document, || encoded.clone());
 }
 
 /// Parses what `--sign-only` prints: the transaction in hex, or with `--json` a document that contains it.

@@ -44,6 +44,8 @@ pub struct Plan {
     pub accounts: Option<usize>,
     /// The number of generated records in the initial state.
     pub entries: Option<u64>,
+    /// The protocol version of the genesis.
+    pub protocol: Option<u32>,
     /// The first port to use.
     pub base_port: Option<u16>,
     /// Whether to replace an existing testnet.
@@ -220,6 +222,13 @@ fn check_matches_plan(testnet: &Testnet, plan: &Plan) -> Result {
         }
         _ => {}
     }
+    let protocol = genesis.protocol_version;
+    if let Some(asked) = plan.protocol.filter(|asked| *asked != protocol) {
+        return other(
+            format!("a genesis of protocol {protocol}"),
+            asked.to_string(),
+        );
+    }
     let entries = genesis.generated.map_or(0, |generated| generated.count);
     match plan.entries {
         Some(asked) if asked != entries => {
@@ -258,9 +267,12 @@ fn create(
 ) -> Result {
     let (count, ports) = (plan.count()?, plan.ports()?);
     let successor = successor_and_store.map(|(successor, _)| successor);
-    let parameters = match successor {
-        Some(successor) => *successor.state.parameters(),
-        None => plan.parameters()?,
+    let (parameters, protocol_version) = match successor {
+        Some(SuccessorPlan { state, .. }) => (*state.parameters(), state.protocol_version()),
+        None => (
+            plan.parameters()?,
+            plan.protocol.unwrap_or(PROTOCOL_VERSION),
+        ),
     };
     let allows_impersonation = successor.is_some_and(|p| p.allows_impersonation);
     make_dir(staging.dir())?;
@@ -292,7 +304,7 @@ fn create(
         keys.push(key);
     }
     let genesis = Genesis {
-        protocol_version: PROTOCOL_VERSION,
+        protocol_version,
         chain_name: chain_name(testnet.dir()),
         time: now(),
         parameters,

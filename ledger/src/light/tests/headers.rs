@@ -89,7 +89,7 @@ fn header_certificate_and_set_must_belong_together() {
         assert!(found.to_string().contains(error), "{found}");
     };
     refused("belongs to chain", &|h| h.header.chain = ChainId([6; 32]));
-    refused("protocol version 7", &|h| h.header.protocol_version = 7);
+    refused("protocol version 700", &|h| h.header.protocol_version = 700);
     refused("height 0", &|h| h.header.height = Height(0));
     refused("names validator set", &|h| {
         h.header.validators = Default::default()

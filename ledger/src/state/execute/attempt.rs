@@ -11,6 +11,7 @@ use crate::{
         APPROVAL_BLOCKS, Account, Approval, Approvals, Entry, Impersonator, Key, OPEN_CHANGES_MAX,
         OpenChanges, Record, Space,
     },
+    state::read::{UnreadableEntry, decoded},
     transaction::{Operation, Proposal},
     units::{Amount, Power, Version},
 };
@@ -33,16 +34,36 @@ pub(super) enum ApprovedChange {
     Parameters(Parameters),
 }
 
+/// Why an attempt ends early.
+pub(super) enum Abort {
+    /// An operation has failed, in the same way on every node.
+    Failed(Outcome),
+    Unreadable(UnreadableEntry),
+}
+
+impl<T: Into<Outcome>> From<T> for Abort {
+    fn from(outcome: T) -> Self {
+        Self::Failed(outcome.into())
+    }
+}
+
+impl From<UnreadableEntry> for Abort {
+    fn from(entry: UnreadableEntry) -> Self {
+        Self::Unreadable(entry)
+    }
+}
+
 impl Attempt<'_, '_> {
-    fn read<E: Entry>(&self, name: &E::Name) -> Option<E> {
+    fn read<E: Entry>(&self, name: &E::Name) -> Result<Option<E>, UnreadableEntry> {
         let key = E::key(name);
-        match self.changed.get(&key.place()) {
-            Some(entry) => from_overlay(&key, entry),
+        let place = key.place();
+        match self.changed.get(&place) {
+            Some(entry) => decoded(from_overlay(place, entry), &key),
             None => self.execution.read(name),
         }
     }
 
-    fn write<E: Entry>(&mut self, name: &E::Name, entry: &E) {
+    pub fn write<E: Entry>(&mut self, name: &E::Name, entry: &E) {
         write(&mut self.changed, &E::key(name), Some(codec::encode(entry)));
     }
 
@@ -50,13 +71,13 @@ impl Attempt<'_, '_> {
         write(&mut self.changed, &E::key(name), None);
     }
 
-    pub fn operation(&mut self, operation: &Operation) -> Result<(), Outcome> {
+    pub fn operation(&mut self, operation: &Operation) -> Result<(), Abort> {
         let sender = self.account;
         match operation {
             Operation::Transfer { to, amount } => self.transfer(sender, *to, *amount),
             Operation::CreateSpace { space, writers } => self.create_space(sender, space, writers),
             Operation::SetWriters { space, writers } => {
-                let mut entry: Space = self.read(space.as_str()).ok_or(Code::SpaceNotFound)?;
+                let mut entry: Space = self.read(space.as_str())?.ok_or(Code::SpaceNotFound)?;
                 if entry.owner != sender {
                     return Err(Code::NotTheOwner.into());
                 }
@@ -83,7 +104,7 @@ impl Attempt<'_, '_> {
                 Ok(())
             }
             Operation::ActAs { account } => {
-                if self.read(&()) != Some(Impersonator(self.sender)) {
+                if self.read(&())? != Some(Impersonator(self.sender)) {
                     return Err(Code::NotTheImpersonator.into());
                 }
                 self.account = *account;
@@ -92,8 +113,8 @@ impl Attempt<'_, '_> {
         }
     }
 
-    fn transfer(&mut self, sender: Address, to: Address, amount: Amount) -> Result<(), Outcome> {
-        let receiver: Option<Account> = self.read(&to);
+    fn transfer(&mut self, sender: Address, to: Address, amount: Amount) -> Result<(), Abort> {
+        let receiver: Option<Account> = self.read(&to)?;
         let deposit = match receiver {
             Some(_) => Amount(0),
             None => self.entry_deposit(),
@@ -101,7 +122,7 @@ impl Attempt<'_, '_> {
         self.charge(sender, amount, deposit)?;
         let receiver = match receiver {
             // The balance has just changed, so it is read again.
-            Some(_) if to == sender => self.read(&to),
+            Some(_) if to == sender => self.read(&to)?,
             receiver => receiver,
         };
         let receiver = receiver.unwrap_or(Account {
@@ -117,8 +138,8 @@ impl Attempt<'_, '_> {
     }
 
     /// Takes an amount and the deposit for a new entry from an account.
-    fn charge(&mut self, payer: Address, amount: Amount, deposit: Amount) -> Result<(), Outcome> {
-        let mut account: Account = self.read(&payer).unwrap_or_default();
+    fn charge(&mut self, payer: Address, amount: Amount, deposit: Amount) -> Result<(), Abort> {
+        let mut account: Account = self.read(&payer)?.unwrap_or_default();
         let rest = account.balance.0.checked_sub(amount.0).ok_or(Outcome {
             code: Code::InsufficientBalance,
             found: account.balance.0,
@@ -136,17 +157,17 @@ impl Attempt<'_, '_> {
         address: Address,
         mut account: Account,
         amount: Amount,
-    ) -> Result<(), Outcome> {
+    ) -> Result<(), Abort> {
         let balance = account.balance.0.checked_add(amount.0);
         account.balance.0 = balance.ok_or(Code::BalanceOverflow)?;
         self.write(&address, &account);
         Ok(())
     }
 
-    /// Returns the deposit of a record to its writer.
-    fn return_deposit(&mut self, record: &Record) -> Result<(), Outcome> {
-        let writer: Account = self.read(&record.writer).unwrap_or_default();
-        self.credit(record.writer, writer, record.deposit)
+    /// Returns a deposit, or a part of it, to the account that paid it.
+    fn refund(&mut self, payer: Address, amount: Amount) -> Result<(), Abort> {
+        let account: Account = self.read(&payer)?.unwrap_or_default();
+        self.credit(payer, account, amount)
     }
 
     fn create_space(
@@ -154,7 +175,7 @@ impl Attempt<'_, '_> {
         sender: Address,
         name: &str,
         writers: &[Address],
-    ) -> Result<(), Outcome> {
+    ) -> Result<(), Abort> {
         // Checks the place, not the name: two names with the same first 56 bits of their hash cannot both exist.
         let place = Key::Space(name.to_owned()).place();
         let overlaid = self
@@ -182,13 +203,13 @@ impl Attempt<'_, '_> {
     }
 
     /// Adds one to the number of entries that an account owns.
-    fn count_entry(&mut self, owner: Address) -> Result<(), Outcome> {
-        let mut account: Account = self.read(&owner).unwrap_or_default();
+    fn count_entry(&mut self, owner: Address) -> Result<(), Abort> {
+        let mut account: Account = self.read(&owner)?.unwrap_or_default();
         if account.entries >= self.execution.parent.parameters().entries_per_account_max {
-            return Err(Outcome {
+            return Err(Abort::Failed(Outcome {
                 code: Code::TooManyEntries,
                 found: account.entries,
-            });
+            }));
         }
         account.entries += 1;
         self.write(&owner, &account);
@@ -196,8 +217,8 @@ impl Attempt<'_, '_> {
     }
 
     /// Checks that the sender may write in the space, and increments the space's change counter.
-    fn begin_change(&mut self, sender: Address, name: &str) -> Result<Space, Outcome> {
-        let mut space: Space = self.read(name).ok_or(Code::SpaceNotFound)?;
+    fn begin_change(&mut self, sender: Address, name: &str) -> Result<Space, Abort> {
+        let mut space: Space = self.read(name)?.ok_or(Code::SpaceNotFound)?;
         if space.owner != sender && space.writers.binary_search(&sender).is_err() {
             return Err(Code::NotAWriter.into());
         }
@@ -212,22 +233,14 @@ impl Attempt<'_, '_> {
         name: &(String, Vec<u8>),
         value: &[u8],
         expected: Option<Version>,
-    ) -> Result<(), Outcome> {
+    ) -> Result<(), Abort> {
         let space = self.begin_change(sender, &name.0)?;
-        let before: Option<Record> = self.read(name);
+        let before: Option<Record> = self.read(name)?;
         check_version(before.as_ref(), expected)?;
         if before.is_none() {
             self.count_entry(space.owner)?;
         }
-        let deposit = match &before {
-            Some(record) if record.writer == sender => record.deposit,
-            _ => {
-                let deposit = self.entry_deposit();
-                self.charge(sender, Amount(0), deposit)?;
-                before.iter().try_for_each(|r| self.return_deposit(r))?;
-                deposit
-            }
-        };
+        let deposit = self.settle_deposit(sender, before.as_ref(), value)?;
         let record = Record {
             value: value.to_vec(),
             version: Version(space.changes),
@@ -239,18 +252,47 @@ impl Attempt<'_, '_> {
         Ok(())
     }
 
+    /// Takes the deposit for a value from its writer, and returns it. Whoever wrote the record
+    /// before gets back what they paid, so writers of their own records pay only the difference.
+    fn settle_deposit(
+        &mut self,
+        writer: Address,
+        before: Option<&Record>,
+        value: &[u8],
+    ) -> Result<Amount, Abort> {
+        let rules = self.execution.rules;
+        let deposit = rules.record_deposit(self.entry_deposit(), value.len());
+        match before {
+            Some(own) if own.writer == writer => {
+                if !rules.deposits_follow_size || own.deposit == deposit {
+                    return Ok(own.deposit);
+                }
+                let missing = deposit.0.saturating_sub(own.deposit.0);
+                self.charge(writer, Amount(0), Amount(missing))?;
+                self.refund(writer, Amount(own.deposit.0.saturating_sub(deposit.0)))?;
+            }
+            _ => {
+                self.charge(writer, Amount(0), deposit)?;
+                before
+                    .iter()
+                    .try_for_each(|r| self.refund(r.writer, r.deposit))?;
+            }
+        }
+        Ok(deposit)
+    }
+
     fn delete(
         &mut self,
         sender: Address,
         name: &(String, Vec<u8>),
         expected: Option<Version>,
-    ) -> Result<(), Outcome> {
+    ) -> Result<(), Abort> {
         let space = self.begin_change(sender, &name.0)?;
-        let before: Option<Record> = self.read(name);
+        let before: Option<Record> = self.read(name)?;
         check_version(before.as_ref(), expected)?;
         let before = before.ok_or(Code::RecordNotFound)?;
-        self.return_deposit(&before)?;
-        let mut owner: Account = self.read(&space.owner).unwrap_or_default();
+        self.refund(before.writer, before.deposit)?;
+        let mut owner: Account = self.read(&space.owner)?.unwrap_or_default();
         owner.entries = owner.entries.saturating_sub(1);
         self.write(&space.owner, &owner);
         self.remove::<Record>(name);
@@ -259,14 +301,14 @@ impl Attempt<'_, '_> {
 
     /// Records an approval. If validators with more than 2/3 of the power at this height have approved the change now, it takes
     /// effect.
-    fn approve(&mut self, sender: Address, proposal: &Proposal) -> Result<(), Outcome> {
+    fn approve(&mut self, sender: Address, proposal: &Proposal) -> Result<(), Abort> {
         let voters = &self.execution.sets.current;
         if voters.get(&sender).is_none() {
             return Err(Code::NotAValidator.into());
         }
         let approved = self.result_of(proposal)?;
         let height = self.execution.height;
-        let mut approvals: Approvals = self.read(proposal).unwrap_or_default();
+        let mut approvals: Approvals = self.read(proposal)?.unwrap_or_default();
         approvals
             .0
             .retain(|a| a.last_valid >= height && voters.get(&a.validator).is_some());
@@ -289,7 +331,7 @@ impl Attempt<'_, '_> {
                 // A validator sends transactions to approve changes, so it needs an account. Nobody pays a deposit for it: only
                 // 2/3 of the validators can create one like this.
                 let address = public_key.address();
-                let account: Account = self.read(&address).unwrap_or_default();
+                let account: Account = self.read(&address)?.unwrap_or_default();
                 self.write(&address, &account);
             }
             self.proposals.push(approved);
@@ -304,29 +346,32 @@ impl Attempt<'_, '_> {
 
     /// Counts a change that only this validator has approved so far against the number of changes that it may open. Removes its
     /// earlier changes whose approvals have expired.
-    fn open_change(&mut self, validator: Address, proposal: &Proposal) -> Result<(), Outcome> {
+    fn open_change(&mut self, validator: Address, proposal: &Proposal) -> Result<(), Abort> {
         let height = self.execution.height;
-        let mut open: OpenChanges = self.read(&validator).unwrap_or_default();
-        open.0.retain(|earlier| {
-            let approvals: Approvals = self.read(earlier).unwrap_or_default();
+        let before: OpenChanges = self.read(&validator)?.unwrap_or_default();
+        let mut open = OpenChanges::default();
+        for earlier in &before.0 {
+            let approvals: Approvals = self.read(earlier)?.unwrap_or_default();
             let is_open = approvals.0.iter().any(|a| a.last_valid >= height);
             if !is_open && !approvals.0.is_empty() {
                 self.remove::<Approvals>(earlier);
             }
-            is_open && earlier != proposal
-        });
+            if is_open && earlier != proposal {
+                open.0.push(earlier.clone());
+            }
+        }
         if open.0.len() >= OPEN_CHANGES_MAX {
-            return Err(Outcome {
+            return Err(Abort::Failed(Outcome {
                 code: Code::TooManyChanges,
                 found: open.0.len() as u64,
-            });
+            }));
         }
         open.0.push(proposal.clone());
         self.write(&validator, &open);
         Ok(())
     }
 
-    fn result_of(&self, proposal: &Proposal) -> Result<ApprovedChange, Outcome> {
+    fn result_of(&self, proposal: &Proposal) -> Result<ApprovedChange, Abort> {
         match proposal {
             Proposal::Validator { public_key, power } => {
                 let latest = self.proposals.iter().rev().find_map(|p| match p {

@@ -9,28 +9,32 @@
 //! all balances and deposits never changes.
 
 mod attempt;
+mod block;
 mod preview;
 
+pub use block::InvalidBlock;
 pub use preview::{EntryChange, Preview};
 
 use super::{
     State, apply,
     entries::{Account, Entry, Key, ValidatorSets},
-    read_at,
-    tree::{Change, Op, Place},
+    read::{UnreadableEntry, assert_readable, decoded},
+    tree::{Change, EntryRef, Op, Place},
 };
 use crate::{
-    block::{Block, transaction_ids_hash, transactions_root},
+    block::{transaction_ids_hash, transactions_root},
     codec,
     genesis::Parameters,
-    hash::{Address, StateRoot, TransactionIdsHash, TransactionsRoot, TxId, ValidatorSetHash},
+    hash::{Address, TransactionIdsHash, TransactionsRoot, TxId},
     outcome::Outcome,
     picture::{Pictures, ReportError, WaitingReport},
+    protocol::Rules,
     transaction::{TransactionError, VerifiedTransaction},
     units::{Height, Nonce},
+    upgrade::UpgradeError,
     validators::ValidatorSet,
 };
-use attempt::{ApprovedChange, Attempt};
+use attempt::{Abort, ApprovedChange, Attempt};
 use std::{collections::BTreeMap, sync::Arc};
 
 /// Snapshots that users may request from one regular snapshot to the next. So nobody can keep all nodes busy with snapshots.
@@ -53,29 +57,16 @@ pub enum Inadmissible {
     Expired { last_valid: Height, height: Height },
     #[error("the report of waiting transactions does not fit: {0}")]
     Report(#[from] ReportError),
-}
-
-/// Why a block is invalid after its parent.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum InvalidBlock {
-    #[error("the block has height {found}, expected {expected}")]
-    Height { found: Height, expected: Height },
-    #[error("the block's transactions have {found} bytes, at most {max} are allowed")]
-    TooLarge { found: u64, max: u64 },
-    #[error("transaction {id} may not be in the block: {why}")]
-    Transaction { id: TxId, why: Inadmissible },
-    #[error("the header says {what} {claimed}, execution finds {found}")]
-    Mismatch {
-        what: &'static str,
-        claimed: crate::hash::Hash,
-        found: crate::hash::Hash,
-    },
+    /// This program cannot execute the transaction, so it must not vote for a block with it.
+    #[error(transparent)]
+    Unreadable(#[from] UnreadableEntry),
 }
 
 /// A block under execution: the parent's state, and the changes by the transactions so far.
 pub struct Execution<'a> {
     parent: &'a State,
     height: Height,
+    rules: Rules,
     parameters: Parameters,
     /// The validator sets after this block, if no further change is approved.
     sets: ValidatorSets,
@@ -115,6 +106,7 @@ impl<'a> Execution<'a> {
         Self {
             parent,
             height: parent.height().next(),
+            rules: parent.rules,
             parameters: *parent.parameters(),
             sets: ValidatorSets {
                 current: sets.next.clone(),
@@ -126,6 +118,24 @@ impl<'a> Execution<'a> {
             bytes: 0,
             outcomes: Vec::new(),
         }
+    }
+
+    /// Starts a block that begins with these approvals of an [upgrade](crate::upgrade). If there
+    /// are any, the whole block runs under the new rules. They take none of the block's bytes, so
+    /// that a chain with small blocks and many validators can upgrade, too.
+    pub fn with_approvals(
+        parent: &'a State,
+        approvals: &[VerifiedTransaction],
+    ) -> Result<Self, UpgradeError> {
+        let mut execution = Self::new(parent);
+        if !approvals.is_empty() {
+            execution.rules = parent.upgrade_context().check_quorum(approvals)?;
+            execution.outcomes = approvals
+                .iter()
+                .map(|a| (a.id(), Outcome::APPLIED))
+                .collect();
+        }
+        Ok(execution)
     }
 
     /// The state before the block.
@@ -149,11 +159,10 @@ impl<'a> Execution<'a> {
         }
         let sender = transaction.sender();
         let mut account: Account = self
-            .read(&sender)
+            .read(&sender)?
             .ok_or(Inadmissible::UnknownSender(sender))?;
         check_admissible(&account, transaction, self.height)?;
         account.nonce = account.nonce.next();
-        self.write(&sender, &account);
         let mut attempt = Attempt {
             execution: self,
             sender,
@@ -162,6 +171,7 @@ impl<'a> Execution<'a> {
             proposals: vec![],
             requests_snapshot: false,
         };
+        attempt.write(&sender, &account);
         let result = transaction
             .operations
             .iter()
@@ -181,7 +191,11 @@ impl<'a> Execution<'a> {
                 }
                 Outcome::APPLIED
             }
-            Err(outcome) => outcome,
+            Err(Abort::Failed(outcome)) => {
+                self.write(&sender, &account);
+                outcome
+            }
+            Err(Abort::Unreadable(entry)) => return Err(entry.into()),
         };
         self.record(transaction, outcome);
         Ok(outcome)
@@ -193,9 +207,9 @@ impl<'a> Execution<'a> {
         transaction: &VerifiedTransaction,
         report: &WaitingReport,
     ) -> Result<Outcome, Inadmissible> {
-        let mut pictures: Pictures = self.read(&()).ok_or(ReportError::NoPicture)?;
+        let mut pictures: Pictures = self.read(&())?.ok_or(ReportError::NoPicture)?;
         let (sender, id) = (transaction.sender(), transaction.id());
-        if !pictures.newest.has_validator(&sender) && self.read::<Account>(&sender).is_none() {
+        if !pictures.newest.has_validator(&sender) && !self.has_account(&sender) {
             return Err(ReportError::NoAccount(sender).into());
         }
         pictures.newest.add(sender, report, id, self.height)?;
@@ -229,6 +243,7 @@ impl<'a> Execution<'a> {
         });
         let state = State {
             height: self.height,
+            rules: self.rules,
             tree: apply(self.parent.tree().clone(), &changes.collect::<Vec<_>>()),
             parameters: self.parameters,
             validators: Arc::new(sets),
@@ -255,7 +270,7 @@ impl<'a> Execution<'a> {
     /// Opens a picture if this is a snapshot height. Returns the last snapshot height.
     fn open_picture(&mut self, next_validators: &ValidatorSet) -> Height {
         let interval = self.parameters.snapshot_interval.max(1);
-        let mut pictures: Option<Pictures> = self.read(&());
+        let mut pictures: Option<Pictures> = assert_readable(self.read(&()));
         let last = self.parent.last_snapshot_height();
         let is_requested = pictures.as_ref().is_some_and(|p| p.is_requested);
         let distance = (interval / REQUESTED_PER_INTERVAL_MAX).clamp(1, REQUEST_DELAY_MAX);
@@ -265,7 +280,7 @@ impl<'a> Execution<'a> {
         let may_be_taken = is_late_enough && until_regular >= distance;
         let is_taken = (self.requests_snapshot || is_requested) && may_be_taken;
         if is_taken || self.height.0.is_multiple_of(interval) {
-            let has_account = |node: &Address| self.read::<Account>(node).is_some();
+            let has_account = |node: &Address| self.has_account(node);
             let pictures = match pictures {
                 Some(before) => before.open_next(self.height, next_validators, has_account),
                 None => Pictures::first(self.height, next_validators),
@@ -283,72 +298,16 @@ impl<'a> Execution<'a> {
         last
     }
 
-    /// Executes a whole block and compares the result with its header.
-    pub fn run(parent: &'a State, block: &Block) -> Result<ExecutedBlock, InvalidBlock> {
-        let header = &block.header;
-        let mut execution = Self::new(parent);
-        if header.height != execution.height {
-            let (found, expected) = (header.height, execution.height);
-            return Err(InvalidBlock::Height { found, expected });
-        }
-        let found = block
-            .transactions
-            .iter()
-            .map(VerifiedTransaction::encoded_bytes)
-            .sum();
-        let max = parent.parameters().block_bytes_max;
-        if found > max {
-            return Err(InvalidBlock::TooLarge { found, max });
-        }
-        for transaction in &block.transactions {
-            execution
-                .apply(transaction)
-                .map_err(|why| InvalidBlock::Transaction {
-                    id: transaction.id(),
-                    why,
-                })?;
-        }
-        let executed = execution.finish();
-        let sets = executed.state.validators();
-        let (root, current, next): (StateRoot, ValidatorSetHash, ValidatorSetHash) =
-            (executed.state.root(), sets.current.hash(), sets.next.hash());
-        let claims = [
-            ("validators", header.validators.into(), current.into()),
-            (
-                "next validators",
-                header.next_validators.into(),
-                next.into(),
-            ),
-            (
-                "transaction ids",
-                header.transaction_ids.into(),
-                executed.transaction_ids().into(),
-            ),
-            (
-                "transactions root",
-                header.transactions_root.into(),
-                executed.transactions_root().into(),
-            ),
-            ("state root", header.state_root.into(), root.into()),
-        ];
-        for (what, claimed, found) in claims {
-            if claimed != found {
-                return Err(InvalidBlock::Mismatch {
-                    what,
-                    claimed,
-                    found,
-                });
-            }
-        }
-        Ok(executed)
+    fn has_account(&self, address: &Address) -> bool {
+        !matches!(self.read::<Account>(address), Ok(None))
     }
 
-    fn read<E: Entry>(&self, name: &E::Name) -> Option<E> {
+    fn read<E: Entry>(&self, name: &E::Name) -> Result<Option<E>, UnreadableEntry> {
         let key = E::key(name);
         let place = key.place();
         match self.changed.get(&place) {
-            Some(entry) => from_overlay(&key, entry),
-            None => read_at(self.parent.tree(), &key, &place),
+            Some(entry) => decoded(from_overlay(place, entry), &key),
+            None => decoded(self.parent.tree().get(&place), &key),
         }
     }
 
@@ -379,9 +338,7 @@ fn write(overlay: &mut Overlay, key: &Key, value: Option<Vec<u8>>) {
     overlay.insert(key.place(), (key.encode(), value));
 }
 
-fn from_overlay<E: Entry>(key: &Key, (found, value): &(Vec<u8>, Option<Vec<u8>>)) -> Option<E> {
-    if *found != key.encode() {
-        return None;
-    }
-    codec::decode_unchecked(value.as_deref()?, super::VALUE_BYTES_MAX).ok()
+fn from_overlay(place: Place, (key, value): &(Vec<u8>, Option<Vec<u8>>)) -> Option<EntryRef<'_>> {
+    let value = value.as_deref()?;
+    Some(EntryRef { place, key, value })
 }

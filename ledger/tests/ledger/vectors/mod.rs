@@ -175,6 +175,7 @@ fn signed_block(
 ) -> LightBlock {
     let header = Header {
         state_root: StateRoot([height.to_be_bytes()[7]; 32]),
+        protocol_version: 5,
         ..test_chain::header(chain, height, keys)
     };
     LightBlock::new(certified(header, signers), validator_set(keys))
@@ -182,7 +183,10 @@ fn signed_block(
 
 fn light() -> Value {
     let own = voters();
-    let genesis = genesis("vectors", &own, vec![]);
+    let genesis = Genesis {
+        protocol_version: 5,
+        ..genesis("vectors", &own, vec![])
+    };
     let block = |height: u64, keys: &[SecretKey], signers: &[SecretKey]| {
         signed_block(genesis.chain_id(), height, keys, signers)
     };

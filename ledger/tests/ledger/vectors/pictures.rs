@@ -57,7 +57,10 @@ fn next_block(
 
 fn chain() -> Chain {
     let (voters, client) = (voters(), key(20));
-    let genesis = genesis("vectors", &voters, vec![alice(&client, 1_000)]);
+    let genesis = Genesis {
+        protocol_version: 5,
+        ..genesis("vectors", &voters, vec![alice(&client, 1_000)])
+    };
     let request = sign(&genesis, &client, 0, Operation::TakeSnapshot);
     let before = State::genesis(&genesis).unwrap();
     let (state, snapshot) = next_block(&genesis, (&before, None), vec![request]);

@@ -39,6 +39,11 @@ impl Replica {
         compact: CompactBlock,
         step: &mut StepContext<'_>,
     ) -> Result<(), ConsensusError> {
+        // This program cannot judge the block. A verdict in the write-ahead log would bind the
+        // program that replaces it. If the block becomes final, block sync brings it.
+        if compact.header.protocol_version > self.config.protocol_max {
+            return Ok(());
+        }
         let BlockProposal { block, round, .. } = proposal.proposal;
         if self.candidates.add_proposal(proposal) || self.consensus.is_validated(round, block) {
             return Ok(());

@@ -27,7 +27,10 @@ impl Replica {
             Timer::Idle(height)
                 if self.phase == HeightPhase::Pausing && height == self.next_height() =>
             {
-                self.begin_height(step)?;
+                let keeps_waiting = self.wait_for_genesis(step.now);
+                if !keeps_waiting {
+                    self.begin_height(step)?;
+                }
             }
             Timer::BlockSync(height) if height == self.next_height() => self.request_blocks(true),
             Timer::Refetch {

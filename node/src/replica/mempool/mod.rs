@@ -21,7 +21,7 @@ use crate::replica::Refusal;
 use ledger::{
     genesis::Parameters,
     hash::{Address, TxId},
-    state::{Execution, Inadmissible, State},
+    state::{Execution, Inadmissible, State, entries::Account},
     transaction::VerifiedTransaction,
     units::{Height, Nonce},
 };
@@ -162,7 +162,7 @@ impl Mempool {
             return Ok(self.reports.add(transaction, head));
         }
         let (sender, nonce) = (transaction.sender(), transaction.nonce);
-        let account = head.account(&sender);
+        let account = head.entry::<Account>(&sender).map_err(Inadmissible::from)?;
         // Check the nonce first. The transaction may be in a block, and no other error must invite the client to sign it again.
         if let Some(account) = account.filter(|account| nonce < account.nonce) {
             return Err(self.stale_nonce(&transaction, account.nonce, source));
@@ -393,7 +393,7 @@ impl Mempool {
         self.reports.remove_settled(head);
         let mut touched = BTreeSet::new();
         let mut ids = HashSet::new();
-        let committed = committed.into_iter().filter(|t| t.report().is_none());
+        let committed = committed.into_iter().filter(|t| t.uses_nonce());
         for transaction in committed {
             let (id, sender, nonce) = (transaction.id(), transaction.sender(), transaction.nonce);
             touched.insert(sender);

@@ -101,6 +101,8 @@ impl Node {
         let config = Config {
             key: key.clone(),
             chain: genesis(5).chain_id(),
+            genesis_time: genesis(5).time,
+            protocol_max: ledger::protocol::NEWEST,
             timeouts: Timeouts::default(),
             idle: Duration::from_secs(1),
             mempool: mempool::Limits::default(),

@@ -59,7 +59,7 @@ mod tests {
 
     fn state(height: u64) -> State {
         let tree = some_state(1).tree().clone();
-        State::from_tree(Height(height), tree).unwrap()
+        State::from_parts(ledger::protocol::NEWEST, Height(height), tree).unwrap()
     }
 
     #[test]

@@ -6,7 +6,7 @@ mod stalled;
 mod tests;
 
 use super::{
-    alarms::Alarms, lock, network::peer_heads::PeerHistory, sync::SyncContext,
+    alarms::Alarms, lock, network::peer_heads::PeerHistory, replica_thread::now, sync::SyncContext,
     vote_inclusion::VoteInclusion,
 };
 use crate::{
@@ -51,6 +51,9 @@ impl Health {
 
     /// Checks the node's health until the task is aborted.
     pub async fn watch(&self) -> Infallible {
+        if let Some(why) = self.before_genesis() {
+            tracing::warn!("{why}");
+        }
         loop {
             tokio::time::sleep(CHECK_EVERY).await;
             self.check();
@@ -59,6 +62,9 @@ impl Health {
 
     /// Logs a new obstacle. Raises an alarm as long as this validator does not vote, its votes do not count, or no block becomes final.
     fn check(&self) {
+        if self.alarms.needs_upgrade().is_some() {
+            return;
+        }
         for alarm in self
             .votes_missing()
             .into_iter()
@@ -87,6 +93,18 @@ impl Health {
                 waiting_for: self.text_of(&waiting),
             },
         });
+    }
+
+    /// Says how long this node still waits for the time of the genesis, if it does.
+    fn before_genesis(&self) -> Option<String> {
+        let left_ms = self.context.id.genesis.time.0.checked_sub(now().unix.0)?;
+        self.context.chain.head().is_none().then(|| {
+            format!(
+                "waiting for the genesis time: the chain begins in {} s. If it should have begun, check this machine's clock and `time` in \
+                 genesis.json",
+                left_ms.div_ceil(1000)
+            )
+        })
     }
 
     fn text_of(&self, waiting: &WaitingFor) -> String {
@@ -131,6 +149,10 @@ impl Health {
 
     /// Everything that prevents this node from working as it should, each as a sentence.
     pub fn problems(&self) -> Vec<String> {
+        // All other problems would follow from this one, and blame healthy nodes.
+        if let Some(problem) = self.alarms.needs_upgrade() {
+            return vec![problem];
+        }
         let obstacle = self.obstacle();
         // A node that gets no blocks cannot tell what the chain waits for, and would blame healthy validators.
         let waiting = self.context.replica.waiting_for();
@@ -145,7 +167,11 @@ impl Health {
                 .to_owned()
         });
         let obstacle = obstacle.map(|why| format!("this node cannot follow the chain: {why}"));
-        let problems = obstacle.into_iter().chain(stalled);
+        let problems = self
+            .before_genesis()
+            .into_iter()
+            .chain(obstacle)
+            .chain(stalled);
         let not_voting = self.not_voting_alarm().map(|alarm| alarm.to_string());
         let problems = problems.chain(votes_missing).chain(not_voting);
         problems.chain(self.alarms.own_equivocation()).collect()

@@ -1,6 +1,7 @@
 //! Serves peers: checks their gossip before it is forwarded, answers their requests, and asks each peer every second for its latest
 //! block.
 
+mod approvals;
 mod budget;
 mod envelopes;
 mod gossip;
@@ -12,7 +13,7 @@ mod requests;
 pub use gossip::GossipThreads;
 pub use peer_service::PeerService;
 
-use crate::replica::Input;
+use crate::replica::{Alarm, Input};
 use ledger::{block::CertifiedHeader, codec};
 use p2p::{Event, Fault, Payload, Peer, Request, Response};
 use peer_heads::check_head;
@@ -39,8 +40,10 @@ pub async fn serve(
     let mut head_requests = HeadRequests::default();
     let mut interval = tokio::time::interval(ASK_HEADS_EVERY);
     interval.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    let mut spreading = std::pin::pin!(approvals::spread(&service));
     loop {
         tokio::select! {
+            never = &mut spreading => match never {},
             event = events.recv() => match event {
                 Some(event) => handle(&service, event, &gossip, &limiter, &mut head_requests),
                 None => return,
@@ -142,6 +145,16 @@ async fn ask_head(service: Arc<PeerService>, peer: Peer) {
         .is_none_or(|head| check_head(&service.chain, &service.id.chain_id, head));
     if proven {
         service.chain.record_certified(height);
+        // Blocks of a newer protocol may not even decode, but their headers do.
+        let supported = service.upgrades.software.chain_protocol;
+        let needed = head.map_or(0, |head| head.header.protocol_version);
+        if needed > supported {
+            service.alarms.raise(Alarm::NeedsUpgrade {
+                height,
+                needed,
+                supported,
+            });
+        }
     }
     service.heads.record(peer, *status);
     service.replica.input(Input::PeerHead {

@@ -10,6 +10,7 @@ use crate::{
         identity::Identity,
         replica_thread::{ReplicaHandle, evidence::EvidenceFolder},
         snapshots::SnapshotService,
+        upgrades::Upgrades,
     },
 };
 use p2p::Network;
@@ -23,6 +24,7 @@ pub struct PeerService {
     pub snapshots: Arc<SnapshotService>,
     pub evidence: Arc<EvidenceFolder>,
     pub alarms: Arc<Alarms>,
+    pub upgrades: Arc<Upgrades>,
     pub heads: Arc<PeerHeads>,
     pub diagnostics: Arc<Diagnostics>,
     /// Answers the questions that clients of the HTTP interface may ask, too.

@@ -53,6 +53,7 @@ fn cost(request: &Request) -> Duration {
     match request {
         Request::Blocks { max, .. } => Duration::from_micros(500 + 50 * u64::from(*max)),
         Request::Bodies { ids } => Duration::from_micros(500 + ids.len() as u64),
+        Request::Approvals(all) => Duration::from_micros(300 + 2 * all.len() as u64),
         Request::Chunk { .. } => Duration::from_micros(400),
         // Up to 2 MB of ids, copied on the replica's thread.
         Request::Proposal { .. } => Duration::from_millis(5),

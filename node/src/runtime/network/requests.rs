@@ -1,10 +1,14 @@
 //! Answers peers' requests.
 
-use super::{PeerService, request_limiter::RequestPermit};
+use super::{PeerService, approvals, request_limiter::RequestPermit};
 use crate::handle::BlockName;
 use ::snapshot::{chunk::ChunkId, manifest::ManifestId};
 use ledger::{
-    codec, hash::TxId, store::StoreError, transaction::VerifiedTransaction, units::Height,
+    codec,
+    hash::{BlockHash, TxId},
+    store::StoreError,
+    transaction::VerifiedTransaction,
+    units::{Height, Round},
 };
 use p2p::{BODIES_BYTES_MAX, Payload, Peer, Reply, Request, Response};
 use std::{collections::BTreeMap, sync::Arc};
@@ -71,15 +75,29 @@ pub async fn answer(
             round,
             block,
         } => {
-            // Only validators need it.
-            let proposal = match service.chain.is_validator(&peer.public_key()) {
-                true => service.replica.proposal(height, round, block).await,
-                false => None,
-            };
-            let encode = |message| codec::encode(&message).into();
-            reply.send(Response::Proposal(proposal.map(encode)));
+            let found = proposal(service, peer, (height, round, block)).await;
+            reply.send(Response::Proposal(found));
+        }
+        Request::Approvals(all) => {
+            let service = Arc::clone(service);
+            let _ =
+                tokio::task::spawn_blocking(move || approvals::receive(&service, peer, &all)).await;
+            reply.send(Response::Approvals);
         }
     }
+}
+
+async fn proposal(
+    service: &PeerService,
+    peer: Peer,
+    (height, round, block): (Height, Round, BlockHash),
+) -> Option<Payload> {
+    // Only validators need it.
+    if !service.chain.is_validator(&peer.public_key()) {
+        return None;
+    }
+    let message = service.replica.proposal(height, round, block).await?;
+    Some(codec::encode(&message).into())
 }
 
 async fn light_block(service: &Arc<PeerService>, height: Height) -> Option<Payload> {

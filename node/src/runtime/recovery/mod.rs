@@ -18,6 +18,7 @@ use super::{
     NodeError,
     chain_view::{history::History, index::TransactionIndex},
     replica_thread::journal::DiskJournal,
+    upgrades,
 };
 use wal::{RecoveredWal, read_wal};
 
@@ -73,6 +74,7 @@ pub struct RecoveredNode {
     pub index: TransactionIndex,
     /// `None` if it is switched off.
     pub history: Option<History>,
+    pub approvals: ledger::upgrade::ApprovalPool,
     pub journal: DiskJournal,
     pub blocks: LogReader,
     pub lock: DirLock,
@@ -87,6 +89,7 @@ pub fn recover(dir: NodeDir) -> Result<RecoveredNode, NodeError> {
     let genesis = dir.genesis()?;
     let key = dir.key()?;
     let lock = DirLock::acquire(dir.path())?;
+    let approvals = upgrades::file::read(&dir.approvals(), &genesis.chain_id())?;
     let snapshots = Store::open(&dir.snapshots())?;
     let mut log = open_log(&dir.ledger())?;
     let rebuild_all = |log: &mut Log| -> Result<(Rebuilt, TransactionIndex), NodeError> {
@@ -147,6 +150,7 @@ pub fn recover(dir: NodeDir) -> Result<RecoveredNode, NodeError> {
         state_loader,
         index,
         history,
+        approvals,
         journal,
         blocks,
         lock,
@@ -308,7 +312,7 @@ fn load_newest_snapshot(
         let state = state_loader::load(snapshots, &manifest)
             .map_err(|e| e.to_string())
             .and_then(|(tree, loader)| {
-                let state = State::from_tree(height, tree).map_err(|e| e.to_string())?;
+                let state = State::after(manifest.header(), tree).map_err(|e| e.to_string())?;
                 Ok((state, loader))
             });
         match state {

@@ -154,6 +154,13 @@ impl EffectHandler {
         if let Some(validators) = chain.record_validators(&executed.state) {
             network.prefer(validators);
         }
+        if let Some(version) = block
+            .transactions
+            .first()
+            .and_then(|t| t.approved_protocol())
+        {
+            tracing::info!(%height, version, "the chain has switched to a new protocol");
+        }
         chain.publish(committed);
         self.record_vote_inclusion(committed);
         let ids: Vec<TxId> = executed.outcomes.iter().map(|(id, _)| *id).collect();

@@ -157,7 +157,12 @@ impl ReplicaThread {
                 Ok(())
             }
             ReplicaRequest::NextNonce { address, answer } => {
-                let _ = answer.try_send(self.replica.next_nonce(&address));
+                match self.replica.next_nonce(&address) {
+                    Ok(nonce) => {
+                        let _ = answer.try_send(nonce);
+                    }
+                    Err(error) => tracing::error!(%error, "cannot read an account"),
+                }
                 Ok(())
             }
             ReplicaRequest::Wake => Ok(()),

@@ -30,7 +30,7 @@ impl OldStates {
         let manifests = store.manifests();
         let manifest = manifests.iter().find(|m| m.height() == height)?;
         let on_disk = store.open_state(manifest, end_request).ok()?;
-        let state = State::from_tree(height, on_disk.tree.clone()).ok()?;
+        let state = State::after(manifest.header(), on_disk.tree.clone()).ok()?;
         open.truncate(OPEN_MAX - 1);
         let old = state.clone();
         open.push_front(OldState {

@@ -82,7 +82,10 @@ impl Backend for SpacesNode {
             stands_still_seconds: None,
             problems: self.health.problems(),
             votes_included: None,
-            ready: newest.is_some() && peers > 0 && !self.spaces.last_fetch_failed(),
+            ready: newest.is_some()
+                && peers > 0
+                && !self.spaces.last_fetch_failed()
+                && self.health.alarms.needs_upgrade().is_none(),
             spaces: self.spaces.names().to_vec(),
         }
     }
@@ -156,6 +159,8 @@ impl Backend for SpacesNode {
 
     fn metrics(&self) -> String {
         let figures = NodeFigures {
+            protocol: self.head().map_or(0, |head| head.header.protocol_version),
+            protocol_supported: ledger::protocol::NEWEST,
             transactions_total: 0,
             snapshots: self.context.snapshots.figures(),
             attestations_agreed: 0,

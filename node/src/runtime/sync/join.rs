@@ -130,7 +130,7 @@ pub fn store_snapshot(
 ) -> Result<(State, CertifiedHeader), NodeError> {
     let FetchedSnapshot { snapshot, bytes } = fetched;
     let LoadedSnapshot { manifest, tree } = &snapshot;
-    let state = State::from_tree(manifest.height(), tree.clone())
+    let state = State::after(manifest.header(), tree.clone())
         .map_err(|e| NodeError::Sync(e.to_string()))?;
     let certified = manifest.certified();
     context.snapshots.add_fetched(snapshot, bytes)?;

@@ -4,7 +4,7 @@ use super::{TransactionTracker, accepted_file::Accepted};
 use crate::runtime::lock;
 use ledger::{
     hash::ChainId,
-    state::{Inadmissible, State},
+    state::{Inadmissible, State, entries::Account},
     transaction::verify_batch,
     units::Height,
 };
@@ -19,7 +19,11 @@ impl TransactionTracker {
         for (accepted_at, claim) in found {
             let signed = claim.claim();
             let sender = signed.transaction.sender.address();
-            let expected = state.account(&sender).map(|a| a.nonce).unwrap_or_default();
+            let expected = match state.entry::<Account>(&sender) {
+                Ok(account) => account.unwrap_or_default().nonce,
+                // The mempool refuses the transaction, and tells its client why.
+                Err(_) => signed.transaction.nonce,
+            };
             if signed.transaction.nonce >= expected {
                 waiting.push((accepted_at, claim));
             } else {

@@ -77,6 +77,8 @@ impl ReplicaThread {
         let config = Config {
             key: validator.key.clone(),
             chain: validator.chain,
+            genesis_time: genesis.time,
+            protocol_max: ledger::protocol::NEWEST,
             timeouts: Timeouts::default(),
             idle: Duration::from_secs(1),
             mempool: mempool::Limits::default(),

@@ -6,6 +6,7 @@ use crate::{
     context::Context,
     failure::{Failure, Result},
     names::Names,
+    operation_text::approved_protocol,
     operation_text::describe,
     proofs::verification_text,
     table::{fields, grouped, short, table},
@@ -114,13 +115,15 @@ fn get_nonce(checker: &ProofChecker<'_>, address: &Address) -> Result<Nonce> {
 fn has_all_sent(history: &History, address: &Address, nonce: Option<Nonce>) -> Option<bool> {
     let transactions = history.transactions.iter();
     let sent = transactions.filter(|t| t.content.sender == *address);
-    // Reports of waiting transactions use no nonce.
-    let is_report = |t: &&TransactionDetail| {
+    // Reports of waiting transactions and approvals of upgrades use no nonce.
+    let uses_no_nonce = |t: &&TransactionDetail| {
         let mut operations = t.content.operations.iter();
-        operations.any(|o| matches!(o, api::Operation::ReportWaiting { .. }))
+        operations.any(|o| {
+            matches!(o, api::Operation::ReportWaiting { .. }) || approved_protocol(o).is_some()
+        })
     };
     let nonces: Vec<u64> = sent
-        .filter(|t| !is_report(t))
+        .filter(|t| !uses_no_nonce(t))
         .map(|t| t.content.nonce.0)
         .collect();
     let goes_to_the_start = history.next.is_none() && history.from_height <= Height(1);

@@ -89,9 +89,14 @@ impl LoadedArchive {
         tree: Tree,
         picture: Result<Option<PictureRecord>>,
     ) -> Result<Self> {
-        let state = State::from_tree(manifest.height(), tree);
+        let state = State::after(manifest.header(), tree);
+        let state = state.map_err(|error| invalid_snapshot(name, &error))?;
+        // A new network must not begin with entries that its nodes cannot read.
+        state
+            .checked_supply()
+            .map_err(|error| invalid_snapshot(name, &error))?;
         Ok(Self {
-            state: state.map_err(|error| invalid_snapshot(name, &error))?,
+            state,
             manifest,
             picture,
         })

@@ -23,7 +23,7 @@ use crate::{
 use ledger::{
     envelope::{Envelope, EnvelopeId},
     keys::{PublicKey, Signature},
-    state::State,
+    state::{State, entries::Account},
     transaction::Transaction,
     transaction::verify_batch,
     untrusted::Untrusted,
@@ -156,9 +156,12 @@ fn is_admissible(transaction: &Transaction, state: &State) -> bool {
     if let Some(report) = transaction.report() {
         return state.accepts_report(&sender, report);
     }
-    let account = || state.account(&sender);
     transaction.last_valid > state.height()
-        && account().is_some_and(|account| transaction.nonce >= account.nonce)
+        && match state.entry::<Account>(&sender) {
+            Ok(account) => account.is_some_and(|account| transaction.nonce >= account.nonce),
+            // The mempool refuses it, but other nodes may be able to read the account.
+            Err(_) => true,
+        }
 }
 
 /// Checks a gossiped envelope and passes its transactions to the replica.

@@ -1,0 +1,84 @@
+//! `tintype query upgrade`: the protocol version in force, who runs what, and who has approved.
+//!
+//! A certified header proves the version. The rest is in no block, so it is the node's word.
+
+use super::QueryArgs;
+use crate::{
+    api::{ChainParameters, Upgrade, UpgradeApproval, UpgradeValidator},
+    commands::upgrade::{approved_power, best_informed, name},
+    context::Context,
+    failure::{Failure, Result},
+    proofs::verification_text,
+    table::{fields, grouped, or_dash, table},
+};
+use client::{paths, query};
+use serde_json::json;
+
+pub fn show_upgrade(context: &Context, args: &QueryArgs) -> Result {
+    if args.height.is_some() {
+        return Err(Failure::usage(
+            "--height has no effect: nodes know only the present approvals",
+        )
+        .help("remove --height"));
+    }
+    let (client, mut upgrade) = best_informed(context)?;
+    let checker = args.checker(context, &client)?;
+    // Any proven answer comes with the newest header.
+    let path = paths::PARAMETERS.to_owned() + &query(None, &["proof=true"]);
+    let (answer, is_proven) = checker.get_verified::<ChainParameters>(&path, &())?;
+    let header = answer.state_proof.header;
+    if let Some(header) = &header {
+        (upgrade.height, upgrade.protocol) = (header.height, header.protocol_version);
+    }
+    let verified = is_proven && header.is_some();
+    let mut document = json!(upgrade);
+    document["verified"] = verified.into();
+    context.out.result(&document, || {
+        let verdict = match verified {
+            true => format!("the protocol; the rest is the word of {}", client.name()),
+            false => verification_text(&checker, false),
+        };
+        let head = fields(&[
+            ("protocol", upgrade.protocol.to_string()),
+            ("height", grouped(upgrade.height.0)),
+            ("upgrade", progress(&upgrade)),
+            ("verified", verdict),
+        ]);
+        let rows: Vec<_> = upgrade.validators.iter().map(row).collect();
+        head + "\n"
+            + &table(
+                &["VALIDATOR", "POWER", "PROGRAM", "SUPPORTS", "APPROVED"],
+                &rows,
+            )
+    });
+    Ok(())
+}
+
+fn progress(upgrade: &Upgrade) -> String {
+    let approvals = upgrade.validators.iter().flat_map(|v| &v.approvals);
+    let wanted = approvals.map(|approval| approval.protocol).max();
+    match wanted.unwrap_or(upgrade.supports) {
+        version if version <= upgrade.protocol => "none; the node supports no newer version".into(),
+        version => format!(
+            "to {version}: approved by voting power {}, {} needed",
+            approved_power(upgrade, version),
+            upgrade.power_needed
+        ),
+    }
+}
+
+fn row(validator: &UpgradeValidator) -> Vec<String> {
+    let text =
+        |a: &UpgradeApproval| format!("{} (until height {})", a.protocol, grouped(a.last_valid.0));
+    let approvals: Vec<_> = validator.approvals.iter().map(text).collect();
+    vec![
+        name(validator),
+        validator.power.to_string(),
+        validator
+            .version
+            .clone()
+            .unwrap_or_else(|| "not connected".into()),
+        or_dash(validator.supports),
+        or_dash(validator.approved.then(|| approvals.join(", "))),
+    ]
+}

@@ -1,0 +1,282 @@
+//! `tintype tx upgrade`: approves a newer protocol version. If that completes a quorum, it waits
+//! until the new rules apply.
+
+use super::{TxArgs, signed};
+use crate::{
+    api::{Upgrade, UpgradeValidator},
+    commands::upgrade::{approved_power, ask, best_informed, has_approved, name, unsupported},
+    context::Context,
+    failure::{Exit, Failure, Result},
+    sender::sender,
+    table::{fields, grouped},
+};
+use client::{Client, light_block, paths};
+use ledger::{
+    codec, keys::SecretKey, protocol::Rules, state::entries::APPROVAL_BLOCKS,
+    transaction::SignedTransaction, units::Height, upgrade::approve,
+};
+use serde::Serialize;
+use std::time::{Duration, Instant};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// How long to wait for a node that has just started to connect, or for one to get a block.
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(5);
+const CLIENTS_FIRST: &str = "update the client libraries of all apps first: older ones cannot verify blocks of the new protocol";
+
+#[derive(Serialize)]
+struct Report {
+    /// `committed`, `pending`, or with `--dry-run` `would_commit` or `would_wait`.
+    status: &'static str,
+    protocol: u32,
+    /// The first block of the new version.
+    height: Option<Height>,
+    message: String,
+    help: &'static str,
+}
+
+/// Approves with the key `approver`, or with every local validator key if that is `None`.
+pub fn run(
+    context: &Context,
+    args: &TxArgs,
+    version: u32,
+    force: bool,
+    approver: Option<SecretKey>,
+) -> Result {
+    if args.nonce.is_some() {
+        return Err(Failure::usage("an approval uses no nonce").help("remove --nonce"));
+    }
+    let deadline = Instant::now() + SETTLE_TIMEOUT;
+    let (client, before) = loop {
+        let (client, upgrade) = best_informed(context)?;
+        check_version(&upgrade, version)?;
+        let knows_all = upgrade.validators.iter().all(|v| v.supports.is_some());
+        if force || knows_all || Instant::now() >= deadline {
+            break (client, upgrade);
+        }
+        std::thread::sleep(POLL_INTERVAL);
+    };
+    let chain = sender(&client, context)?.chain();
+    let keys = validator_keys(context, &before, approver)?;
+    if !force {
+        check_support(&client, &before, version)?;
+    }
+    let last_valid = before
+        .height
+        .after(args.valid_for.unwrap_or(APPROVAL_BLOCKS));
+    let approvals: Vec<_> = keys
+        .iter()
+        .map(|key| approve(chain, version, last_valid, key))
+        .collect();
+    if !context.out.is_json() {
+        context.out.note(CLIENTS_FIRST);
+    }
+    match approvals.as_slice() {
+        [only] if args.sign_only => signed::print(context, only),
+        _ if args.sign_only => {
+            return Err(
+                Failure::usage("this folder has the keys of several validators")
+                    .help("choose one with --from or --key"),
+            );
+        }
+        _ if args.dry_run => dry_run(&before, version, &keys).print(context),
+        _ => send(context, args, (&client, &before), version, &approvals)?.print(context),
+    }
+    Ok(())
+}
+
+/// Sends an approval of `--sign-only`. The validators' programs were checked when it was signed.
+pub fn send_signed(
+    context: &Context,
+    args: &TxArgs,
+    version: u32,
+    approval: SignedTransaction,
+) -> Result {
+    let (client, before) = best_informed(context)?;
+    check_version(&before, version)?;
+    send(context, args, (&client, &before), version, &[approval])?.print(context);
+    Ok(())
+}
+
+fn check_version(upgrade: &Upgrade, version: u32) -> Result {
+    if version <= upgrade.protocol {
+        let message = format!("the chain already uses protocol {}", upgrade.protocol);
+        return Err(Failure::new(Exit::Refused, "nothing_to_change", message)
+            .help("only a higher version can be approved"));
+    }
+    // Also with --force: nobody can know what they approve.
+    Rules::of(version).map(drop).map_err(|error| {
+        unsupported(format!("you asked for {error}"))
+            .help("`tintype --version` lists the versions of a program")
+    })
+}
+
+fn check_support(client: &Client, upgrade: &Upgrade, version: u32) -> Result {
+    let obstacle = |validator: &UpgradeValidator| match validator.supports {
+        Some(highest) if highest >= version => None,
+        Some(highest) => Some(format!("{} supports only {highest}", name(validator))),
+        None => Some(format!(
+            "{} is not connected to {}",
+            name(validator),
+            client.name()
+        )),
+    };
+    let obstacles: Vec<_> = upgrade.validators.iter().filter_map(obstacle).collect();
+    if obstacles.is_empty() {
+        return Ok(());
+    }
+    let message = format!(
+        "not all validators are known to support protocol {version}: {}",
+        obstacles.join(", ")
+    );
+    Err(unsupported(message).help("start them with a newer program, and update client libraries first, too; with --force, they stop at the switch"))
+}
+
+fn validator_keys(
+    context: &Context,
+    upgrade: &Upgrade,
+    approver: Option<SecretKey>,
+) -> Result<Vec<SecretKey>> {
+    let is_validator = |key: &SecretKey| {
+        upgrade
+            .validators
+            .iter()
+            .any(|v| v.address == key.address())
+    };
+    let help = "run this command with the --dir or the --key of a validator";
+    match approver {
+        Some(key) if is_validator(&key) => Ok(vec![key]),
+        Some(key) => {
+            let message = format!("{} is not a validator", key.address());
+            Err(Failure::new(Exit::Refused, "not_a_validator", message).help(help))
+        }
+        None => {
+            let mut keys = Vec::new();
+            for member in context.members()? {
+                keys.extend(Some(member.dir.key()?).filter(is_validator));
+            }
+            if keys.is_empty() {
+                let message = format!("{} has no key of a validator", context.dir.display());
+                return Err(Failure::failed("no_validator_key", message).help(help));
+            }
+            Ok(keys)
+        }
+    }
+}
+
+fn dry_run(upgrade: &Upgrade, version: u32, keys: &[SecretKey]) -> Report {
+    let approves = |v: &&UpgradeValidator| {
+        has_approved(v, version) || keys.iter().any(|key| key.address() == v.address)
+    };
+    let approving = upgrade.validators.iter().filter(approves);
+    let power = approving.fold(0, |sum, v| v.power.0.saturating_add(sum));
+    let needed = upgrade.power_needed.0;
+    let status = if power >= needed {
+        "would_commit"
+    } else {
+        "would_wait"
+    };
+    Report::new(
+        status,
+        version,
+        format!("would be approved by voting power {power}, {needed} needed"),
+    )
+}
+
+fn send(
+    context: &Context,
+    args: &TxArgs,
+    (client, before): (&Client, &Upgrade),
+    version: u32,
+    approvals: &[SignedTransaction],
+) -> Result<Report> {
+    let timeout = Duration::from_secs(args.timeout);
+    let deadline = Instant::now() + timeout;
+    let mut now = before.clone();
+    for approval in approvals {
+        now = match client.post(
+            paths::UPGRADE,
+            &hex::encode(codec::encode(approval)),
+            timeout,
+        ) {
+            // The approvals before this one were enough.
+            Err(error) if error.code == "nothing_to_change" => ask(client)?,
+            answer => answer?,
+        };
+    }
+    let has_quorum = approved_power(&now, version) >= now.power_needed.0;
+    while now.protocol < version {
+        let (power, needed) = (approved_power(&now, version), now.power_needed);
+        let message = format!(
+            "approved by voting power {power}, {needed} needed; the chain still uses protocol {}",
+            now.protocol
+        );
+        if args.no_wait || !has_quorum {
+            return Ok(Report::new("pending", version, message));
+        }
+        if Instant::now() >= deadline {
+            return Err(Failure::failed("timeout", format!("timed out: {message}")).help(
+                "the chain switches when more than 2/3 of the voting power runs the new program, while the approvals last; see `tintype query upgrade`",
+            ));
+        }
+        std::thread::sleep(POLL_INTERVAL);
+        now = ask(client)?;
+    }
+    let height = first_block_of(client, version, before.height, now.height)?;
+    wait_for_local_nodes(context, version)?;
+    let message = format!("the new rules apply from height {}", grouped(height.0));
+    Ok(Report {
+        height: Some(height),
+        ..Report::new("committed", version, message)
+    })
+}
+
+/// Bisects between a height of an older version and one of this version.
+fn first_block_of(
+    client: &Client,
+    version: u32,
+    mut old: Height,
+    mut new: Height,
+) -> Result<Height> {
+    while old.next() < new {
+        let middle = Height(old.0.midpoint(new.0));
+        match light_block(client, &middle.to_string())?
+            .header
+            .protocol_version
+            < version
+        {
+            true => old = middle,
+            false => new = middle,
+        }
+    }
+    Ok(new)
+}
+
+/// Lets the other nodes of a testnet get the block, since the next command may ask any of them.
+fn wait_for_local_nodes(context: &Context, version: u32) -> Result {
+    let deadline = Instant::now() + SETTLE_TIMEOUT;
+    let lags = |upgrade: Upgrade| upgrade.protocol < version && version <= upgrade.supports;
+    for client in context.clients()? {
+        while Instant::now() < deadline && ask(&client).is_ok_and(lags) {
+            std::thread::sleep(POLL_INTERVAL);
+        }
+    }
+    Ok(())
+}
+
+impl Report {
+    const fn new(status: &'static str, protocol: u32, message: String) -> Self {
+        Self {
+            status,
+            protocol,
+            height: None,
+            message,
+            help: CLIENTS_FIRST,
+        }
+    }
+
+    fn print(&self, context: &Context) {
+        let status = format!("{}: {}", self.status.replace('_', " "), self.message);
+        let lines = [("protocol", self.protocol.to_string()), ("status", status)];
+        context.out.result(self, || fields(&lines));
+    }
+}

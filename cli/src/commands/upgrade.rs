@@ -1,0 +1,81 @@
+//! What `tx upgrade` and `query upgrade` share: asks the nodes how far an upgrade is.
+
+use crate::{
+    api::{Upgrade, UpgradeValidator},
+    context::Context,
+    failure::{Exit, Failure, Result},
+    names::Names,
+};
+use client::{Client, paths};
+use std::time::Duration;
+
+/// How long one of several nodes may take to answer. It may be paused.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Returns the node with the newest program and block, and what it knows. During an upgrade, other
+/// nodes may run programs that cannot answer.
+pub fn best_informed(context: &Context) -> Result<(Client, Upgrade)> {
+    let answers = context
+        .clients()?
+        .into_iter()
+        .map(|client| ask(&client).map(|upgrade| (client, upgrade)));
+    let rank = |(_, upgrade): &(Client, Upgrade)| {
+        let connected = upgrade.validators.iter().filter_map(|v| v.supports);
+        (
+            upgrade.protocol,
+            upgrade.supports,
+            connected.count(),
+            upgrade.height,
+        )
+    };
+    let best = answers
+        .rev()
+        .max_by_key(|answer| answer.as_ref().ok().map(rank));
+    let none = || Failure::new(Exit::Unreachable, "unreachable", "no node is running");
+    let (client, mut upgrade) = best.ok_or_else(none)??;
+    let names = Names::of(&context.dir);
+    for validator in &mut upgrade.validators {
+        validator.name = names.name_of(&validator.address).or(validator.name.take());
+    }
+    upgrade.validators.sort_by_key(name);
+    Ok((client, upgrade))
+}
+
+pub fn ask(client: &Client) -> Result<Upgrade> {
+    match client.get_within(paths::UPGRADE, ANSWER_TIMEOUT) {
+        Err(error) if error.code == "not_found" => {
+            let message = format!(
+                "{} runs a program that knows no upgrades and supports only protocol 5",
+                client.name()
+            );
+            Err(unsupported(message)
+                .help("replace the node's program, or ask another node with --node"))
+        }
+        answer => Ok(answer?),
+    }
+}
+
+pub fn unsupported(message: String) -> Failure {
+    Failure::new(Exit::Refused, "unsupported_protocol", message)
+}
+
+/// A validator's name, or the first digits of its address.
+pub fn name(validator: &UpgradeValidator) -> String {
+    validator
+        .name
+        .clone()
+        .unwrap_or_else(|| format!("{:.12}", validator.address))
+}
+
+pub fn has_approved(validator: &UpgradeValidator, version: u32) -> bool {
+    validator.approvals.iter().any(|a| a.protocol == version)
+}
+
+/// The voting power that has approved a version.
+pub fn approved_power(upgrade: &Upgrade, version: u32) -> u64 {
+    let approving = upgrade
+        .validators
+        .iter()
+        .filter(|v| has_approved(v, version));
+    approving.fold(0, |sum, v| v.power.0.saturating_add(sum))
+}

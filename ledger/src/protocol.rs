@@ -1,0 +1,75 @@
+//! The versions of the chain protocol, and the rules in which they differ.
+//!
+//! The genesis names the first version of a chain, and each header names the version under which
+//! its block was executed. Validators raise it with [approvals](crate::upgrade).
+//!
+//! A row of [`RULES`] never changes, because old blocks must give the same roots for ever. Each
+//! change of a root or an encoding takes a new row. Headers and certificates keep their layout in
+//! all versions, so that any program can verify which version a chain needs.
+//!
+//! ```
+//! use ledger::{protocol::Rules, units::Amount};
+//!
+//! let deposit = |version| Rules::of(version).map(|rules| rules.record_deposit(Amount(10), 1025));
+//! assert_eq!(deposit(5), Ok(Amount(10)));
+//! assert_eq!(deposit(6), Ok(Amount(20)));
+//! ```
+
+use crate::units::Amount;
+
+/// What one version of the protocol does differently from others.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Rules {
+    pub version: u32,
+    /// Whether a record's deposit depends on the size of its value, and every write settles it.
+    pub deposits_follow_size: bool,
+    /// Whether block 1 is invalid unless its time is later than that of the genesis.
+    pub first_block_follows_genesis: bool,
+}
+
+/// All versions that this program can execute, oldest first.
+pub const RULES: &[Rules] = &[
+    Rules {
+        version: 5,
+        deposits_follow_size: false,
+        first_block_follows_genesis: false,
+    },
+    Rules {
+        version: 6,
+        deposits_follow_size: true,
+        first_block_follows_genesis: true,
+    },
+];
+
+/// The lowest version that this program can execute.
+pub const OLDEST: u32 = RULES[0].version;
+/// The highest version that this program can execute. New chains begin with it.
+pub const NEWEST: u32 = RULES[RULES.len() - 1].version;
+
+/// The bytes of a value that one `entry_deposit` pays for.
+const DEPOSIT_UNIT_BYTES: usize = 1024;
+
+/// This program lacks the rules of a version.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "protocol version {0}, and this program supports {OLDEST} to {NEWEST}: use a program that supports version {0}"
+)]
+pub struct UnsupportedProtocol(pub u32);
+
+impl Rules {
+    /// Looks a version up in [`RULES`].
+    pub fn of(version: u32) -> Result<Self, UnsupportedProtocol> {
+        let found = RULES.iter().find(|rules| rules.version == version);
+        found.copied().ok_or(UnsupportedProtocol(version))
+    }
+
+    /// What the writer of a record with a value of this size deposits.
+    pub fn record_deposit(&self, entry_deposit: Amount, value_bytes: usize) -> Amount {
+        let units = match self.deposits_follow_size {
+            true => value_bytes.div_ceil(DEPOSIT_UNIT_BYTES).max(1),
+            false => 1,
+        };
+        Amount(entry_deposit.0.saturating_mul(units as u64))
+    }
+}

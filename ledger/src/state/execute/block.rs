@@ -1,0 +1,106 @@
+//! Executes a whole block, and compares the result with its header.
+
+use super::{ExecutedBlock, Execution, Inadmissible};
+use crate::{
+    block::{Block, Header},
+    hash::{StateRoot, TxId, ValidatorSetHash},
+    state::State,
+    transaction::VerifiedTransaction,
+    units::Height,
+    upgrade::UpgradeError,
+};
+
+/// Why a block is invalid after its parent.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum InvalidBlock {
+    #[error("the block has height {found}, expected {expected}")]
+    Height { found: Height, expected: Height },
+    #[error("the block's transactions have {found} bytes, at most {max} are allowed")]
+    TooLarge { found: u64, max: u64 },
+    #[error("transaction {id} may not be in the block: {why}")]
+    Transaction { id: TxId, why: Inadmissible },
+    #[error("the header says {what} {claimed}, execution finds {found}")]
+    Mismatch {
+        what: &'static str,
+        claimed: crate::hash::Hash,
+        found: crate::hash::Hash,
+    },
+    #[error("the block may not upgrade the protocol: {0}")]
+    Upgrade(#[from] UpgradeError),
+    #[error("the header says protocol version {claimed}, the version in force is {found}")]
+    Protocol { claimed: u32, found: u32 },
+}
+
+impl<'a> Execution<'a> {
+    /// Executes a whole block and compares the result with its header.
+    pub fn run(parent: &'a State, block: &Block) -> Result<ExecutedBlock, InvalidBlock> {
+        let (found, expected) = (block.header.height, parent.height().next());
+        if found != expected {
+            return Err(InvalidBlock::Height { found, expected });
+        }
+        let executed = Self::run_body(parent, &block.transactions)?;
+        check_header(&block.header, &executed)?;
+        Ok(executed)
+    }
+
+    /// Executes the transactions of a block, whatever its header says.
+    pub fn run_body(
+        parent: &'a State,
+        transactions: &[VerifiedTransaction],
+    ) -> Result<ExecutedBlock, InvalidBlock> {
+        let approvals = transactions.iter().map_while(|t| t.approved_protocol());
+        let (approvals, transactions) = transactions.split_at(approvals.count());
+        let mut execution = Self::with_approvals(parent, approvals)?;
+        let found = transactions.iter().map(|t| t.encoded_bytes()).sum();
+        let max = parent.parameters().block_bytes_max;
+        if found > max {
+            return Err(InvalidBlock::TooLarge { found, max });
+        }
+        for transaction in transactions {
+            let id = transaction.id();
+            execution
+                .apply(transaction)
+                .map_err(|why| InvalidBlock::Transaction { id, why })?;
+        }
+        Ok(execution.finish())
+    }
+}
+
+fn check_header(header: &Header, executed: &ExecutedBlock) -> Result<(), InvalidBlock> {
+    let (claimed, found) = (header.protocol_version, executed.state.protocol_version());
+    if claimed != found {
+        return Err(InvalidBlock::Protocol { claimed, found });
+    }
+    let sets = executed.state.validators();
+    let (root, current, next): (StateRoot, ValidatorSetHash, ValidatorSetHash) =
+        (executed.state.root(), sets.current.hash(), sets.next.hash());
+    let claims = [
+        ("validators", header.validators.into(), current.into()),
+        (
+            "next validators",
+            header.next_validators.into(),
+            next.into(),
+        ),
+        (
+            "transaction ids",
+            header.transaction_ids.into(),
+            executed.transaction_ids().into(),
+        ),
+        (
+            "transactions root",
+            header.transactions_root.into(),
+            executed.transactions_root().into(),
+        ),
+        ("state root", header.state_root.into(), root.into()),
+    ];
+    for (what, claimed, found) in claims {
+        if claimed != found {
+            return Err(InvalidBlock::Mismatch {
+                what,
+                claimed,
+                found,
+            });
+        }
+    }
+    Ok(())
+}

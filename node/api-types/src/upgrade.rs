@@ -1,0 +1,58 @@
+//! JSON documents about the protocol version of a chain and its upgrade.
+
+use ledger::{
+    hash::{Address, ChainId, TxId},
+    units::{Height, Power},
+};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// The protocol version in force, and how far an upgrade is. This is the word of one node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Upgrade {
+    #[schema(value_type = String)]
+    pub chain_id: ChainId,
+    /// The last committed height.
+    #[schema(value_type = u64)]
+    pub height: Height,
+    /// The version in force at that height.
+    pub protocol: u32,
+    /// The highest version that the answering node supports.
+    pub supports: u32,
+    /// The voting power that must approve a version.
+    #[schema(value_type = u64)]
+    pub power_needed: Power,
+    /// The validators of the next block.
+    pub validators: Vec<UpgradeValidator>,
+}
+
+/// What a validator runs, and what it has approved.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct UpgradeValidator {
+    /// The validator's name in the genesis, if it has one.
+    pub name: Option<String>,
+    #[schema(value_type = String)]
+    pub address: Address,
+    #[schema(value_type = u64)]
+    pub power: Power,
+    /// The version of its program; null if it is not connected to the answering node.
+    pub version: Option<String>,
+    /// The highest protocol version of its program; null if it is not connected.
+    pub supports: Option<u32>,
+    /// Whether it has approved a version that is not in force yet.
+    pub approved: bool,
+    pub approvals: Vec<UpgradeApproval>,
+}
+
+/// An approval that waits for a quorum.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct UpgradeApproval {
+    /// The id of its transaction.
+    #[schema(value_type = String)]
+    pub id: TxId,
+    /// The version that it approves.
+    pub protocol: u32,
+    /// The last height at which it counts.
+    #[schema(value_type = u64)]
+    pub last_valid: Height,
+}
