@@ -26,6 +26,7 @@
 
 mod answer;
 mod checkpoint;
+mod deprecated;
 mod follow;
 mod header;
 mod picture;
@@ -38,6 +39,8 @@ pub use answer::{
     AnswerError, PROOF_BYTES_MAX, RecordsPage, Verified, VerifiedState, read_records, records_range,
 };
 pub use checkpoint::{Checkpoint, ParseCheckpointError};
+#[allow(deprecated, reason = "the warning is for those who use these names")]
+pub use deprecated::{Followed, Trusted};
 pub use follow::{
     CLOCK_DRIFT_MS_MAX, Clock, FollowError, FollowReport, TRUSTING_PERIOD_MS, follow,
 };

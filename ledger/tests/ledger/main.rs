@@ -13,6 +13,7 @@ mod arbitrary;
 mod changes;
 mod codec;
 mod deposits;
+mod deprecated;
 mod forks;
 mod formats;
 mod generated;
