@@ -27,6 +27,8 @@ pub use testnet_nodes::{TestnetNodes, write_testnet_nodes};
 
 /// Most spaces that a node can follow.
 pub const SPACES_MAX: usize = 1_000;
+/// Longest entry of `sync.spaces`, in bytes. No space has so long a name, but releases accept it.
+const FOLLOWED_NAME_BYTES_MAX: usize = 256;
 /// Longest name of a node, in bytes.
 pub const NODE_NAME_BYTES_MAX: usize = 64;
 
@@ -132,7 +134,7 @@ impl Default for Timing {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Snapshots {
-    /// How many of the latest snapshots to keep. At most as many as there are pictures: without its picture, a snapshot is of little use.
+    /// How many of the latest snapshots to keep. Only the newest [`PICTURES_MAX`] have a picture.
     pub keep: u32,
     /// The most bytes that they may have together. Fewer are kept if they are larger, but always the latest one.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -219,6 +221,27 @@ impl Config {
         })
     }
 
+    /// Describes the settings that are valid, but may not do what the operator expects.
+    pub fn warnings(&self) -> Vec<String> {
+        let mut warnings = Vec::new();
+        let keep = self.snapshots.keep;
+        if keep as usize > PICTURES_MAX {
+            warnings.push(format!(
+                "snapshots.keep is {keep}, but the chain keeps only {PICTURES_MAX} pictures: older \
+                 snapshots are kept without their waiting transactions"
+            ));
+        }
+        for name in &self.sync.spaces {
+            if name.len() > SPACE_NAME_BYTES_MAX {
+                warnings.push(format!(
+                    "sync.spaces has {name:?}, which cannot exist: the name of a space has at most \
+                     {SPACE_NAME_BYTES_MAX} bytes"
+                ));
+            }
+        }
+        warnings
+    }
+
     /// Checks that all values are in range. `path` is only used in errors.
     ///
     /// # Errors
@@ -251,16 +274,15 @@ impl Config {
                 return wrong(field, ms.to_string(), "1 to 3600000");
             }
         }
-        let keep = self.snapshots.keep;
-        if !(1..=PICTURES_MAX).contains(&(keep as usize)) {
-            return wrong("snapshots.keep", keep.to_string(), "1 to 128");
+        if self.snapshots.keep == 0 {
+            return wrong("snapshots.keep", "0".into(), "at least 1");
         }
         let spaces = &self.sync.spaces;
         if spaces.len() > SPACES_MAX {
             let count = spaces.len().to_string();
             return wrong("sync.spaces", count, "at most 1000 spaces");
         }
-        let fits = |name: &&String| (1..=SPACE_NAME_BYTES_MAX).contains(&name.len());
+        let fits = |name: &&String| (1..=FOLLOWED_NAME_BYTES_MAX).contains(&name.len());
         if let Some(bad) = spaces.iter().find(|name| !fits(name)) {
             let value = format!("a name of {} bytes", bad.len());
             return wrong("sync.spaces", value, "names of 1 to 64 bytes");

@@ -35,14 +35,30 @@ fn an_error_names_the_file_and_the_line() {
     let zero = parse("name = \"a\"\n[snapshots]\nkeep = 0\n").unwrap_err();
     assert_eq!(
         zero,
-        "n/tintype.toml: snapshots.keep is 0, but must be 1 to 128"
+        "n/tintype.toml: snapshots.keep is 0, but must be at least 1"
     );
-    for (keep, is_valid) in [(PICTURES_MAX, true), (PICTURES_MAX + 1, false)] {
-        let parsed = parse(&format!("name = \"a\"\n[snapshots]\nkeep = {keep}\n"));
-        assert_eq!(parsed.is_ok(), is_valid, "keep {keep}");
-    }
     assert!(parse("name = \"../a\"").is_err());
     assert!(parse("name = \"a\"\n[p2p]\npeers = [\"localhost:1\"]").is_err());
+}
+
+#[test]
+fn values_that_a_release_took_are_valid_with_a_warning() {
+    let with = |section: String| parse(&format!("name = \"a\"\n{section}")).unwrap();
+    for (keep, warnings) in [(128, 0), (129, 1), (u32::MAX, 1)] {
+        let config = with(format!("[snapshots]\nkeep = {keep}"));
+        assert_eq!(
+            config.snapshots,
+            Snapshots {
+                keep,
+                bytes_max: None
+            }
+        );
+        assert_eq!(config.warnings().len(), warnings);
+    }
+    for (bytes, warnings) in [(64, 0), (65, 1), (256, 1)] {
+        let config = with(format!("[sync]\nspaces = [{:?}]", "s".repeat(bytes)));
+        assert_eq!(config.warnings().len(), warnings);
+    }
 }
 
 #[test]

@@ -58,6 +58,9 @@ pub fn run(dir: &NodeDir, change: impl Fn(&mut Config)) -> Result<(), NodeError>
     let http = listen(&dir.config()?)?;
     let mut recovered = recover(dir.clone())?;
     change(&mut recovered.config);
+    for warning in recovered.config.warnings() {
+        tracing::warn!("{warning}");
+    }
     // Signals are received as long as the process lives, also while the node starts over.
     let signals = async_runtime(1)?;
     let (stop, stopping) = watch::channel(false);

@@ -82,7 +82,7 @@ pub enum SnapshotCommand {
         /// Name of the key that signs the request [default: faucet, or alice]
         #[arg(long, value_name = "NAME", conflicts_with = "local")]
         from: Option<String>,
-        /// Take it on one node only, of its latest state. Works even if no blocks are produced [default without a key]
+        /// Take it on one node only, of its latest state. Works even if no blocks are produced [default without a key that has an account]
         #[arg(long)]
         local: bool,
     },
@@ -133,24 +133,25 @@ pub fn run(context: &Context, command: &SnapshotCommand) -> Result {
         }
         SnapshotCommand::Verify { from, trust } => archive::verify(context, from, trust),
         SnapshotCommand::Diff { left, right, trust } => diff::run(context, left, right, trust),
-        SnapshotCommand::Take { from, local: false } => {
-            match from.as_deref().or_else(|| requester(context)) {
-                Some(from) => take_on_all_nodes(context, from),
-                None => run_on_node(context, command),
-            }
-        }
+        SnapshotCommand::Take { from, local: false } => match from {
+            Some(from) => take_on_all_nodes(context, from),
+            None => take_with_default_key(context).unwrap_or_else(|| run_on_node(context, command)),
+        },
         SnapshotCommand::List | SnapshotCommand::Show { .. } | SnapshotCommand::Take { .. } => {
             run_on_node(context, command)
         }
     }
 }
 
-/// Who signs a request by default: the first of these accounts whose key is here. The faucet seldom has transactions of its own, whose nonces
-/// the request could take.
-fn requester(context: &Context) -> Option<&'static str> {
+/// Signs the request with the first default key that is here and has an account; `None` if there is
+/// none. The faucet seldom has transactions of its own, whose nonces the request could take.
+fn take_with_default_key(context: &Context) -> Option<Result> {
     let names = Names::of(&context.dir);
-    let mut accounts = [FAUCET, DEFAULT_SENDER].into_iter();
-    accounts.find(|name| names.secret(name).is_ok())
+    [FAUCET, DEFAULT_SENDER]
+        .into_iter()
+        .filter(|name| names.secret(name).is_ok())
+        .map(|name| take_on_all_nodes(context, name))
+        .find(|taken| !taken.as_ref().is_err_and(|e| e.code == "unknown_account"))
 }
 
 /// Asks the chain for a snapshot, and shows it when the node has written it.
@@ -212,7 +213,7 @@ fn run_on_node(context: &Context, command: &SnapshotCommand) -> Result {
         SnapshotCommand::Take { local, .. } => {
             if !local {
                 let message = format!(
-                    "only {} takes a snapshot, without the waiting transactions, because neither the key of {FAUCET} nor that of {DEFAULT_SENDER} is here; to ask all nodes, name another key with --from",
+                    "only {} takes a snapshot, without the waiting transactions, because neither {FAUCET} nor {DEFAULT_SENDER} has both a key here and an account; to ask all nodes, name another key with --from",
                     client.name()
                 );
                 context.out.note(&message);
