@@ -12,6 +12,7 @@ pub mod hash;
 pub mod hash_prefix;
 pub mod keys;
 pub mod light;
+pub mod newer;
 pub mod outcome;
 pub mod picture;
 pub mod protocol;

@@ -1,6 +1,6 @@
 //! The error type of the store. Each message says what happened, to which file, and what to do about it.
 
-use crate::units::Height;
+use crate::{newer::NewerData, units::Height};
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -39,7 +39,7 @@ pub enum StoreError {
         what: String,
     },
 
-    /// The file has another kind or format version than this program reads.
+    /// The file has another kind, or an older format version, than this program reads.
     #[error(
         "this program cannot read {}: {what}; use the version of tintype that wrote it, or another folder", .path.display()
     )]
@@ -48,6 +48,16 @@ pub enum StoreError {
         /// What was found and what was expected.
         what: String,
     },
+
+    /// A newer program wrote the file. It must stay as it is.
+    #[error("{} has {found}; use a newer version of tintype", .path.display())]
+    Newer { path: PathBuf, found: NewerData },
+
+    /// A newer program wrote the index.
+    #[error(
+        "{} has {found}; use a newer version of tintype, or delete this folder: it is rebuilt from the block log", .path.display()
+    )]
+    NewerIndex { path: PathBuf, found: NewerData },
 
     /// Another process has the lock of the folder.
     #[error(
@@ -87,6 +97,7 @@ impl StoreError {
             Self::Stopped { .. } => "store_stopped",
             Self::Damaged { .. } => "store_damaged",
             Self::Format { .. } => "store_format",
+            Self::Newer { .. } | Self::NewerIndex { .. } => "newer_format",
             Self::Locked { .. } => "folder_in_use",
             Self::TooLarge { .. } => "record_too_large",
             Self::NotConsecutive { .. } => "block_not_consecutive",
@@ -98,6 +109,17 @@ impl StoreError {
     /// Whether the content is damaged. False if the disk only cannot be read or written now.
     pub fn is_damage(&self) -> bool {
         matches!(self, Self::Damaged { .. })
+    }
+
+    /// Fails with [`Self::Newer`] if newer data was found in the file at `path`.
+    pub fn refuse_newer(path: &Path, found: Option<NewerData>) -> Result<(), Self> {
+        match found {
+            Some(found) => Err(Self::Newer {
+                path: path.to_owned(),
+                found,
+            }),
+            None => Ok(()),
+        }
     }
 
     pub(super) fn damaged(path: &Path, offset: u64, record: u64, what: impl Into<String>) -> Self {

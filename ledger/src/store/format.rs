@@ -2,6 +2,7 @@
 
 use super::Result;
 use super::error::{IoContext, StoreError};
+use crate::newer::NewerData;
 use std::fs::File;
 use std::hash::{BuildHasher, Hasher};
 use std::os::unix::fs::FileExt;
@@ -139,6 +140,8 @@ impl FileHeader {
             return Err(StoreError::format(path, "it is not a tintype record file"));
         }
         let version = u16::from_be_bytes([bytes[8], bytes[9]]);
+        let newer = NewerData::version("format version", version, FORMAT_VERSION);
+        StoreError::refuse_newer(path, newer)?;
         if version != FORMAT_VERSION {
             return Err(StoreError::format(
                 path,
@@ -237,6 +240,17 @@ impl RecordHeader {
             payload_len,
             payload_checksum: be_u32(bytes, 28),
         })
+    }
+
+    /// Whether a header that does not decode is intact, and of a kind that was added later.
+    pub fn newer_kind(
+        bytes: &[u8; RECORD_HEADER_LEN],
+        salt: u64,
+        offset: u64,
+    ) -> Option<NewerData> {
+        let is_intact = Checksum::new(salt, offset).add(&bytes[..32]).finish() == be_u32(bytes, 32);
+        NewerData::version("record kind", bytes[24], RecordKind::Promise as u8)
+            .filter(|_| is_intact)
     }
 
     /// The length of the record, header included.

@@ -29,12 +29,15 @@ pub mod records;
 mod salvage;
 mod scan;
 mod segments;
+pub mod versions;
 pub mod wal;
 
 pub use disk::DirLock;
 pub use error::StoreError;
 pub use format::PAYLOAD_BYTES_MAX;
-pub use index::{BlockEntry, Index, IndexState, PrefixMatch, RecordedOutcome, TxLocation};
+pub use index::{
+    BlockEntry, Index, IndexFolder, IndexState, PrefixMatch, RecordedOutcome, TxLocation,
+};
 pub use log::{Log, LogOptions};
 pub use prepend::Prepender;
 pub use scan::TornTail;

@@ -169,7 +169,7 @@ fn next(
 
 /// Searches for a record header after the offset `bad` that says this offset was durable. The search goes byte by byte, because
 /// the length in the record at `bad` cannot be trusted.
-fn find_later_record(
+pub(super) fn find_later_record(
     file: &File,
     path: &Path,
     salt: u64,
@@ -271,7 +271,11 @@ pub(super) fn read_record(
     Ok((header, rest))
 }
 
-fn reader_at<'f>(file: &'f File, path: &Path, offset: u64) -> Result<BufReader<&'f File>> {
+pub(super) fn reader_at<'f>(
+    file: &'f File,
+    path: &Path,
+    offset: u64,
+) -> Result<BufReader<&'f File>> {
     let mut reader = BufReader::with_capacity(READ_BYTES, file);
     reader.seek(SeekFrom::Start(offset)).at("read", path)?;
     Ok(reader)

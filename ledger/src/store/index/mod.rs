@@ -22,28 +22,31 @@
 //! catches panics.
 
 mod extent;
+mod folder;
 mod location;
 mod runs;
 mod sled_guard;
 
+pub use folder::IndexFolder;
 pub use location::{BlockEntry, RecordedOutcome, TxLocation};
 
 use extent::Extent;
 use location::locations;
 use runs::{Run, Runs};
+#[cfg(test)]
 pub(super) use sled_guard::open_sled;
 use sled_guard::{guarded, set_aside};
 
-use super::{Result, StoreError, disk};
+use super::{Result, StoreError};
 use crate::{hash::Hash, hash_prefix::HashPrefix, units::Height};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// The most bytes that sled may use for its cache.
 pub const CACHE_BYTES: u64 = 64 << 20;
 /// The most entries that opening counts. It counts about half a million in a second.
 pub const COUNTED_ENTRIES_MAX: u64 = 1_000_000;
-/// The version of the encoding of the entries. An index with another version is rebuilt.
+/// The version of the encoding of the entries. An older index is rebuilt, a newer one refused.
 const FORMAT_VERSION: u32 = 3;
 
 const META: &str = "meta";
@@ -86,19 +89,21 @@ pub struct Index {
 }
 
 impl Index {
-    /// Opens the index in the folder `dir`. Creates the folder if it is missing.
+    /// Opens the index in a folder. Creates the folder if it is missing.
     ///
-    /// An index that is damaged or has another format version is moved to `DIR.damaged-N`, and an empty one is created. Fails if
-    /// another process uses the index, or if the disk cannot be read or written.
-    pub fn open(dir: &Path) -> Result<(Self, IndexState)> {
-        match Self::try_open(dir) {
+    /// An index that is damaged or has an older format version is moved to `DIR.damaged-N`, and an empty one is created. Fails if
+    /// it has a newer one, if another process uses it, or if the disk cannot be read or written.
+    pub fn open(folder: impl Into<IndexFolder>) -> Result<(Self, IndexState)> {
+        let folder = folder.into();
+        let dir = &folder.path.clone();
+        match Self::try_open(folder) {
             Err(error @ StoreError::Index { .. }) => {
                 let aside = set_aside(dir)?;
                 tracing::warn!(
                     %error, folder = aside.as_ref().map(|p| p.display().to_string()),
                     "the index is unusable and is rebuilt from the block log"
                 );
-                let (index, state) = Self::try_open(dir)?;
+                let (index, state) = Self::try_open(dir.into())?;
                 let set_aside = aside;
                 Ok((index, IndexState { set_aside, ..state }))
             }
@@ -112,14 +117,14 @@ impl Index {
         let dir = self.path.clone();
         drop(self);
         let set_aside = set_aside(&dir)?;
-        let (index, state) = Self::try_open(&dir)?;
+        let (index, state) = Self::try_open(IndexFolder::from(&dir))?;
         Ok((index, IndexState { set_aside, ..state }))
     }
 
-    fn try_open(dir: &Path) -> Result<(Self, IndexState)> {
-        disk::create_dir(dir)?;
+    fn try_open(folder: IndexFolder) -> Result<(Self, IndexState)> {
+        let dir = &folder.path.clone();
+        let db = folder.into_database()?;
         guarded(dir, || {
-            let db = open_sled(dir)?;
             let meta = db.open_tree(META)?;
             let blocks = db.open_tree(BLOCKS)?;
             let runs = Runs::open(&db)?;

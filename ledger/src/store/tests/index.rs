@@ -181,13 +181,13 @@ fn an_index_filled_with_garbage_is_set_aside() {
 }
 
 #[test]
-fn an_index_with_another_format_version_is_set_aside() {
+fn an_index_with_an_older_format_version_is_set_aside() {
     let root = tempfile::tempdir().unwrap();
     let dir = root.path().join("index");
     make(&dir);
     let db = open_sled(&dir).unwrap();
     let meta = db.open_tree("meta").unwrap();
-    meta.insert("version", &[0, 0, 0, 9]).unwrap();
+    meta.insert("version", &[0, 0, 0, 2]).unwrap();
     db.flush().unwrap();
     drop((meta, db));
     let (_, state) = Index::open(&dir).unwrap();

@@ -25,7 +25,7 @@ use synced_length::SyncedLength;
 
 /// The size at which the WAL is rewritten without the entries that are no longer needed.
 pub const WAL_BYTES_MAX: u64 = 64 << 20;
-const NAME: &str = "promises";
+pub(super) const NAME: &str = "promises";
 
 const NEVER_SIGNED: u8 = 0;
 const SIGNED_UP_TO: u8 = 1;
