@@ -29,7 +29,7 @@ pub use read::{Archive, UnverifiedArchive, VerifiedBytes};
 pub use write::ArchiveWriter;
 
 use crate::{chunk::ChunkError, manifest::ManifestError};
-use ledger::state::tree::Prefix;
+use ledger::{newer::NewerData, state::tree::Prefix};
 use std::io;
 
 /// The first bytes of every archive.
@@ -50,7 +50,7 @@ pub enum ArchiveError {
     NotAnArchive,
     /// The format version is unknown.
     #[error(
-        "the archive has format {0}, but this version of tintype reads only formats {FORMAT} and {FORMAT_WITH_PICTURE}; install a newer version"
+        "the archive has format {0}, but this version of tintype reads only formats {FORMAT} and {FORMAT_WITH_PICTURE}"
     )]
     Format(u8),
     /// The file ends within its manifest.
@@ -92,4 +92,17 @@ pub enum ArchiveError {
     Picture,
     #[error("the archive has unexpected data after its last chunk, from byte {0}")]
     Trailing(u64),
+}
+
+impl ArchiveError {
+    /// What is too new, if a newer program wrote the archive.
+    pub fn newer(&self) -> Option<NewerData> {
+        match self {
+            Self::Format(found) => {
+                NewerData::version("archive format", *found, FORMAT_WITH_PICTURE)
+            }
+            Self::Manifest(ManifestError::Newer(found)) => Some(*found),
+            _ => None,
+        }
+    }
 }

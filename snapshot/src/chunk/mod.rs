@@ -26,6 +26,7 @@ mod plain;
 
 use ledger::{
     hash::Hash,
+    newer::NewerData,
     state::tree::{BuildError, Part, Place, PrefixError, Subtree, Totals, Tree},
 };
 use serde::{Deserialize, Serialize};
@@ -44,6 +45,23 @@ const WHOLE: u8 = 1;
 /// The first byte of a patch.
 const PATCH: u8 = 2;
 
+/// Whether the first byte of an encoded chunk names a form that was added later.
+pub(crate) fn newer_form(start: &[u8]) -> Option<NewerData> {
+    NewerData::version("chunk format", *start.first()?, PATCH)
+}
+
+/// Outside a store, a chunk has no checksum that could tell a newer form from damage.
+fn unexpected_form(form: u8) -> String {
+    match newer_form(&[form]) {
+        Some(found) => {
+            format!("it has {found}; unless it is damaged, use a newer version of tintype")
+        }
+        None => format!(
+            "the chunk has an unexpected form {form}: {WHOLE} is a whole chunk, and {PATCH} a patch, which is valid only if requested"
+        ),
+    }
+}
+
 /// Identifies a chunk: the hash of its subtree.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
@@ -61,9 +79,7 @@ impl fmt::Display for ChunkId {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ChunkError {
     /// The first byte is unknown, or a patch came where only a whole chunk is valid.
-    #[error(
-        "the chunk has an unexpected form {0}: {WHOLE} is a whole chunk, and {PATCH} a patch, which is valid only if requested"
-    )]
+    #[error("{}", unexpected_form(*.0))]
     Form(u8),
     /// The chunk is shorter than its header.
     #[error("the chunk has {0} bytes, less than its header needs")]

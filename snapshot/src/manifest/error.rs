@@ -1,11 +1,12 @@
 //! Errors of manifests, and which of them prove that the sender is dishonest.
 
-use super::{CHUNK_BYTES_MAX_MAX, CHUNK_BYTES_MAX_MIN, CHUNKS_MAX, FORMAT};
+use super::{CHUNK_BYTES_MAX_MAX, CHUNK_BYTES_MAX_MIN, CHUNKS_MAX};
 use crate::chunk;
 use ledger::{
     codec::CodecError,
     hash::{Hash, StateRoot},
     light::LightError,
+    newer::NewerData,
     state::tree::{FoldError, Prefix},
 };
 
@@ -15,11 +16,12 @@ pub enum ManifestError {
     /// The bytes cannot be decoded.
     #[error("the manifest cannot be decoded: {0}")]
     Codec(#[from] CodecError),
-    /// The format version is unknown.
-    #[error(
-        "the manifest has format {0}, but this version of tintype reads only format {FORMAT}; install a newer version"
-    )]
-    Format(u8),
+    /// The format or the protocol is that of a newer program.
+    #[error("the manifest has {0}; use a newer version of tintype")]
+    Newer(NewerData),
+    /// A hash shows that the manifest was written with a version that this program supports.
+    #[error("the manifest's version is damaged: it reads {0}")]
+    DamagedVersion(NewerData),
     /// It is not the requested manifest.
     #[error("the manifest has id {found}, expected {expected}")]
     WrongId { found: Hash, expected: Hash },
@@ -59,7 +61,7 @@ impl ManifestError {
     /// never answers a request for this id with such a manifest.
     pub const fn proves_fault(&self) -> bool {
         match self {
-            Self::Format(_) => false,
+            Self::Newer(_) => false,
             Self::Light(error) => error.is_misbehaviour(),
             _ => true,
         }

@@ -25,9 +25,11 @@
 
 mod chunk_size;
 mod error;
+mod version;
 
 pub use chunk_size::WrongChunkSize;
 pub use error::ManifestError;
+pub(crate) use version::newer_version;
 
 use crate::chunk::{self, ChunkError, ChunkId, VerifiedChunk};
 use ledger::{
@@ -141,12 +143,15 @@ pub struct UntrustedManifest(Content);
 impl UntrustedManifest {
     /// Decodes a manifest without verifying it.
     pub fn decode(bytes: &[u8]) -> Result<Self, ManifestError> {
+        version::check(bytes)?;
         match bytes.split_first() {
             Some((&FORMAT, content)) => {
                 let content: Content = codec::decode(content, MANIFEST_BYTES_MAX)?;
                 Ok(Self(content))
             }
-            Some((&other, _)) => Err(ManifestError::Format(other)),
+            Some((&other, _)) => {
+                Err(CodecError::Malformed(format!("there is no format {other}")).into())
+            }
             None => Err(CodecError::Malformed("no bytes".to_owned()).into()),
         }
     }

@@ -109,12 +109,13 @@ fn numbers_from_outside_are_bounded() {
         read(&large),
         Err(ManifestError::ChunkTooLarge { .. })
     ));
-    let huge = vec![FORMAT; MANIFEST_BYTES_MAX + 2];
+    let mut huge = manifest.encode();
+    huge.resize(MANIFEST_BYTES_MAX + 2, 0);
     assert!(matches!(
         read(&huge),
         Err(ManifestError::Codec(CodecError::TooLarge { .. }))
     ));
-    assert!(matches!(read(&[9]), Err(ManifestError::Format(9))));
+    assert!(matches!(read(&[9]), Err(ManifestError::Newer(_))));
     assert!(matches!(read(&[]), Err(ManifestError::Codec(_))));
 }
 
@@ -187,5 +188,16 @@ proptest! {
         let mut with_format = vec![FORMAT];
         with_format.extend(&bytes);
         prop_assert!(read(&bytes).is_err() && read(&with_format).is_err());
+    }
+}
+
+#[test]
+fn a_flipped_bit_in_a_version_is_damage() {
+    let manifest = manifest(&tree(50, 1), 7);
+    for at in 0..5 {
+        let mut bytes = manifest.encode();
+        bytes[at] ^= 0x40;
+        let error = UntrustedManifest::decode_named(&bytes, manifest.id()).unwrap_err();
+        assert!(matches!(error, ManifestError::DamagedVersion(_)), "{error}");
     }
 }

@@ -18,6 +18,8 @@ use std::{
 };
 
 const CHECKSUM_BYTES: usize = 32;
+/// The most bytes that are read for the checksum of a newer format, whose limits may be higher.
+pub(super) const NEWER_BYTES_MAX: usize = 256 << 20;
 
 /// Computes the checksum of a file's name and content.
 fn checksum(path: &Path, content: &[u8]) -> [u8; CHECKSUM_BYTES] {

@@ -40,6 +40,7 @@ mod locations;
 mod partial;
 mod patches;
 mod retention;
+mod versions;
 mod writer;
 
 #[cfg(test)]
@@ -53,6 +54,7 @@ pub use partial::PartialSnapshot;
 use partial::StoredPartial;
 use retention::Pinned;
 pub use retention::{Pin, RemovalReport};
+pub use versions::SupportedFolder;
 pub use writer::{SnapshotReport, write_snapshot};
 
 use crate::{
@@ -117,7 +119,14 @@ const DAMAGE_MAX: usize = 1_000;
 impl Store {
     /// Opens the store in a folder, and creates the folder if necessary. Removes the leftovers of interrupted writes,
     /// and sets aside manifests that are damaged or incomplete.
+    /// Fails before it changes anything if a newer program wrote one of the files.
     pub fn open(dir: &Path) -> Result<Self> {
+        Self::open_supported(&SupportedFolder::check(dir)?)
+    }
+
+    /// Like [`Self::open`], for a caller that has checked the versions already.
+    pub fn open_supported(folder: &SupportedFolder) -> Result<Self> {
+        let dir = folder.0.as_path();
         let inner = Arc::new(Inner {
             dir: dir.to_owned(),
             index: Mutex::default(),

@@ -9,7 +9,7 @@
 //! is cut off. Records are durable once the file is synced, which happens before any manifest needs them.
 
 use super::{
-    disk::Content,
+    disk::{Content, NEWER_BYTES_MAX},
     error::{IoContext, Result},
 };
 use crate::{
@@ -21,12 +21,13 @@ use crate::{
 };
 use ledger::{
     hash::Hash,
+    newer::NewerData,
     store::disk::{TEMPORARY_END, create, remove_file, rename, set_len, sync_all, write_at},
 };
 use sha2::{Digest, Sha256};
 use std::{
     fs::{File, OpenOptions},
-    io,
+    io::{self, BufReader, Read},
     os::unix::fs::FileExt,
     path::{Path, PathBuf},
     sync::atomic::{AtomicBool, AtomicU64, Ordering},
@@ -184,6 +185,29 @@ impl PatchFile {
         }
         bytes.truncate(bytes.len() - CHECKSUM_BYTES);
         Ok(Content::Intact(bytes))
+    }
+}
+
+/// Finds an intact record whose patch has a newer form. Opening the file would cut it off.
+pub(super) fn find_newer(file: File) -> Option<NewerData> {
+    let mut reader = BufReader::new(file);
+    loop {
+        let mut head = [0; HEAD_BYTES + 1];
+        reader.read_exact(&mut head).ok()?;
+        let [id @ .., a, b, c, d, form] = head;
+        let rest = u32::from_be_bytes([a, b, c, d]).checked_sub(1)?;
+        let rest = u64::from(rest) + CHECKSUM_BYTES as u64;
+        let Some(found) = chunk::newer_form(&[form]) else {
+            reader.seek_relative(i64::try_from(rest).ok()?).ok()?;
+            continue;
+        };
+        let mut bytes = vec![form];
+        let bound = rest.min(NEWER_BYTES_MAX as u64);
+        reader.by_ref().take(bound).read_to_end(&mut bytes).ok()?;
+        let (patch, stored) = bytes.split_last_chunk::<CHECKSUM_BYTES>()?;
+        if checksum(ChunkId(Hash(id)), patch) == *stored {
+            return Some(found);
+        }
     }
 }
 

@@ -391,3 +391,21 @@ fn it_is_patient_with_the_only_peer_there_is() {
         assert_eq!(joiner.target().is_some(), patient, "{remaining_ms_max} ms");
     }
 }
+
+#[test]
+fn a_manifest_of_a_newer_program_does_not_ban_its_sender() {
+    let (id, whole) = manifest(&tree(50, 1), 5).forged(|certified, _| {
+        certified.header.protocol_version = ledger::genesis::PROTOCOL_VERSION + 1;
+        certified.certificate.block = certified.header.hash();
+    });
+    let extended = [&whole[..], b"a new field"].concat();
+    for bytes in [whole, extended, vec![2, 0xff]] {
+        let mut joiner = joiner();
+        offer(&mut joiner, 0, 1, &[(5, id)]);
+        joiner.handle(2_000, Input::Tick);
+        let out = joiner.handle(2_100, Input::Manifest { peer: 1, id, bytes });
+        assert!(banned(&out).is_empty(), "{out:?}");
+        let problem = joiner.search_problem(2_100, 0).unwrap();
+        assert!(problem.contains("use a newer version"), "{problem}");
+    }
+}
