@@ -146,6 +146,9 @@ impl From<StoreError> for Failure {
                 path,
                 source,
             } => Self::io(&format!("cannot {doing}"), path, source),
+            StoreError::Newer { .. } | StoreError::NewerIndex { .. } => {
+                Self::failed(error.code(), error.to_string())
+            }
             _ => Self::failed("io", error.to_string()),
         }
     }

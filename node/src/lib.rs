@@ -7,5 +7,6 @@ mod fair_queue;
 pub mod handle;
 pub mod replica;
 pub mod runtime;
+pub mod versions;
 
 pub use p2p::PROTOCOL_VERSIONS as PEER_PROTOCOLS;

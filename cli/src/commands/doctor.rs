@@ -6,7 +6,7 @@ use crate::{
     table::table,
     testnet::{Member, Testnet, create::now, network_config, ports::is_free, process},
 };
-use node::config::NodeDir;
+use node::{config::NodeDir, versions};
 use rustix::fs::Access;
 use serde::Serialize;
 use serde_json::json;
@@ -173,6 +173,10 @@ fn node_checks(member: &Member) -> Vec<Check> {
         .map(|g| format!("chain {:.12}", g.chain_id()))
         .map_err(describe);
     checks.push(Check::new(format!("{name}: genesis"), genesis));
+    checks.push(Check::new(
+        format!("{name}: formats"),
+        check_formats(member),
+    ));
     let config = match member.dir.config() {
         Ok(config) => config,
         Err(e) => {
@@ -202,6 +206,23 @@ fn node_checks(member: &Member) -> Vec<Check> {
         checks.extend(config.p2p.peers.iter().map(|peer| check_peer(name, peer)));
     }
     checks
+}
+
+fn check_formats(member: &Member) -> std::result::Result<String, (String, String)> {
+    let checked = versions::check_files(&member.dir).and_then(|_| {
+        match process::running_process(member) {
+            // The node has locked its indexes.
+            Some(_) => Ok(()),
+            None => versions::check_indexes(&member.dir),
+        }
+    });
+    match checked {
+        Ok(()) => Ok("supported".into()),
+        Err(e) => Err((
+            e.to_string(),
+            "run the program that last used this folder".into(),
+        )),
+    }
 }
 
 fn check_api(member: &Member) -> std::result::Result<String, (String, String)> {

@@ -79,6 +79,8 @@ pub fn run(context: &Context, args: &NodeArgs) -> Result {
 fn run_node(dir: &NodeDir, args: &NodeArgs) -> Result {
     node_log::start(&dir.config()?.log_level)?;
     if let Some(height) = args.vote_from.map(Height) {
+        ::node::versions::check_files(dir)?;
+        ::node::versions::check_indexes(dir)?;
         ::node::runtime::vote_from(dir, height).map_err(|e| {
             Failure::failed("not_wiped", e.to_string())
                 .help("remove --vote-from; it is only for a node that lost its write-ahead log")

@@ -2,7 +2,8 @@
 
 use super::{Member, Testnet, create, lock, network_config, ports, process};
 use crate::{failure::Result, output::Output};
-use node::config::RunInfo;
+use node::{config::RunInfo, versions};
+use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
 use std::{
     path::PathBuf,
     process::Child,
@@ -65,8 +66,16 @@ pub fn start_one(out: Output, testnet: &Testnet, member: &Member) -> Result {
     // `None` unless a launcher runs in the foreground.
     let launcher_lock = lock::holder(testnet)?.map(|_| testnet.lock_file());
     let members = std::slice::from_ref(member);
+    check_versions(members)?;
     restore_missing_files(out, testnet, members)?;
     start(out, testnet, members, launcher_lock.as_ref(), &|| false).map(drop)
+}
+
+/// Fails if a newer program wrote the data of one of these nodes. Each node checks this itself, but
+/// by then the launcher and the other nodes have changed files.
+pub fn check_versions(members: &[Member]) -> Result {
+    let check = |member: &Member| versions::check_files(&member.dir).map(drop);
+    Ok(members.par_iter().try_for_each(check)?)
 }
 
 /// Recreates missing files of nodes that have only their key left, and tells the user.

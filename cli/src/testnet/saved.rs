@@ -13,10 +13,16 @@ use crate::failure::{Failure, Result};
 use ledger::{
     block::CommittedBlock,
     hash::{ChainId, StateRoot},
-    store::{LogReader, disk::write_atomic},
+    store::{
+        LogReader, StoreError,
+        disk::{names, write_atomic},
+    },
     units::Height,
 };
-use node::config::{NodeDir, is_name};
+use node::{
+    config::{NodeDir, is_name},
+    versions,
+};
 use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
 use serde::{Deserialize, Serialize};
 use std::{
@@ -116,6 +122,7 @@ pub fn check_name(testnet: &Testnet, name: &str) -> Result {
 ///
 /// # Errors
 /// `not_found` if there is no such copy, `other_chain` if it belongs to a testnet that was replaced.
+/// `newer_format` if a newer program wrote it.
 pub fn prepare(testnet: &Testnet, name: &str) -> Result<SavedTestnet> {
     let saved = find(testnet, name)?;
     if saved.chain_id != testnet.genesis()?.chain_id() {
@@ -128,8 +135,22 @@ pub fn prepare(testnet: &Testnet, name: &str) -> Result<SavedTestnet> {
     }
     let folder = testnet.dir().join(SAVED);
     let copies = folder.join(INCOMPLETE);
+    let original = folder.join(name);
+    let nodes = names(&original)?;
+    for node in &nodes {
+        versions::check_files(&NodeDir::new(original.join(node)))?;
+    }
     remove(&copies)?;
-    copy(&folder.join(name), &copies).map_err(|e| Failure::io("cannot copy", &copies, &e))?;
+    copy(&original, &copies).map_err(|e| Failure::io("cannot copy", &copies, &e))?;
+    // Reading the version of an index rewrites its files, so this reads the copies.
+    let check = |node: &String| versions::check_indexes(&NodeDir::new(copies.join(node)));
+    if let Err(mut error) = nodes.par_iter().try_for_each(check) {
+        remove(&copies)?;
+        if let StoreError::NewerIndex { path, .. } = &mut error {
+            *path = original.join(path.strip_prefix(&copies).unwrap_or(path));
+        }
+        return Err(error.into());
+    }
     Ok(saved)
 }
 

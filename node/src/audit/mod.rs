@@ -33,7 +33,10 @@ mod verifier;
 #[cfg(test)]
 pub(crate) mod tests;
 
-use crate::config::{ConfigError, NodeDir};
+use crate::{
+    config::{ConfigError, NodeDir},
+    versions,
+};
 use ledger::{
     hash::ChainId,
     state::State,
@@ -110,9 +113,10 @@ impl fmt::Display for Fault {
 /// Audits the ledger in a node's folder. Calls `progress` with the number of checked blocks and of all blocks.
 ///
 /// # Errors
-/// If the folder cannot be read. Faults in the ledger are in the report.
+/// If the folder cannot be read, or needs a newer program. Faults in the ledger are in the report.
 pub fn verify_ledger(dir: &NodeDir, progress: &dyn Fn(u64, u64)) -> Result<Report, AuditError> {
     let genesis = dir.genesis()?;
+    versions::check_files(dir)?;
     let state = State::genesis(&genesis).map_err(|e| AuditError::Genesis(e.to_string()))?;
     // This comes before opening the log, so that the log of a running node reaches up to every snapshot found here.
     let snapshots = VerifiedSnapshots::open(

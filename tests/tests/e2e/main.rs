@@ -21,6 +21,7 @@ mod launcher;
 mod launching;
 mod load;
 mod net;
+mod newer;
 mod old_settings;
 mod pictures;
 mod program;

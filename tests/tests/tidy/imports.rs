@@ -23,7 +23,7 @@ const ORDERS: [(&str, &str); 7] = [
     ),
     (
         "node/src",
-        "runtime > {api, audit} > handle > {replica, config}",
+        "runtime > {api, audit} > {handle, versions} > {replica, config}",
     ),
     (
         "node/src/runtime",

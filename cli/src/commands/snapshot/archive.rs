@@ -11,7 +11,7 @@ use crate::{
     failure::{Exit, Failure, Result},
     testnet::Testnet,
 };
-use ::node::config::NodeDir;
+use ::node::{config::NodeDir, versions};
 use indicatif::ProgressBar;
 use ledger::{light::Checkpoint, store::DirLock};
 use snapshot::{
@@ -75,6 +75,7 @@ pub fn import(
         );
         return Err(Failure::new(Exit::Disagreement, "other_chain", message));
     }
+    let snapshots = versions::check_files(&dir)?;
     let _lock = DirLock::acquire(dir.path()).map_err(|error| match error {
         ledger::store::StoreError::Locked { .. } => {
             let message = format!("the node in {} is running", dir.path().display());
@@ -82,7 +83,7 @@ pub fn import(
         }
         error => error.into(),
     })?;
-    let store = Store::open(&dir.snapshots()).map_err(|e| store_failure(&e))?;
+    let store = Store::open_supported(&snapshots).map_err(|e| store_failure(&e))?;
     let bar = progress_bar(context, stored.manifest().totals().bytes);
     let imported = import_chunks(&store, &mut stored, &bar);
     bar.finish_and_clear();

@@ -8,13 +8,14 @@ use super::{
     location::Location,
     node_snapshot::NodeSnapshot,
     objects::BucketSnapshot,
-    trust::Trust,
+    trust::{Trust, newer_snapshot},
 };
 use crate::{
     context::Context,
     failure::{Failure, Result},
 };
 use ledger::units::Height;
+use snapshot::archive::UnverifiedArchive;
 use std::{
     fs,
     path::{Path, PathBuf},
@@ -143,8 +144,14 @@ fn retain_files(folder: &Path, keep: usize) -> Result {
         exports.extend(height_of(&path).map(|height| (height, path)));
     }
     exports.sort_unstable();
-    let surplus = exports.len().saturating_sub(keep);
-    for (_, path) in exports.into_iter().take(surplus) {
+    exports.truncate(exports.len().saturating_sub(keep));
+    for (_, path) in &exports {
+        let file = fs::File::open(path).map_err(|e| Failure::io("cannot open", path, &e))?;
+        if let Some(found) = UnverifiedArchive::open(file).err().and_then(|e| e.newer()) {
+            return Err(newer_snapshot(&path.to_string_lossy(), found));
+        }
+    }
+    for (_, path) in exports {
         fs::remove_file(&path).map_err(|e| Failure::io("cannot delete", &path, &e))?;
     }
     Ok(())
@@ -154,6 +161,17 @@ fn retain_files(folder: &Path, keep: usize) -> Result {
 mod tests {
     use super::*;
     use std::collections::BTreeSet;
+
+    #[test]
+    fn an_export_of_a_newer_program_is_not_deleted() {
+        let folder = tempfile::tempdir().unwrap();
+        let newer = folder.path().join("1.tintype");
+        fs::write(&newer, b"tintype archive\n\x40 and more").unwrap();
+        fs::write(folder.path().join("2.tintype"), "").unwrap();
+        let refused = retain_files(folder.path(), 1).unwrap_err();
+        assert!(refused.message.contains("archive format 64"), "{refused}");
+        assert!(newer.exists());
+    }
 
     #[test]
     fn only_old_exports_are_deleted() {

@@ -263,7 +263,12 @@ impl CheckedSnapshot {
                 .help("try another --node, and compare the nodes with `tintype verify roots`")
         };
         let bytes = hex::decode(&answer.manifest_hex).map_err(|e| invalid_manifest(&e))?;
-        let claimed = UntrustedManifest::decode(&bytes).map_err(|e| invalid_manifest(&e))?;
+        let claimed = UntrustedManifest::decode(&bytes).map_err(|error| match error {
+            ManifestError::Newer(found) => {
+                trust::newer_snapshot(&format!("of {}", client.name()), found)
+            }
+            _ => invalid_manifest(&error),
+        })?;
         let manifest = claimed.id().0;
         let unproven = |id: ChunkId| Chunk {
             hash: id.0,

@@ -21,7 +21,7 @@ use super::{
     bucket::Bucket,
     location::Location,
     node_snapshot::NodeSnapshot,
-    trust::{Trust, invalid_picture, manifest_failure},
+    trust::{Trust, invalid_picture, manifest_failure, newer_snapshot},
 };
 use crate::failure::{Exit, Failure, Result};
 use indicatif::ProgressBar;
@@ -35,7 +35,7 @@ use rayon::iter::{IntoParallelIterator, ParallelIterator};
 use snapshot::{
     archive::VerifiedBytes,
     chunk::{self, ChunkId},
-    manifest::{MANIFEST_BYTES_MAX, Manifest, ManifestId, UntrustedManifest},
+    manifest::{MANIFEST_BYTES_MAX, Manifest, ManifestError, ManifestId, UntrustedManifest},
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -97,7 +97,8 @@ impl BucketSnapshot {
         let object = format!("{MANIFESTS}/{}", manifest_name(height, id));
         let mut got = bucket.get(&[object], MANIFEST_BYTES_MAX);
         let bytes = got.pop().unwrap_or_else(|| Err(no_snapshot_at(&name)))?;
-        let claimed = UntrustedManifest::decode(&bytes).map_err(|e| manifest_failure(&name, &e))?;
+        let claimed =
+            UntrustedManifest::decode_named(&bytes, id).map_err(|e| manifest_failure(&name, &e))?;
         if (claimed.height_claimed(), claimed.id()) != (height, id) {
             let found = manifest_name(claimed.height_claimed(), claimed.id());
             return Err(invalid(format!("its manifest is actually {found}")));
@@ -168,6 +169,7 @@ impl BucketSnapshot {
     ///
     /// # Errors
     /// If a request fails, or a manifest that stays cannot be read. Then no chunk is deleted.
+    /// Nothing is deleted either if a newer program wrote one of the manifests.
     pub fn retain(location: &Location, keep: usize) -> Result {
         let bucket = Bucket::open(location)?;
         let mut names = Vec::new();
@@ -186,6 +188,18 @@ impl BucketSnapshot {
                 .map(|name| format!("{folder}/{name}"))
                 .collect()
         };
+        for (height, id) in old.iter().filter_map(|name| parse_manifest_name(name)) {
+            let object = format!("{MANIFESTS}/{}", manifest_name(height, id));
+            // A manifest that is damaged or too long is deleted like any other.
+            let bytes = match bucket.get(&[object], MANIFEST_BYTES_MAX).pop() {
+                Some(Ok(bytes)) => bytes,
+                Some(Err(failure)) if failure.exit != Exit::Disagreement => return Err(failure),
+                _ => continue,
+            };
+            if let Err(ManifestError::Newer(found)) = UntrustedManifest::decode_named(&bytes, id) {
+                return Err(newer_snapshot(&location.url_of(height), found));
+            }
+        }
         let mut needed = BTreeSet::new();
         for bytes in bucket.get(&objects(MANIFESTS, kept), MANIFEST_BYTES_MAX) {
             let manifest = UntrustedManifest::decode(&bytes?);

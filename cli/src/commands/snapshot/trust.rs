@@ -9,6 +9,7 @@ use clap::Args;
 use ledger::{
     genesis::Genesis,
     light::{Checkpoint, LightError},
+    newer::NewerData,
 };
 use snapshot::{
     archive::ArchiveError,
@@ -107,6 +108,9 @@ impl Trust {
 
 /// The failure for a manifest that was not verified.
 pub fn manifest_failure(what: &str, error: &ManifestError) -> Failure {
+    if let ManifestError::Newer(found) = error {
+        return newer_snapshot(what, *found);
+    }
     if let ManifestError::Light(LightError::OtherChain { found, expected }) = error {
         let message =
             format!("the snapshot {what} belongs to chain {found:.12}, and not to {expected:.12}");
@@ -128,12 +132,22 @@ pub fn manifest_failure(what: &str, error: &ManifestError) -> Failure {
 
 /// The failure for an archive that is invalid or cannot be read.
 pub fn archive_failure(what: &str, error: &ArchiveError) -> Failure {
+    if let Some(found) = error.newer() {
+        return newer_snapshot(what, found);
+    }
     match error {
         ArchiveError::Io(error) => Failure::io("cannot read", what.as_ref(), error),
         ArchiveError::Manifest(error) => manifest_failure(what, error),
         ArchiveError::Picture => invalid_picture(what, error),
         _ => invalid_snapshot(what, error),
     }
+}
+
+/// The failure for a snapshot of a newer program. Scripts rely on its code and its exit code.
+pub fn newer_snapshot(what: &str, found: NewerData) -> Failure {
+    let message = format!("the snapshot {what} has {found}");
+    Failure::new(Exit::Disagreement, "verification_failed", message)
+        .help("use a newer version of tintype")
 }
 
 /// The failure for an invalid snapshot.

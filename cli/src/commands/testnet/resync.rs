@@ -30,6 +30,7 @@ pub struct ResyncArgs {
 pub fn run(context: &Context, args: &ResyncArgs) -> Result {
     let testnet = context.testnet()?;
     let member = testnet.member(&args.name)?;
+    launch::check_versions(std::slice::from_ref(&member))?;
     let others = other_nodes(context, &testnet, &member.name)?;
     process::stop_all(std::slice::from_ref(&member), &|| false);
     set_blocks_aside(&member.dir)?;

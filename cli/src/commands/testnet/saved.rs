@@ -34,6 +34,7 @@ pub struct SavedArgs {
 
 pub(super) fn save(context: &Context, args: &SavedArgs) -> Result {
     let testnet = context.testnet()?;
+    launch::check_versions(&testnet.members()?)?;
     saved::check_name(&testnet, &args.name)?;
     let was_running = context.clients().is_ok();
     if !was_running {
@@ -58,6 +59,7 @@ pub(super) fn save(context: &Context, args: &SavedArgs) -> Result {
 
 pub(super) fn load(context: &Context, args: &SavedArgs) -> Result {
     let testnet = context.testnet()?;
+    launch::check_versions(&testnet.members()?)?;
     let saved = saved::prepare(&testnet, &args.name)?;
     let was_running = context.clients().is_ok();
     if !was_running {

@@ -109,6 +109,7 @@ pub fn run(context: &Context, args: &UpArgs) -> Result {
         None => create::ensure(&testnet, &plan)?,
     };
     let members = testnet.members()?;
+    launch::check_versions(&members)?;
     launch::restore_missing_files(context.out, &testnet, &members)?;
     network_config::allow_origins(&members, &args.allow_origin)?;
     if let (Some(base), false) = (args.base_port, is_new)

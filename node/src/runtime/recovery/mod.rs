@@ -5,6 +5,8 @@
 //! gives no state; the genesis state is created only when it is needed. Only the blocks after the newest complete snapshot are executed
 //! at a start ([`RecoveredNode::replayed`]). `docs/operation.md` calculates how many that can be.
 //!
+//! Data of a newer program is refused before anything changes ([`versions`]).
+//!
 //! The entries of a large state are loaded in the background (`state_loader`). One that is needed earlier is loaded on demand.
 //!
 //! Nothing in the folder is trusted unchecked: chunks must hash to the state root that a certificate signs, and each block must execute
@@ -25,6 +27,7 @@ use wal::{RecoveredWal, read_wal};
 use crate::{
     config::{Config, NodeDir},
     replica::{VotingStart, message::WalRecord},
+    versions,
 };
 use ::snapshot::{
     manifest::{LoadedSnapshot, Manifest},
@@ -37,7 +40,7 @@ use ledger::{
     hash::{BlockHash, ChainId},
     keys::SecretKey,
     state::{ExecutedBlock, Execution, State},
-    store::{DirLock, Log, LogReader, StoreError},
+    store::{DirLock, IndexFolder, Log, LogReader, StoreError},
     units::Height,
 };
 use std::{path::Path, thread::JoinHandle, time::Instant};
@@ -88,25 +91,14 @@ pub fn recover(dir: NodeDir) -> Result<RecoveredNode, NodeError> {
     let config = dir.config()?;
     let genesis = dir.genesis()?;
     let key = dir.key()?;
+    let snapshots = versions::check_files(&dir)?;
     let lock = DirLock::acquire(dir.path())?;
+    let index = IndexFolder::check(&dir.index())?;
+    let history = config.history.then(|| IndexFolder::check(&dir.history()));
+    let history = history.transpose()?;
     let approvals = upgrades::file::read(&dir.approvals(), &genesis.chain_id())?;
-    let snapshots = Store::open(&dir.snapshots())?;
-    let mut log = open_log(&dir.ledger())?;
-    let rebuild_all = |log: &mut Log| -> Result<(Rebuilt, TransactionIndex), NodeError> {
-        let rebuilt = rebuild(log, &snapshots, &genesis)?;
-        // Indexes all blocks that the index lacks, also those below the snapshot.
-        let index = TransactionIndex::open(&dir.index(), log.reader())?;
-        Ok((rebuilt, index))
-    };
-    let (rebuilt, index) = match rebuild_all(&mut log) {
-        Err(NodeError::Store(error @ StoreError::Damaged { .. })) => {
-            drop(log);
-            set_damage_aside(&dir.ledger(), &error)?;
-            log = open_log(&dir.ledger())?;
-            rebuild_all(&mut log)?
-        }
-        done => done?,
-    };
+    let snapshots = Store::open_supported(&snapshots)?;
+    let (log, rebuilt, index) = replay_log(&dir, index, &snapshots, &genesis)?;
     let target = snapshots.read_sync_target()?;
     let height = rebuilt.height();
     if target.is_some_and(|target| target.height_claimed() <= height) {
@@ -129,8 +121,8 @@ pub fn recover(dir: NodeDir) -> Result<RecoveredNode, NodeError> {
         records,
     } = read_wal(&dir.wal(), height)?;
     let blocks = log.reader();
-    let open_history = || History::open(&dir.history(), blocks.clone());
-    let history = config.history.then(open_history).transpose()?;
+    let open_history = |folder| History::open(folder, blocks.clone());
+    let history = history.map(open_history).transpose()?;
     let journal = DiskJournal::new(wal, dir.wal(), log);
     Ok(RecoveredNode {
         dir,
@@ -162,6 +154,29 @@ pub fn recover_fetched(dir: NodeDir) -> Result<RecoveredNode, NodeError> {
     let mut recovered = recover(dir)?;
     recovered.folder.fetched = true;
     Ok(recovered)
+}
+
+/// Opens the block log, and brings the state and the index up to its last undamaged block.
+fn replay_log(
+    dir: &NodeDir,
+    index: IndexFolder,
+    snapshots: &Store,
+    genesis: &Genesis,
+) -> Result<(Log, Rebuilt, TransactionIndex), NodeError> {
+    let attempt = |index: IndexFolder| {
+        let mut log = open_log(&dir.ledger())?;
+        let rebuilt = rebuild(&mut log, snapshots, genesis)?;
+        // Indexes all blocks that the index lacks, also those below the snapshot.
+        let index = TransactionIndex::open(index, log.reader())?;
+        Ok((log, rebuilt, index))
+    };
+    match attempt(index) {
+        Err(NodeError::Store(error @ StoreError::Damaged { .. })) => {
+            set_damage_aside(&dir.ledger(), &error)?;
+            attempt(IndexFolder::from(&dir.index()))
+        }
+        done => done,
+    }
 }
 
 fn open_log(dir: &Path) -> Result<Log, StoreError> {

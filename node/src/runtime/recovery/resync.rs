@@ -4,7 +4,7 @@
 //! The write-ahead log stays, because the node must never sign something that conflicts with what it has signed. The snapshots stay, so that
 //! only what has changed since is fetched.
 
-use crate::config::NodeDir;
+use crate::{config::NodeDir, versions};
 use ledger::store::{
     DirLock, StoreError,
     disk::{free_name, fsync_dir, remove_dir, rename},
@@ -14,9 +14,11 @@ use std::path::PathBuf;
 /// Moves the block log of a node to a folder beside it, and returns that folder. `None` if there was no log.
 ///
 /// # Errors
-/// If the node is running, or its folder cannot be written.
+/// If the node is running, a newer program wrote its data, or its folder cannot be written.
 pub fn set_blocks_aside(dir: &NodeDir) -> Result<Option<PathBuf>, StoreError> {
+    versions::check_files(dir)?;
     let _lock = DirLock::acquire(dir.path())?;
+    versions::check_indexes(dir)?;
     // The indexes are rebuilt from the new log.
     remove_dir(&dir.index())?;
     remove_dir(&dir.history())?;

@@ -1,6 +1,6 @@
 //! The file `approvals.json`, which keeps approvals of an upgrade across restarts.
 
-use crate::runtime::NodeError;
+use crate::{runtime::NodeError, versions::APPROVALS_FORMAT};
 use ledger::{
     codec,
     hash::ChainId,
@@ -14,13 +14,6 @@ use ledger::{
 use serde::Deserialize;
 use std::{error::Error, fs, io::ErrorKind, path::Path};
 
-const FORMAT: u32 = 1;
-
-#[derive(Deserialize)]
-struct Versioned {
-    format: u32,
-}
-
 #[derive(Deserialize)]
 struct Content {
     /// Signed transactions in hex.
@@ -29,7 +22,8 @@ struct Content {
 
 pub fn write(path: &Path, pool: &ApprovalPool) -> Result<(), StoreError> {
     let approvals = pool.iter().map(|a| hex::encode(codec::encode(a.signed())));
-    let content = serde_json::json!({"format": FORMAT, "approvals": Vec::from_iter(approvals)});
+    let content =
+        serde_json::json!({"format": APPROVALS_FORMAT, "approvals": Vec::from_iter(approvals)});
     write_atomic(path, format!("{content:#}\n").as_bytes())
 }
 
@@ -39,11 +33,6 @@ pub fn read(path: &Path, chain: &ChainId) -> Result<ApprovalPool, NodeError> {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(ApprovalPool::default()),
         read => read.map_err(NodeError::os("cannot read approvals.json"))?,
     };
-    if let Ok(Versioned { format }) = serde_json::from_slice(&bytes)
-        && format > FORMAT
-    {
-        return Err(NodeError::Genesis(format!("NEWER {format}")));
-    }
     decode(&bytes, chain).or_else(|error| {
         let aside = free_name(path, "damaged")?;
         rename(path, &aside)?;

@@ -22,11 +22,10 @@ use ledger::{
     block::CommittedBlock,
     hash::Hash,
     state::{entries::Key, subjects},
-    store::{BlockEntry, Index, LogReader, RecordedOutcome, StoreError},
+    store::{BlockEntry, Index, IndexFolder, LogReader, RecordedOutcome, StoreError},
     units::Height,
 };
 use std::{
-    path::Path,
     sync::{
         Arc, Condvar, Mutex, PoisonError,
         atomic::{AtomicBool, Ordering},
@@ -83,7 +82,7 @@ impl UpdateSignals {
 
 impl History {
     /// Opens the index in a folder, and updates it in the background.
-    pub fn open(dir: &Path, log: LogReader) -> Result<Self, NodeError> {
+    pub fn open(dir: impl Into<IndexFolder>, log: LogReader) -> Result<Self, NodeError> {
         let (mut disk, mut state) = Index::open(dir)?;
         let signals = Arc::new(UpdateSignals::default());
         let belongs = match state.up_to {

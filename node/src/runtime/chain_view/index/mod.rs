@@ -35,15 +35,14 @@ use ledger::{
     hash_prefix::HashPrefix,
     state::{Code, Outcome, State},
     store::{
-        BlockEntry, BlockRecord, Index, LogReader, PrefixMatch, RecordedOutcome, StoreError,
-        TxLocation,
+        BlockEntry, BlockRecord, Index, IndexFolder, LogReader, PrefixMatch, RecordedOutcome,
+        StoreError, TxLocation,
     },
     units::Height,
 };
 use log_follower::{LogFollower, Update};
 use std::{
     collections::HashMap,
-    path::Path,
     sync::{Arc, Mutex, atomic::AtomicBool},
 };
 
@@ -133,7 +132,7 @@ pub struct TransactionIndex {
 
 impl TransactionIndex {
     /// Opens the index in a folder and brings it up to date with the log.
-    pub fn open(dir: &Path, log: LogReader) -> Result<Self, NodeError> {
+    pub fn open(dir: impl Into<IndexFolder>, log: LogReader) -> Result<Self, NodeError> {
         let (mut disk, mut state) = Index::open(dir)?;
         let never = AtomicBool::new(false);
         let update = |disk: &Index, up_to| follower(disk, &log, &never).update(up_to);
