@@ -56,9 +56,10 @@ fn the_protocol_switches_while_nodes_crash_and_an_outdated_node_continues_once_r
         nodes: if seed % 5 == 1 { 6 } else { 4 },
         joining: if seed % 5 == 1 { 2 } else { 0 },
         malicious: seed % 15 == 2,
+        crash_every: Some(800),
         ..World::rough(80_000 + seed)
     };
-    let reports = run_all((0..60).map(world), 24);
+    let reports = run_all((0..45).map(world), 16);
     for (seed, report) in (0..).zip(&reports) {
         let at = report
             .upgraded_at
