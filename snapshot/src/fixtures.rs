@@ -103,6 +103,8 @@ pub fn with_chunk_bytes_max(chunk_bytes_max: u64, mut tree: Tree) -> Tree {
 
 pub fn certified_by(tree: &Tree, height: u64, keys: &[SecretKey]) -> CertifiedHeader {
     let header = Header {
+        // The pinned id of a manifest depends on it.
+        protocol_version: 5,
         state_root: tree.root(),
         ..test_chain::header(CHAIN, height, keys)
     };

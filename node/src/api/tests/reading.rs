@@ -424,6 +424,7 @@ async fn the_description_lists_every_path() {
             "/v1/events",
             "/v1/network",
             "/v1/charts",
+            "/v1/upgrade",
         ]
         .map(str::to_owned),
     );
