@@ -49,11 +49,12 @@ pub struct SavedTestnet {
 }
 
 /// The files and folders that belong to a copy.
-fn data(dir: &NodeDir) -> [PathBuf; 8] {
+fn data(dir: &NodeDir) -> [PathBuf; 9] {
     [
         dir.ledger(),
         dir.wal(),
         dir.accepted(),
+        dir.approvals(),
         dir.index(),
         dir.history(),
         dir.snapshots(),

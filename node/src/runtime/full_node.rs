@@ -278,7 +278,11 @@ impl Backend for FullNode {
     }
 
     fn transaction(&self, id: &TxId) -> TransactionStatus {
-        self.transactions.status(id)
+        let state = self.context.chain.newest_state();
+        match state.is_some_and(|state| self.upgrades.is_waiting(id, &state)) {
+            true => TransactionStatus::Pending,
+            false => self.transactions.status(id),
+        }
     }
 
     fn pending_ids(&self) -> Vec<TxId> {

@@ -74,6 +74,12 @@ use std::{
 };
 
 const TARGET: &str = "target";
+/// A folder in `sync/` that keeps release `1807688` out. That program takes snapshots of later
+/// protocols for damaged, and deletes their chunks. But it first removes the files with this
+/// ending, and stops when it fails at a folder.
+const BARRIER: &str = "this-data-needs-a-newer-program.new";
+/// The last protocol version that needs no [`BARRIER`].
+const BARRIER_AFTER: u32 = 5;
 const FOLDERS: [&str; 6] = ["manifests", "chunks", "patches", "parts", "sync", "damaged"];
 
 /// The chunk store of one folder. Clones share it, and all methods may be called from any thread.
@@ -172,7 +178,7 @@ impl Store {
         for folder in FOLDERS {
             let folder = self.inner.dir.join(folder);
             for name in names(&folder)? {
-                if name.ends_with(TEMPORARY_END) {
+                if name.ends_with(TEMPORARY_END) && name != BARRIER {
                     remove_file(&folder.join(&name))?;
                 }
             }
@@ -222,10 +228,21 @@ impl Store {
             let id = manifest.id();
             return Err(StoreError::Incomplete { id, missing });
         }
+        self.keep_older_programs_out(manifest)?;
         let path = self.manifest_path(&manifest.id());
         disk::write(&path, &manifest.encode(), Durable::Yes)?;
         fsync_dir(&self.inner.dir.join("manifests"))?;
         index.insert(Arc::new(manifest.clone()));
+        Ok(())
+    }
+
+    /// Makes the [`BARRIER`] durable, if the manifest that is about to be written needs it.
+    fn keep_older_programs_out(&self, manifest: &Manifest) -> Result<()> {
+        let folder = self.inner.dir.join("sync");
+        if manifest.header().protocol_version > BARRIER_AFTER && !folder.join(BARRIER).exists() {
+            create_dir(&folder.join(BARRIER))?;
+            fsync_dir(&folder)?;
+        }
         Ok(())
     }
 

@@ -90,7 +90,20 @@ fn everything_crosses_the_switch() {
 
     let rehearsal = fork_of(&net);
     assert_eq!(rehearsal.ok("query upgrade")["protocol"], 5);
+    rehearsal.ok("testnet save before");
+    let barrier = rehearsal
+        .dir()
+        .join("node0/snapshots/sync/this-data-needs-a-newer-program.new");
     assert_eq!(rehearsal.ok("tx upgrade")["protocol"], NEWEST);
+    rehearsal.ok("snapshot take");
+    assert!(barrier.is_dir());
+    rehearsal.ok("testnet load before");
+    let loaded = rehearsal.ok("query upgrade");
+    assert_eq!(
+        (&loaded["protocol"], &loaded["validators"][0]["approved"]),
+        (&json!(5), &json!(false))
+    );
+    assert!(!barrier.exists());
     drop(rehearsal);
     assert_eq!(net.ok("tx upgrade 6 --dry-run")["status"], "would_commit");
     assert_eq!(net.ok("query upgrade")["protocol"], 5);
@@ -165,6 +178,13 @@ fn approvals_spread_survive_a_crash_of_all_nodes_and_lapse() {
     net.ok("tx upgrade --from node1");
     let two = json!([true, true, false, false]);
     wait_for_column(&net, "node2", "approved", &two);
+
+    let upgrade = net.ok("query upgrade --node node2");
+    let id = text(&upgrade["validators"][0]["approvals"][0], "id");
+    assert_eq!(
+        net.ok(&format!("query tx {id} --node node2"))["status"],
+        "pending"
+    );
 
     net.kill_all();
     let file = net.dir().join("node3/approvals.json");

@@ -30,7 +30,7 @@ use std::{path::PathBuf, time::Duration};
 /// `tintype tx ...`
 #[derive(Debug, Args)]
 pub struct TxArgs {
-    /// Name of the key to sign with [default: alice; for `transfer`, FROM]
+    /// Name of the key to sign with [default: alice; for `transfer`, FROM; for approvals, the local validators]
     #[arg(long, global = true, value_name = "NAME")]
     pub from: Option<String>,
     /// Sign with the key in this file
@@ -52,7 +52,7 @@ pub struct TxArgs {
     #[arg(long, global = true, value_name = "N")]
     pub nonce: Option<u64>,
     /// Number of blocks for which the transaction stays valid [default: at least 100, randomised so that identical transactions get
-    /// different ids]
+    /// different ids; for `upgrade`, 1,000,000]
     #[arg(long, global = true, value_name = "BLOCKS")]
     pub valid_for: Option<u64>,
     /// Send nothing, and show what the transaction would do

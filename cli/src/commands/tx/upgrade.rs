@@ -67,7 +67,7 @@ pub fn run(
         .iter()
         .map(|key| approve(chain, version, last_valid, key))
         .collect();
-    if !context.out.is_json() {
+    if args.sign_only || !context.out.is_json() {
         context.out.note(CLIENTS_FIRST);
     }
     match approvals.as_slice() {
@@ -193,6 +193,7 @@ fn send(
     let deadline = Instant::now() + timeout;
     let mut now = before.clone();
     for approval in approvals {
+        warn_if_outlasted(context, before, version, approval);
         now = match client.post(
             paths::UPGRADE,
             &hex::encode(codec::encode(approval)),
@@ -228,6 +229,26 @@ fn send(
         height: Some(height),
         ..Report::new("committed", version, message)
     })
+}
+
+fn warn_if_outlasted(
+    context: &Context,
+    upgrade: &Upgrade,
+    version: u32,
+    approval: &SignedTransaction,
+) {
+    let new = &approval.transaction;
+    let own = upgrade
+        .validators
+        .iter()
+        .filter(|v| v.address == new.sender.address());
+    let mut earlier = own.flat_map(|validator| &validator.approvals);
+    if let Some(longer) = earlier.find(|a| a.protocol == version && a.last_valid > new.last_valid) {
+        let until = grouped(longer.last_valid.0);
+        context.out.note(&format!(
+            "warning: an earlier approval counts until height {until}, and cannot be shortened"
+        ));
+    }
 }
 
 /// Bisects between a height of an older version and one of this version.

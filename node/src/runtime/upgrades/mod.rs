@@ -10,7 +10,7 @@ use crate::handle::Refusal;
 use api_types::{Upgrade, UpgradeApproval, UpgradeValidator};
 use ledger::{
     genesis::Genesis,
-    hash::ChainId,
+    hash::{ChainId, TxId},
     state::State,
     transaction::{SignedTransaction, VerifiedTransaction},
     untrusted::Untrusted,
@@ -51,6 +51,13 @@ impl Upgrades {
         let mut pool = lock(&self.pool).clone();
         pool.retain_valid(&state.upgrade_context());
         pool
+    }
+
+    /// Whether this is the id of an approval that counts for the block after `state`.
+    pub fn is_waiting(&self, id: &TxId, state: &State) -> bool {
+        let pool = lock(&self.pool);
+        let found = pool.iter().find(|approval| approval.id() == *id);
+        found.is_some_and(|approval| state.upgrade_context().check(approval).is_ok())
     }
 
     /// Whether an approval would be new here. Costs no signature check.
