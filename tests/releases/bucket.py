@@ -28,7 +28,7 @@ def serve(program: Program) -> None:
                 listed = "".join(
                     f"<Contents><Key>{key}</Key><Size>{(path / key).stat().st_size}</Size>"
                     "<LastModified>2026-01-01T00:00:00Z</LastModified></Contents>"
-                    for key in keys
+                    for key in reversed(keys)  # S3 clients may not rely on an order.
                     if key.startswith(query.get("prefix", "")) and key > query.get("start-after", "")
                 )
                 self.answer(200, f"<ListBucketResult>{listed}</ListBucketResult>".encode())

@@ -146,6 +146,20 @@ class NextDay(unittest.TestCase):
         exported = program(f"snapshot export {expected['snapshot']['height']} {bucket.URL} --node node0")
         self.assertEqual(exported["chunks_uploaded"], 0)
 
+    def test_a_bucket_gives_its_newest_snapshot_and_keeps_to_one_chain(self):
+        with sandbox(binary("TINTYPE_S3", "tintype-with-s3")) as program:
+            bucket.serve(program)
+            for name in ("testnet", "other"):
+                program(f"testnet --detach --validators 1 --snapshot-interval 10 --dir {name}")
+            heights = [program("snapshot take")["height"] for _ in range(2)]
+            for height in heights:
+                program(f"snapshot export {height} {bucket.URL}")
+            found = [program(f"snapshot verify {bucket.URL}{end}")["height"] for end in (f"@{heights[0]}", "")]
+            self.assertEqual(found, heights)
+            program("snapshot take --dir other")
+            refused = program(f"snapshot export latest {bucket.URL} --dir other", 1)
+            self.assertEqual(refused["error"]["code"], "other_chain")
+
     @for_each_release
     def test_keys_and_saved_proofs(self, program, expected):
         self.assert_same(expected["keys"], program("keys list"))

@@ -155,6 +155,12 @@ def one_by_one(network: Network) -> None:
     network.new.reach("bern", switch)
     network.assert_refused("bern", "nothing_to_change")
     network.join("lima", switch)
+    step("start oslo with the old binary by mistake")
+    stop(network.processes.pop("oslo"))
+    refused = network.old("node --dir oslo", 1)
+    assert "needs-a-newer-program" in refused["error"]["message"], refused
+    network.processes["oslo"] = network.new.start_node("oslo")
+    network.wait_until_voting("oslo")
 
 
 def left_behind(network: Network) -> None:

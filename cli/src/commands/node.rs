@@ -27,6 +27,10 @@ pub struct NodeArgs {
     /// validators. Danger: if its key has signed votes at this height or above, it signs conflicting ones
     #[arg(long, value_name = "HEIGHT")]
     pub vote_from: Option<u64>,
+    /// Use this once, at the first start of a folder that was put back from a copy. A validator then votes only after it has learnt a safe
+    /// height from the others
+    #[arg(long)]
+    pub from_backup: bool,
     /// Set this node's blocks aside, and get everything after its newest snapshot from other nodes. Use this if the node's data is wrong
     #[arg(long)]
     pub resync: bool,
@@ -78,6 +82,9 @@ pub fn run(context: &Context, args: &NodeArgs) -> Result {
 /// Runs the node. Returns after SIGTERM or SIGINT.
 fn run_node(dir: &NodeDir, args: &NodeArgs) -> Result {
     node_log::start(&dir.config()?.log_level)?;
+    if args.from_backup {
+        ::node::runtime::set_wal_aside(dir)?;
+    }
     if let Some(height) = args.vote_from.map(Height) {
         ::node::versions::check_files(dir)?;
         ::node::versions::check_indexes(dir)?;

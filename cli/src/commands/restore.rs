@@ -1,8 +1,8 @@
 //! `tintype restore`: starts a new network from an archive, with what was under way.
 
 use super::snapshot::{
-    LoadedArchive, StoredSnapshot, Trust, TrustArgs, WaitingOutcome, after_empty_block,
-    apply_waiting, failures_text, outcomes_text,
+    CompletenessArgs, LoadedArchive, StoredSnapshot, Trust, TrustArgs, WaitingOutcome,
+    after_empty_block, apply_waiting, failures_text, outcomes_text,
 };
 use crate::{
     context::Context,
@@ -17,7 +17,8 @@ use crate::{
 use clap::{Args, ValueEnum};
 use ledger::{
     hash::{Address, ChainId},
-    keys::SecretKey,
+    keys::{PublicKey, SecretKey},
+    state::State,
     transaction::VerifiedTransaction,
     units::Height,
 };
@@ -47,6 +48,8 @@ pub struct RestoreArgs {
     pub dry_run: bool,
     #[command(flatten)]
     pub trust: TrustArgs,
+    #[command(flatten)]
+    pub completeness: CompletenessArgs,
 }
 
 /// The outcome of a transaction that was left out with `--in-flight drop`.
@@ -65,6 +68,10 @@ struct Report {
     /// The id of the new chain. `None` with `--dry-run`.
     chain_id: Option<ChainId>,
     continues: PredecessorReport,
+    /// The public keys of the new validators. With `--dry-run`, only those of the given keys.
+    public_keys: Vec<PublicKey>,
+    /// Whether the archive has every report, and every transaction that they list.
+    complete: bool,
     /// The number of waiting transactions that were executed, including those that failed.
     #[serde(rename = "carried")]
     executed: u64,
@@ -116,7 +123,9 @@ fn restore(context: &Context, args: &RestoreArgs) -> Result<Report> {
     let mut report = create_successor(&testnet, &plan, |store| {
         read_archive(context, args, Some(store))
     })?;
-    report.chain_id = Some(testnet.genesis()?.chain_id());
+    let genesis = testnet.genesis()?;
+    report.chain_id = Some(genesis.chain_id());
+    report.public_keys = genesis.validators.iter().map(|v| v.public_key).collect();
     // The user copies the keys of the old accounts there.
     make_dir(&testnet.keys_dir())?;
     super::testnet::start_in_background(context, &testnet)?;
@@ -133,35 +142,34 @@ fn read_archive(
     let (mut stored, trust) =
         StoredSnapshot::open_or_self_signed(context, &args.from, &args.trust)?;
     let mut archive = LoadedArchive::read(&mut stored, store)?;
-    let (mut outcomes, mut unknown, mut missing) = (Vec::new(), Vec::new(), Vec::new());
-    let mut picture_damaged = false;
-    let state = match args.in_flight {
-        KeepOrDrop::Keep => {
-            let picture = archive.take_picture(&args.from)?;
-            missing = picture.missing();
-            let (state, found) = apply_waiting(&archive.state, &picture.transactions);
-            outcomes = found;
-            unknown.extend(picture.unknown.iter().map(ToString::to_string));
-            let prefixes = picture.unknown_prefixes.iter();
-            unknown.extend(prefixes.map(ToString::to_string));
-            state
-        }
-        KeepOrDrop::Drop => {
-            match archive.take_picture(&args.from) {
-                Ok(picture) => {
-                    missing = picture.missing();
-                    outcomes = picture.transactions.iter().map(dropped).collect();
-                }
-                Err(failure) => picture_damaged = failure.code != "not_found",
-            }
-            after_empty_block(&archive.state)
-        }
+    refuse_public_keys(args, &validator_keys, &archive.state)?;
+    let (picture, picture_damaged) = match archive.take_picture(&args.from) {
+        Ok(picture) => (Some(picture), false),
+        Err(failure) if args.in_flight == KeepOrDrop::Keep => return Err(failure),
+        Err(failure) => (None, failure.code != "not_found"),
+    };
+    let complete = args.completeness.check(context, picture.as_ref())?;
+    let (mut waiting, mut unknown, mut missing) = (Vec::new(), Vec::new(), Vec::new());
+    if let Some(picture) = picture {
+        missing = picture.missing();
+        unknown.extend(picture.unknown.iter().map(ToString::to_string));
+        unknown.extend(picture.unknown_prefixes.iter().map(ToString::to_string));
+        waiting = picture.transactions;
+    }
+    let (state, outcomes) = match args.in_flight {
+        KeepOrDrop::Keep => apply_waiting(&archive.state, &waiting),
+        KeepOrDrop::Drop => (
+            after_empty_block(&archive.state),
+            waiting.iter().map(dropped).collect(),
+        ),
     };
     let count = |outcome: &str| outcomes.iter().filter(|w| w.outcome == outcome).count() as u64;
     let failed = count("failed");
     let executed = count("applied") + failed;
     let report = Report {
         chain_id: None,
+        public_keys: validator_keys.iter().map(SecretKey::public_key).collect(),
+        complete,
         continues: PredecessorReport {
             chain_id: archive.manifest.header().chain,
             height: archive.manifest.height(),
@@ -218,6 +226,23 @@ fn read_validator_keys(args: &RestoreArgs) -> Result<Vec<SecretKey>> {
     Ok(keys)
 }
 
+/// A public key or an address looks like a secret key, and anybody could sign with it.
+fn refuse_public_keys(args: &RestoreArgs, keys: &[SecretKey], state: &State) -> Result {
+    for (file, key) in args.validator_key.iter().zip(keys) {
+        let readings = [PublicKey(key.seed()).address(), Address(key.seed())];
+        if readings.iter().any(|address| state.has_account(address)) {
+            let message = format!(
+                "{} has a public key or an address of the old network, not a secret key",
+                file.display()
+            );
+            return Err(
+                Failure::usage(message).help("use the file `key` in the validator's folder")
+            );
+        }
+    }
+    Ok(())
+}
+
 impl Report {
     fn text(&self, context: &Context) -> String {
         let new = match self.chain_id {
@@ -241,6 +266,7 @@ impl Report {
                     false => grouped(self.dropped),
                 },
             ),
+("complete", if self.complete { "yes" } else { "no" }.into()),
             ("not in the archive", grouped(self.unknown.len() as u64)),
             (
                 "missing nodes",
@@ -262,6 +288,12 @@ impl Report {
             Some(_) => failures_text(&self.transactions),
             None => outcomes_text(&self.transactions),
         };
+        text + &self.next_steps(context)
+    }
+
+    fn next_steps(&self, context: &Context) -> String {
+        let line = |(index, key)| format!("public key of node{index}: {key}\n");
+        let mut text: String = self.public_keys.iter().enumerate().map(line).collect();
         let keys = match self.given_keys {
             0 => "The new validators have new keys.".to_owned(),
             given if given == self.validators => "The validators have the given keys.".to_owned(),

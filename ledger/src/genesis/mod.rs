@@ -309,6 +309,13 @@ impl Genesis {
         self.check_generated()
     }
 
+    /// The height of the state from which the chain executes its first block. A chain that
+    /// continues another one has a header of this height, and nothing below it.
+    pub fn base_height(&self) -> Height {
+        self.continues
+            .map_or(Height::GENESIS, |before| before.height.next())
+    }
+
     /// The rules with which the chain begins.
     pub fn rules(&self) -> Result<Rules, GenesisError> {
         Rules::of(self.protocol_version).map_err(|error| GenesisError::Version(error.0))

@@ -115,8 +115,8 @@ pub fn follow<E>(
                 validator_set_changes += u64::from(next.validators() != trusted.validators());
                 trusted = next;
             }
-            Err(LightError::TooFar { .. }) => {
-                let asked = half_way(trusted.height(), height);
+            Err(LightError::TooFar { .. }) if height > trusted.base.next() => {
+                let asked = half_way(trusted.base, height);
                 let between = fetch(asked).map_err(|source| FollowError::Fetch {
                     height: asked,
                     source,

@@ -66,6 +66,8 @@ pub struct TrustedHeader {
     root: Option<StateRoot>,
     validators: ValidatorSet,
     next: ValidatorSetHash,
+    /// Blocks on the way to a later header are above this height.
+    pub(super) base: Height,
 }
 
 impl TrustedHeader {
@@ -79,6 +81,7 @@ impl TrustedHeader {
             time: genesis.time,
             root: None,
             next: validators.hash(),
+            base: genesis.base_height(),
             validators,
         })
     }
@@ -110,6 +113,7 @@ impl TrustedHeader {
             root: Some(header.state_root),
             validators: block.validators,
             next: header.next_validators,
+            base: header.height,
         }
     }
 

@@ -29,6 +29,7 @@ mod lists;
 mod node;
 mod origins;
 mod pending;
+mod picture_bodies;
 mod pictures;
 mod query;
 mod records;

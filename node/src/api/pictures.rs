@@ -4,6 +4,7 @@ use super::{
     Api,
     error::{ApiError, ApiResult},
     extract::{self, NoQuery, Path, Query, StateQuery},
+    picture_bodies,
     query::{found_or_error, state_at, state_proof},
     types,
 };
@@ -11,18 +12,12 @@ use crate::handle::{Backend, BlockName, ReadError};
 use axum::{Json, extract::State};
 use ledger::{
     codec,
-    hash::TxId,
-    picture::{Picture, PicturePart, Pictures, TxIdPrefix, listed_by_prefix, waiting},
+    picture::{Picture, PicturePart, Pictures},
     state::entries::Key,
     transaction::SignedTransaction,
     units::Height,
 };
 use std::collections::BTreeSet;
-
-/// The most blocks that are read for the transactions of a picture. Few transactions wait that long.
-const BLOCKS_READ_MAX: usize = 256;
-/// Transactions that the replica is asked for at once. Consensus waits meanwhile.
-const IDS_AT_ONCE: usize = 4096;
 
 #[utoipa::path(get, path = types::paths::PICTURES, tag = "snapshots", summary = "List the pictures of waiting transactions", params(StateQuery), responses(
     (status = 200, description = "The pictures that the state certifies", body = types::PictureList),
@@ -87,51 +82,17 @@ pub(super) async fn transactions(
     Query(NoQuery {}): Query<NoQuery>,
 ) -> ApiResult<types::PictureTransactions> {
     let height = extract::height(&height)?;
-    let (mut found, others) = api
+    let parts = api
         .read(move |node| {
             let (picture, reports) = read_picture(node, height)?;
-            let parts = parts(&picture, &reports)?;
-            Ok(committed_transactions(node, &parts, height)?)
+            parts(&picture, &reports)
         })
         .await?;
-    for ids in others.chunks(IDS_AT_ONCE) {
-        found.extend(api.node.pending_transactions(ids.to_vec()).await);
-    }
+    let found = picture_bodies::find(&api, parts, height).await?;
     let encoded = |signed: &SignedTransaction| hex::encode(codec::encode(signed));
     Ok(Json(types::PictureTransactions {
         transactions: found.iter().map(encoded).collect(),
     }))
-}
-
-/// Reads the transactions that are in the blocks after `height` by now. Also returns the ids of those that are not. A validator that has not
-/// reported is known to others only by the first bytes of its transactions' ids. False reports can list any ids, so all blocks are read at most
-/// once, and their number is limited.
-fn committed_transactions(
-    node: &dyn Backend,
-    parts: &[PicturePart],
-    height: Height,
-) -> Result<(Vec<SignedTransaction>, Vec<TxId>), ReadError> {
-    let (mut ids, mut prefixes) = (waiting(parts), listed_by_prefix(parts));
-    let mut found = Vec::new();
-    let mut heights = (height.next().0..).take(BLOCKS_READ_MAX).map(Height);
-    // Read the head each time, since blocks are committed meanwhile.
-    while !(ids.is_empty() && prefixes.is_empty())
-        && let Some(height) = heights.next()
-        && node.head().is_some_and(|head| height <= head.header.height)
-    {
-        let block = node.block(&BlockName::Height(height))?.block;
-        let transactions = block.transactions.into_iter();
-        found.extend(transactions.filter(|signed| {
-            let id = signed.id();
-            ids.remove(&id) || prefixes.remove(&TxIdPrefix::from(&id))
-        }));
-    }
-    let mut others: Vec<TxId> = ids.into_iter().collect();
-    if !prefixes.is_empty() {
-        let pending = node.pending_ids().into_iter();
-        others.extend(pending.filter(|id| prefixes.remove(&TxIdPrefix::from(id))));
-    }
-    Ok((found, others))
 }
 
 fn parts(picture: &Picture, reports: &[SignedTransaction]) -> Result<Vec<PicturePart>, ApiError> {

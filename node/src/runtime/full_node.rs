@@ -156,7 +156,7 @@ impl Backend for FullNode {
             earliest_block,
             backfill: self.backfills.then(|| Backfill {
                 earliest: earliest_block,
-                target: Height::GENESIS.next(),
+                target: self.genesis().base_height().next(),
             }),
             block_hash: head.as_ref().map(Header::hash),
             block_time: head.as_ref().map(|header| header.time),

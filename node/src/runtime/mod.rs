@@ -30,7 +30,11 @@ mod upgrades;
 mod vote_inclusion;
 
 pub use error::NodeError;
-pub use recovery::{RecoveredNode, recover, resync::set_blocks_aside, wal::vote_from};
+pub use recovery::{
+    RecoveredNode, recover,
+    resync::set_blocks_aside,
+    wal::{set_wal_aside, vote_from},
+};
 
 use crate::config::{Config, NodeDir};
 use lock::lock;

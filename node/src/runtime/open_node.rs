@@ -20,7 +20,7 @@ use super::{
     vote_inclusion::VoteInclusion,
 };
 use crate::{
-    config::{Config, NodeDir},
+    config::{Config, NodeDir, SyncMode},
     replica::{self, Replica, Start, Timeouts},
 };
 use ledger::{
@@ -79,7 +79,10 @@ pub struct OpenNode {
 impl Node {
     /// Creates the owners of a recovered node's state.
     pub fn open(recovered: RecoveredNode, network: &Network) -> Result<OpenNode, NodeError> {
-        let (dir, config) = (recovered.dir, recovered.config);
+        let (dir, mut config) = (recovered.dir, recovered.config);
+        // Such a chain can only be joined by a snapshot, and this mode asks for every block.
+        let continues = recovered.genesis.continues.is_some();
+        config.sync.backfill |= continues && config.sync.mode == SyncMode::Blocks;
         let public_key = recovered.key.public_key();
         let id = Identity::new(config.name.clone(), public_key, recovered.genesis);
         let (replica, requests) = ReplicaHandle::new();

@@ -74,6 +74,10 @@ impl<R: Read> UnverifiedArchive<R> {
         })
     }
 
+    pub const fn manifest_claimed(&self) -> &UntrustedManifest {
+        &self.manifest
+    }
+
     /// Verifies the manifest with a function of the caller's choice, for example [`UntrustedManifest::verify`] with the
     /// genesis validators.
     ///

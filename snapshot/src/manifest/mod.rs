@@ -170,6 +170,10 @@ impl UntrustedManifest {
         self.0.header.height
     }
 
+    pub const fn chain_claimed(&self) -> ChainId {
+        self.0.header.chain
+    }
+
     /// The block that the manifest belongs to, which is not verified.
     pub fn block_claimed(&self) -> Checkpoint {
         Checkpoint {

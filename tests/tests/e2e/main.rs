@@ -8,6 +8,7 @@
 )]
 
 mod archives;
+mod backups;
 mod by_hand;
 mod crashes;
 mod demos;

@@ -4,6 +4,7 @@
 //! two tests run testnets at the same time, because more would compete for the processor.
 
 use crate::{
+    free_ports::free_ports,
     launcher::Launcher,
     program::{CommandOutput, Program, number, split_args, text},
     wait::eventually,
@@ -101,6 +102,20 @@ impl Testnet {
     pub fn up() -> Self {
         let net = Self::empty();
         net.ok("testnet --detach");
+        net
+    }
+
+    /// Starts up to four validators on ports that no other testnet takes while a node is down.
+    /// Tests that run `tintype node` need this, because only `testnet start` moves to other ports.
+    pub fn up_on_own_ports(options: &str) -> Self {
+        let net = Self::empty();
+        let base = eventually("eight ports in a row are free", || {
+            let ports = free_ports(8);
+            (ports[7] == ports[0] + 7)
+                .then_some(ports[0])
+                .ok_or(format!("{ports:?}"))
+        });
+        net.ok(format!("testnet --detach --base-port {base} {options}").trim_end());
         net
     }
 

@@ -12,9 +12,7 @@ use serde_json::{Value, json};
 use std::{fs, time::Duration};
 
 fn old_chain() -> Testnet {
-    let net = Testnet::empty();
-    net.ok("testnet --detach --protocol 5 --snapshot-interval 5");
-    net
+    Testnet::up_on_own_ports("--protocol 5 --snapshot-interval 5")
 }
 
 fn client(net: &Testnet, node: &str) -> Client {
@@ -71,6 +69,26 @@ fn fork_of(net: &Testnet) -> Testnet {
     fork
 }
 
+/// Upgrades a fork, and takes it back with a saved copy.
+fn rehearse(net: &Testnet) {
+    let rehearsal = fork_of(net);
+    assert_eq!(rehearsal.ok("query upgrade")["protocol"], 5);
+    rehearsal.ok("testnet save before");
+    let barrier = rehearsal
+        .dir()
+        .join("node0/snapshots/sync/this-data-needs-a-newer-program.new");
+    assert_eq!(rehearsal.ok("tx upgrade")["protocol"], NEWEST);
+    rehearsal.ok("snapshot take");
+    assert!(barrier.is_dir());
+    rehearsal.ok("testnet load before");
+    let loaded = rehearsal.ok("query upgrade");
+    assert_eq!(
+        (&loaded["protocol"], &loaded["validators"][0]["approved"]),
+        (&json!(5), &json!(false))
+    );
+    assert!(!barrier.exists());
+}
+
 #[test]
 fn everything_crosses_the_switch() {
     let net = old_chain();
@@ -88,23 +106,7 @@ fn everything_crosses_the_switch() {
     )
     .unwrap();
 
-    let rehearsal = fork_of(&net);
-    assert_eq!(rehearsal.ok("query upgrade")["protocol"], 5);
-    rehearsal.ok("testnet save before");
-    let barrier = rehearsal
-        .dir()
-        .join("node0/snapshots/sync/this-data-needs-a-newer-program.new");
-    assert_eq!(rehearsal.ok("tx upgrade")["protocol"], NEWEST);
-    rehearsal.ok("snapshot take");
-    assert!(barrier.is_dir());
-    rehearsal.ok("testnet load before");
-    let loaded = rehearsal.ok("query upgrade");
-    assert_eq!(
-        (&loaded["protocol"], &loaded["validators"][0]["approved"]),
-        (&json!(5), &json!(false))
-    );
-    assert!(!barrier.exists());
-    drop(rehearsal);
+    rehearse(&net);
     assert_eq!(net.ok("tx upgrade 6 --dry-run")["status"], "would_commit");
     assert_eq!(net.ok("query upgrade")["protocol"], 5);
 

@@ -2,8 +2,8 @@
 
 use crate::{
     commands::snapshot::{
-        LoadedArchive, StoredSnapshot, Trust, TrustArgs, WaitingOutcome, apply_waiting,
-        failures_text,
+        CompletenessArgs, LoadedArchive, StoredSnapshot, Trust, TrustArgs, WaitingOutcome,
+        apply_waiting, failures_text,
     },
     context::Context,
     failure::{Exit, Failure, Result},
@@ -16,6 +16,8 @@ use serde::Serialize;
 #[derive(Debug, Serialize)]
 struct Report {
     ok: bool,
+    /// Whether the archive has every report, and every transaction that they list.
+    complete: bool,
     height: Height,
     /// The nodes that had not reported. Transactions that waited only there are unknown.
     missing: Vec<Address>,
@@ -38,24 +40,22 @@ struct Report {
 
 /// # Errors
 /// Exit code 4 if a signature, a hash or a proof is wrong.
-pub(super) fn run(context: &Context, file: &str, trust: &TrustArgs) -> Result {
+pub(super) fn run(
+    context: &Context,
+    file: &str,
+    trust: &TrustArgs,
+    completeness: CompletenessArgs,
+) -> Result {
     let (mut stored, trust) = StoredSnapshot::open_or_self_signed(context, file, trust)?;
     let mut archive = LoadedArchive::read(&mut stored, None)?;
     let picture = archive.take_picture(file)?;
     let (after, transactions) = apply_waiting(&archive.state, &picture.transactions);
     let unknown = (picture.unknown.len() + picture.unknown_prefixes.len()) as u64;
     let (supply, supply_after) = (archive.state.supply(), after.supply());
-    let supply_at_genesis = match &trust {
-        // A network that continues another one can begin with additional accounts.
-        Trust::Genesis(genesis) if genesis.continues.is_none() => {
-            let state = State::genesis(genesis);
-            let state = state.map_err(|e| Failure::failed("genesis_malformed", e.to_string()))?;
-            Some(state.supply())
-        }
-        _ => None,
-    };
+    let supply_at_genesis = supply_at_genesis(&trust)?;
     let report = Report {
         ok: supply == supply_after && supply_at_genesis.is_none_or(|total| total == supply),
+        complete: completeness.check(context, Some(&picture))?,
         trusted: !matches!(trust, Trust::SelfSigned),
         supply_at_genesis,
         height: archive.manifest.height(),
@@ -93,6 +93,10 @@ pub(super) fn run(context: &Context, file: &str, trust: &TrustArgs) -> Result {
             ("supply at genesis", at_genesis),
             ("supply", report.supply.to_string()),
             ("supply afterwards", report.supply_after.to_string()),
+            (
+                "complete",
+                if report.complete { "yes" } else { "no" }.into(),
+            ),
             ("ok", if report.ok { "yes" } else { "no" }.into()),
         ]);
         text + &failures_text(&report.transactions)
@@ -100,5 +104,17 @@ pub(super) fn run(context: &Context, file: &str, trust: &TrustArgs) -> Result {
     match report.ok {
         true => Ok(()),
         false => Err(Failure::silent(Exit::Disagreement)),
+    }
+}
+
+fn supply_at_genesis(trust: &Trust) -> Result<Option<u128>> {
+    match trust {
+        // A network that continues another one can begin with additional accounts.
+        Trust::Genesis(genesis) if genesis.continues.is_none() => {
+            let state = State::genesis(genesis);
+            let state = state.map_err(|e| Failure::failed("genesis_malformed", e.to_string()))?;
+            Ok(Some(state.supply()))
+        }
+        _ => Ok(None),
     }
 }

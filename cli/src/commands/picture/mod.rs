@@ -65,12 +65,19 @@ pub enum PictureCommand {
         file: String,
         #[command(flatten)]
         trust: TrustArgs,
+        #[command(flatten)]
+        completeness: super::snapshot::CompletenessArgs,
     },
 }
 
 pub fn run(context: &Context, command: &PictureCommand) -> Result {
-    if let PictureCommand::Check { file, trust } = command {
-        return check::run(context, file, trust);
+    if let PictureCommand::Check {
+        file,
+        trust,
+        completeness,
+    } = command
+    {
+        return check::run(context, file, trust, *completeness);
     }
     let client = context.client()?;
     let failure = match run_on_node(context, command, &client) {

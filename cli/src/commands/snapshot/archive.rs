@@ -1,6 +1,7 @@
 //! `snapshot verify` and `import`: reads snapshots from files and object stores.
 
 use super::{
+    completeness::CompletenessArgs,
     picture::verify_picture,
     report::{Report, VALID, progress_bar},
     source::StoredSnapshot,
@@ -25,7 +26,12 @@ use std::path::Path;
 ///
 /// # Errors
 /// Exit code 4 with the first error.
-pub fn verify(context: &Context, from: &str, trust: &TrustArgs) -> Result {
+pub fn verify(
+    context: &Context,
+    from: &str,
+    trust: &TrustArgs,
+    completeness: CompletenessArgs,
+) -> Result {
     let trust = trust.resolve(context)?;
     let mut stored = StoredSnapshot::open(from, &trust)?;
     let bar = progress_bar(context, stored.manifest().totals().bytes);
@@ -36,10 +42,11 @@ pub fn verify(context: &Context, from: &str, trust: &TrustArgs) -> Result {
     bar.finish_and_clear();
     let bytes = bytes?;
     let picture = stored.take_picture()?;
-    if let Some(picture) = &picture {
-        verify_picture(stored.name(), stored.manifest(), picture.clone())?;
-    }
-    let report = Report::of(stored.name(), stored.manifest(), bytes).with_picture(picture.as_ref());
+    let verify = |record| verify_picture(stored.name(), stored.manifest(), record);
+    let verified = picture.clone().map(verify).transpose()?;
+    let complete = completeness.check(context, verified.as_ref())?;
+    let report = Report::of(stored.name(), stored.manifest(), bytes)
+        .with_picture(picture.as_ref(), complete);
     context.out.result(&report, || report.text(VALID));
     Ok(())
 }

@@ -89,7 +89,14 @@ impl AtomicFile {
             Failure::io("cannot create", &self.target, &error)
         };
         renamed.map_err(rename_failure)?;
-        Ok(())
+        // The new name must be durable before anybody deletes an older export.
+        let folder = self
+            .target
+            .parent()
+            .filter(|folder| *folder != Path::new(""));
+        Ok(ledger::store::disk::fsync_dir(
+            folder.unwrap_or(Path::new(".")),
+        )?)
     }
 }
 

@@ -4,18 +4,20 @@
 //! there is a newer snapshot.
 
 use super::{
-    export::{ExportArgs, export_to_file, newest_with_picture, upload},
+    export::{ExportArgs, SnapshotHeight, export_to_file, newest_with_picture, upload},
     location::Location,
     node_snapshot::NodeSnapshot,
     objects::BucketSnapshot,
-    trust::{Trust, newer_snapshot},
+    trust::{Trust, check_same_chain, newer_snapshot},
 };
 use crate::{
+    api,
     context::Context,
     failure::{Failure, Result},
 };
-use ledger::units::Height;
-use snapshot::archive::UnverifiedArchive;
+use client::paths;
+use ledger::{hash::ChainId, units::Height};
+use snapshot::{archive::UnverifiedArchive, manifest::Manifest};
 use std::{
     fs,
     path::{Path, PathBuf},
@@ -37,7 +39,7 @@ enum Destination {
 }
 
 impl Destination {
-    fn open(to: &str) -> Result<Self> {
+    fn open(to: &str, chain: ChainId) -> Result<Self> {
         if let Some(location) = Location::parse(to)? {
             if location.height.is_some() {
                 return Err(
@@ -49,30 +51,32 @@ impl Destination {
         }
         let folder = PathBuf::from(to);
         fs::create_dir_all(&folder).map_err(|e| Failure::io("cannot create", &folder, &e))?;
+        exports_in(&folder, chain)?;
         Ok(Self::Folder(folder))
     }
 
-    fn export(&self, context: &Context, source: &NodeSnapshot, force: bool) -> Result {
+    fn export(&self, context: &Context, source: &NodeSnapshot, args: &ExportArgs) -> Result {
         match self {
-            Self::Bucket(location) => upload(context, source, location, force),
+            Self::Bucket(location) => upload(context, source, location, args),
             Self::Folder(folder) => {
                 let height = source.manifest.height();
                 let file = folder.join(format!("{height}.{EXTENSION}"));
-                if file.exists() && !force {
+                if file.exists() && !args.force {
                     let shown = file.display();
                     context.out.note(&format!("{shown} already exists"));
                     return Ok(());
                 }
-                export_to_file(context, source, &file, force)
+                export_to_file(context, source, &file, args)
             }
         }
     }
 
-    /// Deletes all but the newest `keep` exports.
-    fn retain(&self, keep: usize) -> Result {
+    /// Deletes all but the newest `keep` exports up to `exported`. Higher ones stay and do not
+    /// count, or a chain that went back with `testnet load` would lose each new export.
+    fn retain(&self, keep: usize, exported: &Manifest) -> Result {
         match self {
-            Self::Bucket(location) => BucketSnapshot::retain(location, keep),
-            Self::Folder(folder) => retain_files(folder, keep),
+            Self::Bucket(location) => BucketSnapshot::retain(location, keep, exported),
+            Self::Folder(folder) => retain_files(folder, keep, exported),
         }
     }
 }
@@ -83,8 +87,16 @@ impl Destination {
 /// If the first export fails.
 pub fn run(context: &Context, args: &ExportArgs, every: u64) -> Result {
     let mut trust = args.trust.resolve(context)?;
-    let first = args.height.resolve(&context.client()?)?;
-    let destination = Destination::open(&args.to)?;
+    let client = context.client()?;
+    let chain = client.get::<api::Status>(paths::STATUS)?.chain_id;
+    let destination = Destination::open(&args.to, chain)?;
+    if args.height == SnapshotHeight::Latest && newest_with_picture(&client)?.is_none() {
+        context.out.note("waiting for the first snapshot");
+        while newest_with_picture(&client)?.is_none() {
+            std::thread::sleep(POLL_INTERVAL);
+        }
+    }
+    let first = args.height.resolve(&client)?;
     let keep = args.keep.and_then(|keep| usize::try_from(keep).ok());
     let export = |height: Option<Height>, from: Height, trust: &Trust| -> Result<_> {
         let client = context.client()?;
@@ -96,9 +108,9 @@ pub fn run(context: &Context, args: &ExportArgs, every: u64) -> Result {
             return Ok(None);
         };
         let source = NodeSnapshot::open(client, height, trust)?;
-        destination.export(context, &source, args.force)?;
+        destination.export(context, &source, args)?;
         if let Some(keep) = keep {
-            destination.retain(keep)?;
+            destination.retain(keep, &source.manifest)?;
         }
         Ok(Some(source.manifest))
     };
@@ -136,7 +148,11 @@ fn height_of(path: &Path) -> Option<u64> {
         .filter(|height: &u64| height.to_string() == name)
 }
 
-fn retain_files(folder: &Path, keep: usize) -> Result {
+/// The exports in a folder, oldest first.
+///
+/// # Errors
+/// If one is of another chain or a newer program. Damaged ones pass.
+fn exports_in(folder: &Path, chain: ChainId) -> Result<Vec<(u64, PathBuf)>> {
     let failed = |e: std::io::Error| Failure::io("cannot read", folder, &e);
     let mut exports = Vec::new();
     for entry in fs::read_dir(folder).map_err(failed)? {
@@ -144,13 +160,22 @@ fn retain_files(folder: &Path, keep: usize) -> Result {
         exports.extend(height_of(&path).map(|height| (height, path)));
     }
     exports.sort_unstable();
-    exports.truncate(exports.len().saturating_sub(keep));
     for (_, path) in &exports {
         let file = fs::File::open(path).map_err(|e| Failure::io("cannot open", path, &e))?;
-        if let Some(found) = UnverifiedArchive::open(file).err().and_then(|e| e.newer()) {
-            return Err(newer_snapshot(&path.to_string_lossy(), found));
+        let name = path.to_string_lossy();
+        match UnverifiedArchive::open(file).map_err(|error| error.newer()) {
+            Ok(archive) => check_same_chain(&name, archive.manifest_claimed(), chain)?,
+            Err(Some(found)) => return Err(newer_snapshot(&name, found)),
+            Err(None) => {}
         }
     }
+    Ok(exports)
+}
+
+fn retain_files(folder: &Path, keep: usize, exported: &Manifest) -> Result {
+    let mut exports = exports_in(folder, exported.header().chain)?;
+    exports.retain(|(height, _)| *height <= exported.height().0);
+    exports.truncate(exports.len().saturating_sub(keep));
     for (_, path) in exports {
         fs::remove_file(&path).map_err(|e| Failure::io("cannot delete", &path, &e))?;
     }
@@ -160,6 +185,7 @@ fn retain_files(folder: &Path, keep: usize) -> Result {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::commands::snapshot::fixtures::snapshot;
     use std::collections::BTreeSet;
 
     #[test]
@@ -168,7 +194,7 @@ mod tests {
         let newer = folder.path().join("1.tintype");
         fs::write(&newer, b"tintype archive\n\x40 and more").unwrap();
         fs::write(folder.path().join("2.tintype"), "").unwrap();
-        let refused = retain_files(folder.path(), 1).unwrap_err();
+        let refused = retain_files(folder.path(), 1, &snapshot(2, None).manifest).unwrap_err();
         assert!(refused.message.contains("archive format 64"), "{refused}");
         assert!(newer.exists());
     }
@@ -176,14 +202,14 @@ mod tests {
     #[test]
     fn only_old_exports_are_deleted() {
         let folder = tempfile::tempdir().unwrap();
-        let others = ["7", "07.tintype", "notes.tintype", "8.txt"];
+        let others = ["7", "07.tintype", "notes.tintype", "8.txt", "300.tintype"];
         for name in ["9.tintype", "100.tintype", "20.tintype"]
             .iter()
             .chain(&others)
         {
             fs::write(folder.path().join(name), "").unwrap();
         }
-        retain_files(folder.path(), 2).unwrap();
+        retain_files(folder.path(), 2, &snapshot(100, None).manifest).unwrap();
         let left = fs::read_dir(folder.path()).unwrap();
         let left: BTreeSet<String> = left
             .map(|entry| entry.unwrap().file_name().into_string().unwrap())

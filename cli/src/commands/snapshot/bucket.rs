@@ -71,7 +71,7 @@ impl Bucket {
         })
     }
 
-    /// Passes the names and sizes of the objects in `folder` to `on_object`, sorted by name and starting after `after`, until it breaks.
+    /// Passes the names and sizes of the objects in `folder` to `on_object`, in any order and only those after `after`, until it breaks.
     /// One request returns 1000 objects.
     pub fn list(
         &self,

@@ -2,6 +2,7 @@
 
 use super::{
     atomic_file::AtomicFile,
+    completeness::CompletenessArgs,
     location::Location,
     node_snapshot::NodeSnapshot,
     objects::BucketSnapshot,
@@ -12,11 +13,13 @@ use crate::{
     api,
     context::Context,
     failure::{Exit, Failure, Result},
-    names::Names,
 };
 use clap::Args;
 use client::{Client, Lookup, paths};
-use ledger::{light::PictureRecord, units::Height};
+use ledger::{
+    light::{PictureRecord, VerifiedPicture},
+    units::Height,
+};
 use snapshot::archive::{ArchiveError, ArchiveWriter};
 use std::{collections::BTreeSet, fs::File, io::BufWriter, path::Path, str::FromStr};
 
@@ -39,6 +42,8 @@ pub struct ExportArgs {
     pub keep: Option<u64>,
     #[command(flatten)]
     pub trust: TrustArgs,
+    #[command(flatten)]
+    pub completeness: CompletenessArgs,
 }
 
 /// Which snapshot of a node is meant.
@@ -98,8 +103,8 @@ pub fn run(context: &Context, args: &ExportArgs) -> Result {
     let height = args.height.resolve(&client)?;
     let source = NodeSnapshot::open(client, height, &trust)?;
     match Location::parse(&args.to)? {
-        Some(location) => upload(context, &source, &location, args.force),
-        None => export_to_file(context, &source, Path::new(&args.to), args.force),
+        Some(location) => upload(context, &source, &location, args),
+        None => export_to_file(context, &source, Path::new(&args.to), args),
     }
 }
 
@@ -108,7 +113,7 @@ pub fn upload(
     context: &Context,
     source: &NodeSnapshot,
     location: &Location,
-    force: bool,
+    args: &ExportArgs,
 ) -> Result {
     let height = source.manifest.height();
     let url = location.url_of(height);
@@ -118,13 +123,14 @@ pub fn upload(
         ))
         .help("remove the height from the URL"));
     }
-    let picture = picture(context, source)?;
-    report_missing_nodes(context, picture.as_ref());
+    let (picture, complete) = checked_picture(context, source, args)?;
+    let blocks_behind = source.blocks_behind()?;
     let bar = progress_bar(context, source.manifest.totals().bytes);
-    let uploaded = BucketSnapshot::export(location, source, picture.as_ref(), force, &bar);
+    let uploaded = BucketSnapshot::export(location, source, picture.as_ref(), args.force, &bar);
     bar.finish_and_clear();
     let report = Report::of_upload(&url, &source.manifest, uploaded?);
-    let report = report.with_picture(picture.as_ref());
+    let mut report = report.with_picture(picture.as_ref(), complete);
+    report.blocks_behind = Some(blocks_behind);
     context.out.result(&report, || {
         report.text(if report.verified {
             VALID
@@ -140,15 +146,16 @@ pub fn export_to_file(
     context: &Context,
     source: &NodeSnapshot,
     path: &Path,
-    force: bool,
+    args: &ExportArgs,
 ) -> Result {
-    let mut output = AtomicFile::create(path, force)?;
-    let picture = picture(context, source)?;
-    report_missing_nodes(context, picture.as_ref());
+    let mut output = AtomicFile::create(path, args.force)?;
+    let (picture, complete) = checked_picture(context, source, args)?;
+    let blocks_behind = source.blocks_behind()?;
     let bytes = write(context, source, picture.as_ref(), output.file(), path)?;
     output.commit()?;
     let report = Report::of(&path.display().to_string(), &source.manifest, bytes);
-    let report = report.with_picture(picture.as_ref());
+    let mut report = report.with_picture(picture.as_ref(), complete);
+    report.blocks_behind = Some(blocks_behind);
     context.out.result(&report, || report.text(VALID));
     Ok(())
 }
@@ -185,20 +192,22 @@ fn write(
     Ok(bytes)
 }
 
-/// Says which nodes have not reported for the picture, if any.
-fn report_missing_nodes(context: &Context, picture: Option<&PictureRecord>) {
-    let missing = picture.map(PictureRecord::missing).unwrap_or_default();
-    if !missing.is_empty() {
-        let nodes = Names::of(&context.dir).list(&missing);
-        context.out.note(&format!(
-            "the picture is incomplete: a report of {nodes} is missing"
-        ));
-    }
+/// The picture to export, and whether the archive is complete with it.
+fn checked_picture(
+    context: &Context,
+    source: &NodeSnapshot,
+    args: &ExportArgs,
+) -> Result<(Option<PictureRecord>, bool)> {
+    let (record, verified) = picture(context, source)?.unzip();
+    Ok((record, args.completeness.check(context, verified.as_ref())?))
 }
 
 /// The picture of the snapshot's height. A node that lacks the blocks after this height cannot show it, so the others are asked, too. If none
 /// returns it, the snapshot is exported without it.
-fn picture(context: &Context, source: &NodeSnapshot) -> Result<Option<PictureRecord>> {
+fn picture(
+    context: &Context,
+    source: &NodeSnapshot,
+) -> Result<Option<(PictureRecord, VerifiedPicture)>> {
     match source.picture() {
         Err(failure) if failure.exit != Exit::Disagreement => {
             let others = context.clients().unwrap_or_default();

@@ -5,6 +5,7 @@ mod atomic_file;
 mod backup;
 #[cfg_attr(not(feature = "s3"), path = "no_bucket.rs")]
 mod bucket;
+mod completeness;
 mod diff;
 mod export;
 #[cfg(test)]
@@ -32,6 +33,7 @@ use crate::{
 use ::node::config::NodeDir;
 use clap::Subcommand;
 use client::{Client, paths};
+pub use completeness::CompletenessArgs;
 use export::{ExportArgs, SnapshotHeight, no_snapshot};
 pub use fork::{after_empty_block, fork_plan};
 use ledger::{
@@ -109,6 +111,8 @@ pub enum SnapshotCommand {
         from: String,
         #[command(flatten)]
         trust: TrustArgs,
+        #[command(flatten)]
+        completeness: CompletenessArgs,
     },
     /// Show the entries in which two snapshots differ
     #[command(after_help = S3_HELP)]
@@ -131,7 +135,11 @@ pub fn run(context: &Context, command: &SnapshotCommand) -> Result {
         SnapshotCommand::Import { from, into, trust } => {
             archive::import(context, from, into.as_deref(), *trust)
         }
-        SnapshotCommand::Verify { from, trust } => archive::verify(context, from, trust),
+        SnapshotCommand::Verify {
+            from,
+            trust,
+            completeness,
+        } => archive::verify(context, from, trust, *completeness),
         SnapshotCommand::Diff { left, right, trust } => diff::run(context, left, right, trust),
         SnapshotCommand::Take { from, local: false } => match from {
             Some(from) => take_on_all_nodes(context, from),

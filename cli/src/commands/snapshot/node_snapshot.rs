@@ -9,7 +9,11 @@ use crate::{
     failure::{Exit, Failure, Result},
 };
 use client::{Client, get_picture_record, paths};
-use ledger::{light::PictureRecord, state::tree::Part, units::Height};
+use ledger::{
+    light::{PictureRecord, VerifiedPicture},
+    state::tree::Part,
+    units::Height,
+};
 use snapshot::{
     chunk::{ChunkId, ENCODED_BYTES_MAX, VerifiedChunk},
     manifest::{Manifest, UntrustedManifest},
@@ -49,17 +53,26 @@ impl NodeSnapshot {
     }
 
     /// The picture of the snapshot's height, if there is one. It is verified.
-    pub fn picture(&self) -> Result<Option<PictureRecord>> {
+    pub fn picture(&self) -> Result<Option<(PictureRecord, VerifiedPicture)>> {
         self.picture_from(&self.client)
     }
 
     /// Like [`Self::picture`], but asks another node.
-    pub fn picture_from(&self, client: &Client) -> Result<Option<PictureRecord>> {
-        let record = get_picture_record(client, self.manifest.height())?;
-        if let Some(record) = &record {
-            verify_picture(client.name(), &self.manifest, record.clone())?;
-        }
-        Ok(record)
+    pub fn picture_from(
+        &self,
+        client: &Client,
+    ) -> Result<Option<(PictureRecord, VerifiedPicture)>> {
+        let Some(record) = get_picture_record(client, self.manifest.height())? else {
+            return Ok(None);
+        };
+        let verified = verify_picture(client.name(), &self.manifest, record.clone())?;
+        Ok(Some((record, verified)))
+    }
+
+    /// How many blocks the node says that it has after the snapshot.
+    pub fn blocks_behind(&self) -> Result<u64> {
+        let status: api::Status = self.client.get(paths::STATUS)?;
+        Ok(status.height.0.saturating_sub(self.manifest.height().0))
     }
 
     /// Downloads and verifies a chunk. Returns its bytes, too.

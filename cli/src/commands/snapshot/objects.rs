@@ -21,12 +21,13 @@ use super::{
     bucket::Bucket,
     location::Location,
     node_snapshot::NodeSnapshot,
-    trust::{Trust, invalid_picture, manifest_failure, newer_snapshot},
+    trust::{Trust, check_same_chain, invalid_picture, manifest_failure, newer_snapshot},
 };
 use crate::failure::{Exit, Failure, Result};
 use indicatif::ProgressBar;
 use ledger::{
     codec::{self, CodecError},
+    hash::ChainId,
     light::{PICTURE_RECORD_BYTES_MAX, PictureRecord},
     state::tree::Part,
     units::Height,
@@ -126,6 +127,15 @@ impl BucketSnapshot {
     ) -> Result<UploadReport> {
         let manifest = &source.manifest;
         let bucket = Bucket::open(location)?;
+        // Readers take the highest snapshot, and retention begins with the lowest.
+        let listed = manifests(&bucket, None)?;
+        let ends: Vec<_> = listed
+            .first()
+            .into_iter()
+            .chain(listed.last())
+            .copied()
+            .collect();
+        check_manifests(&bucket, location, &ends, manifest.header().chain)?;
         let existing = if all {
             BTreeMap::new()
         } else {
@@ -164,20 +174,24 @@ impl BucketSnapshot {
         Ok(uploaded)
     }
 
-    /// Deletes all but the newest `keep` snapshots, and the chunks that no other snapshot has. Nobody else may upload meanwhile: chunks
-    /// without a manifest are deleted, too.
+    /// Deletes all but the newest `keep` snapshots up to `exported`, and the chunks that no other snapshot has. Nobody else may upload
+    /// meanwhile: chunks without a manifest are deleted, too.
     ///
     /// # Errors
     /// If a request fails, or a manifest that stays cannot be read. Then no chunk is deleted.
     /// Nothing is deleted either if a newer program wrote one of the manifests.
-    pub fn retain(location: &Location, keep: usize) -> Result {
+    pub fn retain(location: &Location, keep: usize, exported: &Manifest) -> Result {
+        let (newest, chain) = (exported.height(), exported.header().chain);
         let bucket = Bucket::open(location)?;
-        let mut names = Vec::new();
-        bucket.list(MANIFESTS, "", |name, _| {
-            names.extend(parse_manifest_name(name).map(|_| name.to_owned()));
-            ControlFlow::Continue(())
-        })?;
-        let surplus = names.len().saturating_sub(keep);
+        let (known, ahead): (Vec<_>, Vec<_>) = manifests(&bucket, None)?
+            .into_iter()
+            .partition(|(height, _)| *height <= newest);
+        let names: Vec<_> = known
+            .iter()
+            .chain(&ahead)
+            .map(|(height, id)| manifest_name(*height, *id))
+            .collect();
+        let surplus = known.len().saturating_sub(keep);
         if surplus == 0 {
             return Ok(());
         }
@@ -188,18 +202,7 @@ impl BucketSnapshot {
                 .map(|name| format!("{folder}/{name}"))
                 .collect()
         };
-        for (height, id) in old.iter().filter_map(|name| parse_manifest_name(name)) {
-            let object = format!("{MANIFESTS}/{}", manifest_name(height, id));
-            // A manifest that is damaged or too long is deleted like any other.
-            let bytes = match bucket.get(&[object], MANIFEST_BYTES_MAX).pop() {
-                Some(Ok(bytes)) => bytes,
-                Some(Err(failure)) if failure.exit != Exit::Disagreement => return Err(failure),
-                _ => continue,
-            };
-            if let Err(ManifestError::Newer(found)) = UntrustedManifest::decode_named(&bytes, id) {
-                return Err(newer_snapshot(&location.url_of(height), found));
-            }
-        }
+        check_manifests(&bucket, location, &known[..surplus], chain)?;
         let mut needed = BTreeSet::new();
         for bytes in bucket.get(&objects(MANIFESTS, kept), MANIFEST_BYTES_MAX) {
             let manifest = UntrustedManifest::decode(&bytes?);
@@ -292,25 +295,50 @@ impl BucketSnapshot {
     }
 }
 
+/// The manifests in the bucket, or those from a height on, sorted. A listing has no order.
+fn manifests(bucket: &Bucket, from: Option<Height>) -> Result<Vec<(Height, ManifestId)>> {
+    let after = from.map_or_else(String::new, |height| format!("{:020}", height.0));
+    let mut found = Vec::new();
+    bucket.list(MANIFESTS, &after, |name, _| {
+        found.extend(parse_manifest_name(name));
+        ControlFlow::Continue(())
+    })?;
+    found.sort_unstable_by_key(|(height, id)| (*height, id.0));
+    Ok(found)
+}
+
+/// Fails if one of these manifests is of another chain or a newer program. Damaged ones pass.
+fn check_manifests(
+    bucket: &Bucket,
+    location: &Location,
+    listed: &[(Height, ManifestId)],
+    chain: ChainId,
+) -> Result {
+    for &(height, id) in listed {
+        let object = format!("{MANIFESTS}/{}", manifest_name(height, id));
+        let bytes = match bucket.get(&[object], MANIFEST_BYTES_MAX).pop() {
+            Some(Ok(bytes)) => bytes,
+            Some(Err(failure)) if failure.exit != Exit::Disagreement => return Err(failure),
+            _ => continue,
+        };
+        let url = location.url_of(height);
+        match UntrustedManifest::decode_named(&bytes, id) {
+            Ok(found) if found.id() == id => check_same_chain(&url, &found, chain)?,
+            Err(ManifestError::Newer(found)) => return Err(newer_snapshot(&url, found)),
+            _ => {}
+        }
+    }
+    Ok(())
+}
+
 /// Finds the manifest at the requested height, or else the newest one.
 fn find(bucket: &Bucket, location: &Location) -> Result<(Height, ManifestId)> {
     let wanted = location.height;
-    // Starts the listing right before the wanted name.
-    let after = wanted.map_or_else(String::new, |height| format!("{:020}", height.0));
-    let mut found = None;
-    bucket.list(MANIFESTS, &after, |name, _| {
-        let Some(named) = parse_manifest_name(name) else {
-            return ControlFlow::Continue(());
-        };
-        match wanted {
-            None => found = Some(named),
-            Some(height) => {
-                found = Some(named).filter(|(h, _)| *h == height);
-                return ControlFlow::Break(());
-            }
-        }
-        ControlFlow::Continue(())
-    })?;
+    let mut listed = manifests(bucket, wanted)?.into_iter();
+    let found = match wanted {
+        None => listed.next_back(),
+        Some(wanted) => listed.find(|(height, _)| *height == wanted),
+    };
     let name = wanted.map_or_else(|| location.folder_url(), |height| location.url_of(height));
     found.ok_or_else(|| no_snapshot_at(&name))
 }

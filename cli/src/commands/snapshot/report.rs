@@ -36,6 +36,12 @@ pub struct Report {
     /// Waiting transactions that were exported with the snapshot. Missing if there is no picture of them.
     #[serde(skip_serializing_if = "Option::is_none")]
     waiting: Option<u64>,
+    /// Whether it has everything that was waiting. Missing for an import, which takes only the state.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    complete: Option<bool>,
+    /// Blocks that the node had after the snapshot. Only for an export.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub blocks_behind: Option<u64>,
     /// Chunks uploaded by an export to an object store.
     #[serde(skip_serializing_if = "Option::is_none")]
     chunks_uploaded: Option<u64>,
@@ -58,6 +64,8 @@ impl Report {
             file_bytes,
             verified: true,
             waiting: None,
+            complete: None,
+            blocks_behind: None,
             chunks_uploaded: None,
             bytes_uploaded: None,
         }
@@ -76,8 +84,9 @@ impl Report {
     }
 
     /// Adds the figures of the picture that was exported with the snapshot.
-    pub fn with_picture(self, picture: Option<&PictureRecord>) -> Self {
+    pub fn with_picture(self, picture: Option<&PictureRecord>, complete: bool) -> Self {
         Self {
+            complete: Some(complete),
             waiting: picture.map(|picture| picture.transactions.len() as u64),
             ..self
         }
@@ -95,7 +104,12 @@ impl Report {
             ("file bytes", grouped(self.file_bytes)),
             ("verified", verified.to_owned()),
         ];
+        lines.extend(
+            self.complete
+                .map(|yes| ("complete", if yes { "yes" } else { "no" }.into())),
+        );
         let figures = [
+            ("later blocks, not included", self.blocks_behind),
             ("waiting transactions", self.waiting),
             ("chunks uploaded", self.chunks_uploaded),
             ("bytes uploaded", self.bytes_uploaded),

@@ -8,6 +8,7 @@ use crate::{
 use clap::Args;
 use ledger::{
     genesis::Genesis,
+    hash::ChainId,
     light::{Checkpoint, LightError},
     newer::NewerData,
 };
@@ -148,6 +149,18 @@ pub fn newer_snapshot(what: &str, found: NewerData) -> Failure {
     let message = format!("the snapshot {what} has {found}");
     Failure::new(Exit::Disagreement, "verification_failed", message)
         .help("use a newer version of tintype")
+}
+
+/// Refuses to add to or delete from a place that has this snapshot, if it is of another chain.
+pub fn check_same_chain(what: &str, found: &UntrustedManifest, chain: ChainId) -> Result {
+    let found = found.chain_claimed();
+    if found == chain {
+        return Ok(());
+    }
+    let message =
+        format!("{what} is a backup of chain {found:.12}, and the node runs chain {chain:.12}");
+    Err(Failure::failed("other_chain", message)
+        .help("use a new folder or prefix for each chain, also after a restore or --fresh"))
 }
 
 /// The failure for an invalid snapshot.

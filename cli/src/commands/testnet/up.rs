@@ -209,9 +209,7 @@ pub fn start_in_background(context: &Context, testnet: &Testnet) -> Result {
 
 /// The height of the state that the nodes start from.
 fn first_height(testnet: &Testnet) -> Result<Height> {
-    // A network that continues another one starts with the next height.
-    let continues = testnet.genesis()?.continues;
-    Ok(continues.map_or(Height::GENESIS, |before| before.height.next()))
+    Ok(testnet.genesis()?.base_height())
 }
 
 /// The address of the explorer. It has the chain id, so that the page need not trust its node. `None` if no node runs.

@@ -63,8 +63,24 @@ pub fn run(context: &Context, command: &VerifyCommand) -> Result {
     }
 }
 
+/// How long the other nodes get for a block that one node has just committed.
+const NEW_BLOCK_DELAY: std::time::Duration = std::time::Duration::from_secs(2);
+
 fn verify_roots(context: &Context, height: Option<Height>) -> Result {
+    let follows_chain = |member: &&Member| {
+        member
+            .dir
+            .config()
+            .map_or(true, |c| c.sync.spaces.is_empty())
+    };
+    let are_several =
+        context.node.is_none() && context.members()?.iter().filter(follows_chain).count() > 1;
+    let is_alone = |roots: &Roots| are_several && roots.with_root().len() < 2;
     let mut roots = compare(&context.clients()?, height)?;
+    if is_alone(&roots) {
+        std::thread::sleep(NEW_BLOCK_DELAY);
+        roots = compare(&context.clients()?, height)?;
+    }
     let missing = missing_nodes(context, &roots)?;
     roots.missing = missing.iter().map(|(name, _)| name.clone()).collect();
     let text = |roots: &Roots| roots_text(roots, &missing);
@@ -75,6 +91,22 @@ fn verify_roots(context: &Context, height: Option<Height>) -> Result {
         }
         return Err(Failure::new(Exit::Disagreement, "roots_differ", message)
             .help("compare the states with `tintype diff NODE NODE`, and check a node's blocks with `tintype verify ledger NAME`")
+            .with_details(&roots));
+    }
+    if is_alone(&roots) || !roots.not_compared.is_empty() {
+        let message = match is_alone(&roots) {
+            true => format!(
+                "nothing was compared: only one node has height {}",
+                roots.height
+            ),
+            false => format!(
+                "no height in common with the other nodes: {}",
+                roots.not_compared.join(", ")
+            ),
+        };
+        roots.agree = false;
+        return Err(Failure::new(Exit::Disagreement, "not_compared", message)
+            .help("start the other nodes or let them catch up; `tintype testnet status` shows their heights")
             .with_details(&roots));
     }
     context.out.result(&roots, || text(&roots));
@@ -213,6 +245,7 @@ mod tests {
             root,
             nodes: names.iter().map(node).collect(),
             missing: Vec::new(),
+            not_compared: Vec::new(),
         }
     }
 

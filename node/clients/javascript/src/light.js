@@ -14,9 +14,9 @@ import { isValidSignature } from './keys.js';
 /** @typedef {Value<typeof lightBlock>} LightBlock */
 /** @typedef {(height: number) => Promise<LightBlock>} FetchBlock requests the light block of a height */
 /**
- * A verified block, or the genesis, which has the height 0.
- * @typedef {{ hash: string, header: Pick<Header, 'chain' | 'height' | 'time' | 'validators' | 'next_validators'>, validators: Validators }}
- *   Trusted
+ * A verified block, or the genesis, which has the height 0. The genesis of a restored chain has no blocks up to `baseHeight`.
+ * @typedef {{ hash: string, header: Pick<Header, 'chain' | 'height' | 'time' | 'validators' | 'next_validators'>, validators: Validators,
+ *   baseHeight?: number }} Trusted
  */
 
 /** The versions of the chain protocol that this library verifies. They share all encodings. */
@@ -75,6 +75,7 @@ export async function trustGenesis(genesis) {
     hash: '0'.repeat(64),
     header: { chain, height: 0, time: genesis.time, validators: named, next_validators: named },
     validators: set,
+    ...(genesis.continues && { baseHeight: Number(genesis.continues.height) + 1 }),
   };
 }
 
@@ -174,7 +175,9 @@ export class LightClient {
 async function follow(from, block, fetchBlock) {
   const reached = await verifyLightBlock(from, block);
   if (reached) return reached;
-  const halfWay = Math.floor((from.header.height + block.header.height) / 2);
+  const base = from.baseHeight ?? from.header.height;
+  if (block.header.height <= base + 1) throw invalid('the first validators of the chain did not sign it');
+  const halfWay = Math.floor((base + block.header.height) / 2);
   const between = normalize(lightBlock, await fetchBlock(halfWay));
   if (between.header.height !== halfWay) throw invalid('it has another height than requested');
   return follow(await follow(from, between, fetchBlock), block, fetchBlock);

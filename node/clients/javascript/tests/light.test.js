@@ -105,6 +105,15 @@ test('changes of the validators are followed with few blocks', async () => {
   assert.equal(client.newest.header.height, HEIGHTS);
 });
 
+test('no block from before a restore is requested', async () => {
+  const baseHeight = HEIGHTS - 4 * BLOCKS_PER_CHANGE;
+  const client = new LightClient({ ...genesis, validators: validatorsOf(signersOf(baseHeight)), baseHeight });
+  const { fetched, fetchBlock } = fetcher();
+  const { header, certificate } = chain[HEIGHTS];
+  assert.equal((await client.verify(header, certificate, fetchBlock)).height, HEIGHTS);
+  assert.ok(fetched.length > 1 && Math.min(...fetched) > baseHeight, String(fetched));
+});
+
 test('a block of untrusted validators, or of too few validators, is refused', async () => {
   // One of its validators is not in the genesis, so the node is asked for them.
   const height = BLOCKS_PER_CHANGE + 1;

@@ -9,6 +9,7 @@ export type Trusted = {
     hash: string;
     header: Pick<Header, 'chain' | 'height' | 'time' | 'validators' | 'next_validators'>;
     validators: Validators;
+    baseHeight?: number;
 };
 /** @type {(header: Header) => Promise<string>} */
 export declare const headerHash: (header: Header) => Promise<string>;

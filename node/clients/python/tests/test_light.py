@@ -74,6 +74,12 @@ class LightTest(unittest.TestCase):
         self.assertEqual((found.height, found.hash), (HEIGHTS, self.blocks[-1].header.hash))
         self.assertLess(len(self.fetched), HEIGHTS // 4)
 
+    def test_asks_for_no_block_from_before_a_restore(self) -> None:
+        base = HEIGHTS - 20
+        genesis = replace(self.trusted, height=0, validators=validators_at(base), base_height=base)
+        self.assertEqual(follow(genesis, self.blocks[-1], self.fetch).height, HEIGHTS)
+        self.assertGreater(min(self.fetched), base)
+
     def test_refuses_a_header_that_other_validators_signed(self) -> None:
         """Strangers who pretend to be the validators of a later height cannot show how they became validators."""
         strangers = sorted((SecretKey.create() for _ in range(4)), key=lambda key: key.address)

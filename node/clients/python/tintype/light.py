@@ -78,11 +78,14 @@ class TrustedHeader:
     validators: tuple[Validator, ...]
     next_validators: str
     """The hash of the next height's validators."""
+    base_height: int = 0
+    """For the genesis of a chain that continues another one, the height of its first header."""
 
     @classmethod
     def from_genesis(cls, genesis: Genesis) -> TrustedHeader:
         next_validators = validators_hash(genesis.validators)
-        return cls(genesis.chain_id, 0, "00" * 32, genesis.time, None, genesis.validators, next_validators)
+        base = genesis.continues.height + 1 if genesis.continues else 0
+        return cls(genesis.chain_id, 0, "00" * 32, genesis.time, None, genesis.validators, next_validators, base)
 
     @classmethod
     def from_checkpoint(cls, checkpoint: Checkpoint, block: LightBlock) -> TrustedHeader:
@@ -136,7 +139,10 @@ def follow(trusted: TrustedHeader, target: LightBlock, fetch: Callable[[int], Li
             trusted = trusted.verify(block)
             pending.pop()
         except TooFar:
-            height = (trusted.height + block.header.height) // 2
+            base = max(trusted.height, trusted.base_height)
+            if block.header.height <= base + 1:
+                raise
+            height = (base + block.header.height) // 2
             between = fetch(height)
             if between.header.height != height:
                 raise ValueError(f"asked for height {height}, received height {between.header.height}") from None

@@ -60,6 +60,8 @@ pub struct Inner {
     pub submissions: u64,
     /// If true, snapshots never finish.
     pub snapshots_hang: bool,
+    /// If true, a block is committed right before the mempool answers.
+    pub commits_meanwhile: bool,
 }
 
 impl FakeNode {
@@ -83,6 +85,7 @@ impl FakeNode {
             dropped: BTreeMap::new(),
             submissions: 0,
             snapshots_hang: false,
+            commits_meanwhile: false,
         };
         Self {
             genesis,
@@ -391,6 +394,9 @@ impl Backend for FakeNode {
     }
 
     fn pending_transactions(&self, ids: Vec<TxId>) -> BoxFuture<'_, Vec<SignedTransaction>> {
+        if self.inner().commits_meanwhile {
+            self.commit();
+        }
         let inner = self.inner();
         let found = inner.pending.iter().filter(|t| ids.contains(&t.id()));
         let found = found.map(|t| t.signed().clone()).collect();

@@ -6,6 +6,7 @@ mod explorer;
 mod fake;
 mod history;
 mod origins;
+mod pictures;
 mod reading;
 mod socket;
 mod submitting;

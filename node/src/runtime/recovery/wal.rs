@@ -4,10 +4,14 @@ use crate::runtime::NodeError;
 use crate::{
     config::NodeDir,
     replica::{VotingStart, message::WalRecord},
+    versions,
 };
 use ledger::{
     codec,
-    store::{StoreError, Wal},
+    store::{
+        DirLock, StoreError, Wal,
+        disk::{free_name, fsync_dir, rename},
+    },
     units::Height,
 };
 use std::path::Path;
@@ -96,4 +100,20 @@ pub fn after_join(
 pub fn vote_from(dir: &NodeDir, height: Height) -> Result<(), StoreError> {
     tracing::warn!(%height, "the operator asserts that this node has signed nothing from this height on; if that is wrong, it will sign conflicting votes");
     Wal::create_signed_up_to(&dir.wal(), height.previous().unwrap_or_default())
+}
+
+/// Sets the write-ahead log of a folder from a backup aside, because it lacks what the node has
+/// signed since. The node then starts as a wiped one.
+///
+/// # Errors
+/// If the node is running, a newer program wrote its data, or its folder cannot be written.
+pub fn set_wal_aside(dir: &NodeDir) -> Result<(), StoreError> {
+    versions::check_files(dir)?;
+    let _lock = DirLock::acquire(dir.path())?;
+    let wal = dir.wal();
+    if wal.exists() {
+        rename(&wal, &free_name(&wal, "set-aside")?)?;
+        fsync_dir(dir.path())?;
+    }
+    Ok(())
 }

@@ -10,7 +10,7 @@ use super::{
     trust,
 };
 use crate::{
-    config::Sync as SyncConfig,
+    config::{Sync as SyncConfig, SyncMode},
     runtime::{NodeError, recovery::FIRST_SNAPSHOT_MISSING},
 };
 use ::snapshot::{manifest::LoadedSnapshot, scope::Scope};
@@ -79,6 +79,11 @@ async fn try_to_join(
     mut stopping: watch::Receiver<bool>,
 ) -> Result<JoinResult, NodeError> {
     let begun = Instant::now();
+    // The genesis of a chain that continues another one gives no state to execute blocks on.
+    let mode = match sync.mode {
+        SyncMode::Blocks if context.id.genesis.continues.is_some() => SyncMode::Snapshot,
+        mode => mode,
+    };
     loop {
         let conditions = JoinConditions {
             peers: context.heads.count(),
@@ -87,7 +92,7 @@ async fn try_to_join(
             alone: matches!(context.id.genesis.validators.as_slice(), [one] if one.public_key == context.id.public_key),
             waited: begun.elapsed(),
         };
-        match plan(sync.mode, conditions) {
+        match plan(mode, conditions) {
             Plan::Snapshot => break,
             Plan::Blocks(why) => {
                 context.snapshots.clear_sync_target()?;

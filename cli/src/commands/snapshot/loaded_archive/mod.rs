@@ -75,7 +75,10 @@ impl LoadedArchive {
             synced.map_err(|error| store_failure(&error))
         };
         with_parallel_requests(|| source.manifest.chunks().par_iter().try_for_each(fetch))??;
-        let picture = match source.picture() {
+        let picture = match source
+            .picture()
+            .map(|found| found.map(|(record, _)| record))
+        {
             Err(failure) if failure.code == "no_picture" => Ok(None),
             picture => picture,
         };

@@ -110,7 +110,8 @@ impl Backfill {
             let chain = &self.context.chain;
             if chain.is_indexed_from_first_block() {
                 let lowest = self.lowest(chain.first_block().unwrap_or_default())?;
-                return Ok(lowest.map(|lowest| BackfillPlan::below(&lowest)));
+                let base = self.context.id.genesis.base_height();
+                return Ok(lowest.map(|lowest| BackfillPlan::below(&lowest, base)));
             }
             if self.stops_within(POLL_INTERVAL) {
                 return Ok(None);

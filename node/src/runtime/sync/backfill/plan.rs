@@ -89,9 +89,9 @@ struct NextBlock {
 
 impl NextBlock {
     /// The parent of a block. `None` for the first block.
-    fn below(block: &CommittedBlock) -> Option<Self> {
+    fn below(block: &CommittedBlock, base: Height) -> Option<Self> {
         let header = &block.block.header;
-        let height = header.height.previous().filter(|h| *h > Height::GENESIS)?;
+        let height = header.height.previous().filter(|h| *h > base)?;
         let certificate = block.block.parent_certificate.clone()?;
         let hash = header.parent;
         Some(Self {
@@ -131,6 +131,8 @@ impl NextBlock {
 /// Plans the requests from the log's lowest block down to the first block.
 pub struct BackfillPlan<P> {
     wanted: Option<NextBlock>,
+    /// The height before the first block of the chain.
+    base: Height,
     /// Blocks that are not yet written, in ascending order. They end just below the log's lowest block.
     collected: VecDeque<BlockRecord>,
     collected_bytes: u64,
@@ -144,9 +146,10 @@ pub struct BackfillPlan<P> {
 
 impl<P: Copy + Ord> BackfillPlan<P> {
     /// Begins below the lowest block of a log.
-    pub fn below(lowest: &CommittedBlock) -> Self {
+    pub fn below(lowest: &CommittedBlock, base: Height) -> Self {
         Self {
-            wanted: NextBlock::below(lowest),
+            wanted: NextBlock::below(lowest, base),
+            base,
             collected: VecDeque::new(),
             collected_bytes: 0,
             blocks_per_request: BLOCKS_PER_REQUEST_MAX,
@@ -247,7 +250,7 @@ impl<P: Copy + Ord> BackfillPlan<P> {
             let (record, block) = wanted.verify(block.as_ref())?;
             self.collected_bytes += record.payload.len() as u64;
             self.collected.push_front(record);
-            self.wanted = NextBlock::below(&block);
+            self.wanted = NextBlock::below(&block, self.base);
         }
         if bytes < ANSWER_BYTES {
             self.blocks_per_request = self

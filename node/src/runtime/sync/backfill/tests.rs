@@ -28,7 +28,7 @@ fn peer_blocks(peer: Peer, earliest: u64, latest: u64) -> PeerBlocks<Peer> {
 
 /// A plan that begins below the block at `height`.
 fn plan(chain: &Chain, height: u64) -> BackfillPlan<Peer> {
-    BackfillPlan::below(block(chain, height))
+    BackfillPlan::below(block(chain, height), Height::GENESIS)
 }
 
 fn block(chain: &Chain, height: u64) -> &CommittedBlock {
