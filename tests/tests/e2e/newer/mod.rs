@@ -37,8 +37,7 @@ fn put_back(dir: &Path, wanted: &Contents) {
 
 /// A stopped validator with leftovers that a start would remove, an archive, and the saved `copy`.
 fn stopped() -> (Testnet, NodeDir) {
-    let net = Testnet::empty();
-    net.ok("testnet --detach --validators 1");
+    let net = Testnet::up_on_own_ports("--validators 1");
     net.ok("snapshot take");
     let archive = net.temp_path("archive");
     net.program().json(
