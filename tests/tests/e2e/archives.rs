@@ -53,7 +53,10 @@ fn exported_snapshots_can_be_verified_compared_and_imported() {
     };
     export("10", &old);
     transfer_until_snapshot(&net, "node0", 20);
-    let exported = export("20", &new);
+    let mut exported = export("20", &new);
+    // Only an export knows the node's height. `verify` must repeat all other fields.
+    let behind = exported.as_object_mut().unwrap().remove("blocks_behind");
+    assert!(behind.is_some_and(|blocks| blocks.is_u64()));
     assert_eq!(
         (number(&exported, "height"), &exported["verified"]),
         (20, &Value::Bool(true))

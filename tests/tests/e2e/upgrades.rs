@@ -9,7 +9,7 @@ use crate::{
 use client::Client;
 use ledger::{genesis::Genesis, protocol::NEWEST};
 use serde_json::{Value, json};
-use std::{fs, time::Duration};
+use std::{fs, net::TcpListener, time::Duration};
 
 fn old_chain() -> Testnet {
     Testnet::up_on_own_ports("--protocol 5 --snapshot-interval 5")
@@ -188,7 +188,14 @@ fn approvals_spread_survive_a_crash_of_all_nodes_and_lapse() {
         "pending"
     );
 
+    let http = text(&net.node("node3"), "http").replace("http://", "");
     net.kill_all();
+    // The last threads of a killed process can hold its sockets a moment longer.
+    eventually("the port is free", || {
+        TcpListener::bind(&http)
+            .map(drop)
+            .map_err(|e| e.to_string())
+    });
     let file = net.dir().join("node3/approvals.json");
     fs::write(&file, r#"{"format": 2}"#).unwrap();
     let refused = net

@@ -92,7 +92,12 @@ fn flip_a_bit(path: &Path) {
 fn common_fields(report: &Value) -> Value {
     let mut report = report.clone();
     let fields = report.as_object_mut().unwrap();
-    for field in ["chunks_uploaded", "bytes_uploaded", "verified"] {
+    for field in [
+        "blocks_behind",
+        "chunks_uploaded",
+        "bytes_uploaded",
+        "verified",
+    ] {
         fields.remove(field);
     }
     report
