@@ -38,7 +38,7 @@ impl RunInfo {
     /// The process that wrote this, if it still exists.
     pub fn process(&self) -> Option<ProcessStat> {
         process_stat(self.pid)
-            .filter(|stat| stat.started_ticks == self.started_ticks && stat.state != 'Z')
+            .filter(|stat| stat.started_ticks == self.started_ticks && !stat.has_ended())
     }
 
     pub fn is_alive(&self) -> bool {
@@ -53,6 +53,15 @@ pub struct ProcessStat {
     pub state: char,
     /// When the process started, in kernel clock ticks since boot.
     pub started_ticks: u64,
+    pub threads: u64,
+}
+
+impl ProcessStat {
+    /// The state is that of the first thread. Another one can still wait for the disk, and the
+    /// process keeps its locks and ports until then.
+    pub(super) const fn has_ended(&self) -> bool {
+        matches!(self.state, 'Z' | 'X') && self.threads <= 1
+    }
 }
 
 /// Reads the state of a process. Returns `None` if it does not exist.
@@ -65,10 +74,12 @@ pub(super) fn parse_stat(text: &str) -> Option<ProcessStat> {
     let (_, rest) = text.rsplit_once(')')?;
     let mut fields = rest.split_whitespace();
     let state = fields.next()?.chars().next()?;
-    // This is field 22 of the line. The state is field 3.
-    let started_ticks = fields.nth(18)?.parse().ok()?;
+    // These are fields 20 and 22 of the line. The state is field 3.
+    let threads = fields.nth(16)?.parse().ok()?;
+    let started_ticks = fields.nth(1)?.parse().ok()?;
     Some(ProcessStat {
         state,
         started_ticks,
+        threads,
     })
 }

@@ -170,7 +170,17 @@ fn parentheses_in_a_program_name_do_not_break_parsing() {
     let wanted = ProcessStat {
         state: 'S',
         started_ticks: 4711,
+        threads: 17,
     };
     assert_eq!(parse_stat(line), Some(wanted));
     assert_eq!(parse_stat("12 (a) S 1"), None);
+}
+
+#[test]
+fn a_killed_process_ends_with_its_last_thread() {
+    let has_ended = |threads: u64| {
+        let line = format!("12 (a) Z 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 {threads} 0 4711");
+        parse_stat(&line).unwrap().has_ended()
+    };
+    assert!(!has_ended(2) && has_ended(1));
 }

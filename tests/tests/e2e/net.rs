@@ -9,7 +9,7 @@ use crate::{
     program::{CommandOutput, Program, number, split_args, text},
     wait::eventually,
 };
-use node::config::{ProcessStat, RunInfo, process_stat};
+use node::config::RunInfo;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use std::{
@@ -326,10 +326,7 @@ pub struct Process(RunInfo);
 
 impl Process {
     pub fn is_alive(&self) -> bool {
-        let is_same = |stat: &ProcessStat| {
-            stat.started_ticks == self.0.started_ticks && !matches!(stat.state, 'Z' | 'X')
-        };
-        process_stat(self.0.pid).as_ref().is_some_and(is_same)
+        self.0.is_alive()
     }
 
     fn signal(&self, signal: Signal) {
