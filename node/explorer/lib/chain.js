@@ -42,6 +42,7 @@ export class Chain {
   }
 
   #light;
+  #fetchBlock = (/** @type {number} */ height) => this.client.get(`/v1/light/${height}`);
 
   /**
    * Opens the chain of these nodes. `named` is the id in the address of the page.
@@ -71,14 +72,14 @@ export class Chain {
    * @type {(header: any, certificate: any) => Promise<import('/client/light.js').Header | null>}
    */
   async verified(header, certificate) {
-    return this.#light && this.#light.verify(header, certificate, (height) => this.client.get(`/v1/light/${height}`));
+    return this.#light && this.#light.verify(header, certificate, this.#fetchBlock);
   }
 
   /** The header of a height, verified where this is possible. @type {(height: number) => Promise<any>} */
   header(height) {
     return this.client.ask(async (node) => {
       const { header, certificate } = await request(node, `/v1/light/${height}`);
-      const verified = (await this.verified(header, certificate)) ?? header;
+      const verified = (await this.#light?.verifyWithPast(header, certificate, this.#fetchBlock)) ?? header;
       if (verified.height !== height) throw invalid('it is for another height than requested');
       return verified;
     });

@@ -19,7 +19,7 @@ const KEY = u32.write(7);
 
 /**
  * What waited at a height. `parts` says how many waited with each node, and `in_flight` what a node had accepted and another did not have yet.
- * `missing` are the nodes without a complete report.
+ * `missing` are the nodes without a complete report. `waiting` has the first digits of an id where no report has all of them.
  * @typedef {{ height: number, complete: boolean, missing: string[], waiting: string[], parts: { node: string, waiting: number }[],
  *   in_flight: { from: string, to: string, transactions: string[] }[], verified: boolean }} Picture
  */
@@ -33,13 +33,31 @@ export function holders({ parts, in_flight }, id) {
   return { having: parts.map(({ node }) => node).filter((node) => !lacking.includes(node)), lacking };
 }
 
+/** What waited, by a node's unverified answer with its reports. @type {(shown: { waiting: string[], reports?: string[] }) => string[]} */
+export const allWaiting = ({ waiting, reports = [] }) =>
+  withPrefixes(
+    waiting,
+    reports.flatMap((text) => decode(reporting, text).report.from_validators),
+  );
+
+/**
+ * Lists each transaction once. If the validator that accepted it did not report, only a prefix is known.
+ * @type {(ids: string[], prefixes: string[]) => string[]}
+ */
+function withPrefixes(ids, prefixes) {
+  const known = new Set(ids.map((one) => one.slice(0, PREFIX_DIGITS)));
+  return [...new Set([...ids, ...prefixes.filter((prefix) => !known.has(prefix))])];
+}
+
 /** @type {(chain: Chain, height: number) => Promise<Picture>} */
 export async function readPicture(chain, height) {
   const { proof, header, certificate } = await chain.client.get('/v1/pictures?proof=true');
   // A picture grows for some blocks. So it is read after its proof, and not the other way round.
   const shown = await chain.client.get(`/v1/pictures/${height}?proof=true`);
   const verified = await chain.verified(header, certificate);
-  if (!verified || !(await isCertified(shown.certified, height, verified.state_root, proof))) return { ...shown, verified: false };
+  if (!verified || !(await isCertified(shown.certified, height, verified.state_root, proof))) {
+    return { ...shown, waiting: allWaiting(shown), verified: false };
+  }
   // From here on, only the reports count, and not what the node says about them.
   return { ...shown, height, ...(await readReports(shown.certified, shown.reports ?? [])), verified: true };
 }
@@ -59,7 +77,7 @@ async function isCertified(shown, height, root, proof) {
 }
 
 /** @type {(shown: any, reports: string[]) => Promise<Partial<Picture>>} */
-async function readReports(shown, reports) {
+export async function readReports(shown, reports) {
   const pages = new Map();
   for (const text of reports) pages.set(await hash(Tag.transactionId, text), decode(reporting, text).report);
   const parts = shown.reports.map(({ node, is_validator, is_complete, pages: ids }) => {
@@ -84,7 +102,10 @@ async function readReports(shown, reports) {
   return {
     complete: missing.length === 0,
     missing: missing.map(({ node }) => node),
-    waiting: [...new Set(parts.flatMap(({ accepted, others }) => [...accepted, ...others]))],
+    waiting: withPrefixes(
+      parts.flatMap(({ accepted, others }) => [...accepted, ...others]),
+      parts.flatMap(({ prefixes }) => prefixes),
+    ),
     parts: reported.map(({ node, accepted, others, prefixes }) => ({ node, waiting: accepted.length + others.length + prefixes.length })),
     in_flight: flights.filter(({ transactions }) => transactions.length > 0),
   };

@@ -2,6 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { signedTransaction } from '../../clients/javascript/src/formats.js';
+import { hash, Tag } from '../../clients/javascript/src/hash.js';
 import { alice, alterAnswers, bob, client, newestPicture, open, openAnew, shows, testnet, useTestnet } from './pages.js';
 
 useTestnet();
@@ -175,4 +177,34 @@ test('nothing is covered in the drawing of a busy moment, whatever its width', a
     });
     assert.deepEqual(covered, [], `${width} pixels`);
   }
+});
+
+test('transactions that reports list only by prefix count once', async (t) => {
+  const sent = await Promise.all([201, 202].map((amount) => alice.send({ kind: 'transfer', to: bob, amount })));
+  const [full, prefixes] = [sent[0].id, sent.map(({ id }) => id.slice(0, 32))];
+  const height = await newestPicture(true);
+  const reports = [
+    { from_clients: [full], from_validators: [prefixes[1]] },
+    { from_clients: [], from_validators: prefixes },
+  ].map((lists) => {
+    const operations = [{ kind: 'report_waiting', height, page: 0, is_last: true, from_other_nodes: [], ...lists }];
+    return signedTransaction.write({ chain: bob, public_key: bob, nonce: 0, last_valid: 0, operations, signature: bob + bob });
+  });
+  const page = await open(t, '/verification', { isAlone: true });
+  const ids = await Promise.all(reports.map((report) => hash(Tag.transactionId, report)));
+  const certified = { reports: ids.map((id) => ({ node: id, is_validator: true, is_complete: true, pages: [id] })) };
+  const read = async ([path, ...given]) => (await import(path)).readReports(...given);
+  assert.deepEqual((await page.evaluate(read, ['/explorer/lib/picture.js', certified, reports])).waiting, [full, prefixes[1]]);
+
+  // The state does not certify these reports, so only a page without cryptography shows them.
+  await page.addInitScript(() => Object.defineProperty(Crypto.prototype, 'subtle', { value: undefined }));
+  await alterAnswers(page, (answer, { pathname, searchParams }) => {
+    if (pathname !== `/v1/pictures/${height}`) return;
+    Object.assign(answer, { complete: true, waiting: [full], reports: searchParams.has('proof') ? reports : [] });
+  });
+  await openAnew(page, `/snapshot/${height}`);
+  await shows(page, /2 transactions were waiting.*alice sent 202 to bob/s);
+  await openAnew(page, '/snapshots');
+  const row = page.getByRole('row').filter({ has: page.getByRole('link', { name: `${height}`, exact: true }) });
+  await row.getByRole('cell', { name: '2', exact: true }).waitFor();
 });

@@ -13,7 +13,7 @@ export const account = {
   async load({ route, chain, local }) {
     const address = text(route.names[0]);
     const found = await chain.client.account(address, { height: route.at });
-    const past = await history.load(chain.client, { account: found.address }, local, route.at);
+    const past = await history.load(chain, { account: found.address }, local, route.at);
     if (route.at !== undefined) return { found, past, waiting: [] };
     const pending = await chain.client.get(`/v1/transactions?account=${found.address}`);
     return { found, past, waiting: pending.transactions };

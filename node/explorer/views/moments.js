@@ -1,6 +1,8 @@
 // When each snapshot was taken, and how many transactions waited then. A timeline needs all of them, so they are read bit by bit, newest
 // first.
 
+import { allWaiting } from '../lib/picture.js';
+
 /**
  * `time` is null if no node knows it any more, and `waiting` if no picture was taken. Both are missing until they are known.
  * @typedef {{ time?: number | null, waiting?: number | null }} Moment
@@ -49,10 +51,12 @@ async function read(client, heights, moments, redraw) {
   let ids = 0;
   for (let start = 0; start < uncounted.length && ids < IDS_MAX; start += AT_ONCE) {
     const readWaiting = async (height) => {
-      const picture = await get(`/v1/pictures/${height}`);
+      const picture = await get(`/v1/pictures/${height}?proof=true`);
+      const waiting = picture && allWaiting(picture).length;
       // The newest picture can still grow.
-      if (!picture || picture.complete || height !== heights.at(-1)) moments.get(height).waiting = picture?.waiting.length ?? null;
-      ids += picture?.waiting.length ?? 0;
+      if (!picture || picture.complete || height !== heights.at(-1)) moments.get(height).waiting = waiting;
+      // Each report lists them again.
+      if (picture) ids += waiting * picture.parts.length;
     };
     await Promise.all(uncounted.slice(start, start + AT_ONCE).map(readWaiting));
     redraw();

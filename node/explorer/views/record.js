@@ -17,7 +17,7 @@ export const record = {
   async load({ route, chain, local }) {
     const [space, key] = [text(route.names[0]), route.names[1] ?? new Uint8Array()];
     const found = await chain.client.record(space, key, { height: route.at });
-    return { found, past: await history.load(chain.client, { space, key }, local, route.at) };
+    return { found, past: await history.load(chain, { space, key }, local, route.at) };
   },
 
   show(context, { found, past }) {

@@ -18,7 +18,7 @@ export const space = {
     const name = text(route.names[0]);
     const found = await client.space(name, { height: route.at });
     const page = await client.records(name, { height: found.height, limit: list.length(local, 'Records') });
-    return { found, page, past: await history.load(client, { space: name }, local, route.at) };
+    return { found, page, past: await history.load(chain, { space: name }, local, route.at) };
   },
 
   show(context, { found, page, past }) {

@@ -8,7 +8,7 @@ import { escape, parseJson, query, request } from './http.js';
 import { headerHash, LightClient, trustBlock, trustGenesis } from './light.js';
 import { Sender } from './sender.js';
 import { provenEntry, provenPage } from './state.js';
-import { concerns, isInBlock, readContent, verifyTransactions } from './transaction.js';
+import { asExecuted, concerns, isInBlock, readContent, verifyTransactions } from './transaction.js';
 
 /** @typedef {{ height: number, state_root: string, verified: boolean }} Source the state that an answer comes from */
 /** @typedef {{ address: string, name: string | null, balance: bigint, nonce: number, entries: number, deposit: number }} Account */
@@ -155,7 +155,7 @@ export class Client {
   block(name = 'latest', { details } = {}) {
     return this.ask(async (node) => {
       const answer = await request(node, `/v1/blocks/${escape(`${name}`)}${query({ details })}`);
-      const header = await this.#verifyHeader(node, answer);
+      const header = await this.#verifyHeader(node, answer, { past: name !== 'latest' });
       answer.transactions_detail &&= await Promise.all(answer.transactions_detail.map(readContent));
       if (!header) return { ...withoutProof(answer), protocol_version: answer.header?.protocol_version, verified: false };
       const hash = await headerHash(header);
@@ -166,6 +166,7 @@ export class Client {
       const found = block.transactions_detail ?? [];
       if (found.length !== (details ? block.transactions.length : 0) || found.some((one, at) => one.index !== at || !isInBlock(one, block)))
         throw invalid('a transaction does not match its block');
+      block.transactions_detail &&= found.map((one) => asExecuted(one, block));
       return block;
     });
   }
@@ -175,11 +176,12 @@ export class Client {
     return this.ask(async (node) => {
       const answer = await readContent(await request(node, `/v1/transactions/${escape(id)}`));
       if (!answer.height || !this.#canVerify()) return { ...answer, verified: false };
-      const { height, hash, time, transactions, outcomes } = await this.#blockAt(answer.height);
+      const block = await this.#blockAt(answer.height);
+      const { height, hash, time, transactions, outcomes } = block;
       const index = transactions.indexOf(answer.id);
       if (index < 0 || !answer.id.startsWith(id)) throw invalid('the transaction is not in this block');
       const code = outcomes[index] === 'applied' ? null : outcomes[index];
-      return { ...answer, status: code ? 'failed' : 'committed', code, height, block_hash: hash, time, index, verified: true };
+      return { ...asExecuted(answer, block), status: code ? 'failed' : 'committed', code, height, block_hash: hash, time, index, verified: true };
     });
   }
 
@@ -199,26 +201,27 @@ export class Client {
 
   /**
    * The transactions of an account, a space or a record, newest first. `before` is `next` of the page before. Each one is verified with its
-   * block, unless `verify` is false. That none is missing is the word of the node.
+   * block, unless `verify` is false. That none is missing is the word of the node. `past` adds the chains that this one continues.
    * @param {{ account: string } | { space: string, key?: string | Uint8Array }} of
-   * @param {{ before?: string | null, limit?: number, verify?: boolean }} [page]
+   * @param {{ before?: string | null, limit?: number, verify?: boolean, past?: boolean }} [page]
    * @returns {Promise<{ transactions: (TransactionDetail & { verified: boolean })[], next: string | null, from_height: number,
    *   to_height: number }>}
    */
-  async history(of, { verify = true, ...page } = {}) {
+  async history(of, { verify = true, past, ...page } = {}) {
     const records = 'space' in of && of.key !== undefined ? `/records/${escape(of.key)}` : '';
     const path = 'space' in of ? `/v1/spaces/${escape(of.space)}${records}` : `/v1/accounts/${escape(of.account)}`;
     // What is before the trusted block cannot be verified.
     const start = verify && this.#canVerify() ? (await this.#startLight()).start.header.height : Infinity;
     return this.ask(async (node) => {
-      const answer = await request(node, `${path}/transactions${query(page)}`);
+      const answer = await request(node, `${path}/transactions${query({ ...page, past: past || null })}`);
       const transactions = [];
-      /** @type {any} */
-      let block;
-      for (const one of await Promise.all(answer.transactions.map(readContent))) {
+      for (let one of await Promise.all(answer.transactions.map(readContent))) {
         const verified = !start || one.height >= start;
-        if (verified) block = await this.#blockAt(one.height);
-        if (verified && !(isInBlock(one, block) && concerns(one, of))) throw invalid('a transaction does not match its block');
+        if (verified) {
+          const block = await this.#blockAt(one.height);
+          one = asExecuted(one, block);
+          if (!isInBlock(one, block) || !concerns(one, of)) throw invalid('a transaction does not match its block');
+        }
         transactions.push({ ...one, verified });
       }
       return { ...answer, transactions };
@@ -264,13 +267,13 @@ export class Client {
 
   /**
    * The verified header of an answer, or null if there is nothing to verify it with.
-   * @type {(node: string, answer: any, height?: number) => Promise<import('./light.js').Header | null>}
+   * @type {(node: string, answer: any, wanted: { height?: number, past?: boolean }) => Promise<import('./light.js').Header | null>}
    */
-  async #verifyHeader(node, { header, certificate }, height) {
+  async #verifyHeader(node, { header, certificate }, { height, past }) {
     if (!this.#canVerify()) return null;
     if (!header || !certificate) throw new TintypeError('unverified', 'the answer has no certificate', 'ask for another height');
     const light = await this.#startLight();
-    const verified = await light.verify(header, certificate, (needed) => request(node, `/v1/light/${needed}`));
+    const verified = await light[past ? 'verifyWithPast' : 'verify'](header, certificate, (needed) => request(node, `/v1/light/${needed}`));
     if (height !== undefined && height !== verified.height) throw invalid('it is for another height than requested');
     return verified;
   }
@@ -285,7 +288,7 @@ export class Client {
         return error.details.absence;
       });
       if (!answer) throw missing;
-      const header = await this.#verifyHeader(node, answer, height);
+      const header = await this.#verifyHeader(node, answer, { height });
       const entry = header && (await provenEntry(header.state_root, name, answer.proof));
       // The proof decides whether there is an entry, and not the node.
       if (!entry && (header || missing)) {
@@ -300,7 +303,7 @@ export class Client {
   #page(path, list, space, page) {
     return this.ask(async (node) => {
       const answer = await request(node, path + query({ ...page, proof: true }));
-      const header = await this.#verifyHeader(node, answer, page.height);
+      const header = await this.#verifyHeader(node, answer, { height: page.height });
       if (!header) return { ...withoutProof(answer), verified: false };
       const { entries, next_after } = await provenPage(header.state_root, list, space, page.after, answer.proof);
       return { [list]: entries.map((entry, index) => ({ ...answer[list][index], ...entry })), next_after, ...source(header) };

@@ -3,13 +3,13 @@
 import { invalid, TintypeError } from './error.js';
 import { fromText, hex, toText } from './hex.js';
 
-/** @typedef {{ text: string, at: number }} Input hex, and the number of digits that were read */
+/** @typedef {{ text: string, at: number, protocol?: number }} Input hex, the number of digits that were read, and its protocol version */
 /** @template T @typedef {{ write: (value: T) => string, read: (input: Input) => T }} Codec */
 /** @template C @typedef {C extends Codec<infer T> ? T : never} Value */
 
-/** Reads a value, which must take the whole text. @type {<T>(codec: Codec<T>, text: string) => T} */
-export function decode(codec, text) {
-  const input = { text: hex(text), at: 0 };
+/** Reads a value, which must take the whole text. @type {<T>(codec: Codec<T>, text: string, protocol?: number) => T} */
+export function decode(codec, text, protocol) {
+  const input = { text: hex(text), at: 0, protocol };
   const value = codec.read(input);
   if (input.at !== text.length) throw invalid('bytes are left over');
   return value;

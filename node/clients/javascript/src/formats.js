@@ -20,6 +20,12 @@ import { toHex, toText } from './hex.js';
  *   | { kind: 'act_as', account: string }} Operation
  */
 
+/** The protocol of the blocks before a migration. It differs only in having no `entry_deposit`. */
+export const MIGRATED_PROTOCOL = 2;
+
+/** @type {typeof u64} */
+const entryDeposit = { ...u64, read: (input) => (input.protocol === MIGRATED_PROTOCOL ? 0 : u64.read(input)) };
+
 export const parameters = struct({
   block_bytes_max: u64,
   transaction_bytes_max: u64,
@@ -29,7 +35,7 @@ export const parameters = struct({
   entries_per_account_max: u64,
   chunk_bytes_max: u64,
   snapshot_interval: u64,
-  entry_deposit: u64,
+  entry_deposit: entryDeposit,
 });
 
 export const validators = list(struct({ address: hash, public_key: hash, power: u64 }));

@@ -3,7 +3,7 @@
 
 import { amount, hash as id, list, normalize, option, struct, text, u32, u64 } from './codec.js';
 import { invalid, TintypeError } from './error.js';
-import { certificate, header, lightBlock, parameters, validators } from './formats.js';
+import { certificate, header, lightBlock, MIGRATED_PROTOCOL, parameters, validators } from './formats.js';
 import { hash, signedBytes, Tag } from './hash.js';
 import { isValidSignature } from './keys.js';
 
@@ -14,9 +14,10 @@ import { isValidSignature } from './keys.js';
 /** @typedef {Value<typeof lightBlock>} LightBlock */
 /** @typedef {(height: number) => Promise<LightBlock>} FetchBlock requests the light block of a height */
 /**
- * A verified block, or the genesis, which has the height 0. The genesis of a restored chain has no blocks up to `baseHeight`.
+ * A verified block, or the genesis, which has the height 0. The genesis of a restored chain has its first block at `baseHeight`,
+ * and `continues` names the block before it.
  * @typedef {{ hash: string, header: Pick<Header, 'chain' | 'height' | 'time' | 'validators' | 'next_validators'>, validators: Validators,
- *   baseHeight?: number }} Trusted
+ *   baseHeight?: number, continues?: { height: number, block: string } }} Trusted
  */
 
 /** The versions of the chain protocol that this library verifies. They share all encodings. */
@@ -57,6 +58,11 @@ function checkProtocol({ protocol_version: protocol }) {
   }
 }
 
+/** Also accepts a header from before a migration. @type {(header: Header) => void} */
+function checkPastProtocol(header) {
+  if (header.protocol_version !== MIGRATED_PROTOCOL) checkProtocol(header);
+}
+
 /** Trusts a genesis: the parsed file. @type {(genesis: any) => Promise<Trusted>} */
 export async function trustGenesis(genesis) {
   checkProtocol(genesis);
@@ -75,13 +81,16 @@ export async function trustGenesis(genesis) {
     hash: '0'.repeat(64),
     header: { chain, height: 0, time: genesis.time, validators: named, next_validators: named },
     validators: set,
-    ...(genesis.continues && { baseHeight: Number(genesis.continues.height) + 1 }),
+    ...(genesis.continues && {
+      baseHeight: Number(genesis.continues.height) + 1,
+      continues: normalize(continues, genesis.continues),
+    }),
   };
 }
 
 /** Trusts the block with this hash. @type {(trustedHash: string, block: LightBlock) => Promise<Trusted>} */
 export async function trustBlock(trustedHash, block) {
-  checkProtocol(block.header);
+  checkPastProtocol(block.header);
   const trusted = await verifyAlone(normalize(lightBlock, block));
   if (trusted.hash !== trustedHash) throw invalid('it is not the trusted block');
   return trusted;
@@ -93,7 +102,7 @@ export async function trustBlock(trustedHash, block) {
  * @type {(from: Trusted, block: LightBlock) => Promise<Trusted | null>}
  */
 export async function verifyLightBlock(from, block) {
-  const { header, certificate } = block;
+  const { header } = block;
   checkProtocol(header);
   if (header.chain !== from.header.chain) throw invalid('it belongs to another chain');
   if (header.height <= from.header.height) throw invalid('it does not come after the trusted block');
@@ -102,13 +111,19 @@ export async function verifyLightBlock(from, block) {
     throw invalid('it does not follow the block before it');
   }
   const trusted = await verifyAlone(block);
-  if (!isNext && header.validators !== from.header.validators) {
-    const known = certificate.signatures.filter(({ validator }) => from.validators.some(({ address }) => address === validator));
-    const signed = await signedPower(header.chain, { ...certificate, signatures: known }, from.validators);
-    if (3 * signed <= totalPower(from.validators)) return null;
-  }
+  if (!isNext && !(await hasTrustedSigners(from, block))) return null;
   if (header.time <= from.header.time) throw invalid('it is not later than the trusted block');
   return trusted;
+}
+
+/**
+ * Whether over a third of the trusted power signed a block that has passed `verifyAlone`.
+ * @type {(from: Pick<Trusted, 'header' | 'validators'>, block: LightBlock) => Promise<boolean>}
+ */
+async function hasTrustedSigners(from, { header, certificate }) {
+  if (header.validators === from.header.validators) return true;
+  const known = certificate.signatures.filter(({ validator }) => from.validators.some(({ address }) => address === validator));
+  return 3 * (await signedPower(header.chain, { ...certificate, signatures: known }, from.validators)) > totalPower(from.validators);
 }
 
 /**
@@ -145,6 +160,9 @@ async function signedPower(chain, { height, round, block, signatures }, set) {
 
 /** Verifies headers in any order. It remembers the newest one, so that later ones need fewer steps. */
 export class LightClient {
+  /** The predecessor's block that was verified last. A history goes back from it. @type {LightBlock | undefined} */
+  #past;
+
   /** @param {Trusted} start */
   constructor(start) {
     this.start = start;
@@ -166,6 +184,23 @@ export class LightClient {
     if (target.height > this.newest.header.height) this.newest = reached;
     return target;
   }
+
+  /**
+   * Like `verify`, but also accepts the headers of the chains that the genesis continues. Their
+   * states are not states of this chain, so this is only for blocks.
+   * @type {(header: Header, certificate: Certificate, fetchBlock: FetchBlock) => Promise<Header>}
+   */
+  async verifyWithPast(untrusted, certificate, fetchBlock) {
+    checkPastProtocol(untrusted);
+    const target = normalize(header, untrusted);
+    const { continues } = this.start;
+    if (!continues || target.height > continues.height) return this.verify(target, certificate, fetchBlock);
+    let from = this.#past;
+    if (!from || from.header.height < target.height) from = await withHash(continues.block, await fetchAt(continues.height, fetchBlock));
+    if (from.header.height > target.height) from = await followBack(from, await fetchAt(target.height, fetchBlock), fetchBlock);
+    this.#past = await withHash(await headerHash(target), from);
+    return target;
+  }
 }
 
 /**
@@ -178,7 +213,36 @@ async function follow(from, block, fetchBlock) {
   const base = from.baseHeight ?? from.header.height;
   if (block.header.height <= base + 1) throw invalid('the first validators of the chain did not sign it');
   const halfWay = Math.floor((base + block.header.height) / 2);
-  const between = normalize(lightBlock, await fetchBlock(halfWay));
-  if (between.header.height !== halfWay) throw invalid('it has another height than requested');
+  const between = await fetchAt(halfWay, fetchBlock);
   return follow(await follow(from, between, fetchBlock), block, fetchBlock);
+}
+
+/**
+ * Verifies a block before a trusted one. Only a parent's hash leads into another chain: the same
+ * keys may have signed any number of chains.
+ * @type {(from: LightBlock, block: LightBlock, fetchBlock: FetchBlock) => Promise<LightBlock>}
+ */
+async function followBack(from, block, fetchBlock) {
+  const { chain, height } = block.header;
+  if (height === from.header.height - 1) return withHash(from.header.parent, block);
+  if (chain === from.header.chain) {
+    await verifyAlone(block);
+    if (await hasTrustedSigners(from, block)) return block;
+  }
+  const between = await fetchAt(Math.floor((height + from.header.height) / 2), fetchBlock);
+  return followBack(await followBack(from, between, fetchBlock), block, fetchBlock);
+}
+
+/** Checks the hash of a block, and its validators. @type {(wanted: string, block: LightBlock) => Promise<LightBlock>} */
+async function withHash(wanted, block) {
+  if ((await headerHash(block.header)) !== wanted) throw invalid('it is not in the past of this chain');
+  if ((await validatorsHash(block.validators)) !== block.header.validators) throw invalid('its header names other validators');
+  return block;
+}
+
+/** @type {(height: number, fetchBlock: FetchBlock) => Promise<LightBlock>} */
+async function fetchAt(height, fetchBlock) {
+  const block = normalize(lightBlock, await fetchBlock(height));
+  if (block.header.height !== height) throw invalid('it has another height than requested');
+  return block;
 }

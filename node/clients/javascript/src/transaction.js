@@ -2,7 +2,7 @@
 
 import { decode, hash as id, u16, u64 } from './codec.js';
 import { invalid } from './error.js';
-import { signedTransaction, transaction } from './formats.js';
+import { MIGRATED_PROTOCOL, signedTransaction, transaction } from './formats.js';
 import { hasCryptography, hash, Tag } from './hash.js';
 import { toHex } from './hex.js';
 
@@ -29,8 +29,26 @@ export async function readContent(answer) {
   // Nothing proves this content.
   if (!answer.transaction) return { ...answer, sender: undefined, nonce: undefined, operations: undefined };
   if ((await hash(Tag.transactionId, answer.transaction)) !== answer.id) throw invalid('it has the content of another transaction');
-  const { public_key, nonce, operations } = decode(signedTransaction, answer.transaction);
+  const { public_key, nonce, operations } = decodeAny(answer.transaction);
   return { ...answer, sender: await hash(Tag.address, public_key), nonce, operations };
+}
+
+/** Decodes a transaction whose block, and so its protocol, is not known yet. @param {string} signed */
+function decodeAny(signed) {
+  try {
+    return decode(signedTransaction, signed);
+  } catch {
+    return decode(signedTransaction, signed, MIGRATED_PROTOCOL);
+  }
+}
+
+/**
+ * Reads the operations as their block executed them. Crafted bytes are valid in both encodings.
+ * @type {(one: any, block: { protocol_version: number }) => any}
+ */
+export function asExecuted(one, { protocol_version }) {
+  if (protocol_version !== MIGRATED_PROTOCOL || !one.transaction) return one;
+  return { ...one, operations: decode(signedTransaction, one.transaction, protocol_version).operations };
 }
 
 /** The outcomes of transactions, in the order of their codes. */

@@ -1,7 +1,7 @@
 // Follows a chain whose validators are replaced one after the other.
 
 import assert from 'node:assert/strict';
-import { before, test } from 'node:test';
+import { before, mock, test } from 'node:test';
 import { hash as id, option, struct, u32, u64 } from '../src/codec.js';
 import { validators as validatorsCodec } from '../src/formats.js';
 import { hash, Tag } from '../src/hash.js';
@@ -132,4 +132,54 @@ test('a block of untrusted validators, or of too few validators, is refused', as
   const untrusted = keys.slice(-4).sort((a, b) => (a.address < b.address ? -1 : 1));
   const forged = { ...header, validators: await hash(Tag.validators, validatorsCodec.write(validatorsOf(untrusted))) };
   await isRefused(forged, await certify(forged, await headerHash(forged), untrusted), validatorsOf(untrusted));
+});
+
+/** The block of a height, changed and signed by these validators. @type {(height: number, signers: Key[], changes?: any) => Promise<any>} */
+async function remake(height, signers, changes = { time: 0 }) {
+  const sorted = signers.toSorted((a, b) => (a.address < b.address ? -1 : 1));
+  const validators = validatorsOf(sorted);
+  const header = { ...chain[height].header, validators: await hash(Tag.validators, validatorsCodec.write(validators)), ...changes };
+  return { header, certificate: await certify(header, await headerHash(header), sorted), validators };
+}
+
+/** A client of the chain that continues these blocks. @param {typeof chain} past */
+async function successorOf(past) {
+  const continues = { height: HEIGHTS, block: await headerHash(past[HEIGHTS].header) };
+  return new LightClient({ ...genesis, header: { ...genesis.header, chain: 'ff'.repeat(32) }, baseHeight: HEIGHTS + 1, continues });
+}
+
+test('the past is verified over changes of validators and chains, with few blocks', async () => {
+  const past = /** @type {typeof chain} */ ([]);
+  for (let height = 1, parent = ZERO; height <= HEIGHTS; height++) {
+    past[height] = await remake(height, signersOf(height), { parent, ...(height <= 21 && { protocol_version: 2, chain: ZERO }) });
+    parent = past[height].certificate.block;
+  }
+  const client = await successorOf(past);
+  const fetchBlock = mock.fn(async (/** @type {number} */ height) => past[height]);
+  for (const height of [1, HEIGHTS, 22, 21, 21, 20, HEIGHTS - 1]) {
+    const { header, certificate } = past[height];
+    assert.deepEqual(await client.verifyWithPast(header, certificate, fetchBlock), header);
+    await assert.rejects(client.verify(header, certificate, fetchBlock), /another chain|protocol 2/);
+    if (height === 1) assert.ok(fetchBlock.mock.callCount() < HEIGHTS / 3);
+  }
+});
+
+test('a forged block of the past is refused', async () => {
+  const [strangers, last] = [keys.slice(0, 2), signersOf(HEIGHTS)];
+  const [byStrangers, byAll] = [await remake(50, strangers), await remake(50, last)];
+  const cases = {
+    'another last block': [await remake(HEIGHTS, last)],
+    'another parent': [await remake(HEIGHTS - 1, last)],
+    strangers: [byStrangers],
+    'a quarter of the validators': [await remake(50, [last[0], ...strangers])],
+    'no quorum': [{ ...byAll, certificate: await certify(byAll.header, byAll.certificate.block, last.slice(0, 2)) }],
+    'another chain of the same keys': [await remake(50, last, { chain: ZERO })],
+    'a true header with false validators': [byStrangers, { [HEIGHTS]: { ...chain[HEIGHTS], validators: byStrangers.validators } }],
+    'a true light block': [byAll, { 50: chain[50] }],
+  };
+  for (const [name, [forged, others]] of Object.entries(cases)) {
+    const served = { ...chain, [forged.header.height]: forged, ...others };
+    const verified = (await successorOf(chain)).verifyWithPast(forged.header, forged.certificate, async (height) => served[height]);
+    await assert.rejects(verified, { code: 'verification_failed' }, name);
+  }
 });

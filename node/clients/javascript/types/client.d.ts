@@ -159,9 +159,9 @@ export declare class Client {
     transaction(id: string): Promise<TransactionStatus>;
     /**
      * The transactions of an account, a space or a record, newest first. `before` is `next` of the page before. Each one is verified with its
-     * block, unless `verify` is false. That none is missing is the word of the node.
+     * block, unless `verify` is false. That none is missing is the word of the node. `past` adds the chains that this one continues.
      * @param {{ account: string } | { space: string, key?: string | Uint8Array }} of
-     * @param {{ before?: string | null, limit?: number, verify?: boolean }} [page]
+     * @param {{ before?: string | null, limit?: number, verify?: boolean, past?: boolean }} [page]
      * @returns {Promise<{ transactions: (TransactionDetail & { verified: boolean })[], next: string | null, from_height: number,
      *   to_height: number }>}
      */
@@ -170,10 +170,11 @@ export declare class Client {
     } | {
         space: string;
         key?: string | Uint8Array;
-    }, { verify, ...page }?: {
+    }, { verify, past, ...page }?: {
         before?: string | null;
         limit?: number;
         verify?: boolean;
+        past?: boolean;
     }): Promise<{
         transactions: (TransactionDetail & {
             verified: boolean;

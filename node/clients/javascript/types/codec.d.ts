@@ -1,17 +1,18 @@
 export type Input = {
     text: string;
     at: number;
+    protocol?: number;
 };
 export type Codec<T> = {
     write: (value: T) => string;
     read: (input: Input) => T;
 };
 export type Value<C> = C extends Codec<infer T> ? T : never;
-/** @typedef {{ text: string, at: number }} Input hex, and the number of digits that were read */
+/** @typedef {{ text: string, at: number, protocol?: number }} Input hex, the number of digits that were read, and its protocol version */
 /** @template T @typedef {{ write: (value: T) => string, read: (input: Input) => T }} Codec */
 /** @template C @typedef {C extends Codec<infer T> ? T : never} Value */
-/** Reads a value, which must take the whole text. @type {<T>(codec: Codec<T>, text: string) => T} */
-export declare function decode<T>(codec: Codec<T>, text: string): T;
+/** Reads a value, which must take the whole text. @type {<T>(codec: Codec<T>, text: string, protocol?: number) => T} */
+export declare function decode<T>(codec: Codec<T>, text: string, protocol: number | undefined): T;
 /**
  * The same value with exactly the fields and types of its codec. The JSON of a dishonest node may have text in place of numbers.
  * @type {<T>(codec: Codec<T>, value: T) => T}

@@ -54,6 +54,8 @@ export type Operation = {
  *   | { kind: 'take_snapshot' }
  *   | { kind: 'act_as', account: string }} Operation
  */
+/** The protocol of the blocks before a migration. It differs only in having no `entry_deposit`. */
+export declare const MIGRATED_PROTOCOL = 2;
 export declare const parameters: import("./codec.js").Codec<{
     block_bytes_max: number;
     transaction_bytes_max: number;

@@ -10,6 +10,10 @@ export type Trusted = {
     header: Pick<Header, 'chain' | 'height' | 'time' | 'validators' | 'next_validators'>;
     validators: Validators;
     baseHeight?: number;
+    continues?: {
+        height: number;
+        block: string;
+    };
 };
 /** @type {(header: Header) => Promise<string>} */
 export declare const headerHash: (header: Header) => Promise<string>;
@@ -85,12 +89,55 @@ export declare function verifyLightBlock(from: Trusted, block: {
 }): Promise<Trusted | null>;
 /** Verifies headers in any order. It remembers the newest one, so that later ones need fewer steps. */
 export declare class LightClient {
+    #private;
     start: Trusted;
     newest: Trusted;
     /** @param {Trusted} start */
     constructor(start: Trusted);
     /** Returns the verified header. @type {(header: Header, certificate: Certificate, fetchBlock: FetchBlock) => Promise<Header>} */
     verify(untrusted: {
+        protocol_version: number;
+        chain: string;
+        height: number;
+        round: number;
+        parent: string;
+        parent_certificate: string;
+        time: number;
+        proposer: string;
+        transaction_ids: string;
+        transactions_root: string;
+        state_root: string;
+        validators: string;
+        next_validators: string;
+    }, certificate: {
+        height: number;
+        round: number;
+        block: string;
+        signatures: {
+            validator: string;
+            signature: string;
+        }[];
+    }, fetchBlock: FetchBlock): Promise<{
+        protocol_version: number;
+        chain: string;
+        height: number;
+        round: number;
+        parent: string;
+        parent_certificate: string;
+        time: number;
+        proposer: string;
+        transaction_ids: string;
+        transactions_root: string;
+        state_root: string;
+        validators: string;
+        next_validators: string;
+    }>;
+    /**
+     * Like `verify`, but also accepts the headers of the chains that the genesis continues. Their
+     * states are not states of this chain, so this is only for blocks.
+     * @type {(header: Header, certificate: Certificate, fetchBlock: FetchBlock) => Promise<Header>}
+     */
+    verifyWithPast(untrusted: {
         protocol_version: number;
         chain: string;
         height: number;

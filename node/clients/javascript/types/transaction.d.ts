@@ -22,6 +22,13 @@ export declare function signTransaction(key: import("./keys.js").Key, content: {
  */
 export declare function readContent(answer: any): Promise<any>;
 /**
+ * Reads the operations as their block executed them. Crafted bytes are valid in both encodings.
+ * @type {(one: any, block: { protocol_version: number }) => any}
+ */
+export declare function asExecuted(one: any, { protocol_version }: {
+    protocol_version: number;
+}): any;
+/**
  * Checks that a block has exactly these transactions, with these outcomes.
  * @type {(header: import('./light.js').Header, ids: string[], outcomes: string[]) => Promise<void>}
  */

@@ -16,6 +16,8 @@ PRECOMMIT = 1
 # The versions of the chain protocol that this library verifies. They share all encodings.
 PROTOCOL_VERSION_MIN = 5
 PROTOCOL_VERSION = 6
+# The protocol of the blocks before a migration. It differs only in having no `entry_deposit`.
+MIGRATED_PROTOCOL = 2
 VALIDATORS_MAX = 256
 POWER_TOTAL_MAX = 2**50
 

@@ -123,12 +123,12 @@ class Client:
         return self.checker.transaction(status, self._block_at(status.height))
 
     def history(
-        self, *, account: str | None = None, space: str | None = None, key: bytes | None = None
+        self, *, account: str | None = None, space: str | None = None, key: bytes | None = None, past: bool = False
     ) -> History:
         """The transactions of an account, or those that changed a space or one of its records, newest first.
 
         `from_height` and `to_height` of the result say in which blocks its nodes have looked. Each transaction is verified with its block. Only those before a `Checkpoint` cannot be, and have `verified=False`. That
-        no transaction is missing is the word of a node.
+        no transaction is missing is the word of a node. `past` adds the chains that this one continues.
         """
         of: list[str | bytes] = ["accounts", account] if account is not None else ["spaces", space or ""]
         if key is not None:
@@ -138,14 +138,15 @@ class Client:
         def verify(detail: TransactionDetail) -> TransactionDetail:
             if trust is None or (isinstance(trust, Checkpoint) and detail.height < trust.height):
                 return detail
+            detail = self.checker.detail(detail, self._block_at(detail.height))
             if not detail.is_about(account and account.lower(), space, key):
                 raise NotVerifiedError(
                     "verification_failed", f"transaction {detail.id} belongs to another history", "ask another node"
                 )
-            return self.checker.detail(detail, self._block_at(detail.height))
+            return detail
 
         def read_page(before: str | None) -> HistoryPage:
-            path = api_path(*of, "transactions", before=before, limit=PAGE_TRANSACTIONS)
+            path = api_path(*of, "transactions", before=before, limit=PAGE_TRANSACTIONS, past="true" if past else None)
 
             def read(node: Node) -> HistoryPage:
                 page = read_unproven(HistoryPage, node.get(path))

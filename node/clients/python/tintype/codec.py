@@ -17,7 +17,7 @@ A format is a frozen dataclass. The types of its fields say how they are encoded
 Each value has exactly one encoding, and `decode` refuses all others.
 
 `from_json` reads the same types from an answer of the HTTP API. A dataclass is an object there, or the hex of its
-encoding. A missing list is empty.
+encoding, which its method `_decode_any` reads if it has one. A missing list is empty.
 """
 
 from __future__ import annotations
@@ -69,9 +69,12 @@ def encode_as(kind: Any, value: Any) -> bytes:
     return bytes(out)
 
 
-def decode(kind: type[T], data: bytes) -> T:
-    """Decodes a dataclass. Raises `ValueError` unless `data` is exactly its encoding."""
-    source = _Source(data)
+def decode(kind: type[T], data: bytes, absent: str | None = None) -> T:
+    """Decodes a dataclass. Raises `ValueError` unless `data` is exactly its encoding.
+
+    `absent` names an integer field, at any depth, that an older encoding lacks. It is read as 0.
+    """
+    source = _Source(data, absent)
     value: T = _format(kind).read(source)
     if source.at != len(data):
         raise ValueError(f"{len(data) - source.at} bytes are left over")
@@ -95,8 +98,9 @@ def check_hex(text: object, size: int) -> str:
 class _Source:
     """Bytes that are being decoded."""
 
-    def __init__(self, data: bytes) -> None:
+    def __init__(self, data: bytes, absent: str | None = None) -> None:
         self.data = data
+        self.absent = absent
         self.at = 0
 
     def take(self, size: int) -> bytes:
@@ -258,11 +262,12 @@ class _Struct(_Format):
             item.write(getattr(value, name), out)
 
     def read(self, source: _Source) -> Any:
-        return self.kind(*[item.read(source) for _, item in self.fields])
+        return self.kind(*[0 if name == source.absent else item.read(source) for name, item in self.fields])
 
     def load(self, document: Any) -> Any:
         if isinstance(document, str):
-            return decode(self.kind, bytes.fromhex(document))
+            data = bytes.fromhex(document)
+            return self.kind._decode_any(data) if hasattr(self.kind, "_decode_any") else decode(self.kind, data)
         if not isinstance(document, dict):
             raise ValueError(f"expected an object for {self.kind.__name__}")
         values = []

@@ -2,7 +2,7 @@
 
 Trust starts from the genesis, or from a block whose hash comes from a trusted source. A later header is verified
 directly if validators with more than 1/3 of the trusted power signed it. Otherwise the validators have changed, and a
-header half-way is verified first.
+header half-way is verified first. The headers of the chains that a genesis continues are verified backwards.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from .blocks import (
+    Header,
     LightBlock,
     Validator,
     check_certificate,
@@ -21,7 +22,7 @@ from .blocks import (
     validators_hash,
 )
 from .codec import check_hex
-from .genesis import Genesis
+from .genesis import Genesis, Predecessor
 
 # How far a header may be ahead of the local clock.
 CLOCK_DRIFT_MS_MAX = 60_000
@@ -117,10 +118,8 @@ class TrustedHeader:
         if is_next and (header.parent, header.validators) != (self.hash, self.next_validators):
             raise ValueError(f"the header of height {header.height} does not follow the trusted block right before it")
         check_certificate(block)
-        if not is_next and block.validators != self.validators:
-            signed = signed_power(block.certificate, self.chain, self.validators, skip_unknown=True)
-            if 3 * signed <= total_power(self.validators):
-                raise TooFar(f"too few of the validators of height {self.height} signed height {header.height}")
+        if not is_next and not _has_trusted_signers(self.validators, block):
+            raise TooFar(f"too few of the validators of height {self.height} signed height {header.height}")
         if header.time <= self.time:
             raise ValueError(f"the header of height {header.height} is not later than the trusted one before it")
         return self._from_verified(block)
@@ -142,9 +141,57 @@ def follow(trusted: TrustedHeader, target: LightBlock, fetch: Callable[[int], Li
             base = max(trusted.height, trusted.base_height)
             if block.header.height <= base + 1:
                 raise
-            height = (base + block.header.height) // 2
-            between = fetch(height)
-            if between.header.height != height:
-                raise ValueError(f"asked for height {height}, received height {between.header.height}") from None
-            pending.append(between)
+            pending.append(_fetch_at((base + block.header.height) // 2, fetch))
     return trusted
+
+
+class Past:
+    """Verifies the headers up to the block that a genesis continues."""
+
+    def __init__(self, continues: Predecessor, fetch: Callable[[int], LightBlock]) -> None:
+        self.continues = continues
+        self._fetch = fetch
+        # The block that was verified last. A history goes back from it.
+        self._last: LightBlock | None = None
+
+    def verify(self, header: Header) -> None:
+        """Raises `ValueError` if the header is false."""
+        trusted = self._last
+        if trusted is None or trusted.header.height < header.height:
+            trusted = _with_hash(self.continues.block, _fetch_at(self.continues.height, self._fetch))
+        if trusted.header.height > header.height:
+            trusted = self._follow_back(trusted, _fetch_at(header.height, self._fetch))
+        self._last = _with_hash(header.hash, trusted)
+
+    def _follow_back(self, trusted: LightBlock, block: LightBlock) -> LightBlock:
+        if block.header.height == trusted.header.height - 1:
+            return _with_hash(trusted.header.parent, block)
+        # Only a parent's hash leads into another chain: the same keys may have signed many chains.
+        if block.header.chain == trusted.header.chain:
+            check_certificate(block)
+            if _has_trusted_signers(trusted.validators, block):
+                return block
+        between = _fetch_at((block.header.height + trusted.header.height) // 2, self._fetch)
+        return self._follow_back(self._follow_back(trusted, between), block)
+
+
+def _has_trusted_signers(trusted: tuple[Validator, ...], block: LightBlock) -> bool:
+    """Whether over 1/3 of the trusted power signed a block that has passed `check_certificate`."""
+    if block.validators == trusted:
+        return True
+    return 3 * signed_power(block.certificate, block.header.chain, trusted, skip_unknown=True) > total_power(trusted)
+
+
+def _with_hash(wanted: str, block: LightBlock) -> LightBlock:
+    if block.header.hash != wanted:
+        raise ValueError(f"the header of height {block.header.height} is not in the past of this chain")
+    if validators_hash(block.validators) != block.header.validators:
+        raise ValueError("the header names other validators")
+    return block
+
+
+def _fetch_at(height: int, fetch: Callable[[int], LightBlock]) -> LightBlock:
+    block = fetch(height)
+    if block.header.height != height:
+        raise ValueError(f"asked for height {height}, received height {block.header.height}") from None
+    return block

@@ -25,7 +25,15 @@ from .answers import (
     UnprovenAccount,
     UnprovenSpace,
 )
-from .blocks import Certificate, Header, LightBlock, transaction_ids_hash, transactions_root, validators_hash
+from .blocks import (
+    MIGRATED_PROTOCOL,
+    Certificate,
+    Header,
+    LightBlock,
+    transaction_ids_hash,
+    transactions_root,
+    validators_hash,
+)
 from .codec import decode, from_json
 from .entries import (
     ACCOUNT,
@@ -46,8 +54,8 @@ from .entries import (
 )
 from .errors import Error, NotVerifiedError, RefusedError, error_from
 from .genesis import Genesis
-from .light import Checkpoint, TrustedHeader, Unproven, UnsupportedProtocol, check_protocol, follow
-from .transactions import Parameters
+from .light import Checkpoint, Past, TrustedHeader, Unproven, UnsupportedProtocol, check_protocol, follow
+from .transactions import Parameters, Transaction
 from .tree import Entry, verify_proof, verify_range
 
 A = TypeVar("A")
@@ -79,8 +87,11 @@ class ProofChecker:
         self._fetch = fetch
         # Verified headers: the one that trust starts from, and the newest one.
         self._trusted: tuple[TrustedHeader, ...] = ()
+        self._past: Past | None = None
         if isinstance(trust, Genesis):
             self._trusted = (TrustedHeader.from_genesis(trust),)
+            if trust.continues:
+                self._past = Past(trust.continues, self._light_block)
 
     def source(self, document: Document, status: int = 404) -> StateProof:
         """What proves an answer, or that something does not exist. If `document` is another error, raises it. `status`
@@ -139,7 +150,8 @@ class ProofChecker:
     def block(self, document: Document, name: str | int) -> Block:
         """The block that was requested as `name`: a height, a hash or its first digits, or `latest`."""
         with _checks():
-            _check_protocol_of(document)
+            may_be_past = name != "latest"
+            _check_protocol_of(document, may_be_past)
             block = from_json(Block, {**document, "verified": self.trust is not None})
             header = block.header
             has_name = name in ("latest", block.height, str(block.height))
@@ -152,7 +164,9 @@ class ProofChecker:
             _check(matches, "it does not match its header")
             _check(ids_hash == header.transaction_ids, "it has other transactions than its header")
             _check(root == header.transactions_root, "it has other outcomes than its header")
-            if self.trust is not None:
+            if may_be_past and self._past and header.height <= self._past.continues.height:
+                self._past.verify(header)
+            elif self.trust is not None:
                 self._verify_header(header, block.certificate)
             if block.transactions_detail is None:
                 return block
@@ -171,7 +185,8 @@ class ProofChecker:
             outcome = block.outcomes[at]
             expected = ("committed", None) if outcome == "applied" else ("failed", outcome)
             _check((status.status, status.code) == expected, "the transaction has another result")
-            return dataclasses.replace(status, verified=block.verified)
+            transaction = _as_executed(status.transaction, block) if status.transaction else None
+            return dataclasses.replace(status, transaction=transaction, verified=block.verified)
 
     def detail(self, detail: TransactionDetail, block: Block) -> TransactionDetail:
         """Checks that a transaction is in a block, with its position and its outcome. Returns it as verified if the
@@ -181,7 +196,8 @@ class ProofChecker:
             _check(block.transactions[at : at + 1] == (detail.id,), "a transaction is not in its block")
             expected = (block.height, block.time, block.outcomes[at])
             _check((detail.height, detail.time, detail.outcome) == expected, "a transaction does not match its block")
-            return dataclasses.replace(detail, verified=block.verified)
+            transaction = _as_executed(detail.transaction, block)
+            return dataclasses.replace(detail, transaction=transaction, verified=block.verified)
 
     def _entry(self, document: Document, key: Key) -> tuple[Entry, Source]:
         """The entry of the state that the proof shows. Raises `not_found` if it shows that there is none."""
@@ -278,10 +294,17 @@ def _proof_of(state: StateProof) -> bytes:
     return state.proof
 
 
-def _check_protocol_of(document: Document) -> None:
+def _as_executed(transaction: Transaction, block: Block) -> Transaction:
+    """Reads the operations as their block executed them. Crafted bytes are valid in both encodings."""
+    if block.header.protocol_version != MIGRATED_PROTOCOL:
+        return transaction
+    return Transaction.decode(transaction.encoded, protocol=MIGRATED_PROTOCOL)
+
+
+def _check_protocol_of(document: Document, may_be_past: bool = False) -> None:
     """Comes before all other checks: another version may have other encodings, so an honest answer would look false."""
     match document:
-        case {"header": {"protocol_version": int(version)}}:
+        case {"header": {"protocol_version": int(version)}} if not (may_be_past and version == MIGRATED_PROTOCOL):
             check_protocol(version)
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from functools import cached_property
 
+from .blocks import MIGRATED_PROTOCOL, PROTOCOL_VERSION
 from .codec import U32, U64, Choice, Hash, IdPrefix, Signature, decode, encode, tagged_hash
 from .keys import SecretKey, address_of, verify
 
@@ -153,9 +154,21 @@ class Transaction:
         return replace(unsigned, signature=key.sign(SIGNED_TAG, unsigned._signed_content))
 
     @classmethod
-    def decode(cls, encoded: bytes) -> Transaction:
-        """Reads what `encoded` returns. Raises `ValueError` if it is something else."""
-        return decode(cls, encoded)
+    def decode(cls, encoded: bytes, *, protocol: int = PROTOCOL_VERSION) -> Transaction:
+        """Reads what `encoded` returns. Raises `ValueError` if it is something else. `protocol` is
+        the version of its block."""
+        transaction = decode(cls, encoded, "entry_deposit" if protocol == MIGRATED_PROTOCOL else None)
+        # The id and the signature cover these bytes, and not today's encoding of the same fields.
+        vars(transaction)["encoded"] = bytes(encoded)
+        return transaction
+
+    @classmethod
+    def _decode_any(cls, encoded: bytes) -> Transaction:
+        """Decodes a transaction whose block, and so its protocol, is not known yet."""
+        try:
+            return cls.decode(encoded)
+        except ValueError:
+            return cls.decode(encoded, protocol=MIGRATED_PROTOCOL)
 
     @property
     def sender(self) -> str:
