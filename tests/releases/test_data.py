@@ -5,6 +5,7 @@ import unittest
 
 import bucket
 import fixtures
+import protocol2
 from program import binary, eventually, fetch, releases, sandbox, stop
 
 DAY_SECONDS = 86_400
@@ -15,6 +16,8 @@ def for_each_release(test):
     @functools.wraps(test)
     def run(self):
         for release in releases(fixtures.FILE):
+            if release == protocol2.RELEASE:
+                continue  # Its data needs a migration: see test_migrate.py.
             with self.subTest(release.name), sandbox(binary()) as self.program:
                 self.expected = fixtures.unpack(self.program, release)
                 fixtures.set_clock(self.program, self.expected["time"] + self.DAYS * DAY_SECONDS)
