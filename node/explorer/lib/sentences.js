@@ -48,7 +48,7 @@ export const space = (name, at) => h('a', { href: atHeight(link('space', name), 
 
 /** @type {(space: string, key: string, key_hex: string) => Content} */
 export const record = (space, key, key_hex) =>
-  h('a', { href: link('record', space, bytesOf(key_hex)) }, foreign(shortened(space, 40)), ' / ', foreign(shortened(key, 40)));
+  h('a', { href: link('record', space, bytesOf(key_hex)) }, foreign(shortened(space, 40)), ' / ', foreign(shortened(key ?? `0x${key_hex}`, 40)));
 
 /** @type {(hex: string) => Uint8Array} */
 export const bytesOf = (hex) => Uint8Array.from(hex.match(/../g) ?? [], (pair) => parseInt(pair, 16));

@@ -145,6 +145,15 @@ test('older transactions are added to a history, as far as it goes', async (t) =
   await rows.nth(129).waitFor();
 });
 
+test('a key that is not UTF-8 is shown in hex', async (t) => {
+  await alice.send({ kind: 'create_space', space: 'bytes', writers: [] });
+  await alice.send({ kind: 'put', space: 'bytes', key_hex: 'ff00', value: 'found' });
+  const page = await open(t, '/space/bytes');
+  await shows(page, 'bytes / 0xff00');
+  await page.getByRole('link', { name: '0xff00', exact: true }).click();
+  await shows(page, 'found', 'pre');
+});
+
 test('stored text cannot become markup, or hide what it says', async (t) => {
   const [space, key, value] = ['<b>space</b>', '<img src=x onerror=alert(1)>\u202e', '<script>alert(1)</script> \u202egnp.exe'];
   const shownKey = '<img src=x onerror=alert(1)>⟨202E⟩';
