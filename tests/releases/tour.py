@@ -118,6 +118,9 @@ testnet load copy
 bench --seconds 1 --rate 20 --accounts 4
 testnet down
 5 query account alice
+1 migrate
+backup verify backups
+restore backups --dir restored --dry-run
 1 testnet status --dir nowhere
 restore state.tintype --dir restored --genesis testnet/genesis.json --dry-run
 restore state.tintype --dir restored --genesis testnet/genesis.json --validators 1
@@ -184,7 +187,7 @@ class Tour:
             status, text = request(url + path.format(**self.answers))
             if status == 200 or path in REFUSED_PATHS.split():
                 self.seen[f"GET {path}"] = {f"status={status}", *fields(json.loads(text))}
-        for line in ("events --from 1", "events --from 1 --space notes", "testnet status --watch"):
+        for line in ("events --from 1", "events --from 1 --space notes", "testnet status --watch", "backup backups"):
             self.interrupt(line)
 
     def end(self) -> None:
