@@ -52,6 +52,17 @@ upgrade-test *ARGS: python-client
     cargo build --release --locked
     target/python/bin/python tests/releases/upgrade.py {{ARGS}}
 
+# Destroy networks at seeded moments, recover them in each way, and compare with what was sent.
+drill *ARGS="--seeds 200": (recovery-script "drill.py" ARGS)
+
+# Measure how far `tintype backup` is behind a chain under load.
+backup-lag *ARGS: (recovery-script "backup_lag.py" ARGS)
+
+[private]
+recovery-script NAME *ARGS: python-client
+    cargo build --release --locked
+    TINTYPE="$PWD/target/release/tintype" PYTHONPATH=tests/releases target/python/bin/python tests/recovery/{{NAME}} {{ARGS}}
+
 # Record the fixtures of a release with its own program.
 record-release COMMIT *ARGS: python-client
     target/python/bin/python tests/releases/record.py {{COMMIT}} {{ARGS}}

@@ -50,6 +50,14 @@ impl Context {
         }
     }
 
+    /// [`Self::client`], and then the other running nodes.
+    pub fn clients_best_first(&self) -> Result<Vec<Client>> {
+        let (best, mut all) = (self.client()?, self.clients()?);
+        all.retain(|other| other.url() != best.url());
+        all.insert(0, best);
+        Ok(all)
+    }
+
     /// The node with this URL, or with this name in the testnet.
     ///
     /// # Errors

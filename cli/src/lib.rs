@@ -25,6 +25,7 @@ pub mod operation_text;
 pub mod output;
 pub mod parallel_requests;
 pub mod proofs;
+pub mod recovery;
 pub mod sender;
 pub mod table;
 pub mod testnet;

@@ -2,6 +2,7 @@
 
 use crate::{failure::Result, testnet::Testnet};
 use client::{Client, ProofChecker};
+use ledger::light::Checkpoint;
 use std::path::Path;
 
 /// Verifies the answers of `client` with the genesis in `dir`, if there is one.
@@ -13,6 +14,17 @@ pub fn proof_checker<'a>(dir: &Path, client: &'a Client) -> Result<ProofChecker<
     let has_genesis = testnet.genesis_file().exists();
     let genesis = has_genesis.then(|| testnet.genesis()).transpose()?;
     Ok(ProofChecker::new(genesis, client))
+}
+
+/// Like [`proof_checker`], but from a block if the user trusts one.
+pub fn trusting_checker<'a>(
+    dir: &Path,
+    client: &'a Client,
+    block: Option<Checkpoint>,
+) -> Result<ProofChecker<'a>> {
+    Ok(block
+        .into_iter()
+        .fold(proof_checker(dir, client)?, ProofChecker::trusting))
 }
 
 /// The text for the field `verified`.

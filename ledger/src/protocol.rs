@@ -26,6 +26,8 @@ pub struct Rules {
     pub deposits_follow_size: bool,
     /// Whether block 1 is invalid unless its time is later than that of the genesis.
     pub first_block_follows_genesis: bool,
+    /// Whether pictures stop to expect the report of a validator that was removed.
+    pub pictures_forget_removed: bool,
 }
 
 /// All versions that this program can execute, oldest first.
@@ -34,14 +36,19 @@ pub const RULES: &[Rules] = &[
         version: 5,
         deposits_follow_size: false,
         first_block_follows_genesis: false,
+        pictures_forget_removed: false,
     },
     Rules {
         version: 6,
         deposits_follow_size: true,
         first_block_follows_genesis: true,
+        pictures_forget_removed: true,
     },
 ];
 
+/// The version of release `a1a4e2f`. No node runs it, but its data can be
+/// [migrated](crate::state::legacy).
+pub const LEGACY: u32 = 2;
 /// The lowest version that this program can execute.
 pub const OLDEST: u32 = RULES[0].version;
 /// The highest version that this program can execute. New chains begin with it.

@@ -3,6 +3,7 @@
 //! A [`Handle`] is cheap to clone, and every task may use it. Reading never waits for consensus: it uses states that the replica has
 //! published.
 
+use crate::past::Past;
 pub use crate::replica::Refusal;
 pub use api_types::{
     Backfill, ChartSample, Event, Origin, Snapshot, Status, SyncProgress, Upgrade, VotesIncluded,
@@ -14,7 +15,7 @@ use ledger::{
     keys::PublicKey,
     light::LightBlock,
     state::{Outcome, Preview, StateView, entries::Key},
-    transaction::SignedTransaction,
+    transaction::{SignedTransaction, VerifiedTransaction},
     units::{Height, Nonce},
     untrusted::Untrusted,
     validators::ValidatorSet,
@@ -121,6 +122,12 @@ pub enum ReadError {
     Failed(String),
 }
 
+impl ReadError {
+    pub fn of_past(error: &std::io::Error) -> Self {
+        Self::Failed(format!("the folder `past`: {error}"))
+    }
+}
+
 /// Identifies a block.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum BlockName {
@@ -168,6 +175,14 @@ pub trait Backend: Send + Sync + 'static {
     /// The full id of the transaction whose id starts with `prefix`.
     fn transaction_id(&self, prefix: &str) -> Result<TxId, ReadError>;
     fn transaction(&self, id: &TxId) -> TransactionStatus;
+    /// What came before the block log of a restored chain.
+    fn past(&self) -> Option<&Past> {
+        None
+    }
+    /// The transactions that this node keeps for a picture and that no block has, ordered by id.
+    fn pictured(&self, _height: Height, _after: TxId) -> Vec<VerifiedTransaction> {
+        Vec::new()
+    }
     /// The ids of all transactions in the mempool, newest first.
     fn pending_ids(&self) -> Vec<TxId> {
         Vec::new()
@@ -230,6 +245,15 @@ pub fn light_block_of<B: Backend + ?Sized>(
     backend: &B,
     name: &BlockName,
 ) -> Result<LightBlock, ReadError> {
+    if let (Some(past), BlockName::Height(height)) = (backend.past(), name)
+        && past.has(*height)
+    {
+        let unknown = || ReadError::Unknown(format!("the validator set of height {height}"));
+        return past
+            .light_block(*height)
+            .map_err(|e| ReadError::of_past(&e))?
+            .ok_or_else(unknown);
+    }
     let is_requested = |last_before: &CertifiedHeader| match name {
         BlockName::Height(height) => *height == last_before.header.height,
         // The node has no block, so the one before its history is the latest.

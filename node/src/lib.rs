@@ -5,6 +5,7 @@ pub mod audit;
 pub mod config;
 mod fair_queue;
 pub mod handle;
+pub mod past;
 pub mod replica;
 pub mod runtime;
 pub mod versions;

@@ -14,6 +14,7 @@ use ledger::{
     store::{
         IndexFolder, StoreError,
         disk::names,
+        frames,
         versions::{check_header, check_log, check_wal},
     },
     transaction::{SignedTransaction, TRANSACTION_BYTES_MAX},
@@ -23,6 +24,8 @@ use std::{fs, path::Path};
 
 /// The field `format` of `approvals.json`.
 pub(crate) const APPROVALS_FORMAT: u32 = 1;
+/// The first frame of the file `pictured`.
+pub(crate) const PICTURED_FORMAT: u32 = 1;
 /// The bytes in front of the header in an encoded `WalRecord::Block`.
 const WAL_BLOCK_TAG: [u8; 4] = 2u32.to_be_bytes();
 
@@ -46,6 +49,11 @@ pub fn check_files(dir: &NodeDir) -> Result<SupportedFolder, StoreError> {
     StoreError::refuse_newer(&accepted, find_newer_transaction(&accepted))?;
     let approvals = dir.approvals();
     StoreError::refuse_newer(&approvals, find_newer_approvals(&approvals))?;
+    let format = fs::File::open(dir.pictured()).and_then(|mut file| frames::read::<u32>(&mut file));
+    let newer = format
+        .ok()
+        .and_then(|found| NewerData::version("format version", found, PICTURED_FORMAT));
+    StoreError::refuse_newer(&dir.pictured(), newer)?;
     SupportedFolder::check(&dir.snapshots())
 }
 

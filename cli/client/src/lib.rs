@@ -24,7 +24,8 @@ pub use http::{Client, Lookup, Readiness};
 pub use paths::query;
 pub use pictures::{
     WaitingProof, get_complete_picture, get_listed_picture, get_picture, get_picture_record,
-    get_pictures, open_until, pictures_with,
+    get_picture_reports, get_picture_transactions, get_pictures, open_until, pictures_with,
+    waiting_by_prefix,
 };
 pub use proof_checker::{ProofChecker, light_block};
 pub use records::{SpaceRecords, get_records};

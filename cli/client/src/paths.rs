@@ -1,12 +1,12 @@
 //! Builds the paths of requests to a node's HTTP API from the templates in [`api_types::paths`].
 
 use api_types::paths::{
-    ACCOUNT, ACCOUNT_HISTORY, BLOCK, CHUNK, LIGHT, PICTURE, PICTURE_TRANSACTIONS, RECORD,
-    RECORD_HISTORY, RECORDS, ROOT, SNAPSHOT, SPACE, SPACE_HISTORY, STATE_ENTRIES, STATE_PARTS,
-    TRANSACTION,
+    ACCOUNT, ACCOUNT_HISTORY, BLOCK, CHUNK, LIGHT, LOG, PICTURE, PICTURE_BODIES,
+    PICTURE_TRANSACTIONS, RECORD, RECORD_HISTORY, RECORDS, ROOT, SNAPSHOT, SPACE, SPACE_HISTORY,
+    STATE_ENTRIES, STATE_PARTS, TRANSACTION,
 };
 pub use api_types::paths::{
-    EVENTS, PARAMETERS, PICTURES, SNAPSHOTS, STATUS, TRANSACTIONS, UPGRADE, VALIDATORS,
+    EVENTS, GENESIS, PARAMETERS, PICTURES, SNAPSHOTS, STATUS, TRANSACTIONS, UPGRADE, VALIDATORS,
 };
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use std::fmt::Display;
@@ -65,6 +65,14 @@ pub fn picture(height: &dyn Display) -> String {
 
 pub fn picture_transactions(height: &dyn Display) -> String {
     fill(PICTURE_TRANSACTIONS, &[height])
+}
+
+pub fn picture_bodies(height: &dyn Display) -> String {
+    fill(PICTURE_BODIES, &[height])
+}
+
+pub fn log(from: &dyn Display) -> String {
+    fill(LOG, &[from])
 }
 
 pub fn chunk(height: &dyn Display, id: &dyn Display) -> String {

@@ -13,7 +13,7 @@ use ledger::{
 };
 use serde::{Deserialize, Serialize};
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     time::{Duration, Instant},
 };
 
@@ -226,6 +226,44 @@ fn find_waiting(waiting: &[TxId], digits: &str, height: Height) -> Result<TxId> 
 /// # Errors
 /// `no_picture` if there is one that cannot be saved, or if the node does not answer.
 pub fn get_picture_record(client: &Client, height: Height) -> Result<Option<PictureRecord>> {
+    let Some(mut record) = get_picture_reports(client, height)? else {
+        return Ok(None);
+    };
+    // One record has no room for more. `PictureRecord::verify` names those that are left out.
+    let mut room = PICTURE_RECORD_BYTES_MAX / 2;
+    record.transactions = get_picture_transactions(client, height)?;
+    record.transactions.retain(|signed| {
+        let bytes = codec::encode(signed).len();
+        let fits = bytes <= room;
+        room = room.saturating_sub(bytes);
+        fits
+    });
+    if codec::encode(&record).len() > PICTURE_RECORD_BYTES_MAX {
+        return Err(no_picture("it is too large"));
+    }
+    Ok(Some(record))
+}
+
+/// The transactions of a picture that a node has, in one answer. They are not verified.
+pub fn get_picture_transactions(client: &Client, height: Height) -> Result<Vec<SignedTransaction>> {
+    let bodies: PictureTransactions = client.get(&paths::picture_transactions(&height))?;
+    bodies
+        .transactions
+        .iter()
+        .map(|text| decode(text))
+        .collect()
+}
+
+/// The waiting transactions that are not in the field `waiting`, because the validator that
+/// accepted them has not reported, and the others list only their first bytes.
+pub fn waiting_by_prefix(picture: &Picture) -> Result<BTreeSet<TxIdPrefix>> {
+    let parts = picture.certified.parts(&pages(&picture.reports)?);
+    let parts = parts.ok_or_else(|| Error::failed("bad_answer", "a report is missing"))?;
+    Ok(picture::listed_by_prefix(&parts))
+}
+
+/// Like [`get_picture_record`], without the waiting transactions themselves.
+pub fn get_picture_reports(client: &Client, height: Height) -> Result<Option<PictureRecord>> {
     let path = paths::PICTURES.to_owned() + &query(None, &["proof=true"]);
     let deadline = Instant::now() + REPORTS_TIMEOUT;
     let list = loop {
@@ -249,30 +287,22 @@ pub fn get_picture_record(client: &Client, height: Height) -> Result<Option<Pict
     let Lookup::Found(answer) = client.lookup::<Picture>(&path)? else {
         return Ok(None);
     };
-    let bodies: PictureTransactions = client.get(&paths::picture_transactions(&height))?;
     let picture = match list.pictures.newest.height == height {
         true => list.pictures.newest.clone(),
         false => answer.certified,
     };
     let proof = list.state_proof.proof.unwrap_or_default();
     let proof = hex::decode(proof).map_err(|e| Error::failed("bad_answer", e.to_string()))?;
-    let decoded = |texts: &[String]| -> Result<Vec<SignedTransaction>> {
-        texts.iter().map(|text| decode(text)).collect()
-    };
-    let mut room = PICTURE_RECORD_BYTES_MAX / 2;
-    let mut transactions = decoded(&bodies.transactions)?;
-    transactions.retain(|signed| {
-        let bytes = codec::encode(signed).len();
-        let fits = bytes <= room;
-        room = room.saturating_sub(bytes);
-        fits
-    });
     let record = PictureRecord {
         block: light_block(client, &list.state_proof.height.to_string())?,
         proof,
         picture,
-        reports: decoded(&answer.reports)?,
-        transactions,
+        reports: answer
+            .reports
+            .iter()
+            .map(|text| decode(text))
+            .collect::<Result<_>>()?,
+        transactions: Vec::new(),
     };
     if codec::encode(&record).len() > PICTURE_RECORD_BYTES_MAX {
         return Err(no_picture("it is too large"));
@@ -304,7 +334,12 @@ pub fn pictures_with(
     let heights = heights.filter(|height| until.is_none_or(|until| *height < until));
     for height in heights.take(SEARCHED_MAX) {
         match get_picture(checker, client, height) {
-            Ok((picture, _)) if picture.waiting.contains(transaction) => found.push(height),
+            Ok((picture, _))
+                if picture.waiting.contains(transaction)
+                    || waiting_by_prefix(&picture)?.contains(&transaction.into()) =>
+            {
+                found.push(height)
+            }
             // A transaction waits without interruption until its block.
             Ok((picture, _)) if picture.complete && (until.is_some() || !found.is_empty()) => break,
             Ok(_) => {}

@@ -10,7 +10,10 @@ use clap::Args;
 use ledger::{hash::Address, keys::PublicKey};
 use node::config::{Config, ConfigError, NodeDir};
 use serde::{Deserialize, Serialize};
-use std::net::SocketAddr;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+
+pub const DEFAULT_LISTEN: &str = "/ip4/0.0.0.0/tcp/26000";
+pub const DEFAULT_HTTP: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 26001);
 
 /// `tintype init`.
 #[derive(Debug, Args)]
@@ -22,11 +25,11 @@ pub struct InitArgs {
     #[arg(
         long,
         value_name = "MULTIADDR",
-        default_value = "/ip4/0.0.0.0/tcp/26000"
+        default_value = DEFAULT_LISTEN
     )]
     pub listen: Vec<String>,
     /// Address of the HTTP API
-    #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:26001")]
+    #[arg(long, value_name = "ADDRESS", default_value_t = DEFAULT_HTTP)]
     pub http: SocketAddr,
     /// Multiaddress of a peer to connect to, such as /ip4/192.0.2.7/tcp/26000 (repeatable)
     #[arg(long = "peer", value_name = "MULTIADDR")]
@@ -100,7 +103,7 @@ pub fn run(context: &Context, args: &InitArgs) -> Result {
 }
 
 /// Names the option instead of the field in tintype.toml, since the file does not exist yet.
-fn option_failure(error: ConfigError) -> Failure {
+pub(super) fn option_failure(error: ConfigError) -> Failure {
     let ConfigError::Value {
         field,
         value,

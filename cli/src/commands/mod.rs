@@ -1,6 +1,7 @@
 //! The commands, one file or folder each.
 
 pub mod approvals;
+pub mod backup;
 pub mod bench;
 pub mod demo;
 pub mod diff;
@@ -9,6 +10,7 @@ pub mod events;
 pub mod genesis;
 pub mod init;
 pub mod keys;
+pub mod migrate;
 pub mod node;
 pub mod parameter;
 pub mod picture;
@@ -22,6 +24,7 @@ pub mod validator;
 pub mod verify;
 
 use crate::{context::Context, failure::Result};
+use backup::BackupArgs;
 use bench::BenchArgs;
 use clap::Subcommand;
 use demo::DemoArgs;
@@ -30,6 +33,7 @@ use events::EventsArgs;
 use genesis::GenesisArgs;
 use init::InitArgs;
 use keys::KeysCommand;
+use migrate::MigrateArgs;
 use node::NodeArgs;
 use picture::PictureCommand;
 use query::QueryArgs;
@@ -127,13 +131,29 @@ Examples:
   tintype picture prove 1f0c9a7b 100 --json  # verify it with `tintype verify answer FILE`
   tintype picture check state.tintype        # offline")]
     Picture(PictureCommand),
-    /// Start a new network from an exported snapshot, with its pending transactions
+    /// Store a chain's snapshots and blocks as they come, until Ctrl-C
+    #[command(after_help = "\
+Examples:
+  tintype backup backups
+  tintype backup s3://backups/tintype --every 10000 --keep 10
+  tintype backup verify backups              # rehearse a restore")]
+    Backup(BackupArgs),
+    /// Start a new network from an archive, a backup or node folders, with pending transactions
     #[command(after_help = "\
 Examples:
   tintype restore state.tintype --dir new --dry-run
   tintype restore state.tintype --dir new --validators 7
-  tintype restore state.tintype --dir new --in-flight drop")]
-    Restore(RestoreArgs),
+  tintype restore state.tintype --dir new --in-flight drop
+  tintype restore testnet/node0 testnet/node2 --dir new
+  tintype restore backups --dir new --to-height 1200
+  tintype restore backups --dir new --label attempt-1 --key old/key --validator paris=PUBLIC_KEY")]
+    Restore(Box<RestoreArgs>),
+    /// Convert a stopped testnet or node of protocol 2 (release a1a4e2f)
+    #[command(after_help = "\
+Examples:
+  tintype migrate                            # ./testnet; the original files stay
+  tintype migrate --dir /var/lib/tintype --dry-run")]
+    Migrate(MigrateArgs),
     /// Check that nodes agree, or verify a chain, a ledger or a saved answer
     #[command(subcommand)]
     #[command(after_help = "\
@@ -210,6 +230,8 @@ pub fn run(context: &Context, command: Command) -> Result {
         Command::Snapshot(command) => snapshot::run(context, &command),
         Command::Picture(command) => picture::run(context, &command),
         Command::Restore(args) => restore::run(context, &args),
+        Command::Backup(args) => backup::run(context, &args),
+        Command::Migrate(args) => migrate::run(context, &args),
         Command::Verify(command) => verify::run(context, &command),
         Command::Diff(args) => diff::run(context, &args),
         Command::Bench(args) => bench::run(context, &args),

@@ -35,3 +35,14 @@ fn copy_with(
     }
     Ok(())
 }
+
+/// Makes a file or a folder durable, with all that it contains.
+pub fn sync_tree(path: &Path) -> io::Result<()> {
+    if path.is_dir() {
+        let entries: Vec<fs::DirEntry> = fs::read_dir(path)?.collect::<io::Result<_>>()?;
+        entries
+            .par_iter()
+            .try_for_each(|entry| sync_tree(&entry.path()))?;
+    }
+    fs::File::open(path)?.sync_all()
+}

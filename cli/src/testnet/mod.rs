@@ -26,7 +26,10 @@ pub mod saved;
 pub mod status;
 pub mod view;
 
-use crate::failure::{Exit, Failure, Result};
+use crate::{
+    failure::{Exit, Failure, Result},
+    recovery::restore_report::REPORT_FILE,
+};
 use ledger::genesis::Genesis;
 use node::config::{ConfigError, NodeDir, read_genesis};
 use std::{
@@ -36,6 +39,8 @@ use std::{
 
 /// The staging folder in a testnet's folder.
 const STAGING: &str = ".new";
+/// Where a migration keeps the original files.
+pub const ORIGINALS: &str = "protocol-2";
 /// The folder in which commands take turns to send.
 const SENDING: &str = "sending";
 /// The shortest prefix of an address that a user may type instead of the address.
@@ -166,7 +171,7 @@ impl Testnet {
             if !is_testnet_entry(&path)
                 || matches!(
                     name.as_str(),
-                    "launcher.lock" | "keys" | STAGING | saved::SAVED
+                    "launcher.lock" | "keys" | STAGING | ORIGINALS | saved::SAVED
                 )
             {
                 continue;
@@ -204,7 +209,9 @@ impl Testnet {
 fn is_node(path: &Path) -> bool {
     let dir = NodeDir::new(path);
     // A client key may be named `key`.
-    let is_keys = path.file_name().is_some_and(|name| name == "keys");
+    let is_keys = path
+        .file_name()
+        .is_some_and(|name| name == "keys" || name == ORIGINALS);
     let has_key = || matches!(dir.key(), Ok(_) | Err(ConfigError::KeyExposed { .. }));
     !is_keys && path.is_dir() && (dir.config_file().is_file() || has_key())
 }
@@ -219,10 +226,14 @@ fn is_testnet_entry(path: &Path) -> bool {
         return false;
     }
     if path.is_dir() {
-        return matches!(name, "keys" | SENDING | STAGING | saved::SAVED) || is_node(path);
+        return matches!(name, "keys" | SENDING | STAGING | ORIGINALS | saved::SAVED)
+            || is_node(path);
     }
     // `genesis.json.new` is left by a crash while the genesis is written.
-    matches!(name, "genesis.json" | "genesis.json.new" | "launcher.lock")
+    matches!(
+        name,
+        "genesis.json" | "genesis.json.new" | "launcher.lock" | REPORT_FILE
+    )
 }
 
 /// A sort key that orders numbers at the end of names by their value.

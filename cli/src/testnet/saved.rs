@@ -49,12 +49,15 @@ pub struct SavedTestnet {
 }
 
 /// The files and folders that belong to a copy.
-fn data(dir: &NodeDir) -> [PathBuf; 9] {
+fn data(dir: &NodeDir) -> [PathBuf; 12] {
     [
         dir.ledger(),
         dir.wal(),
         dir.accepted(),
         dir.approvals(),
+        dir.pictured(),
+        dir.past(),
+        dir.first_state(),
         dir.index(),
         dir.history(),
         dir.snapshots(),

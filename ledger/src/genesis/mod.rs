@@ -207,7 +207,7 @@ pub enum GenesisError {
     #[error("not a valid genesis: {0}")]
     Malformed(String),
     #[error(
-        "the genesis is for {}", UnsupportedProtocol(*.0)
+        "the genesis is for {}", unsupported_text(*.0)
     )]
     Version(u32),
     #[error("the parameter {name} is {value}, allowed are {min} to {max}")]
@@ -244,6 +244,15 @@ pub enum GenesisError {
     Supply,
     #[error(transparent)]
     Validators(#[from] ValidatorSetError),
+}
+
+fn unsupported_text(version: u32) -> String {
+    match version {
+        protocol::LEGACY => format!(
+            "protocol version {version}: stop its nodes, and convert the folder with `tintype migrate`"
+        ),
+        _ => UnsupportedProtocol(version).to_string(),
+    }
 }
 
 impl Genesis {

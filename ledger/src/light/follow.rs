@@ -35,6 +35,14 @@ pub struct Clock {
     pub trusting_period_ms: u64,
 }
 
+impl Clock {
+    /// Accepts headers of any time.
+    pub const TIMELESS: Self = Self {
+        now: TimestampMs(u64::MAX),
+        trusting_period_ms: u64::MAX,
+    };
+}
+
 /// The result of [`follow`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FollowReport {
@@ -138,6 +146,6 @@ pub fn follow<E>(
 }
 
 /// A height between two heights that are not neighbours. (Verifying a neighbour never fails with `TooFar`.)
-const fn half_way(trusted: Height, too_far: Height) -> Height {
+pub(super) const fn half_way(trusted: Height, too_far: Height) -> Height {
     Height(trusted.0 + (too_far.0 - trusted.0) / 2)
 }

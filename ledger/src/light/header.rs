@@ -17,7 +17,7 @@ use crate::{
     block::CertifiedHeader,
     certificate::CertificateError,
     hash::{BlockHash, ChainId, ValidatorSetHash},
-    protocol::{Rules, UnsupportedProtocol},
+    protocol::{LEGACY, Rules, UnsupportedProtocol},
     units::{Height, Power, TimestampMs},
     validators::ValidatorSet,
 };
@@ -103,7 +103,7 @@ pub fn verify_alone(
             expected: *chain,
         });
     }
-    if Rules::of(header.protocol_version).is_err() {
+    if Rules::of(header.protocol_version).is_err() && header.protocol_version != LEGACY {
         return Err(LightError::OtherProtocol(header.protocol_version));
     }
     if header.height == Height::GENESIS {

@@ -10,6 +10,7 @@
 //!   hash comes from a trusted source.
 //! - [`LightBlock`]: an unverified header with its certificate and its validators. [`TrustedHeader::verify`] verifies it.
 //! - [`follow`]: verifies a header far ahead with as few headers in between as possible. A closure fetches them.
+//! - [`TrustRoot`]: verifies any header, also one before the trusted block or of a predecessor.
 //! - [`VerifiedState`]: the verified root of a state. Together with proofs it gives [`Verified`] answers.
 //!
 //! Everything here is a function of its arguments: nothing is fetched, and no clock is read. It does not need the feature `store` of
@@ -26,6 +27,7 @@
 
 mod answer;
 mod checkpoint;
+mod client;
 mod deprecated;
 mod follow;
 mod header;
@@ -39,6 +41,7 @@ pub use answer::{
     AnswerError, PROOF_BYTES_MAX, RecordsPage, Verified, VerifiedState, read_records, records_range,
 };
 pub use checkpoint::{Checkpoint, ParseCheckpointError};
+pub use client::{HeaderPath, TrustRoot};
 #[allow(deprecated, reason = "the warning is for those who use these names")]
 pub use deprecated::{Followed, Trusted};
 pub use follow::{

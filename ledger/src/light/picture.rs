@@ -1,6 +1,8 @@
 //! A picture that can be verified offline, with the waiting transactions themselves.
 
-use super::{AnswerError, LightBlock, LightError, TrustedHeader};
+use super::{
+    AnswerError, Clock, HeaderPath, LightBlock, LightError, TrustRoot, TrustedHeader, VerifiedState,
+};
 use crate::{
     codec,
     hash::{Address, TxId},
@@ -76,6 +78,15 @@ impl PictureRecord {
 
     /// Verifies the picture of the trusted header's height.
     pub fn verify(self, trusted: &TrustedHeader) -> Result<VerifiedPicture, PictureError> {
+        self.verify_along(trusted, &HeaderPath::new())
+    }
+
+    /// Like [`Self::verify`], with the headers that lead to its block if the validators changed.
+    pub fn verify_along(
+        self,
+        trusted: &TrustedHeader,
+        path: &HeaderPath,
+    ) -> Result<VerifiedPicture, PictureError> {
         let Self {
             block,
             proof,
@@ -88,7 +99,12 @@ impl PictureRecord {
             return Err(PictureError::Height { found, expected });
         }
         let chain = block.header.chain;
-        let state = trusted.verify(block)?.state();
+        let root = TrustRoot::Header(trusted.clone());
+        let state = match root.verify(&block, &Clock::TIMELESS, path, |_| Err(())) {
+            Ok(_) => VerifiedState::block(block.checkpoint(), &block.header),
+            // The direct step says what is wrong.
+            Err(_) => trusted.verify(block)?.state(),
+        };
         let state = state.ok_or(PictureError::NotCertified)?;
         let pictures = state.entry::<Pictures>(&(), &proof)?.into_value();
         if !pictures.is_some_and(|pictures| pictures.contains(&picture)) {

@@ -42,11 +42,19 @@ impl LightBlock {
         }
     }
 
+    /// The height and the hash that the header claims.
+    pub fn checkpoint(&self) -> Checkpoint {
+        Checkpoint {
+            height: self.header.height,
+            hash: self.header.hash(),
+        }
+    }
+
     pub fn decode(bytes: &[u8]) -> Result<Self, CodecError> {
         codec::decode(bytes, LIGHT_BLOCK_BYTES_MAX)
     }
 
-    fn certified(&self) -> CertifiedHeader {
+    pub fn certified(&self) -> CertifiedHeader {
         CertifiedHeader {
             header: self.header.clone(),
             certificate: self.certificate.clone(),
@@ -84,6 +92,20 @@ impl TrustedHeader {
             base: genesis.base_height(),
             validators,
         })
+    }
+
+    /// Trusts the first validators of a chain, whatever the time and the protocol of its genesis.
+    pub fn first_validators(chain: ChainId, validators: ValidatorSet, base: Height) -> Self {
+        Self {
+            chain,
+            height: Height::GENESIS,
+            hash: BlockHash::default(),
+            time: TimestampMs(0),
+            root: None,
+            next: validators.hash(),
+            base,
+            validators,
+        }
     }
 
     /// Trusts a block whose height and hash come from a trusted source. The hash covers the header and its validators. The

@@ -50,6 +50,15 @@ impl From<&TxId> for TxIdPrefix {
     }
 }
 
+impl TxIdPrefix {
+    /// The lowest id with this prefix. A request for it means any id with the prefix.
+    pub fn padded(&self) -> TxId {
+        let mut id = [0; 32];
+        id[..16].copy_from_slice(&self.0);
+        TxId(id)
+    }
+}
+
 /// One page of a node's report: transactions that waited with it after the block at `height`, and that were accepted before that
 /// block. All lists are sorted.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -94,7 +103,12 @@ impl WaitingReport {
     }
 
     /// The bytes of an encoded page and its transaction, without the lists' items.
-    const HEAD_BYTES: usize = 512;
+    const HEAD_BYTES: usize = 256;
+
+    /// How many full ids fit on a page of this size.
+    pub const fn ids_per_page(page_bytes: u64) -> u64 {
+        page_bytes.saturating_sub(Self::HEAD_BYTES as u64) / 32
+    }
 }
 
 /// Removes and returns as many items from the start of a list as fit into `room`.

@@ -7,6 +7,7 @@
 pub mod entries;
 mod execute;
 mod generated;
+pub mod legacy;
 pub mod places;
 mod read;
 mod subjects;

@@ -24,8 +24,10 @@ impl PlaceFinder {
             return None;
         }
         let Some(space) = space_of_record(encoded) else {
-            let key: Key = codec::decode(encoded, KEY_BYTES_MAX).ok()?;
-            return Some(key.place());
+            let key = codec::decode::<Key>(encoded, KEY_BYTES_MAX).ok();
+            return key
+                .map(|key| key.place())
+                .or_else(|| super::legacy::place_of_old_key(encoded));
         };
         if let Some((last, subtree)) = &self.space
             && last == space.as_bytes()

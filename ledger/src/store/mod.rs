@@ -22,6 +22,7 @@
 pub mod disk;
 pub mod error;
 mod format;
+pub mod frames;
 pub mod index;
 pub mod log;
 pub mod prepend;

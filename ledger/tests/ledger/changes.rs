@@ -134,3 +134,18 @@ fn the_open_changes_of_a_validator_are_limited() {
     let gone = OPEN_CHANGES_MAX as u64 - 1;
     assert_eq!(later.tree().totals().entries, entries - gone);
 }
+
+#[test]
+fn from_protocol_6_on_no_picture_waits_for_a_removed_validator() {
+    for (protocol_version, expected) in [(5, 4), (6, 3)] {
+        let mut genesis = genesis();
+        (
+            genesis.protocol_version,
+            genesis.parameters.snapshot_interval,
+        ) = (protocol_version, 1);
+        let removal = validator(key(4).public_key(), 0);
+        let (state, _) = approve(&State::genesis(&genesis).unwrap(), &[1, 2, 3], &removal);
+        let (state, _) = next_block(&state, &[]);
+        assert_eq!(state.pictures().unwrap().newest.reports.len(), expected);
+    }
+}

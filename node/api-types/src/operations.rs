@@ -1,11 +1,11 @@
 //! What transactions do, as JSON.
 
 use ledger::{
-    codec,
     genesis::Parameters,
     hash::{Address, TxId},
     keys::PublicKey,
-    state::Code,
+    protocol,
+    state::{Code, legacy},
     transaction::{self, Proposal, SignedTransaction},
     units::{Amount, Height, Nonce, Power, TimestampMs, Version},
 };
@@ -244,27 +244,42 @@ pub struct TransactionContent {
 
 impl From<&SignedTransaction> for TransactionContent {
     fn from(signed: &SignedTransaction) -> Self {
+        Self::in_protocol(protocol::NEWEST, signed)
+    }
+}
+
+impl TransactionContent {
+    /// The content of a transaction in a block of this protocol version.
+    pub fn in_protocol(version: u32, signed: &SignedTransaction) -> Self {
         let transaction = &signed.transaction;
         Self {
             sender: transaction.sender.address(),
             nonce: transaction.nonce,
             operations: transaction.operations.iter().map(Operation::from).collect(),
-            transaction: hex::encode(codec::encode(signed)),
+            transaction: hex::encode(legacy::encode_transaction(version, signed)),
         }
     }
-}
 
-impl TransactionContent {
     /// The transaction itself. `None` if it cannot be decoded.
     pub fn signed(&self) -> Option<SignedTransaction> {
         let bytes = hex::decode(&self.transaction).ok()?;
-        Some(SignedTransaction::decode(&bytes).ok()?.claim().clone())
+        match SignedTransaction::decode(&bytes) {
+            Ok(signed) => Some(signed.claim().clone()),
+            Err(_) => legacy::decode_transaction(&bytes).ok(),
+        }
     }
 
     /// Whether this is the content of the transaction with this id.
     pub fn belongs_to(&self, id: &TxId) -> bool {
         let signed = self.signed();
-        signed.is_some_and(|signed| signed.id() == *id && Self::from(&signed) == *self)
+        signed.is_some_and(|signed| {
+            [protocol::NEWEST, protocol::LEGACY]
+                .into_iter()
+                .any(|version| {
+                    legacy::transaction_id(version, &signed) == *id
+                        && Self::in_protocol(version, &signed) == *self
+                })
+        })
     }
 }
 

@@ -49,3 +49,7 @@ pub const PICTURE_TRANSACTIONS: &str = "/v1/pictures/{height}/transactions";
 pub const STATE_PARTS: &str = "/v1/states/{height}/parts";
 /// The entries in a range of places, in the state of a height.
 pub const STATE_ENTRIES: &str = "/v1/states/{height}/entries";
+/// The transactions that a node keeps for a picture, encoded, a page at a time.
+pub const PICTURE_BODIES: &str = "/v1/pictures/{height}/bodies";
+/// Encoded blocks from a height on.
+pub const LOG: &str = "/v1/log/{height}";

@@ -4,11 +4,12 @@ use super::{
     Api,
     error::{ApiError, ApiResult},
     extract::{self, DetailsQuery, HASH_DIGITS, NoQuery, Path, Query},
-    types::{self, TransactionDetail},
+    past,
+    types::{self, TransactionContent, TransactionDetail},
 };
 use crate::handle::{BlockName, ReadError};
 use axum::{Json, extract::State};
-use ledger::{block::CommittedBlock, transaction::SignedTransaction, units::Height};
+use ledger::{block::CommittedBlock, state::legacy::transaction_id, units::Height};
 
 #[utoipa::path(get, path = types::paths::BLOCK, tag = "chain", summary = "Show a block",
     params(("name" = String, Path, description = "A height, 8 or more hex digits of a hash, or `latest`", pattern = "^([0-9]+|latest|[0-9a-fA-F]{8,64})$"), DetailsQuery),
@@ -22,7 +23,7 @@ pub(super) async fn block(
     Query(DetailsQuery { details }): Query<DetailsQuery>,
 ) -> ApiResult<types::Block> {
     api.read(move |node| {
-        let committed = named(&name, |name| node.block(name))?;
+        let committed = named(&name, |name| past::block(node, name))?;
         let details = details.then(|| all_details(&committed).collect());
         let CommittedBlock {
             block,
@@ -41,7 +42,7 @@ pub(super) async fn block(
             transactions: block
                 .transactions
                 .iter()
-                .map(SignedTransaction::id)
+                .map(|signed| transaction_id(header.protocol_version, signed))
                 .collect(),
             outcomes: Some(outcomes.iter().map(|outcome| outcome.code).collect()),
             transactions_detail: details,
@@ -64,12 +65,12 @@ pub(super) fn detail(block: &CommittedBlock, index: u32) -> Option<TransactionDe
     let signed = block.block.transactions.get(at)?;
     let header = &block.block.header;
     Some(TransactionDetail {
-        id: signed.id(),
+        id: transaction_id(header.protocol_version, signed),
         height: header.height,
         index,
         time: header.time,
         outcome: block.outcomes.get(at)?.code,
-        content: signed.into(),
+        content: TransactionContent::in_protocol(header.protocol_version, signed),
     })
 }
 

@@ -91,6 +91,19 @@ pub(super) struct HistoryQuery {
     /// Most transactions on the page, by default 20.
     #[param(minimum = 1, maximum = 100)]
     pub limit: Option<u64>,
+    /// On a restored chain, continue with the carried transactions and the predecessor's blocks.
+    #[serde(default)]
+    pub past: bool,
+}
+
+/// Which transactions of a picture to send.
+#[derive(Clone, Copy, Debug, Default, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(super) struct BodiesQuery {
+    /// Only transactions with a higher id: the last one of the previous page.
+    #[param(value_type = Option<String>, pattern = "^[0-9a-f]{64}$")]
+    pub after: Option<ledger::hash::TxId>,
 }
 
 /// Which pending transactions to list.

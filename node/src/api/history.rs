@@ -5,6 +5,7 @@ use super::{
     blocks::detail,
     error::{ApiError, ApiResult},
     extract::{self, HistoryQuery, Path, Query, shortened},
+    past,
     query::{record_key, space_name},
     types::{self, TransactionDetail},
 };
@@ -75,7 +76,17 @@ async fn history(api: &Api, subject: Key, page: HistoryQuery) -> ApiResult<types
     let before = page.before.as_deref().map(parse_position).transpose()?;
     api.read(move |node| {
         let limit = usize::try_from(limit).unwrap_or(usize::MAX);
-        let page = node.history(&subject, before, limit)?;
+        let wants_past = page.past;
+        let mut page = node.history(&subject, before, limit)?;
+        if wants_past {
+            past::extend_history(
+                node,
+                &mut page,
+                &subject,
+                before.unwrap_or(Position::LAST),
+                limit,
+            )?;
+        }
         Ok(Json(types::History {
             transactions: details(node, &page.positions)?,
             next: page.next.map(|at| format!("{}-{}", at.height, at.index)),
@@ -107,7 +118,7 @@ fn details(node: &dyn Backend, positions: &[Position]) -> Result<Vec<Transaction
         let Some(first) = of_block.first() else {
             continue;
         };
-        let block = node.block(&BlockName::Height(first.height))?;
+        let block = past::block(node, &BlockName::Height(first.height))?;
         details.extend(of_block.iter().filter_map(|at| detail(&block, at.index)));
     }
     Ok(details)

@@ -19,6 +19,7 @@
 mod blocks;
 mod body;
 mod codes;
+mod encoded;
 mod error;
 mod events;
 mod explorer;
@@ -28,6 +29,7 @@ mod history;
 mod lists;
 mod node;
 mod origins;
+mod past;
 mod pending;
 mod picture_bodies;
 mod pictures;

@@ -35,11 +35,13 @@ pub(super) async fn find(
     height: Height,
 ) -> Result<Vec<SignedTransaction>, ApiError> {
     let prepare = move |node: &dyn Backend| {
-        let search = BodySearch {
+        let mut search = BodySearch {
             ids: waiting(&parts),
             prefixes: listed_by_prefix(&parts),
             found: Vec::new(),
         };
+        let kept = node.pictured(height, TxId::default());
+        search.keep_listed(kept.iter().map(|t| t.signed().clone()).collect());
         let mut pending = node.pending_ids();
         pending.retain(|id| search.prefixes.contains(&id.into()));
         pending.extend(&search.ids);

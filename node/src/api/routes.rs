@@ -1,8 +1,8 @@
 //! The routes of the API, and the OpenAPI document that describes them.
 
 use super::{
-    Api, blocks, error::ApiError, events, explorer, guard, history, lists, node, pending, pictures,
-    query, records, snapshots, states, transactions, types, upgrade,
+    Api, blocks, encoded, error::ApiError, events, explorer, guard, history, lists, node, pending,
+    pictures, query, records, snapshots, states, transactions, types, upgrade,
 };
 use axum::{
     Extension, Router,
@@ -105,6 +105,8 @@ pub(super) fn router(api: Api) -> Router {
         .routes(routes!(pictures::list))
         .routes(routes!(pictures::show))
         .routes(routes!(pictures::transactions))
+        .routes(routes!(encoded::bodies))
+        .routes(routes!(encoded::blocks))
         .routes(routes!(snapshots::chunk))
         .routes(routes!(pending::list))
         .routes(routes!(states::parts))

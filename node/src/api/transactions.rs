@@ -8,6 +8,7 @@ use super::{
     codes::{self, ErrorCode},
     error::{ApiError, ApiResult},
     extract::{self, HASH_DIGITS, Path, Query, SubmitQuery, WaitQuery},
+    past,
     slots::Client,
     types::{self, TransactionAnswer, TransactionContent, TransactionStatusKind},
 };
@@ -239,6 +240,9 @@ pub(super) async fn lookup(
         ));
     }
     let name = extract::hex_prefix(&name)?;
+    if let Some(answer) = in_past(&api, &name).await? {
+        return Ok(Json(answer));
+    }
     let id: TxId = if name.len() == HASH_DIGITS {
         let wrong = |_| ApiError::bad_request("invalid transaction id", "give 64 hex digits");
         name.parse().map_err(wrong)?
@@ -290,6 +294,35 @@ pub(super) async fn lookup(
     Ok(Json(answer))
 }
 
+/// The answer for a transaction from before a restore.
+async fn in_past(api: &Api, digits: &str) -> Result<Option<TransactionAnswer>, ApiError> {
+    if api.node.past().is_none() {
+        return Ok(None);
+    }
+    let digits = digits.to_owned();
+    let found = api.read(
+        move |node| match digits.parse().map(|id| node.transaction(&id)) {
+            Ok(TransactionStatus::Pending | TransactionStatus::Committed(_)) => Ok(None),
+            _ => Ok(past::transaction(node, &digits)?),
+        },
+    );
+    Ok(found.await?.and_then(|(committed, index)| {
+        let (header, detail) = (&committed.block.header, blocks::detail(&committed, index)?);
+        let outcome = *committed.outcomes.get(index as usize)?;
+        let inclusion = Inclusion {
+            height: header.height,
+            block: header.hash(),
+            state_root: header.state_root,
+            index,
+            outcome,
+        };
+        Some(TransactionAnswer {
+            content: Some(detail.content),
+            ..in_block(detail.id, &inclusion)
+        })
+    }))
+}
+
 /// Says how a transaction ended. The amount that its sender lacked is only in its block.
 async fn message(api: &Api, client: &Client, committed: &Inclusion) -> String {
     let Inclusion {
@@ -336,7 +369,7 @@ async fn unknown(api: &Api, message: &str) -> ApiError {
         Err(error) => return error,
     };
     let first = status.earliest_block.unwrap_or(status.height.next());
-    // Such a chain begins with a snapshot of the next height, whose block has no transactions. The nodes have the blocks after it.
+    // Such a chain begins with a snapshot of the next height. The nodes have the blocks after it.
     if let Some(before) = &api.node.genesis().continues
         && first <= before.height.after(2)
     {
@@ -345,7 +378,7 @@ async fn unknown(api: &Api, message: &str) -> ApiError {
                 "{message}: this chain continues another one after height {}",
                 before.height
             ),
-            "check the id; if the transaction is older, ask a node of the other chain, or see the report of `tintype restore`",
+            "check the id; if the transaction is older, ask a node of the other chain, or see restore.json, the report of `tintype restore`",
         );
     }
     if first.0 <= 1 {

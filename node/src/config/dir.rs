@@ -57,6 +57,21 @@ impl NodeDir {
         self.0.join("approvals.json")
     }
 
+    /// Transactions that pictures list, and that are in no block.
+    pub fn pictured(&self) -> PathBuf {
+        self.0.join("pictured")
+    }
+
+    /// The first block of a restored chain, and the blocks of its predecessors.
+    pub fn past(&self) -> PathBuf {
+        self.0.join("past")
+    }
+
+    /// The first state of a restored chain, until a quorum has signed its block.
+    pub fn first_state(&self) -> PathBuf {
+        self.0.join("first-state")
+    }
+
     /// The index of the block log. It can be rebuilt.
     pub fn index(&self) -> PathBuf {
         self.0.join("index")

@@ -6,14 +6,15 @@ use crate::replica::{
     consensus::{Action, ConsensusError},
     inputs::peer_blocks,
     io::{Committed, Effect, Now, StepContext, Timer},
-    mempool::{REPORTS_BLOCK_SHARE, Source},
+    mempool::{Source, page_bytes},
     message::{Message, WalRecord},
+    startup::{self, Startup},
     waiting::HeightPhase,
 };
 use ledger::{
     block::{CertifiedHeader, CommittedBlock},
     certificate::{Certificate, Vote, VoteKind},
-    picture::pages_max,
+    picture::{Pictures, pages_max},
     transaction::{Operation, Transaction},
     units::{Height, Nonce, Round},
     untrusted::Untrusted,
@@ -63,11 +64,12 @@ impl Replica {
             let early = self.early.get(&height);
             let work = !self.mempool.has_nothing_ready() && !self.is_before_genesis(step.now)
                 || early.is_some_and(|early| early.has_begun_elsewhere(set))
-                || self.block_sync.has_block(height);
+                || self.block_sync.has_block(height)
+                || self.startup.as_ref().is_some_and(|startup| startup.is_due);
             if work {
                 self.begin_height(step)?;
             }
-            return Ok(work);
+            return Ok(self.phase != HeightPhase::Pausing);
         }
         self.feed_synced(step)
     }
@@ -89,13 +91,53 @@ impl Replica {
         true
     }
 
+    /// Continues the height at which this node stopped, as soon as it may.
+    pub(crate) fn begin_first_height(
+        &mut self,
+        wal: Vec<WalRecord>,
+        step: &mut StepContext<'_>,
+    ) -> Result<(), ConsensusError> {
+        let is_due = !wal.is_empty() || !self.wait_for_genesis(step.now);
+        if self.config.asks_peers_first {
+            let startup = self.startup.insert(Startup::default());
+            (startup.wal, startup.is_due) = (wal, is_due);
+            self.phase = HeightPhase::Pausing;
+            self.emit(Effect::SetTimer(Timer::Startup, startup::TICK));
+        } else if is_due {
+            self.start_consensus(&wal, false, step)?;
+        }
+        Ok(())
+    }
+
+    /// Begins the next height, unless this validator still waits to hear from its peers.
     pub(crate) fn begin_height(
         &mut self,
         step: &mut StepContext<'_>,
     ) -> Result<(), ConsensusError> {
+        let (height, is_voting, is_decided) = (
+            self.next_height(),
+            self.is_voting(),
+            self.is_decided_elsewhere(),
+        );
+        let mut wal = Vec::new();
+        if let Some(startup) = &mut self.startup {
+            let voters = self.state.next_validators();
+            startup.is_due = is_voting
+                && !is_decided
+                && startup.must_wait(height, self.decided, voters, &self.address);
+            if startup.is_due {
+                return Ok(());
+            }
+            wal = std::mem::take(&mut startup.wal);
+        }
+        match is_decided {
+            // The records matter only if the node continues to vote.
+            true => wal.clear(),
+            false => self.startup = None,
+        }
         self.phase = HeightPhase::UnderWay;
         self.proposers.begin_height(step.now.unix);
-        self.start_consensus(&[], step)?;
+        self.start_consensus(&wal, is_decided, step)?;
         let early = self.early.remove(&self.next_height()).unwrap_or_default();
         for message in early.into_messages() {
             self.receive_current(message, step)?;
@@ -103,12 +145,14 @@ impl Replica {
         Ok(())
     }
 
-    pub(crate) fn start_consensus(
+    fn start_consensus(
         &mut self,
         wal: &[WalRecord],
+        is_decided: bool,
         step: &mut StepContext<'_>,
     ) -> Result<(), ConsensusError> {
         let height = self.next_height();
+        self.recover_candidates(wal);
         let starts_at = self.voting.try_start(
             self.state.height(),
             self.state.next_validators(),
@@ -118,7 +162,7 @@ impl Replica {
             // Make this durable before the first signature. Otherwise the node would not know what it has signed after a crash.
             step.journal.allow_voting_from(from)?;
         }
-        let votes = self.voting.may_vote(height);
+        let votes = self.voting.may_vote(height) && !is_decided;
         let set = self.state.next_validators().clone();
         self.emit(Effect::SetTimer(
             Timer::BlockSync(height),
@@ -220,13 +264,19 @@ impl Replica {
             .committed(self.state.height(), certificate.block);
         self.mempool
             .remove_committed(&block.transactions, &self.state);
+        let sets = self.state.validators();
+        self.was_removed = sets.next.get(&self.address).is_none()
+            && (self.was_removed || sets.current.get(&self.address).is_some());
+        let mut waiting = Vec::new();
         if self.state.is_at_snapshot_height() {
+            waiting = self.mempool.pictured(self.state.height());
             self.report_waiting_transactions();
         }
         self.emit(Effect::Committed(Arc::new(Committed {
             block,
             certificate,
             executed,
+            waiting,
         })));
         self.report_mempool();
         Ok(())
@@ -240,12 +290,22 @@ impl Replica {
             return;
         }
         let height = self.state.height();
-        let parameters = self.state.parameters();
-        // Reports get only a part of a block.
-        let page_bytes = parameters
-            .transaction_bytes_max
-            .min(parameters.block_bytes_max / REPORTS_BLOCK_SHARE);
+        let page_bytes = page_bytes(self.state.parameters());
         let report = self.mempool.report(height);
+        // A report would make later pictures wait for a node that is about to be shut down.
+        let is_expected = |pictures: Pictures| {
+            pictures
+                .newest
+                .reports
+                .iter()
+                .any(|r| r.node == self.address)
+        };
+        if self.was_removed
+            && report.from_clients.is_empty()
+            && !self.state.pictures().is_some_and(is_expected)
+        {
+            return;
+        }
         let pages = report.into_pages(usize::try_from(page_bytes).unwrap_or(usize::MAX));
         let mut published = Vec::new();
         for page in pages.into_iter().take(pages_max(is_validator)) {

@@ -40,6 +40,8 @@ pub struct Config {
     pub genesis_time: TimestampMs,
     /// The highest protocol version whose blocks this replica executes.
     pub protocol_max: u32,
+    /// Whether a validator waits to hear how far its peers are before it signs anything.
+    pub asks_peers_first: bool,
     pub timeouts: Timeouts,
     /// How long an idle chain pauses between two blocks.
     pub idle: Duration,
@@ -81,6 +83,8 @@ pub enum Timer {
     BlockTimeReached(BlockHash),
     /// Gossips transactions again that clients gave this node and that are in no block yet, since the gossip may have been lost.
     Regossip,
+    /// Counts how long a starting validator has waited for its peers.
+    Startup,
 }
 
 /// An input of a replica.
@@ -197,4 +201,6 @@ pub struct Committed {
     pub certificate: Certificate,
     /// The state after the block, and the outcome of each transaction.
     pub executed: ExecutedBlock,
+    /// At a snapshot height, the transactions that wait here after the block.
+    pub waiting: Vec<VerifiedTransaction>,
 }

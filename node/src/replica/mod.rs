@@ -39,6 +39,7 @@ mod recent_votes;
 mod refusal;
 pub mod signature_cache;
 pub mod signer;
+mod startup;
 #[cfg(test)]
 mod tests;
 mod validation;
@@ -70,6 +71,7 @@ use mempool::{Mark, Mempool, Source};
 use message::SignedProposal;
 use proposers::Proposers;
 use recent_votes::RecentVotes;
+use startup::Startup;
 use std::collections::BTreeMap;
 use waiting::HeightPhase;
 
@@ -86,6 +88,12 @@ pub struct Replica {
     gossiped_before: Mark,
     block_sync: BlockSync,
     voting: VotingStart,
+    /// `None` once this node has begun a height that was not known to be decided.
+    startup: Option<Startup>,
+    /// The highest block that a peer has proven to be final.
+    decided: Height,
+    /// Whether this node was removed from the validators since its start.
+    was_removed: bool,
     phase: HeightPhase,
     /// Whether this node disagrees with the chain, or lacks its rules. Then it does not continue.
     halted: bool,
@@ -130,10 +138,14 @@ impl Replica {
             consensus,
             head,
             candidates: Candidates::default(),
-            mempool: Mempool::new(config.mempool, state.last_snapshot_height()),
+            mempool: Mempool::new(config.mempool, state.last_snapshot_height())
+                .reported_by(config.key.address()),
             gossiped_before: Mark::default(),
             block_sync: BlockSync::default(),
             voting,
+            startup: None,
+            decided: Height::GENESIS,
+            was_removed: false,
             phase: HeightPhase::UnderWay,
             halted: false,
             upgrade_approvals: ApprovalPool::default(),
@@ -147,13 +159,10 @@ impl Replica {
         };
         let step = &mut StepContext { now, journal };
         replica.voting.begin(replica.state.height());
-        replica.recover_candidates(&wal);
         replica.emit(Effect::SetTimer(Timer::Regossip, REGOSSIP_EVERY));
         // Before any block: a report of waiting transactions must contain them.
         replica.restore_transactions(restored);
-        if !wal.is_empty() || !replica.wait_for_genesis(now) {
-            replica.start_consensus(&wal, step)?;
-        }
+        replica.begin_first_height(wal, step)?;
         replica.run_consensus(step)?;
         let effects = replica.take_effects();
         Ok((replica, effects))

@@ -5,7 +5,7 @@ use super::{
     health::Health,
     metrics::{self, NodeFigures},
     sync::SyncContext,
-    transactions::TransactionTracker,
+    transactions::{TransactionTracker, pictured::PicturedBodies},
     upgrades::Upgrades,
 };
 use crate::{
@@ -13,6 +13,7 @@ use crate::{
         Backend, Backfill, BlockName, BoxFuture, ChartSample, Event, HistoryPage, Position,
         ReadError, Refusal, Snapshot, Status, TransactionStatus, Upgrade,
     },
+    past::Past,
     replica::Answers,
 };
 use ::snapshot::chunk::ChunkId;
@@ -45,6 +46,8 @@ pub struct FullNode {
     pub events: broadcast::Sender<Event>,
     pub charts: Arc<Charts>,
     pub upgrades: Arc<Upgrades>,
+    pub past: Option<Arc<Past>>,
+    pub pictured: Arc<PicturedBodies>,
     /// Whether this node fetches the blocks from before its history.
     pub backfills: bool,
 }
@@ -283,6 +286,14 @@ impl Backend for FullNode {
             true => TransactionStatus::Pending,
             false => self.transactions.status(id),
         }
+    }
+
+    fn past(&self) -> Option<&Past> {
+        self.past.as_deref()
+    }
+
+    fn pictured(&self, height: Height, after: TxId) -> Vec<VerifiedTransaction> {
+        self.pictured.of_picture(height, after)
     }
 
     fn pending_ids(&self) -> Vec<TxId> {

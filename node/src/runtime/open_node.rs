@@ -12,15 +12,16 @@ use super::{
     },
     snapshots::SnapshotService,
     sync::{
-        SyncContext, backfill, catch_up,
+        SyncContext, backfill, catch_up, first_block,
         start::{Decision, choose_start},
     },
-    transactions::TransactionTracker,
+    transactions::{TransactionTracker, pictured::PicturedBodies},
     upgrades::Upgrades,
     vote_inclusion::VoteInclusion,
 };
 use crate::{
     config::{Config, NodeDir, SyncMode},
+    past::Past,
     replica::{self, Replica, Start, Timeouts},
 };
 use ledger::{
@@ -60,6 +61,7 @@ pub struct Node {
     key: SecretKey,
     pub owners: Owners,
     pub upgrades: Arc<Upgrades>,
+    pub past: Option<Arc<Past>>,
     journal: DiskJournal,
     requests: Receiver<ReplicaRequest>,
 }
@@ -114,6 +116,7 @@ impl Node {
             replica,
             chain: Arc::new(chain),
             transactions,
+            pictured: Arc::new(PicturedBodies::open(dir.pictured(), &id.chain_id)),
             snapshots,
             alarms: Arc::new(Alarms::new(&id.public_key, &id.genesis, events.clone())),
             evidence: Arc::new(EvidenceFolder::new(&dir.evidence())),
@@ -124,6 +127,7 @@ impl Node {
         let software = config.software.clone();
         let upgrades = Upgrades::new(software, id.chain_id, dir.approvals(), recovered.approvals);
         let node = Self {
+            past: open_past(&dir, &id),
             dir,
             config,
             id: Arc::new(id),
@@ -155,6 +159,12 @@ impl Node {
     ) -> Result<ExitReason, NodeError> {
         // Remove what is left if this node followed only some spaces before.
         self.owners.snapshots.clear_partial()?;
+        if let Some(reason) = self
+            .begin_restored(&folder_state, context, &mut stopping)
+            .await?
+        {
+            return Ok(reason);
+        }
         let decision = choose_start(
             context,
             &self.config,
@@ -207,6 +217,27 @@ impl Node {
         result
     }
 
+    /// Certifies the first block of a restored chain, if that is still to do.
+    async fn begin_restored(
+        &self,
+        folder: &FolderState,
+        context: &SyncContext,
+        stopping: &mut watch::Receiver<bool>,
+    ) -> Result<Option<ExitReason>, NodeError> {
+        let file = self.dir.first_state();
+        let Some(past) = self
+            .past
+            .as_ref()
+            .filter(|_| folder.state.is_none() && file.exists())
+        else {
+            return Ok(None);
+        };
+        tokio::select! {
+            done = first_block::certify(context, past, &file) => Ok(done?.then_some(ExitReason::StartOver)),
+            _ = stopping.wait_for(|stop| *stop) => Ok(Some(ExitReason::Stopped)),
+        }
+    }
+
     /// Shows readers the state that the replica starts from, and adds the transactions that this node accepted before, so that they are in
     /// the mempool before clients can submit new ones.
     fn publish_start(&self, start: &mut Start) {
@@ -238,6 +269,7 @@ impl Node {
             key: self.key.clone(),
             chain: chain_id,
             genesis_time: self.id.genesis.time,
+            asks_peers_first: true,
             protocol_max: self.config.software.chain_protocol,
             timeouts: Timeouts {
                 propose: Duration::from_millis(timing.propose_timeout_ms),
@@ -259,6 +291,18 @@ impl Node {
             .map_err(NodeError::os("cannot start the replica's thread"))?;
         Ok((thread, replica_result))
     }
+}
+
+/// A node can run without the past, so damage to it does not prevent the start.
+fn open_past(dir: &NodeDir, id: &Identity) -> Option<Arc<Past>> {
+    let checked = Past::open(&dir.past()).and_then(|past| match past {
+        Some(past) if past.first_block()?.header.chain != id.chain_id => {
+            Err(std::io::Error::other("it belongs to another chain"))
+        }
+        past => Ok(past),
+    });
+    let log = |error: &_| tracing::error!(%error, "cannot read the folder `past`: copy it from another node");
+    checked.inspect_err(log).ok()?.map(Arc::new)
 }
 
 type ReplicaResult = Result<(), replica::ConsensusError>;

@@ -19,7 +19,7 @@ use crate::{
     config::{Config, NodeDir, RunInfo, TestnetNodes},
     handle::Handle,
 };
-use ledger::{keys::SecretKey, light::Checkpoint, state::State, store::DirLock};
+use ledger::{keys::SecretKey, light::Checkpoint, state::State, store::DirLock, units::Height};
 use p2p::Network;
 use std::{
     net::SocketAddr,
@@ -51,7 +51,7 @@ pub async fn serve(
         folder_threads,
     } = Node::open(recovered, &network)?;
     let owners = &node.owners;
-    let transactions = Arc::clone(&owners.transactions);
+    let (transactions, pictured) = (owners.transactions.clone(), owners.pictured.clone());
     let context = Arc::new(create_sync_context(&node, banned_peers));
     let health = Health::new(&context, &owners.alarms, &owners.vote_inclusion);
     let charts = Arc::new(Charts::open(node.dir.charts()));
@@ -95,6 +95,7 @@ pub async fn serve(
     let _ = tokio::time::timeout(Duration::from_secs(3), api_task).await;
     // Tasks that still run must not write into the file of the next run.
     transactions.close();
+    pictured.save(Height::GENESIS);
     if let Ok(error) = trust_task.await {
         return Err(error);
     }
@@ -197,6 +198,8 @@ fn create_backend(
             events: owners.events.clone(),
             charts: Arc::clone(charts),
             upgrades: Arc::clone(&node.upgrades),
+            past: node.past.clone(),
+            pictured: Arc::clone(&owners.pictured),
             backfills: config.sync.backfill,
         }),
     }
@@ -219,6 +222,7 @@ fn create_peer_service(node: &Node, context: &SyncContext, backend: &Handle) -> 
         chain: Arc::clone(&owners.chain),
         replica: owners.replica.clone(),
         snapshots: Arc::clone(&owners.snapshots),
+        pictured: Arc::clone(&owners.pictured),
         evidence: Arc::clone(&owners.evidence),
         alarms: Arc::clone(&owners.alarms),
         upgrades: Arc::clone(&node.upgrades),

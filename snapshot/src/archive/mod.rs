@@ -2,11 +2,14 @@
 //!
 //! # The format
 //! ```text
-//! "tintype archive\n" 16 ‖ format u8 = 1 or 2 ‖ length u32 ‖ manifest ‖ per chunk, in the manifest's order: length u32 ‖ whole chunk
-//! only in format 2: length u32 ‖ picture: an encoded PictureRecord
+//! "tintype archive\n" 16 ‖ format u8 ‖ length u32 ‖ manifest
+//! only in format 3: a frame with the headers that lead to the manifest and to the picture
+//! per chunk, in the manifest's order: length u32 ‖ whole chunk
+//! only in format 2: length u32 ‖ an encoded PictureRecord
+//! only in format 3: a frame for each Section, up to Section::End
 //! ```
-//! Numbers are big-endian. Nothing follows. There is no checksum: the manifest's hashes cover all chunks, its certificate
-//! covers the manifest, and the picture has its own proof.
+//! Numbers are big-endian. Nothing follows. Only [frames](ledger::store::frames) have a checksum: the manifest's
+//! hashes cover all chunks, and its certificate covers the manifest.
 //!
 //! # Trust
 //! The file is not trusted. [`UnverifiedArchive`] has read only the manifest, and gives access to nothing else until
@@ -29,7 +32,11 @@ pub use read::{Archive, UnverifiedArchive, VerifiedBytes};
 pub use write::ArchiveWriter;
 
 use crate::{chunk::ChunkError, manifest::ManifestError};
-use ledger::{newer::NewerData, state::tree::Prefix};
+use ledger::{
+    block::CommittedBlock, light::PictureRecord, newer::NewerData, state::tree::Prefix,
+    transaction::SignedTransaction, validators::ValidatorSet,
+};
+use serde::{Deserialize, Serialize};
 use std::io;
 
 /// The first bytes of every archive.
@@ -38,7 +45,21 @@ const MAGIC: [u8; 16] = *b"tintype archive\n";
 const FORMAT: u8 = 1;
 /// The format of an archive with a picture of the waiting transactions.
 const FORMAT_WITH_PICTURE: u8 = 2;
+/// The format of an archive with headers and sections.
+const FORMAT_WITH_SECTIONS: u8 = 3;
 const HEAD_BYTES: usize = 16 + 1 + 4;
+
+/// A part of what follows a snapshot. Nothing of it is verified.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Section {
+    End,
+    Picture(Box<PictureRecord>),
+    /// A transaction of the picture that none of the blocks has.
+    Waiting(SignedTransaction),
+    /// The validators of the following blocks.
+    Validators(ValidatorSet),
+    Block(Box<CommittedBlock>),
+}
 
 /// Returned when an archive is invalid, or cannot be read or written.
 #[derive(Debug, thiserror::Error)]
@@ -50,7 +71,7 @@ pub enum ArchiveError {
     NotAnArchive,
     /// The format version is unknown.
     #[error(
-        "the archive has format {0}, but this version of tintype reads only formats {FORMAT} and {FORMAT_WITH_PICTURE}"
+        "the archive has format {0}, but this version of tintype reads only formats {FORMAT} to {FORMAT_WITH_SECTIONS}"
     )]
     Format(u8),
     /// The file ends within its manifest.
@@ -90,6 +111,8 @@ pub enum ArchiveError {
     },
     #[error("the archive's picture of the waiting transactions is truncated or damaged")]
     Picture,
+    #[error("the archive's headers are truncated or damaged")]
+    Headers,
     #[error("the archive has unexpected data after its last chunk, from byte {0}")]
     Trailing(u64),
 }
@@ -99,7 +122,7 @@ impl ArchiveError {
     pub fn newer(&self) -> Option<NewerData> {
         match self {
             Self::Format(found) => {
-                NewerData::version("archive format", *found, FORMAT_WITH_PICTURE)
+                NewerData::version("archive format", *found, FORMAT_WITH_SECTIONS)
             }
             Self::Manifest(ManifestError::Newer(found)) => Some(*found),
             _ => None,

@@ -1,14 +1,17 @@
 //! Reads an archive from start to end.
 
-use super::{ArchiveError, FORMAT, FORMAT_WITH_PICTURE, HEAD_BYTES, MAGIC};
+use super::{
+    ArchiveError, FORMAT, FORMAT_WITH_PICTURE, FORMAT_WITH_SECTIONS, HEAD_BYTES, MAGIC, Section,
+};
 use crate::{
     chunk::{self, VerifiedChunk},
     manifest::{MANIFEST_BYTES_MAX, Manifest, ManifestError, UntrustedManifest},
 };
 use ledger::{
     codec,
-    light::{PICTURE_RECORD_BYTES_MAX, PictureRecord},
+    light::{HeaderPath, PICTURE_RECORD_BYTES_MAX},
     state::tree::Part,
+    store::frames,
 };
 use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
 use std::{
@@ -25,7 +28,8 @@ pub struct UnverifiedArchive<R> {
     manifest: UntrustedManifest,
     file: R,
     offset: u64,
-    has_picture: bool,
+    format: u8,
+    headers: HeaderPath,
 }
 
 /// A verified chunk with its encoded bytes.
@@ -53,7 +57,7 @@ impl<R: Read> UnverifiedArchive<R> {
             let offset = found as u64;
             return Err(ArchiveError::TruncatedManifest { offset });
         }
-        if format != FORMAT && format != FORMAT_WITH_PICTURE {
+        if !(FORMAT..=FORMAT_WITH_SECTIONS).contains(&format) {
             return Err(ArchiveError::Format(format));
         }
         let len = u64::from(u32::from_be_bytes(len));
@@ -62,16 +66,27 @@ impl<R: Read> UnverifiedArchive<R> {
         }
         let mut bytes = Vec::new();
         file.by_ref().take(len).read_to_end(&mut bytes)?;
-        let offset = (HEAD_BYTES + bytes.len()) as u64;
+        let mut offset = (HEAD_BYTES + bytes.len()) as u64;
         if (bytes.len() as u64) < len {
             return Err(ArchiveError::TruncatedManifest { offset });
         }
+        let manifest = UntrustedManifest::decode(&bytes)?;
+        let headers = match format {
+            FORMAT_WITH_SECTIONS => read_frame(&mut file, &mut offset, ArchiveError::Headers)?,
+            _ => HeaderPath::new(),
+        };
         Ok(Self {
-            manifest: UntrustedManifest::decode(&bytes)?,
+            manifest,
             file,
             offset,
-            has_picture: format == FORMAT_WITH_PICTURE,
+            format,
+            headers,
         })
+    }
+
+    /// The headers that lead to the manifest and to the picture. They are not verified.
+    pub const fn headers(&self) -> &HeaderPath {
+        &self.headers
     }
 
     pub const fn manifest_claimed(&self) -> &UntrustedManifest {
@@ -88,12 +103,7 @@ impl<R: Read> UnverifiedArchive<R> {
         verify: impl FnOnce(UntrustedManifest) -> Result<Manifest, ManifestError>,
     ) -> Result<Archive<R>, ArchiveError> {
         let manifest = verify(self.manifest)?;
-        Ok(Archive::new(
-            manifest,
-            self.file,
-            self.offset,
-            self.has_picture,
-        ))
+        Ok(Archive::new(manifest, self.file, self.offset, self.format))
     }
 }
 
@@ -110,9 +120,8 @@ pub struct Archive<R> {
     /// An error that is returned after the chunks in `ready`.
     error: Option<ArchiveError>,
     finished: bool,
-    has_picture: bool,
-    /// The encoded picture with its length, once all chunks were read.
-    picture: Option<Vec<u8>>,
+    /// The format, or [`FORMAT`] once nothing more follows the chunks.
+    format: u8,
 }
 
 /// A chunk that was read and not yet verified.
@@ -124,7 +133,7 @@ struct Unverified {
 }
 
 impl<R: Read> Archive<R> {
-    const fn new(manifest: Manifest, file: R, offset: u64, has_picture: bool) -> Self {
+    const fn new(manifest: Manifest, file: R, offset: u64, format: u8) -> Self {
         Self {
             manifest,
             file,
@@ -133,24 +142,25 @@ impl<R: Read> Archive<R> {
             ready: VecDeque::new(),
             error: None,
             finished: false,
-            has_picture,
-            picture: None,
+            format,
         }
     }
 
-    /// The archive's picture, if it has one and all chunks were read. It is not verified.
+    /// Reads the next section, after all chunks were read.
     ///
     /// # Errors
     /// [`ArchiveError::Picture`]. The chunks are valid all the same.
-    pub fn take_picture(&mut self) -> Result<Option<PictureRecord>, ArchiveError> {
-        let Some(bytes) = self.picture.take() else {
-            return Ok(None);
+    pub fn next_section(&mut self) -> Result<Section, ArchiveError> {
+        let section = match self.format {
+            FORMAT => return Ok(Section::End),
+            FORMAT_WITH_PICTURE => self.read_picture()?,
+            _ => read_frame(&mut self.file, &mut self.offset, ArchiveError::Picture)?,
         };
-        let encoded = bytes.split_first_chunk::<4>().and_then(|(len, rest)| {
-            (u32::from_be_bytes(*len) as usize == rest.len()).then_some(rest)
-        });
-        let picture = encoded.and_then(|e| codec::decode(e, PICTURE_RECORD_BYTES_MAX).ok());
-        picture.map(Some).ok_or(ArchiveError::Picture)
+        if self.format == FORMAT_WITH_PICTURE || section == Section::End {
+            self.format = FORMAT;
+            self.check_end()?;
+        }
+        Ok(section)
     }
 
     pub const fn manifest(&self) -> &Manifest {
@@ -162,9 +172,9 @@ impl<R: Read> Archive<R> {
         self.offset
     }
 
-    /// The manifest, the file, the number of bytes read, and whether a picture follows the chunks.
+    /// The manifest, the file, the number of bytes read, and whether anything follows the chunks.
     pub(super) fn into_parts(self) -> (Manifest, R, u64, bool) {
-        (self.manifest, self.file, self.offset, self.has_picture)
+        (self.manifest, self.file, self.offset, self.format != FORMAT)
     }
 
     /// Reads the next [`BATCH_CHUNKS`] chunks and verifies them in parallel.
@@ -207,26 +217,32 @@ impl<R: Read> Archive<R> {
         }
     }
 
-    /// Reads the rest of the file, which is the picture. Whether it is valid is found out in [`Self::take_picture`].
-    fn read_picture(&mut self) -> Result<(), ArchiveError> {
+    /// Reads the rest of a file of format 2.
+    fn read_picture(&mut self) -> Result<Section, ArchiveError> {
         let mut bytes = Vec::new();
         let max = (4 + PICTURE_RECORD_BYTES_MAX) as u64;
         self.file.by_ref().take(max).read_to_end(&mut bytes)?;
         self.offset += bytes.len() as u64;
-        self.picture = Some(bytes);
-        Ok(())
+        let encoded = bytes.split_first_chunk::<4>().and_then(|(len, rest)| {
+            (u32::from_be_bytes(*len) as usize == rest.len()).then_some(rest)
+        });
+        let picture = encoded.and_then(|e| codec::decode(e, PICTURE_RECORD_BYTES_MAX).ok());
+        picture.map(Section::Picture).ok_or(ArchiveError::Picture)
+    }
+
+    fn check_end(&mut self) -> Result<(), ArchiveError> {
+        match read_up_to(&mut self.file, &mut [0])? {
+            0 => Ok(()),
+            _ => Err(ArchiveError::Trailing(self.offset)),
+        }
     }
 
     /// Reads the next chunk. Returns `None` at the end of the archive.
     fn read_chunk(&mut self) -> Result<Option<Unverified>, ArchiveError> {
         let count = self.manifest.chunks().len();
         let Some(chunk) = self.manifest.chunks().get(self.next).copied() else {
-            if std::mem::take(&mut self.has_picture) {
-                self.read_picture()?;
-            }
-            let mut more = [0];
-            if read_up_to(&mut self.file, &mut more)? > 0 {
-                return Err(ArchiveError::Trailing(self.offset));
+            if self.format == FORMAT {
+                self.check_end()?;
             }
             return Ok(None);
         };
@@ -299,4 +315,19 @@ fn read_up_to(file: &mut impl Read, buffer: &mut [u8]) -> io::Result<usize> {
         }
     }
     Ok(filled)
+}
+
+/// Reads a frame, and adds its size to `offset`.
+fn read_frame<T: serde::de::DeserializeOwned>(
+    file: &mut impl Read,
+    offset: &mut u64,
+    damaged: ArchiveError,
+) -> Result<T, ArchiveError> {
+    let mut counted = file.take(u64::MAX);
+    let read = frames::read(&mut counted);
+    *offset += u64::MAX - counted.limit();
+    read.map_err(|error| match error.kind() {
+        io::ErrorKind::InvalidData => damaged,
+        _ => error.into(),
+    })
 }

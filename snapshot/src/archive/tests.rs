@@ -24,7 +24,7 @@ fn by_genesis(claimed: UntrustedManifest) -> Result<Manifest, ManifestError> {
 fn archive(tree: &Tree) -> (Manifest, Vec<u8>) {
     let certified = certified_by(tree, 7, &keys(1, 4));
     let (manifest, subtrees) = Manifest::of_tree(tree, certified, set(), CUT).unwrap();
-    let mut writer = ArchiveWriter::begin(Vec::new(), &manifest, false).unwrap();
+    let mut writer = ArchiveWriter::begin(Vec::new(), &manifest, None).unwrap();
     for (chunk, subtree) in manifest.chunks().iter().zip(subtrees) {
         let bytes = chunk::encode(&subtree).unwrap();
         let verified = manifest.verify_chunk(chunk, &bytes).unwrap();
@@ -124,7 +124,7 @@ fn it_is_verified_from_validators_or_from_the_hash_of_its_block() {
     let certified = certified_by(&tree, 7, &untrusted);
     let (manifest, _) =
         Manifest::of_tree(&tree, certified, validator_set(&untrusted), CUT).unwrap();
-    let writer = ArchiveWriter::begin(Vec::new(), &manifest, false).unwrap();
+    let writer = ArchiveWriter::begin(Vec::new(), &manifest, None).unwrap();
     let (file, _) = writer.finish().unwrap();
     let open = || UnverifiedArchive::open(&file[..]).unwrap();
     let error = open().verify_by(by_genesis).unwrap_err();

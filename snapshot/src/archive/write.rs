@@ -1,8 +1,8 @@
 //! Writes an archive, chunk by chunk.
 
-use super::{ArchiveError, FORMAT, FORMAT_WITH_PICTURE, MAGIC};
+use super::{ArchiveError, FORMAT, FORMAT_WITH_SECTIONS, MAGIC, Section};
 use crate::{chunk::VerifiedChunk, manifest::Manifest};
-use ledger::{codec, light::PictureRecord};
+use ledger::{light::HeaderPath, store::frames};
 use std::io::{self, Write};
 
 #[derive(Debug)]
@@ -13,17 +13,19 @@ pub struct ArchiveWriter<W> {
 
 impl<W: Write> ArchiveWriter<W> {
     /// Writes the header and the manifest. Then the caller adds each chunk with [`Self::put`], in the manifest's order.
-    /// With `has_picture`, [`Self::put_picture`] must follow.
-    pub fn begin(file: W, manifest: &Manifest, has_picture: bool) -> Result<Self, ArchiveError> {
+    /// With `headers`, sections must follow, up to [`Section::End`].
+    pub fn begin(
+        file: W,
+        manifest: &Manifest,
+        headers: Option<&HeaderPath>,
+    ) -> Result<Self, ArchiveError> {
         let mut writer = Self { file, bytes: 0 };
-        let format = if has_picture {
-            FORMAT_WITH_PICTURE
-        } else {
-            FORMAT
-        };
         writer.write(&MAGIC)?;
-        writer.write(&[format])?;
+        writer.write(&[headers.map_or(FORMAT, |_| FORMAT_WITH_SECTIONS)])?;
         writer.write_with_length(&manifest.encode())?;
+        if let Some(headers) = headers {
+            writer.bytes += frames::write(&mut writer.file, headers)?;
+        }
         Ok(writer)
     }
 
@@ -36,9 +38,10 @@ impl<W: Write> ArchiveWriter<W> {
         Ok(self.write_with_length(bytes)?)
     }
 
-    /// Writes the picture, after the last chunk.
-    pub fn put_picture(&mut self, picture: &PictureRecord) -> Result<(), ArchiveError> {
-        Ok(self.write_with_length(&codec::encode(picture))?)
+    /// Writes a section, after the last chunk.
+    pub fn put_section(&mut self, section: &Section) -> Result<(), ArchiveError> {
+        self.bytes += frames::write(&mut self.file, section)?;
+        Ok(())
     }
 
     /// Returns the underlying writer and the size of the archive in bytes.
@@ -48,7 +51,7 @@ impl<W: Write> ArchiveWriter<W> {
     }
 
     fn write_with_length(&mut self, bytes: &[u8]) -> io::Result<()> {
-        // The largest argument is a picture, with at most 32 MiB.
+        // The largest argument is a manifest, with at most 8 MiB.
         let len = u32::try_from(bytes.len()).unwrap_or(u32::MAX);
         self.write(&len.to_be_bytes())?;
         self.write(bytes)

@@ -182,6 +182,11 @@ impl UntrustedManifest {
         }
     }
 
+    /// The header with its certificate and validators, which are not verified.
+    pub fn light_block(&self) -> LightBlock {
+        LightBlock::new(self.0.certified(), self.0.validators.clone())
+    }
+
     /// Verifies the manifest from a trusted validator set, as described at the top of this module.
     ///
     /// # Errors
@@ -201,8 +206,7 @@ impl UntrustedManifest {
     /// # Errors
     /// [`LightError::OtherBlock`](light::LightError::OtherBlock) for another block; otherwise as for [`Self::verify`].
     pub fn verify_block(self, trusted: Checkpoint) -> Result<Manifest, ManifestError> {
-        let block = LightBlock::new(self.0.certified(), self.0.validators.clone());
-        TrustedHeader::block(trusted, block)?;
+        TrustedHeader::block(trusted, self.light_block())?;
         self.complete()
     }
 
@@ -323,6 +327,10 @@ impl Manifest {
 
     pub fn certified(&self) -> CertifiedHeader {
         self.content.certified()
+    }
+
+    pub fn light_block(&self) -> LightBlock {
+        LightBlock::new(self.certified(), self.validators().clone())
     }
 
     /// The validator set of the snapshot's height.

@@ -11,8 +11,16 @@
 )]
 
 use clap::Parser;
-use cli::commands::snapshot::{LoadedArchive, StoredSnapshot, Trust};
-use ledger::{hash::TxId, transaction::VerifiedTransaction};
+use cli::recovery::{
+    loaded_archive::{LoadedArchive, no_picture},
+    stored::StoredSnapshot,
+    trust::Trust,
+};
+use ledger::{
+    hash::{ChainId, TxId},
+    state::State,
+    transaction::VerifiedTransaction,
+};
 use std::{collections::BTreeSet, fmt, io::Write, process::ExitCode};
 use tests::simulation::{Origin, Report, Simulation, World, client, waiting_with};
 
@@ -41,7 +49,8 @@ struct Arguments {
 
 /// A network in an exported snapshot.
 struct Exported {
-    archive: LoadedArchive,
+    chain: ChainId,
+    state: State,
     waiting: Vec<(usize, VerifiedTransaction)>,
     validators: usize,
 }
@@ -50,10 +59,12 @@ impl Exported {
     fn read(file: &str) -> Result<Self, String> {
         let read = || {
             let mut stored = StoredSnapshot::open(file, &Trust::SelfSigned)?;
-            let mut archive = LoadedArchive::read(&mut stored, None)?;
-            let picture = archive.take_picture(file)?;
+            let archive = LoadedArchive::read(&mut stored, None)?;
+            let (chain, state) = (archive.manifest.header().chain, archive.state()?);
+            let picture = archive.supplement?.ok_or_else(|| no_picture(file))?.picture;
             Ok(Self {
-                archive,
+                chain,
+                state,
                 validators: picture.parts.len().max(VALIDATORS_MIN),
                 waiting: waiting_with(picture),
             })
@@ -62,8 +73,8 @@ impl Exported {
     }
 
     fn origin(&self) -> Origin {
-        let chain = self.archive.manifest.header().chain;
-        let (state, waiting) = (&self.archive.state, self.waiting.clone());
+        let chain = self.chain;
+        let (state, waiting) = (&self.state, self.waiting.clone());
         Origin::of_network(chain, state, waiting, self.validators, &client())
     }
 }
@@ -78,7 +89,7 @@ fn simulate(seed: u64, arguments: &Arguments, from: Option<&Exported>) -> Result
         Some(exported) => {
             world.nodes = exported.validators;
             let simulation = Simulation::start(world, exported.origin());
-            (simulation, exported.archive.state.height().0)
+            (simulation, exported.state.height().0)
         }
         None => (Simulation::new(world), 0),
     };
@@ -110,7 +121,7 @@ fn run() -> Result<(), String> {
     let arguments = Arguments::parse();
     let from = arguments.from.as_deref().map(Exported::read).transpose()?;
     if let Some(exported) = &from {
-        let height = exported.archive.state.height();
+        let height = exported.state.height();
         let ids: BTreeSet<TxId> = exported.waiting.iter().map(|(_, one)| one.id()).collect();
         let waiting = ids.len();
         line(format_args!(

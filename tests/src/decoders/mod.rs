@@ -39,7 +39,10 @@ use p2p::{Multiaddr, Request, Response};
 use samples::Samples;
 use serde::{Serialize, de::DeserializeOwned};
 use snapshot::{
-    archive::UnverifiedArchive, chunk, manifest::UntrustedManifest, state_diff::decode_parts,
+    archive::{Section, UnverifiedArchive},
+    chunk,
+    manifest::UntrustedManifest,
+    state_diff::decode_parts,
 };
 use std::{fs, path::Path, sync::LazyLock};
 
@@ -80,6 +83,8 @@ decoders! {
     chunk_of_a_manifest, 10, vec![SAMPLES.chunk.clone()];
     patch_of_a_chunk, 10, vec![SAMPLES.patch.clone()];
     archive, 60, vec![SAMPLES.archive()];
+    section, 5, vec![encode(&Section::Waiting(SAMPLES.transactions[0].clone()))];
+    legacy_transaction, 5, vec![encode(&SAMPLES.transactions[0])];
     state_key, 1, SAMPLES.state_keys().iter().map(Key::encode).collect();
     proof, 2, SAMPLES.proofs().iter().map(encode).collect();
     range_proof, 4, SAMPLES.range_proofs().iter().map(encode).collect();
@@ -227,6 +232,21 @@ fn patch_of_a_chunk(bytes: &[u8]) -> bool {
         );
         true
     })
+}
+
+fn section(bytes: &[u8]) -> bool {
+    use ledger::store::frames;
+    let _ = frames::read::<Section>(&mut &bytes[..]);
+    let length = u32::try_from(bytes.len()).unwrap_or(u32::MAX);
+    let frame = [&encode(&(length, frames::checksum(bytes))), bytes].concat();
+    frames::read::<Section>(&mut &frame[..]).is_ok()
+}
+
+fn legacy_transaction(bytes: &[u8]) -> bool {
+    use ledger::{protocol::LEGACY, state::legacy};
+    let _ = legacy::decode_block(&[&LEGACY.to_be_bytes(), bytes].concat());
+    let is_same = |signed: &_| assert_eq!(legacy::encode_transaction(LEGACY, signed), bytes);
+    legacy::decode_transaction(bytes).inspect(is_same).is_ok()
 }
 
 fn archive(bytes: &[u8]) -> bool {

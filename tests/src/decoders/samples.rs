@@ -111,8 +111,7 @@ fn transactions() -> Vec<SignedTransaction> {
 impl Samples {
     pub fn archive(&self) -> Vec<u8> {
         let cut = self.state.tree().split_by_size(CHUNK_BYTES_MAX_MIN);
-        let mut writer =
-            ArchiveWriter::begin(Vec::new(), &self.manifest, false).expect("in memory");
+        let mut writer = ArchiveWriter::begin(Vec::new(), &self.manifest, None).expect("in memory");
         for (chunk, subtree) in self.manifest.chunks().iter().zip(cut) {
             let bytes = chunk::encode(&subtree).expect("small");
             let verified = self.manifest.verify_chunk(chunk, &bytes).expect("valid");

@@ -146,6 +146,18 @@ fn a_restored_chain_is_followed_from_its_first_height() {
     assert_eq!(validators["validators"].as_array().unwrap().len(), 1);
     assert_eq!(validators["verified"], true);
     new.ok("verify chain");
+    // The validator of the genesis has signed no snapshot that is left.
+    new.ok("snapshot take --from node0");
+    for node in ["node0", "node1"] {
+        new.ok(&format!("testnet stop {node}"));
+        let dir = node::config::NodeDir::new(new.dir().join(node));
+        let mut config = dir.config().unwrap();
+        config.snapshots.keep = 1;
+        dir.write_config(&config).unwrap();
+        new.start(node);
+    }
+    new.ok("testnet add --sync snapshot");
+    new.kill("node2");
     new.kill("node0");
     new.fails("verify roots", 4, "not_compared");
 }

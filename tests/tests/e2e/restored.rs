@@ -54,7 +54,7 @@ fn a_lost_network_is_restored_with_its_waiting_transactions() {
     });
     let before = committed_count(&old, &format!(" --height {height}"));
     old.kill_all();
-    let acknowledged = load.finish();
+    let mut acknowledged = load.finish();
     let in_snapshot = acknowledged.iter().filter(|t| t.height <= height);
     assert!(before >= in_snapshot.count() as u64);
 
@@ -75,21 +75,21 @@ fn a_lost_network_is_restored_with_its_waiting_transactions() {
     let new_key = fs::read(new.dir().join("node0").join("key")).unwrap();
     assert_eq!(new_key, fs::read(&key).unwrap());
     assert_ne!(restored["chain_id"], restored["continues"]["chain_id"]);
-    assert_eq!(restored["continues"]["height"], height, "{restored}");
-    assert_eq!(restored["known_until"], height, "{restored}");
+    let last = height + number(&restored, "blocks");
+    assert_eq!(restored["continues"]["height"], last, "{restored}");
+    assert_eq!(restored["known_until"], last, "{restored}");
     copy_keys(&old, &new);
-    assert_eq!(
-        committed_count(&new, ""),
-        before + number(&restored, "carried"),
-        "{restored}"
-    );
+    // The deciding blocks can have later transactions, too.
+    assert!(committed_count(&new, "") >= before + number(&restored, "carried"));
+    acknowledged.retain(|t| (height + 1..=last).contains(&t.height));
+    new.assert_still_committed(&acknowledged);
     let transfer = new.transfer("alice", "bob", 1);
     assert!(transfer.height > height);
     new.assert_agreement(transfer.height, 3);
     // New nodes can join the restored network.
     new.ok("testnet add");
     // The first target checks the very first header against the genesis, the second one skips to the latest block.
-    for target in [format!(" --height {}", height + 1), String::new()] {
+    for target in [format!(" --height {}", last + 1), String::new()] {
         let verified = new.ok(&format!("verify chain{target}"));
         assert_eq!(verified["forked"], Value::Null, "{verified}");
     }

@@ -23,7 +23,7 @@ const ORDERS: [(&str, &str); 7] = [
     ),
     (
         "node/src",
-        "runtime > {api, audit} > {handle, versions} > {replica, config}",
+        "runtime > {api, audit} > {handle, versions} > {past, replica, config}",
     ),
     (
         "node/src/runtime",
@@ -37,7 +37,7 @@ const ORDERS: [(&str, &str); 7] = [
     ),
     (
         "cli/src",
-        "args > commands > {bench, differences, operation_text} > sender > {context, names, proofs} > {interrupt, testnet} > \
+        "args > commands > {bench, differences, operation_text} > sender > {context, names, proofs} > testnet > recovery > interrupt > \
          {output, transaction_text}",
     ),
 ];

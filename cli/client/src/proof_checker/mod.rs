@@ -13,11 +13,11 @@ use crate::{
 use api_types::StateProof;
 use ledger::{
     block::CertifiedHeader,
-    genesis::{Genesis, GenesisError},
-    hash::StateRoot,
+    genesis::Genesis,
+    hash::{ChainId, StateRoot},
     light::{
-        Checkpoint, Clock, FollowError, LightBlock, LightError, TrustedHeader, Verified,
-        VerifiedState, follow,
+        Checkpoint, Clock, FollowError, HeaderPath, LightBlock, LightError, TrustRoot, Verified,
+        VerifiedState,
     },
     state::entries::Entry,
     units::{Height, TimestampMs},
@@ -33,7 +33,7 @@ use std::{
 #[derive(Debug)]
 pub struct ProofChecker<'a> {
     genesis: Option<Genesis>,
-    /// A block that the user trusts instead of the genesis. Only answers of its height can be verified with it.
+    /// A block that the user trusts instead of the genesis. Offline, it verifies only answers of its height.
     trusted_block: Option<Checkpoint>,
     /// `None` when verifying a saved answer offline.
     client: Option<&'a Client>,
@@ -96,6 +96,15 @@ impl<'a> ProofChecker<'a> {
     pub fn allow_unverified(self, allow_unverified: bool) -> Self {
         Self {
             allow_unverified,
+            ..self
+        }
+    }
+
+    /// Verifies answers from this block, and not from the genesis.
+    #[must_use]
+    pub fn trusting(self, block: Checkpoint) -> Self {
+        Self {
+            trusted_block: Some(block),
             ..self
         }
     }
@@ -258,6 +267,13 @@ impl<'a> ProofChecker<'a> {
     /// The state that an answer refers to, with a verified header.
     fn certified_state(&self, state_proof: &StateProof) -> Checked<VerifiedState> {
         let height = state_proof.height;
+        // The predecessor's blocks can be verified, but its states are not those of this chain.
+        if let (Some(genesis), Some(header)) = (&self.genesis, &state_proof.header)
+            && genesis.continues.is_some()
+            && header.chain != genesis.chain_id()
+        {
+            return Err(self.other_chain(header.chain, genesis.chain_id()));
+        }
         let state = match (&state_proof.header, &state_proof.certificate) {
             (Some(header), Some(certificate)) => self.verify_header(CertifiedHeader {
                 header: header.clone(),
@@ -304,7 +320,7 @@ impl<'a> ProofChecker<'a> {
 
     /// Verifies a header from the genesis on or with the trusted block, and returns the state after its block.
     fn verify_header(&self, certified: CertifiedHeader) -> Checked<VerifiedState> {
-        if let Some(trusted) = self.trusted_block {
+        if let (Some(trusted), None) = (self.trusted_block, self.client) {
             let height = certified.header.height;
             if height != trusted.height {
                 return unproven(format!(
@@ -315,12 +331,16 @@ impl<'a> ProofChecker<'a> {
             let state = VerifiedState::block(trusted, &certified.header);
             return state.ok_or_else(|| self.invalid(&"its block is not the trusted one"));
         }
-        let invalid_genesis = |e: GenesisError| self.invalid(&e);
-        let trusted = TrustedHeader::genesis(self.genesis()?).map_err(invalid_genesis)?;
         let header = &certified.header;
         let height = header.height;
-        let set = if header.validators == trusted.validators().hash() {
-            trusted.validators().clone()
+        let root = match self.trusted_block {
+            Some(block) => TrustRoot::Block(block),
+            None => TrustRoot::of_genesis(self.genesis()?, height).map_err(|e| self.invalid(&e))?,
+        };
+        let set = if let TrustRoot::Header(first) = &root
+            && header.validators == first.validators().hash()
+        {
+            first.validators().clone()
         } else {
             let block = self.light_block(height);
             match block.map(|block| block.validators) {
@@ -337,28 +357,33 @@ impl<'a> ProofChecker<'a> {
             trusting_period_ms: u64::MAX,
         };
         let fetch = |height: Height| self.light_block(height);
-        match follow(trusted, LightBlock::new(certified, set), &clock, fetch) {
-            Ok(followed) => {
-                let state = followed.trusted.state();
+        let block = LightBlock::new(certified, set);
+        match root.verify(&block, &clock, &HeaderPath::new(), fetch) {
+            Ok(_) => {
+                let state = VerifiedState::block(block.checkpoint(), &block.header);
                 state.ok_or_else(|| CheckError::Unproven("the genesis has no header".into()))
             }
             Err(FollowError::Fetch { height, source }) => unproven(format!(
-                "the header of height {height} is needed to verify it from the genesis, but is not available: {}",
+                "the header of height {height} is needed to verify it, but is not available: {}",
                 source.message
             )),
             Err(FollowError::Light {
                 source: LightError::OtherChain { found, expected },
                 ..
-            }) => Err(CheckError::Invalid(
-                self.invalid_answer(&format!(
-                    "the node runs chain {found:.12}, and the local genesis is of chain {expected:.12}"
-                ))
-                .help("use a node of the same chain, or the folder with the genesis of the node's chain"),
-            )),
+            }) => Err(self.other_chain(found, expected)),
             // The chain may use a newer protocol, or the local clock may be slow.
             Err(error) if !error.is_misbehaviour() => unproven(error.to_string()),
             Err(error) => Err(self.invalid(&error)),
         }
+    }
+
+    fn other_chain(&self, found: ChainId, expected: ChainId) -> CheckError {
+        let why = format!(
+            "the node runs chain {found:.12}, and the local genesis is of chain {expected:.12}"
+        );
+        let help =
+            "use a node of the same chain, or the folder with the genesis of the node's chain";
+        CheckError::Invalid(self.invalid_answer(&why).help(help))
     }
 
     fn invalid(&self, why: &dyn fmt::Display) -> CheckError {

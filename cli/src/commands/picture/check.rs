@@ -1,13 +1,17 @@
 //! `tintype picture check`: checks the picture in an archive, without a node.
 
 use crate::{
-    commands::snapshot::{
-        CompletenessArgs, LoadedArchive, StoredSnapshot, Trust, TrustArgs, WaitingOutcome,
-        apply_waiting, failures_text,
-    },
+    commands::snapshot::{CompletenessArgs, TrustArgs},
     context::Context,
     failure::{Exit, Failure, Result},
     names::Names,
+    recovery::{
+        RecoveryOptions,
+        loaded_archive::no_picture,
+        replay::{Recovery, recover},
+        trust::Trust,
+        waiting_outcome::{WaitingOutcome, failures_text},
+    },
     table::{fields, grouped},
 };
 use ledger::{hash::Address, state::State, units::Height};
@@ -36,6 +40,8 @@ struct Report {
     supply_after: u128,
     /// What each transaction does when it is applied in order.
     transactions: Vec<WaitingOutcome>,
+    #[serde(skip)]
+    has_genesis: bool,
 }
 
 /// # Errors
@@ -46,72 +52,92 @@ pub(super) fn run(
     trust: &TrustArgs,
     completeness: CompletenessArgs,
 ) -> Result {
-    let (mut stored, trust) = StoredSnapshot::open_or_self_signed(context, file, trust)?;
-    let mut archive = LoadedArchive::read(&mut stored, None)?;
-    let picture = archive.take_picture(file)?;
-    let (after, transactions) = apply_waiting(&archive.state, &picture.transactions);
-    let unknown = (picture.unknown.len() + picture.unknown_prefixes.len()) as u64;
-    let (supply, supply_after) = (archive.state.supply(), after.supply());
-    let supply_at_genesis = supply_at_genesis(&trust)?;
-    let report = Report {
-        ok: supply == supply_after && supply_at_genesis.is_none_or(|total| total == supply),
-        complete: completeness.check(context, Some(&picture))?,
-        trusted: !matches!(trust, Trust::SelfSigned),
-        supply_at_genesis,
-        height: archive.manifest.height(),
-        missing: picture.missing(),
-        waiting: picture.transactions.len() as u64 + unknown,
-        unknown,
-        supply,
-        supply_after,
-        transactions,
+    let options = RecoveryOptions {
+        needs_picture: true,
+        ..trust.for_recovery(context)?
     };
-    context.out.result(&report, || {
-        let count = |outcome: &str| {
-            let matching = report.transactions.iter().filter(|t| t.outcome == outcome);
-            grouped(matching.count() as u64)
-        };
-        let at_genesis = match report.supply_at_genesis {
-            Some(supply) => supply.to_string(),
-            None if matches!(trust, Trust::Genesis(_)) => {
-                "unknown: this chain continues another one".into()
-            }
-            None => "unknown: set --genesis".into(),
-        };
-        let text = fields(&[
-            ("height", grouped(report.height.0)),
-            (
-                "missing nodes",
-                Names::of(&context.dir).list(&report.missing),
-            ),
-            ("waiting", grouped(report.waiting)),
-            ("known by id only", grouped(report.unknown)),
-            ("will be applied", count("applied")),
-            ("will fail", count("failed")),
-            ("inadmissible", count("inadmissible")),
-            ("trusted", if report.trusted { "yes" } else { "no" }.into()),
-            ("supply at genesis", at_genesis),
-            ("supply", report.supply.to_string()),
-            ("supply afterwards", report.supply_after.to_string()),
-            (
-                "complete",
-                if report.complete { "yes" } else { "no" }.into(),
-            ),
-            ("ok", if report.ok { "yes" } else { "no" }.into()),
-        ]);
-        text + &failures_text(&report.transactions)
-    });
+    let report = check(
+        context,
+        file,
+        recover(&[file.to_owned()], &options, None)?,
+        completeness,
+    )?;
+    context.out.result(&report, || report.text(context));
     match report.ok {
         true => Ok(()),
         false => Err(Failure::silent(Exit::Disagreement)),
     }
 }
 
+fn check(
+    context: &Context,
+    file: &str,
+    recovery: Recovery,
+    completeness: CompletenessArgs,
+) -> Result<Report> {
+    let Recovery {
+        trust,
+        supply,
+        outcomes: transactions,
+        completeness: found,
+        ..
+    } = recovery;
+    if found.lacks_picture {
+        return Err(no_picture(file));
+    }
+    let (unknown, supply_after) = (found.unknown.len() as u64, recovery.state.supply());
+    let supply_at_genesis = supply_at_genesis(&trust)?;
+    Ok(Report {
+        ok: supply == supply_after && supply_at_genesis.is_none_or(|total| total == supply),
+        complete: completeness.check(context, &found)?,
+        trusted: !matches!(trust, Trust::SelfSigned),
+        supply_at_genesis,
+        height: recovery.snapshot_height,
+        missing: found.missing.into_iter().collect(),
+        waiting: found.listed,
+        unknown,
+        supply,
+        supply_after,
+        transactions,
+        has_genesis: matches!(trust, Trust::Genesis(_)),
+    })
+}
+
+impl Report {
+    fn text(&self, context: &Context) -> String {
+        let count = |outcome: &str| {
+            let matching = self.transactions.iter().filter(|t| t.outcome == outcome);
+            grouped(matching.count() as u64)
+        };
+        let at_genesis = match self.supply_at_genesis {
+            Some(supply) => supply.to_string(),
+            None if self.has_genesis => "unknown: this chain continues another one".into(),
+            None => "unknown: set --genesis".into(),
+        };
+        let text = fields(&[
+            ("height", grouped(self.height.0)),
+            ("missing nodes", Names::of(&context.dir).list(&self.missing)),
+            ("waiting", grouped(self.waiting)),
+            ("known by id only", grouped(self.unknown)),
+            ("will be applied", count("applied")),
+            ("will fail", count("failed")),
+            ("inadmissible", count("inadmissible")),
+            ("trusted", if self.trusted { "yes" } else { "no" }.into()),
+            ("supply at genesis", at_genesis),
+            ("supply", self.supply.to_string()),
+            ("supply afterwards", self.supply_after.to_string()),
+            ("complete", if self.complete { "yes" } else { "no" }.into()),
+            ("ok", if self.ok { "yes" } else { "no" }.into()),
+        ]);
+        text + &failures_text(&self.transactions)
+    }
+}
+
 fn supply_at_genesis(trust: &Trust) -> Result<Option<u128>> {
     match trust {
         // A network that continues another one can begin with additional accounts.
-        Trust::Genesis(genesis) if genesis.continues.is_none() => {
-            let state = State::genesis(genesis);
+        Trust::Genesis(genesis) if genesis.content.continues.is_none() => {
+            let state = State::genesis(&genesis.content);
             let state = state.map_err(|e| Failure::failed("genesis_malformed", e.to_string()))?;
             Ok(Some(state.supply()))
         }

@@ -1,6 +1,6 @@
 //! `tintype picture diff`: what became of the transactions that waited at one height until a later one.
 
-use super::{name, short_names};
+use super::{complete_ids, name, short_names};
 use crate::{api, context::Context, failure::Result, names::Names, table::grouped};
 use client::{Client, ProofChecker, get_picture, paths};
 use ledger::{hash::TxId, units::Height};
@@ -34,8 +34,10 @@ pub(super) fn run(
         Height(heights[0].min(heights[1])),
         Height(heights[0].max(heights[1])),
     );
-    let (before, before_verified) = get_picture(checker, client, from)?;
-    let (after, after_verified) = get_picture(checker, client, to)?;
+    let (mut before, before_verified) = get_picture(checker, client, from)?;
+    let (mut after, after_verified) = get_picture(checker, client, to)?;
+    complete_ids(client, &mut before)?;
+    complete_ids(client, &mut after)?;
     let mut verified = before_verified && after_verified;
     let mut in_blocks = BTreeSet::new();
     for height in from.0 + 1..=to.0 {

@@ -9,7 +9,10 @@ use crate::{
     parallel_requests::with_parallel_requests,
     table::{grouped, table},
 };
-use client::{Client, ErrorKind, ProofChecker, get_listed_picture, get_pictures, open_until};
+use client::{
+    Client, ErrorKind, ProofChecker, get_listed_picture, get_pictures, open_until,
+    waiting_by_prefix,
+};
 use ledger::units::Height;
 use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
 use serde::Serialize;
@@ -35,6 +38,7 @@ pub(super) fn run(context: &Context, client: &Client, checker: &ProofChecker<'_>
     let names = Names::of(&context.dir);
     let read = |height: &Height| match get_listed_picture(checker, client, &list, *height) {
         Ok(picture) => Ok(ListedPicture {
+            waiting: Some((picture.waiting.len() + waiting_by_prefix(&picture)?.len()) as u64),
             open_until: open_until(&list, &picture),
             ..ListedPicture::new(*height, Some(&picture), &names)
         }),
@@ -59,7 +63,7 @@ impl ListedPicture {
         };
         Self {
             height,
-            waiting: picture.map(|picture| picture.waiting.len() as u64),
+            waiting: None,
             missing: picture.map(missing),
             open_until: None,
         }

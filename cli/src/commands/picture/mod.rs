@@ -11,29 +11,40 @@ use crate::{
     context::Context,
     failure::{Failure, Result},
     names::Names,
-    proofs::proof_checker,
+    proofs::trusting_checker,
     table::{counted, fields, grouped, short, table},
 };
-use clap::Subcommand;
-use client::{Client, WaitingProof, get_complete_picture, get_pictures};
+use clap::{Args, Subcommand};
+use client::{
+    Client, WaitingProof, get_complete_picture, get_picture_transactions, get_pictures,
+    waiting_by_prefix,
+};
 use ledger::{
     hash::{Address, StateRoot},
-    picture::InFlight,
+    light::Checkpoint,
+    picture::{InFlight, TxIdPrefix},
     units::Height,
 };
 use serde::Serialize;
-use std::{fs, path::PathBuf};
+use std::{collections::BTreeSet, fs, path::PathBuf};
 
 /// The most nodes that a line names as sources of transactions in flight.
 const SOURCES_MAX: usize = 3;
 /// The most waiting transactions that the text lists.
 const IDS_MAX: usize = 10;
 
+#[derive(Clone, Copy, Debug, Args)]
+pub struct TrustedBlockArgs {
+    /// Verify answers from this block, not from the genesis
+    #[arg(long, value_name = "HEIGHT:HASH")]
+    pub trust: Option<Checkpoint>,
+}
+
 /// `tintype picture ...`
 #[derive(Debug, Subcommand)]
 pub enum PictureCommand {
     /// List all pictures, newest first
-    List,
+    List(TrustedBlockArgs),
     /// Show which transactions waited where, and which were in flight
     Show {
         /// A snapshot height [default: the newest picture]
@@ -41,6 +52,8 @@ pub enum PictureCommand {
         /// Also draw the picture, and write the drawing to this file
         #[arg(long, value_name = "FILE")]
         svg: Option<PathBuf>,
+        #[command(flatten)]
+        trust: TrustedBlockArgs,
     },
     /// Show what became of the transactions that were pending at an earlier height
     Diff {
@@ -48,6 +61,8 @@ pub enum PictureCommand {
         from: u64,
         /// A later snapshot height
         to: u64,
+        #[command(flatten)]
+        trust: TrustedBlockArgs,
     },
     /// Prove that a transaction was pending at a snapshot height
     ///
@@ -58,6 +73,8 @@ pub enum PictureCommand {
         transaction: String,
         /// A snapshot height
         height: u64,
+        #[command(flatten)]
+        trust: TrustedBlockArgs,
     },
     /// Check the picture in an archive offline, and show what its transactions will do
     Check {
@@ -94,15 +111,23 @@ pub fn run(context: &Context, command: &PictureCommand) -> Result {
 }
 
 fn run_on_node(context: &Context, command: &PictureCommand, client: &Client) -> Result {
-    let checker = proof_checker(&context.dir, client)?;
+    let block = match command {
+        PictureCommand::List(trust)
+        | PictureCommand::Show { trust, .. }
+        | PictureCommand::Diff { trust, .. }
+        | PictureCommand::Prove { trust, .. } => trust.trust,
+        PictureCommand::Check { .. } => None,
+    };
+    let checker = trusting_checker(&context.dir, client, block)?;
     match command {
-        PictureCommand::List => list::run(context, client, &checker),
+        PictureCommand::List(_) => list::run(context, client, &checker),
         // This needs no node, and was handled above.
         PictureCommand::Check { .. } => Ok(()),
-        PictureCommand::Diff { from, to } => diff::run(context, client, &checker, [*from, *to]),
+        PictureCommand::Diff { from, to, .. } => diff::run(context, client, &checker, [*from, *to]),
         PictureCommand::Prove {
             transaction,
             height,
+            ..
         } => {
             let proof = WaitingProof::get(&checker, client, transaction, Height(*height))?;
             proof.verify(&checker)?;
@@ -116,18 +141,23 @@ fn run_on_node(context: &Context, command: &PictureCommand, client: &Client) -> 
             });
             Ok(())
         }
-        PictureCommand::Show { height, svg } => {
+        PictureCommand::Show { height, svg, .. } => {
             let height = match height {
                 Some(height) => Height(*height),
                 None => get_pictures(&checker)?.0.pictures.newest.height,
             };
-            let (picture, verified, open_until) = get_complete_picture(&checker, client, height)?;
+            let (mut picture, verified, open_until) =
+                get_complete_picture(&checker, client, height)?;
+            let prefixes = complete_ids(client, &mut picture)?;
             let root = checker.certified_root(height);
             let names = Names::of(&context.dir);
-            let shown = ShownPicture {
+            let mut shown = ShownPicture {
                 open_until,
                 ..ShownPicture::new(&picture, root, verified, &names)
             };
+            shown
+                .waiting
+                .extend(prefixes.iter().map(ToString::to_string));
             if let Some(file) = svg {
                 fs::write(file, drawing::draw(&shown))
                     .map_err(|e| Failure::io("cannot write", file, &e))?;
@@ -136,6 +166,23 @@ fn run_on_node(context: &Context, command: &PictureCommand, client: &Client) -> 
             Ok(())
         }
     }
+}
+
+/// Adds the transactions that reports list only by prefix. Returns the prefixes of those that the
+/// node does not send.
+fn complete_ids(client: &Client, picture: &mut api::Picture) -> Result<BTreeSet<TxIdPrefix>> {
+    let mut prefixes = waiting_by_prefix(picture)?;
+    if !prefixes.is_empty()
+        && let Ok(all) = get_picture_transactions(client, picture.height)
+    {
+        picture.waiting.extend(
+            all.iter()
+                .map(|signed| signed.id())
+                .filter(|id| prefixes.remove(&id.into())),
+        );
+        picture.waiting.sort_unstable();
+    }
+    Ok(prefixes)
 }
 
 fn name(names: &Names, address: &Address) -> String {

@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 pub(super) fn show_block(context: &Context, name: &str, args: &QueryArgs) -> Result {
     let client = context.client()?;
     let checker = args.checker(context, &client)?;
-    let block: api::Block = client.get(&(paths::block(&name) + "?details=true"))?;
+    let block: api::Block = get_detailed_block(context, &client, name)?;
     let verified = checker.verify_block(&block, name)?;
     // An older node sends none.
     let details = block.transactions_detail.as_deref();
@@ -66,6 +66,19 @@ pub(super) fn show_block(context: &Context, name: &str, args: &QueryArgs) -> Res
         text
     });
     Ok(())
+}
+
+/// The first block of a restored chain can have more details than one answer holds.
+fn get_detailed_block(context: &Context, client: &Client, name: &str) -> Result<api::Block> {
+    client
+        .get(&(paths::block(&name) + "?details=true"))
+        .or_else(|error| {
+            let block = client.get(&paths::block(&name))?;
+            context.out.note(&format!(
+                "warning: only the ids of the transactions are available (--json): {error}"
+            ));
+            Ok(block)
+        })
 }
 
 /// Requests a block. Returns it and whether it was verified.

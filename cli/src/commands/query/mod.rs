@@ -14,12 +14,12 @@ use crate::{
     context::Context,
     failure::{Failure, Result},
     names::Names,
-    proofs::{proof_checker, verification_text},
+    proofs::{trusting_checker, verification_text},
     table::{fields, grouped, or_dash, table},
 };
 use clap::{Args, Subcommand};
 use client::{Client, ProofChecker, paths, query};
-use ledger::hash::Address;
+use ledger::{hash::Address, light::Checkpoint};
 use serde_json::{Value, json};
 
 /// `tintype query ...`
@@ -34,6 +34,9 @@ pub struct QueryArgs {
     /// Include the proof in the JSON output, to check it later with `tintype verify answer`
     #[arg(long, global = true)]
     pub proof: bool,
+    /// Verify answers from this block, not from the genesis
+    #[arg(long, global = true, value_name = "HEIGHT:HASH")]
+    pub trust: Option<Checkpoint>,
     #[command(subcommand)]
     pub command: QueryCommand,
 }
@@ -41,7 +44,7 @@ pub struct QueryArgs {
 impl QueryArgs {
     /// The checker for answers to this query.
     fn checker<'a>(&self, context: &Context, client: &'a Client) -> Result<ProofChecker<'a>> {
-        let checker = proof_checker(&context.dir, client)?;
+        let checker = trusting_checker(&context.dir, client, self.trust)?;
         Ok(checker.allow_unverified(self.unverified))
     }
 

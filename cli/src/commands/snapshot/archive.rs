@@ -1,25 +1,22 @@
 //! `snapshot verify` and `import`: reads snapshots from files and object stores.
 
-use super::{
-    completeness::CompletenessArgs,
-    picture::verify_picture,
-    report::{Report, VALID, progress_bar},
-    source::StoredSnapshot,
-    trust::{Trust, TrustArgs},
-};
+use super::{completeness::CompletenessArgs, trust::TrustArgs};
 use crate::{
     context::Context,
     failure::{Exit, Failure, Result},
+    recovery::{
+        completeness::Completeness,
+        loaded_archive::{store_failure, write_chunks},
+        report::{Report, VALID, progress_bar},
+        stored::StoredSnapshot,
+        trust::Trust,
+    },
     testnet::Testnet,
 };
 use ::node::{config::NodeDir, versions};
 use indicatif::ProgressBar;
 use ledger::{light::Checkpoint, store::DirLock};
-use snapshot::{
-    archive::VerifiedBytes,
-    manifest::ManifestId,
-    store::{ChunkToWrite, ChunkWriter, Store, StoreError},
-};
+use snapshot::store::Store;
 use std::path::Path;
 
 /// Verifies a snapshot completely, without a node.
@@ -34,19 +31,22 @@ pub fn verify(
 ) -> Result {
     let trust = trust.resolve(context)?;
     let mut stored = StoredSnapshot::open(from, &trust)?;
-    let bar = progress_bar(context, stored.manifest().totals().bytes);
+    let bar = progress_bar(context.out, stored.manifest().totals().bytes);
     let bytes = stored.for_each_chunk(|chunk| {
         bar.inc(chunk.chunk.subtree().totals().bytes);
         Ok(())
     });
     bar.finish_and_clear();
-    let bytes = bytes?;
-    let picture = stored.take_picture()?;
-    let verify = |record| verify_picture(stored.name(), stored.manifest(), record);
-    let verified = picture.clone().map(verify).transpose()?;
-    let complete = completeness.check(context, verified.as_ref())?;
+    let (mut bytes, supplement) = (bytes?, stored.supplement()?);
+    if let StoredSnapshot::File(_, archive, _) = &stored {
+        bytes = archive.offset();
+    }
+    let complete = completeness.check(
+        context,
+        &Completeness::of(supplement.as_ref().map(|s| &s.picture)),
+    )?;
     let report = Report::of(stored.name(), stored.manifest(), bytes)
-        .with_picture(picture.as_ref(), complete);
+        .with_picture(supplement.as_ref(), complete);
     context.out.result(&report, || report.text(VALID));
     Ok(())
 }
@@ -70,7 +70,7 @@ pub fn import(
     let chain = genesis.chain_id();
     let trust = match trust {
         Some(block) => Trust::Blocks(block, Vec::new()),
-        None => Trust::Genesis(Box::new(genesis)),
+        None => Trust::Genesis(Box::new(genesis.into())),
     };
     let mut stored = StoredSnapshot::open(from, &trust)?;
     if stored.manifest().header().chain != chain {
@@ -91,14 +91,22 @@ pub fn import(
         error => error.into(),
     })?;
     let store = Store::open_supported(&snapshots).map_err(|e| store_failure(&e))?;
-    let bar = progress_bar(context, stored.manifest().totals().bytes);
+    let bar = progress_bar(context.out, stored.manifest().totals().bytes);
     let imported = import_chunks(&store, &mut stored, &bar);
     bar.finish_and_clear();
     if imported.is_err() {
         // Frees the disk space. The node's next start would do it, too.
         let _ = store.sweep();
     }
-    let report = Report::of(stored.name(), stored.manifest(), imported?);
+    // An import does not read what follows the chunks.
+    let file = std::fs::metadata(from)
+        .ok()
+        .filter(std::fs::Metadata::is_file);
+    let report = Report::of(
+        stored.name(),
+        stored.manifest(),
+        file.map_or(imported?, |file| file.len()),
+    );
     let verified = format!(
         "yes; the node in {} will start from it",
         dir.path().display()
@@ -122,40 +130,6 @@ fn import_chunks(store: &Store, stored: &mut StoredSnapshot, bar: &ProgressBar) 
     Ok(bytes)
 }
 
-/// Runs `read`, which passes verified chunks to the function that it gets. They are written on other threads.
-pub(super) fn write_chunks<T>(
-    store: &Store,
-    target: ManifestId,
-    read: impl FnOnce(&(dyn Fn(VerifiedBytes) -> Result + Sync)) -> Result<T>,
-) -> Result<T> {
-    let writer = ChunkWriter::start(store).map_err(|e| store_failure(&e))?;
-    let read = read(&|VerifiedBytes { chunk, bytes }| {
-        writer.write(ChunkToWrite {
-            target,
-            chunk,
-            bytes,
-        });
-        match writer.has_failed() {
-            false => Ok(()),
-            true => Err(Failure::failed("io", "cannot write the snapshot")),
-        }
-    });
-    // This error says why writing has failed.
-    writer.finish().map_err(|e| store_failure(&e))?;
-    read
-}
-
-pub(super) fn store_failure(error: &StoreError) -> Failure {
-    match error {
-        StoreError::Io {
-            doing,
-            path,
-            source,
-        } => Failure::io(&format!("cannot {doing}"), path, source),
-        other => Failure::failed("io", other.to_string()),
-    }
-}
-
 /// The folder of the node with this name or path. Without one, the folder set with `--dir`.
 fn node_dir(context: &Context, node: Option<&str>) -> Result<NodeDir> {
     let is_node = |path: &Path| path.join("tintype.toml").is_file();
@@ -171,7 +145,7 @@ fn node_dir(context: &Context, node: Option<&str>) -> Result<NodeDir> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{commands::snapshot::fixtures::snapshot, output::Output};
+    use crate::{output::Output, recovery::fixtures::snapshot};
     use ::node::config::Config;
     use ledger::units::Height;
 

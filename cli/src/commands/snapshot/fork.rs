@@ -1,51 +1,42 @@
 //! The state that a new network starts from, taken from a snapshot of another one.
 
-use super::{
-    loaded_archive::LoadedArchive,
-    source::StoredSnapshot,
-    trust::Trust,
-    waiting_outcome::{WaitingOutcome, apply_waiting},
-};
 use crate::{
     failure::Result,
+    recovery::{
+        RecoveryOptions,
+        replay::{Recovery, recover},
+        waiting_outcome::WaitingOutcome,
+        workspace::Workspace,
+    },
     table::counted,
     testnet::create::{SuccessorPlan, now},
 };
-use client::Client;
-use ledger::state::{Execution, State};
-use snapshot::store::Store;
 
-/// Plans a testnet with the newest state of another network and what was waiting there, from an archive or a node's URL. The snapshot is
-/// checked only for consistency. Its chunks go to the store. Also returns a text that says which network and moment the testnet
-/// continues.
-pub fn fork_plan(from: &str, store: &Store) -> Result<(SuccessorPlan, String)> {
-    let mut archive = match from.starts_with("http://") || from.starts_with("https://") {
-        true => LoadedArchive::fetch(&Client::new(from, from), store)?,
-        false => {
-            let mut stored = StoredSnapshot::open(from, &Trust::SelfSigned)?;
-            LoadedArchive::read(&mut stored, Some(store))?
-        }
-    };
-    let (state, outcomes, missing) = if archive.has_picture() {
-        let picture = archive.take_picture(from)?;
-        let (state, outcomes) = apply_waiting(&archive.state, &picture.transactions);
-        (state, outcomes, picture.missing().len() as u64)
-    } else {
-        (after_empty_block(&archive.state), Vec::new(), 0)
-    };
-    let plan = SuccessorPlan {
-        manifest: archive.manifest,
-        state,
+/// Plans a testnet with the newest state of another network and what was waiting there, from a
+/// source of `restore` or a node's URL. It is checked only for consistency.
+pub fn fork_plan(
+    from: &str,
+    allows_impersonation: bool,
+    workspace: &mut Workspace,
+) -> Result<SuccessorPlan> {
+    Ok(SuccessorPlan {
+        recovery: recover(
+            &[from.to_owned()],
+            &RecoveryOptions::default(),
+            Some(workspace),
+        )?,
         validator_keys: Vec::new(),
         funds_accounts: true,
-        allows_impersonation: false,
-    };
-    let text = text(&plan, &outcomes, missing);
-    Ok((plan, text))
+        allows_impersonation,
+    })
 }
 
-fn text(plan: &SuccessorPlan, outcomes: &[WaitingOutcome], missing: u64) -> String {
-    let header = plan.manifest.header();
+/// Says which network and moment a fork continues.
+pub fn fork_text(recovery: &Recovery) -> String {
+    let (outcomes, missing) = (
+        &recovery.outcomes,
+        recovery.completeness.missing.len() as u64,
+    );
     let is_applied = |waiting: &&WaitingOutcome| waiting.outcome == "applied";
     let applied = outcomes.iter().filter(is_applied).count();
     let incomplete = match missing {
@@ -59,10 +50,10 @@ fn text(plan: &SuccessorPlan, outcomes: &[WaitingOutcome], missing: u64) -> Stri
         "continues chain {:.12} after height {}, whose block is {} old\n\
          {applied} of {} waiting transactions were applied{incomplete}\n\
          the snapshot was not checked against a genesis; for a newer one, run `tintype snapshot take` on that chain first",
-        header.chain,
-        header.height,
-        age_text(now().0.saturating_sub(header.time.0) / 1000),
-        outcomes.len()
+        recovery.last.chain_id,
+        recovery.last.height,
+        age_text(now().0.saturating_sub(recovery.time.0) / 1000),
+        outcomes.len() + recovery.completeness.unknown.len()
     )
 }
 
@@ -73,9 +64,4 @@ fn age_text(seconds: u64) -> String {
         7_200..172_800 => format!("{} hours", seconds / 3_600),
         _ => format!("{} days", seconds / 86_400),
     }
-}
-
-/// The same state at the next height.
-pub fn after_empty_block(state: &State) -> State {
-    Execution::new(state).finish().state
 }

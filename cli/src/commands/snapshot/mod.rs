@@ -1,58 +1,46 @@
 //! `tintype snapshot`: lists, takes, exports, imports, verifies and compares snapshots.
 
 mod archive;
-mod atomic_file;
-mod backup;
-#[cfg_attr(not(feature = "s3"), path = "no_bucket.rs")]
-mod bucket;
 mod completeness;
 mod diff;
 mod export;
-#[cfg(test)]
-mod fixtures;
 mod fork;
-mod loaded_archive;
-mod location;
-mod node_snapshot;
-mod objects;
-mod picture;
-mod report;
 mod source;
 mod trust;
-mod waiting_outcome;
 
 use crate::{
     api,
     context::Context,
     failure::{Exit, Failure, Result},
     names::{DEFAULT_SENDER, Names},
+    recovery::{
+        node_snapshot::{SnapshotHeight, no_snapshot},
+        trust::{Trust, newer_snapshot},
+    },
     sender::{Options, sender},
     table::{fields, grouped, or_dash, short, table},
-    testnet::{Testnet, create::FAUCET},
+    testnet::create::FAUCET,
 };
 use ::node::config::NodeDir;
 use clap::Subcommand;
-use client::{Client, paths};
+use client::{Client, light_block, paths};
 pub use completeness::CompletenessArgs;
-use export::{ExportArgs, SnapshotHeight, no_snapshot};
-pub use fork::{after_empty_block, fork_plan};
+use export::ExportArgs;
+pub use fork::{fork_plan, fork_text};
 use ledger::{
     hash::{Hash, StateRoot},
-    light::{Checkpoint, LightError},
+    light::{Checkpoint, HeaderPath},
     state::tree::Part,
     transaction::Operation,
     units::Height,
 };
-pub use loaded_archive::LoadedArchive;
 use serde::Serialize;
 use snapshot::{
     chunk::ChunkId,
     manifest::{ManifestError, UntrustedManifest},
 };
-pub use source::StoredSnapshot;
 use std::time::{Duration, Instant};
-pub use trust::{Trust, TrustArgs};
-pub use waiting_outcome::{WaitingOutcome, apply_waiting, failures_text, outcomes_text};
+pub use trust::TrustArgs;
 
 const TAKE_TIMEOUT: Duration = Duration::from_secs(300);
 /// How long the chain may take to commit the request for a snapshot.
@@ -61,7 +49,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Help on S3 URLs, shown below the commands that accept them.
-const S3_HELP: &str = "\
+pub const S3_HELP: &str = "\
 S3 object stores:
   s3://BUCKET/PREFIX is the newest snapshot under this prefix, s3://BUCKET/PREFIX@HEIGHT the one at HEIGHT.
   Set the server and credentials with AWS_ENDPOINT, AWS_REGION, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
@@ -78,6 +66,8 @@ pub enum SnapshotCommand {
         /// Height of the snapshot, or `latest`
         #[arg(default_value = "latest")]
         height: SnapshotHeight,
+        #[command(flatten)]
+        trust: TrustArgs,
     },
     /// Take a snapshot on all nodes, at the same height
     Take {
@@ -128,10 +118,7 @@ pub enum SnapshotCommand {
 
 pub fn run(context: &Context, command: &SnapshotCommand) -> Result {
     match command {
-        SnapshotCommand::Export(args) => match args.every {
-            Some(every) => backup::run(context, args, every),
-            None => export::run(context, args),
-        },
+        SnapshotCommand::Export(args) => export::run(context, args),
         SnapshotCommand::Import { from, into, trust } => {
             archive::import(context, from, into.as_deref(), *trust)
         }
@@ -204,7 +191,7 @@ fn run_on_node(context: &Context, command: &SnapshotCommand) -> Result {
             let list: api::Snapshots = client.get(paths::SNAPSHOTS)?;
             context.out.result(&list, || list_text(&list));
         }
-        SnapshotCommand::Show { height } => {
+        SnapshotCommand::Show { height, trust } => {
             let newest = || {
                 let list: api::Snapshots = client.get(paths::SNAPSHOTS)?;
                 let newest = list.snapshots.first().map(|snapshot| snapshot.height);
@@ -215,7 +202,11 @@ fn run_on_node(context: &Context, command: &SnapshotCommand) -> Result {
                 SnapshotHeight::At(height) => *height,
             };
             let answer: api::SnapshotDetail = client.get(&paths::snapshot(&height))?;
-            let report = CheckedSnapshot::of(context, &client, &answer)?;
+            let report = CheckedSnapshot::of(
+                trust.given()?.or_else(|| trust.resolve(context).ok()),
+                &client,
+                &answer,
+            )?;
             context.out.result(&report, || report.text());
         }
         SnapshotCommand::Take { local, .. } => {
@@ -263,8 +254,8 @@ struct Chunk {
 }
 
 impl CheckedSnapshot {
-    /// Verifies the manifest in a node's answer with the genesis in the testnet's folder, if there is one.
-    fn of(context: &Context, client: &Client, answer: &api::SnapshotDetail) -> Result<Self> {
+    /// Verifies the manifest in a node's answer if there is anything to trust.
+    fn of(trust: Option<Trust>, client: &Client, answer: &api::SnapshotDetail) -> Result<Self> {
         let invalid_manifest = |why: &dyn std::fmt::Display| {
             let message = format!("the manifest from {} is invalid: {why}", client.name());
             Failure::new(Exit::Disagreement, "verification_failed", message)
@@ -272,9 +263,7 @@ impl CheckedSnapshot {
         };
         let bytes = hex::decode(&answer.manifest_hex).map_err(|e| invalid_manifest(&e))?;
         let claimed = UntrustedManifest::decode(&bytes).map_err(|error| match error {
-            ManifestError::Newer(found) => {
-                trust::newer_snapshot(&format!("of {}", client.name()), found)
-            }
+            ManifestError::Newer(found) => newer_snapshot(&format!("of {}", client.name()), found),
             _ => invalid_manifest(&error),
         })?;
         let manifest = claimed.id().0;
@@ -285,9 +274,18 @@ impl CheckedSnapshot {
         };
         let mut chunks: Vec<Chunk> = claimed.chunk_ids().map(unproven).collect();
         let mut verified = false;
-        if let Ok(genesis) = Testnet::at(&context.dir).genesis() {
-            let trusted = genesis.validator_set().map_err(|e| invalid_manifest(&e))?;
-            match claimed.verify(&genesis.chain_id(), &trusted) {
+        if let Some(trust) = trust {
+            let (what, mut lacks_header) = (format!("from {}", client.name()), false);
+            let path = trust.prove(
+                &what,
+                &claimed.light_block(),
+                &HeaderPath::new(),
+                |height| {
+                    Ok(light_block(client, &height.to_string())
+                        .inspect_err(|_| lacks_header = true)?)
+                },
+            );
+            match path.and_then(|path| trust.verify(&what, claimed, &path)) {
                 Ok(proven) => {
                     let root = proven.certified().header.state_root;
                     if root != answer.snapshot.root {
@@ -296,9 +294,9 @@ impl CheckedSnapshot {
                     verified = true;
                     chunks = proven.chunks().iter().map(Chunk::of).collect();
                 }
-                // The validators have changed too much since the genesis. The manifest may be valid, but cannot be verified.
-                Err(ManifestError::Light(LightError::TooFar { .. })) => {}
-                Err(error) => return Err(invalid_manifest(&error)),
+                // The manifest may be valid, but cannot be verified.
+                Err(_) if lacks_header => {}
+                Err(failure) => return Err(failure),
             }
         }
         let api::Snapshot {

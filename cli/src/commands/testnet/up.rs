@@ -1,14 +1,14 @@
 //! `tintype testnet [up]`: creates the testnet if needed, starts all nodes, and shows their status.
 
 use crate::{
-    commands::snapshot::fork_plan,
+    commands::snapshot::{fork_plan, fork_text},
     context::Context,
     failure::{Exit, Failure, Result},
     interrupt::StopSignals,
     table::{grouped, visible},
     testnet::{
         Member, Testnet,
-        create::{self, Plan, SuccessorPlan, create_successor},
+        create::{self, Plan, create_successor},
         launch,
         lock::LauncherLock,
         network_config, process,
@@ -181,15 +181,10 @@ fn create_fork(
     from: &str,
     allows_impersonation: bool,
 ) -> Result<bool> {
-    let text = create_successor(testnet, plan, |store| {
-        let (successor, text) = fork_plan(from, store)?;
-        let successor = SuccessorPlan {
-            allows_impersonation,
-            ..successor
-        };
-        Ok((successor, text))
+    let fork = create_successor(testnet, plan, |workspace| {
+        fork_plan(from, allows_impersonation, workspace)
     })?;
-    context.out.note(&text);
+    context.out.note(&fork_text(&fork.recovery));
     Ok(true)
 }
 

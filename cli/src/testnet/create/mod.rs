@@ -1,14 +1,26 @@
 //! Creates testnets, and adds nodes to existing ones.
 
+mod host;
+mod migrate;
 mod successor;
 
+pub use host::create_host;
+pub use migrate::Migration;
 pub use successor::{SuccessorPlan, create_successor};
 
 use super::{
-    Member, Testnet, lock, looks_like_address, network_config,
+    Member, Testnet,
+    copy::share,
+    lock, looks_like_address, network_config,
     ports::{self, Ports},
 };
-use crate::failure::{Failure, Result};
+use crate::{
+    failure::{Failure, Result},
+    recovery::{
+        restore_report::{REPORT_FILE, RestoreReport},
+        workspace::Workspace,
+    },
+};
 use ledger::{
     genesis::{Generated, Genesis, GenesisAccount, GenesisValidator, PROTOCOL_VERSION, Parameters},
     keys::SecretKey,
@@ -16,8 +28,8 @@ use ledger::{
     units::{Amount, Power, TimestampMs},
 };
 use node::config::{Config, Snapshots, Sync, is_name, random_key, read_key, write_key};
-use snapshot::store::Store;
 use std::{collections::BTreeSet, fs, io::ErrorKind, path::Path, time::SystemTime};
+use successor::install;
 
 /// The first accounts in the genesis of a new testnet. More are called account5, account6 and so on.
 pub const ACCOUNTS: [&str; 4] = ["alice", "bob", "carol", "dave"];
@@ -188,6 +200,10 @@ fn move_into_place(testnet: &Testnet, staging: &Testnet) -> Result {
     for member in staging.members()? {
         rename(member.dir.path(), testnet.node_dir(&member.name).path())?;
     }
+    let report = staging.dir().join(REPORT_FILE);
+    if report.exists() {
+        rename(&report, &testnet.dir().join(REPORT_FILE))?;
+    }
     rename(&staging.genesis_file(), &testnet.genesis_file())
 }
 
@@ -263,12 +279,12 @@ fn create(
     testnet: &Testnet,
     staging: &Testnet,
     plan: &Plan,
-    successor_and_store: Option<(&SuccessorPlan, &Store)>,
+    restored: Option<(&SuccessorPlan, Workspace)>,
 ) -> Result {
     let (count, ports) = (plan.count()?, plan.ports()?);
-    let successor = successor_and_store.map(|(successor, _)| successor);
-    let (parameters, protocol_version) = match successor {
-        Some(SuccessorPlan { state, .. }) => (*state.parameters(), state.protocol_version()),
+    let successor = restored.as_ref().map(|(successor, _)| *successor);
+    let (parameters, protocol_version) = match successor.map(|s| &s.recovery.state) {
+        Some(state) => (*state.parameters(), state.protocol_version()),
         None => (
             plan.parameters()?,
             plan.protocol.unwrap_or(PROTOCOL_VERSION),
@@ -280,15 +296,13 @@ fn create(
         Some(successor) if !successor.funds_accounts => Vec::new(),
         _ => create_accounts(testnet, plan.accounts.unwrap_or(ACCOUNTS.len()))?,
     };
-    let mut continues = successor.map(SuccessorPlan::predecessor);
+    let mut continues = successor.map(|successor| successor.recovery.last);
     if let (Some(predecessor), true) = (&mut continues, allows_impersonation) {
         let impersonator = create_account(testnet, IMPERSONATOR, Amount(0))?;
         predecessor.impersonator = Some(impersonator.address);
         accounts.push(impersonator);
     }
-    let mut validators = Vec::new();
-    let mut members = Vec::new();
-    let mut keys = Vec::new();
+    let (mut validators, mut members, mut keys) = (Vec::new(), Vec::new(), Vec::new());
     for index in 0..count {
         let name = format!("node{index}");
         let given = successor.and_then(|successor| successor.validator_keys.get(index));
@@ -314,8 +328,10 @@ fn create(
         continues,
     };
     genesis.check().map_err(|e| Failure::usage(e.to_string()))?;
-    if let Some(successor_and_store) = successor_and_store {
-        successor::write_first_snapshot(staging, &members, &keys, &genesis, successor_and_store)?;
+    if let Some((SuccessorPlan { recovery, .. }, workspace)) = restored {
+        RestoreReport::new(recovery, &genesis)?.save(staging.dir())?;
+        let first = recovery.write_first_block(&genesis, &keys, workspace)?;
+        members.iter().try_for_each(|m| install(&first, &m.dir))?;
     }
     let text = genesis.to_json();
     for (member, ports) in members.iter().zip(ports) {
@@ -446,6 +462,14 @@ pub fn add_node(testnet: &Testnet, name: Option<&str>, sync: Sync) -> Result<Mem
             network_config::set_ports(&member, ports)?;
         }
         write_atomic(&member.dir.genesis_file(), genesis.to_json().as_bytes())?;
+        // Peers do not send the past of a restored chain.
+        if let Some(past) = members
+            .iter()
+            .map(|m| m.dir.past())
+            .find(|past| past.is_dir())
+        {
+            share(&past, &dir.past()).map_err(|e| Failure::io("cannot copy", &past, &e))?;
+        }
         network_config::update_peers(testnet)?;
         Ok(member)
     };

@@ -280,9 +280,13 @@ impl<'a> Execution<'a> {
         let may_be_taken = is_late_enough && until_regular >= distance;
         let is_taken = (self.requests_snapshot || is_requested) && may_be_taken;
         if is_taken || self.height.0.is_multiple_of(interval) {
-            let has_account = |node: &Address| self.has_account(node);
+            let closed = pictures.as_ref().map(|before| before.newest.clone());
+            let closed = closed.filter(|_| self.rules.pictures_forget_removed);
+            let is_expected = |node: &Address| {
+                self.has_account(node) && !closed.as_ref().is_some_and(|p| p.has_validator(node))
+            };
             let pictures = match pictures {
-                Some(before) => before.open_next(self.height, next_validators, has_account),
+                Some(before) => before.open_next(self.height, next_validators, is_expected),
                 None => Pictures::first(self.height, next_validators),
             };
             self.write(&(), &pictures);

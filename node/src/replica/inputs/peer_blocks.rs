@@ -290,6 +290,12 @@ impl Replica {
     ) {
         self.block_sync.record_height(peer, height.next());
         self.block_sync.set_proven(&peer, proven);
+        if proven {
+            self.decided = self.decided.max(height);
+            if let Some(startup) = &mut self.startup {
+                startup.record_answer(peer.address(), self.state.next_validators());
+            }
+        }
         if proven && self.state.next_validators().get(&peer.address()).is_some() {
             self.voting.record_proven_height(peer, height, block);
         }
@@ -297,6 +303,19 @@ impl Replica {
         if height > self.next_height() {
             self.request_blocks(false);
         }
+    }
+
+    /// Whether the next height is decided, and its block is certain to be had without this node's
+    /// votes: it is here, or correct validators have built on it.
+    pub(crate) fn is_decided_elsewhere(&self) -> bool {
+        let (height, voters) = (self.next_height(), self.state.next_validators());
+        self.decided > height
+            || self.block_sync.queue.get(&height).is_some_and(|queued| {
+                queued
+                    .certificate
+                    .verify_for(height, queued.block.hash(), &self.config.chain, voters)
+                    .is_ok()
+            })
     }
 
     /// Reacts to a validator that has signed something for the next height.

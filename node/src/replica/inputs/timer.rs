@@ -4,6 +4,7 @@ use crate::replica::{
     Replica,
     consensus::ConsensusError,
     io::{Effect, StepContext, Timer},
+    startup,
     waiting::HeightPhase,
 };
 use std::time::Duration;
@@ -37,6 +38,15 @@ impl Replica {
                 block,
                 requests_max,
             } => self.refetch(block, requests_max),
+            Timer::Startup => {
+                if let Some(waiting) = &mut self.startup {
+                    waiting.tick();
+                    self.emit(Effect::SetTimer(Timer::Startup, startup::TICK));
+                    if self.phase == HeightPhase::Pausing && self.decided >= self.next_height() {
+                        self.request_blocks(false);
+                    }
+                }
+            }
             Timer::Regossip => self.regossip(),
             Timer::BlockTimeReached(block) => self.candidates.stop_withholding(&block),
             Timer::Consensus(_) | Timer::Idle(_) | Timer::BlockSync(_) => {}

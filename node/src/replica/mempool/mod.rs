@@ -25,7 +25,7 @@ use ledger::{
     transaction::VerifiedTransaction,
     units::{Height, Nonce},
 };
-pub use reports::REPORTS_BLOCK_SHARE;
+pub use reports::page_bytes;
 pub use source::Source;
 
 use nonces::Nonces;
@@ -85,6 +85,10 @@ pub struct Mempool {
     /// Transactions of this node's own clients, by arrival.
     own: BTreeSet<u64>,
     reports: Reports,
+    /// The node whose report must have room for all transactions.
+    reporter: Option<Address>,
+    /// How many transactions did not come from another validator.
+    listed_in_full: u64,
     /// The last snapshot height.
     epoch: Height,
     arrivals: u64,
@@ -198,7 +202,7 @@ impl Mempool {
             return Err(Refusal::PoolFull { pending: ready });
         }
         let bytes = transaction.encoded_bytes();
-        if !self.make_room(bytes) {
+        if !self.make_room(bytes, source, head) {
             let pending = self.count();
             return Err(Refusal::PoolFull { pending });
         }
@@ -252,8 +256,10 @@ impl Mempool {
     }
 
     /// Evicts the oldest transactions that are after a gap, until there is room for `bytes` more. Returns whether there is.
-    fn make_room(&mut self, bytes: u64) -> bool {
-        while self.bytes.saturating_add(bytes) > self.limits.bytes_max {
+    fn make_room(&mut self, bytes: u64, source: Source, head: &State) -> bool {
+        while self.bytes.saturating_add(bytes) > self.limits.bytes_max
+            || self.is_report_full(source, head)
+        {
             let Some(oldest) = self.ahead.first().copied() else {
                 return false;
             };
@@ -276,6 +282,7 @@ impl Mempool {
             self.own.insert(arrival);
         }
         let (epoch, from_validator) = self.origin(source);
+        self.listed_in_full += u64::from(!from_validator);
         let queue = self.senders.entry(sender).or_insert_with(|| Queue {
             next,
             pending: BTreeMap::new(),
@@ -334,7 +341,9 @@ impl Mempool {
     fn remove_entry(&mut self, arrival: u64) -> Option<VerifiedTransaction> {
         let (sender, nonce) = self.by_arrival.remove(&arrival)?;
         let queue = self.senders.get_mut(&sender)?;
-        let PendingTransaction { transaction, .. } = queue.pending.remove(&nonce)?;
+        let removed = queue.pending.remove(&nonce)?;
+        self.listed_in_full -= u64::from(!removed.from_validator);
+        let transaction = removed.transaction;
         if queue.pending.is_empty() {
             self.senders.remove(&sender);
         }

@@ -4,10 +4,11 @@
 //! [`ledger::picture::REPORT_PAGES_MAX`] pages here, and all other nodes together have [`OTHER_NODES_MAX`]. So nobody can displace the pages
 //! of a validator.
 
-use super::Mempool;
+use super::{Mempool, Source};
 use ledger::{
+    genesis::Parameters,
     hash::{Address, TxId},
-    picture::{OTHER_NODES_MAX, TxIdPrefix, WaitingReport},
+    picture::{OTHER_NODES_MAX, REPORT_BLOCKS_MIN, REPORT_PAGES_MAX, TxIdPrefix, WaitingReport},
     state::{Execution, State},
     transaction::VerifiedTransaction,
     units::Height,
@@ -15,7 +16,35 @@ use ledger::{
 use std::collections::BTreeMap;
 
 /// A block is filled with reports up to this part of its bytes. The rest is for other transactions.
-pub const REPORTS_BLOCK_SHARE: u64 = 2;
+const REPORTS_BLOCK_SHARE: u64 = 2;
+/// The blocks that may pass until a report has reached the proposers.
+const REPORT_DELAY_BLOCKS: u64 = 3;
+/// A node accepts this many transactions even if the blocks have no room for all reports.
+const REPORTABLE_MIN: u64 = 8;
+
+/// The size of a full page.
+pub fn page_bytes(parameters: &Parameters) -> u64 {
+    parameters
+        .transaction_bytes_max
+        .min(parameters.block_bytes_max / REPORTS_BLOCK_SHARE)
+}
+
+/// How many ids each validator can report before the next regular snapshot closes the picture.
+fn reportable(parameters: &Parameters, validators: u64) -> u64 {
+    let open_blocks = parameters
+        .snapshot_interval
+        .min(REPORT_BLOCKS_MIN.max(validators));
+    let blocks = open_blocks.saturating_sub(REPORT_DELAY_BLOCKS).max(1);
+    let (share, page) = (
+        parameters.block_bytes_max / REPORTS_BLOCK_SHARE,
+        page_bytes(parameters),
+    );
+    let ids = match blocks * (share / page.max(1)) / validators {
+        0 => WaitingReport::ids_per_page(share / validators.div_ceil(blocks)),
+        pages => pages.min(REPORT_PAGES_MAX as u64) * WaitingReport::ids_per_page(page),
+    };
+    ids.max(REPORTABLE_MIN)
+}
 
 #[derive(Debug, Default)]
 pub(super) struct Reports {
@@ -94,6 +123,51 @@ impl Reports {
 }
 
 impl Mempool {
+    /// Limits the pool to what this node can report.
+    #[must_use]
+    pub fn reported_by(self, node: Address) -> Self {
+        Self {
+            reporter: Some(node),
+            ..self
+        }
+    }
+
+    /// Whether this node's report would have no room for one more transaction.
+    pub(super) fn is_report_full(&self, source: Source, head: &State) -> bool {
+        let (Some(node), validators) = (self.reporter, head.next_validators()) else {
+            return false;
+        };
+        match source {
+            // It was accepted already.
+            Source::Restored { .. } => false,
+            _ if validators.get(&node).is_some() => {
+                self.count() as u64 >= reportable(head.parameters(), validators.len() as u64)
+            }
+            // The single page of another node may leave out all but one of these.
+            Source::Gossip {
+                from_validator: true,
+                ..
+            } => false,
+            _ => {
+                self.listed_in_full + 1
+                    >= WaitingReport::ids_per_page(page_bytes(head.parameters()))
+                    && head.has_account(&node)
+            }
+        }
+    }
+
+    /// The transactions that [`Self::report`] lists.
+    pub fn pictured(&self, height: Height) -> Vec<VerifiedTransaction> {
+        let pending = self
+            .senders
+            .values()
+            .flat_map(|queue| queue.pending.values());
+        pending
+            .filter(|p| p.epoch < height)
+            .map(|p| p.transaction.clone())
+            .collect()
+    }
+
     /// The transactions that were accepted before the block of a snapshot height and still wait after it.
     pub fn report(&self, height: Height) -> WaitingReport {
         let mut report = WaitingReport {

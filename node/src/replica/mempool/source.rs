@@ -48,6 +48,7 @@ impl Mempool {
             return;
         };
         pending.epoch = pending.epoch.min(epoch);
+        self.listed_in_full += u64::from(pending.from_validator && !from_validator);
         pending.from_validator &= from_validator;
         if source.is_own() {
             self.own.insert(pending.arrival);

@@ -457,3 +457,22 @@ fn a_report_lists_what_was_accepted_before_its_height() {
     assert_eq!(add(&mut pool, 4, 0, Source::Client), Ok(false));
     assert_eq!(pool.report(Height(10)).from_clients.len(), 2);
 }
+
+#[test]
+fn a_node_accepts_no_more_than_it_can_report() {
+    let head = state_with(Parameters {
+        transaction_bytes_max: 1024,
+        ..Parameters::default()
+    });
+    // Key 9 is the validator, and key 2 has an account.
+    for (node, pages) in [(9, 16), (2, 1)] {
+        let mut pool = mempool(Limits::default()).reported_by(key(node).address());
+        let refusal =
+            (0..).find_map(|n| pool.add(transfer(1, n, 100), Source::Client, &head).err());
+        assert!(matches!(refusal, Some(Refusal::PoolFull { .. })));
+        let report = pool.report(Height(1)).into_pages(1024);
+        assert_eq!((report.len(), report[pages - 1].is_last), (pages, true));
+        let restored = Source::Restored { epoch: Height(0) };
+        assert_eq!(pool.add(transfer(3, 0, 100), restored, &head), Ok(true));
+    }
+}

@@ -8,6 +8,7 @@ mod late;
 mod pause;
 mod proposers;
 mod refused;
+mod starting;
 
 use super::{
     message::{CompactBlock, Message, SignedVote, VoteSet, WalRecord},
@@ -102,6 +103,7 @@ impl Node {
             key: key.clone(),
             chain: genesis(5).chain_id(),
             genesis_time: genesis(5).time,
+            asks_peers_first: false,
             protocol_max: ledger::protocol::NEWEST,
             timeouts: Timeouts::default(),
             idle: Duration::from_secs(1),

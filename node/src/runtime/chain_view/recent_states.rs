@@ -64,6 +64,7 @@ impl RecentStates {
             block,
             certificate,
             executed,
+            ..
         } = &**committed;
         self.head = Some(CertifiedHeader {
             header: block.header.clone(),

@@ -7,6 +7,7 @@ mod envelopes;
 mod gossip;
 pub mod peer_heads;
 mod peer_service;
+mod pictured;
 mod request_limiter;
 mod requests;
 
@@ -41,8 +42,10 @@ pub async fn serve(
     let mut interval = tokio::time::interval(ASK_HEADS_EVERY);
     interval.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     let mut spreading = std::pin::pin!(approvals::spread(&service));
+    let mut keeping = std::pin::pin!(pictured::keep(&service));
     loop {
         tokio::select! {
+            never = &mut keeping => match never {},
             never = &mut spreading => match never {},
             event = events.recv() => match event {
                 Some(event) => handle(&service, event, &gossip, &limiter, &mut head_requests),

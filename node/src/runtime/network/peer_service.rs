@@ -10,6 +10,7 @@ use crate::{
         identity::Identity,
         replica_thread::{ReplicaHandle, evidence::EvidenceFolder},
         snapshots::SnapshotService,
+        transactions::pictured::PicturedBodies,
         upgrades::Upgrades,
     },
 };
@@ -22,6 +23,7 @@ pub struct PeerService {
     pub chain: Arc<ChainView>,
     pub replica: ReplicaHandle,
     pub snapshots: Arc<SnapshotService>,
+    pub pictured: Arc<PicturedBodies>,
     pub evidence: Arc<EvidenceFolder>,
     pub alarms: Arc<Alarms>,
     pub upgrades: Arc<Upgrades>,

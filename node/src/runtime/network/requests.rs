@@ -124,7 +124,7 @@ pub fn status(service: &PeerService) -> p2p::Status {
     }
 }
 
-/// The bodies for an answer: from the mempool, and the rest from the last blocks.
+/// The bodies for an answer: from the mempool, and the rest from the last blocks and pictures.
 fn bodies(service: &PeerService, ids: &[TxId], waiting: Vec<VerifiedTransaction>) -> Vec<Payload> {
     let mut found: BTreeMap<TxId, _> = waiting.into_iter().map(|t| (t.id(), t)).collect();
     let rest: Vec<TxId> = ids
@@ -134,6 +134,7 @@ fn bodies(service: &PeerService, ids: &[TxId], waiting: Vec<VerifiedTransaction>
         .collect();
     if !rest.is_empty() {
         let recent = service.chain.recent_transactions(&rest).into_iter();
+        let recent = recent.chain(service.pictured.get(&rest));
         found.extend(recent.map(|t| (t.id(), t)));
     }
     let mut bytes = 0;

@@ -7,8 +7,11 @@ use crate::{
     handle::Event,
     replica::{Alarm, Committed, Effect, Timer, message::Message},
     runtime::{
-        alarms::Alarms, chain_view::ChainView, snapshots::SnapshotService,
-        transactions::TransactionTracker, vote_inclusion::VoteInclusion,
+        alarms::Alarms,
+        chain_view::ChainView,
+        snapshots::SnapshotService,
+        transactions::{TransactionTracker, pictured::PicturedBodies},
+        vote_inclusion::VoteInclusion,
     },
 };
 use api_types::BlockEvent;
@@ -41,6 +44,7 @@ pub struct Owners {
     pub replica: ReplicaHandle,
     pub chain: Arc<ChainView>,
     pub transactions: Arc<TransactionTracker>,
+    pub pictured: Arc<PicturedBodies>,
     pub snapshots: Arc<SnapshotService>,
     pub alarms: Arc<Alarms>,
     pub evidence: Arc<EvidenceFolder>,
@@ -162,6 +166,7 @@ impl EffectHandler {
             tracing::info!(%height, version, "the chain has switched to a new protocol");
         }
         chain.publish(committed);
+        self.owners.pictured.record_block(committed);
         self.record_vote_inclusion(committed);
         let ids: Vec<TxId> = executed.outcomes.iter().map(|(id, _)| *id).collect();
         transactions.record_committed(ids.iter());

@@ -25,6 +25,15 @@ impl SnapshotService {
         manifests.map(offer).collect()
     }
 
+    /// The height of the oldest snapshot, or 0.
+    pub fn oldest_height(&self) -> Height {
+        self.store
+            .manifests()
+            .last()
+            .map(|m| m.height())
+            .unwrap_or_default()
+    }
+
     /// The certified header of the snapshot at a height.
     pub fn header(&self, height: Height) -> Option<CertifiedHeader> {
         let manifests = self.store.manifests();

@@ -8,6 +8,7 @@ mod banned_peers;
 pub mod catch_up;
 mod context;
 pub mod fetch;
+pub mod first_block;
 mod join;
 mod plan;
 pub mod start;

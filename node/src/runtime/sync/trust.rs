@@ -5,13 +5,19 @@
 
 use super::SyncContext;
 use crate::runtime::{NodeError, chain_view::ChainView, replica_thread};
-use futures_util::stream::{FuturesUnordered, StreamExt};
+use futures_util::{
+    future::join_all,
+    stream::{FuturesUnordered, StreamExt},
+};
 use ledger::{
-    light::{Checkpoint, LightBlock, TRUSTING_PERIOD_MS, TrustedHeader},
+    light::{
+        Checkpoint, Clock, FollowError, HeaderPath, LightBlock, TRUSTING_PERIOD_MS, TrustRoot,
+        TrustedHeader,
+    },
     units::{Height, TimestampMs},
     validators::ValidatorSet,
 };
-use p2p::{Request, Response};
+use p2p::{Peer, Request, Response};
 use std::{
     sync::Arc,
     time::{Duration, Instant},
@@ -20,6 +26,9 @@ use tokio::sync::watch;
 
 /// How long to ask peers for the trusted block before giving up.
 const GIVE_UP_AFTER: Duration = Duration::from_secs(60);
+/// How long, and with how many headers, a peer may take to prove its snapshot's validators.
+const HEADERS_TIMEOUT: Duration = Duration::from_secs(10);
+const HEADERS_MAX: usize = 256;
 /// The reason given if no peer answers.
 const NO_ANSWER: &str = "no peer answered";
 /// How long to wait before asking all peers again.
@@ -98,11 +107,60 @@ pub async fn for_new_node(
     if let Some(checkpoint) = checkpoint {
         return from_checkpoint(context, checkpoint, stopping).await;
     }
+    // On other chains, a node that can verify no snapshot executes the blocks.
+    if context.id.genesis.continues.is_some()
+        && let Some(trust) = from_headers(context).await
+    {
+        return Ok(Some(trust));
+    }
     let validators = context.id.genesis.validator_set();
     Ok(Some(Trust {
         validators: validators.map_err(|e| NodeError::Genesis(e.to_string()))?,
         height_min: Height(1),
     }))
+}
+
+/// The validators of the newest offered snapshot to which a peer's headers lead from the genesis.
+async fn from_headers(context: &SyncContext) -> Option<Trust> {
+    let offers = context
+        .heads
+        .all()
+        .into_iter()
+        .filter_map(|(peer, status)| {
+            let height = status.snapshots.iter().map(|offer| offer.height).max()?;
+            Some(tokio::time::timeout(
+                HEADERS_TIMEOUT,
+                follow_peer(context, peer, height),
+            ))
+        });
+    let proven = join_all(offers).await.into_iter().flatten().flatten();
+    let newest = proven.max_by_key(|block| block.header.height)?;
+    Some(Trust {
+        validators: newest.validators,
+        height_min: Height(1),
+    })
+}
+
+async fn follow_peer(context: &SyncContext, peer: Peer, height: Height) -> Option<LightBlock> {
+    let ask = |height| async move {
+        let Ok(Response::Light(Some(bytes))) = context
+            .network
+            .request(peer, Request::Light { height })
+            .await
+        else {
+            return None;
+        };
+        LightBlock::decode(&bytes.0).ok()
+    };
+    let root = TrustRoot::Header(TrustedHeader::genesis(&context.id.genesis).ok()?);
+    let (target, mut known) = (ask(height).await?, HeaderPath::new());
+    while known.len() < HEADERS_MAX {
+        match root.verify(&target, &Clock::TIMELESS, &known, |_| Err(())) {
+            Err(FollowError::Fetch { height, .. }) => known.insert(height, ask(height).await?),
+            verified => return verified.ok().map(|_| target),
+        };
+    }
+    None
 }
 
 /// Asks peers for the trusted block until one sends it. `None` if the node was told to stop.

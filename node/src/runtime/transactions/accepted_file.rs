@@ -61,6 +61,29 @@ fn next(bytes: &[u8]) -> Option<(Record, &[u8])> {
     Some(((Height(u64::from_be_bytes(*height)), transaction), rest))
 }
 
+/// Decodes the content of a file `accepted`, and goes on after damage. Also returns whether there is
+/// any. An incomplete last record is no damage: its client got no answer.
+pub fn salvage_accepted(mut rest: &[u8]) -> (StoredRecords, bool) {
+    let (mut found, mut is_damaged) = (Vec::new(), false);
+    while let Some(length) = rest
+        .first_chunk::<4>()
+        .map(|bytes| u32::from_be_bytes(*bytes) as usize)
+    {
+        let record = (0..rest.len()).find_map(|skipped| Some((skipped, next(&rest[skipped..])?)));
+        let Some((skipped, (record, after))) = record else {
+            let is_torn = length <= TRANSACTION_BYTES_MAX && HEAD_BYTES + length > rest.len();
+            let is_whole = rest
+                .get(HEAD_BYTES..)
+                .is_some_and(|t| SignedTransaction::decode(t).is_ok());
+            return (found, is_damaged || !is_torn || is_whole);
+        };
+        is_damaged |= skipped > 0;
+        found.push(record);
+        rest = after;
+    }
+    (found, is_damaged)
+}
+
 fn encode<'a>(accepted: impl IntoIterator<Item = &'a Accepted>) -> Vec<u8> {
     let mut bytes = Vec::new();
     for (height, transaction) in accepted {

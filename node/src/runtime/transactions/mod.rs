@@ -4,8 +4,9 @@
 //! index. Transactions that this node's clients have submitted are also stored in a file ([`accepted_file`]), and return to the
 //! mempool when the node starts again ([`restore`]).
 
-mod accepted_file;
+pub mod accepted_file;
 mod dropped;
+pub mod pictured;
 mod restore;
 mod waiters;
 

@@ -44,7 +44,8 @@ pub fn read(path: &Path, chain: &ChainId) -> Result<ApprovalPool, NodeError> {
     })
 }
 
-fn decode(bytes: &[u8], chain: &ChainId) -> Result<ApprovalPool, Box<dyn Error>> {
+/// Decodes the content of `approvals.json`.
+pub fn decode(bytes: &[u8], chain: &ChainId) -> Result<ApprovalPool, Box<dyn Error>> {
     let mut pool = ApprovalPool::default();
     for text in serde_json::from_slice::<Content>(bytes)?.approvals {
         pool.insert(SignedTransaction::decode(&hex::decode(text)?)?.verify(chain)?);

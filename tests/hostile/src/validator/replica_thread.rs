@@ -78,6 +78,7 @@ impl ReplicaThread {
             key: validator.key.clone(),
             chain: validator.chain,
             genesis_time: genesis.time,
+            asks_peers_first: false,
             protocol_max: ledger::protocol::NEWEST,
             timeouts: Timeouts::default(),
             idle: Duration::from_secs(1),

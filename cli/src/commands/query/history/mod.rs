@@ -12,7 +12,7 @@ use crate::{
     table::{fields, grouped, short, table},
 };
 use clap::Args;
-use client::{ProofChecker, get_history, paths};
+use client::{Client, ProofChecker, get_history, paths};
 use ledger::{
     hash::Address,
     outcome::Code,
@@ -67,7 +67,7 @@ pub(super) fn show_history(context: &Context, args: &QueryArgs, what: &HistoryAr
     if let Some(before) = &what.before {
         query.push_str(&format!("&before={before}"));
     }
-    let (history, verified) = get_history(&checker, &client, &subject, &(path + &query))?;
+    let (history, verified) = get_with_past(&checker, &client, &subject, &(path + &query))?;
     let transactions = &history.transactions;
     let is_complete = account.and_then(|address| has_all_sent(&history, &address, nonce));
     let document = json!({
@@ -102,6 +102,19 @@ pub(super) fn show_history(context: &Context, args: &QueryArgs, what: &HistoryAr
         summary + "\n" + &list + &next.unwrap_or_default()
     });
     Ok(())
+}
+
+fn get_with_past(
+    checker: &ProofChecker<'_>,
+    client: &Client,
+    subject: &Key,
+    path: &str,
+) -> client::Result<(History, bool)> {
+    match get_history(checker, client, subject, &format!("{path}&past=true")) {
+        // An older node does not know the parameter.
+        Err(error) if error.code == "bad_request" => get_history(checker, client, subject, path),
+        answer => answer,
+    }
 }
 
 fn get_nonce(checker: &ProofChecker<'_>, address: &Address) -> Result<Nonce> {

@@ -1,14 +1,13 @@
 //! What commands print about a snapshot in a file or an object store, and their progress bar.
 
-use super::objects::UploadReport;
+use super::{objects::UploadReport, supplement::Supplement};
 use crate::{
-    context::Context,
+    output::Output,
     table::{fields, grouped},
 };
 use indicatif::{ProgressBar, ProgressStyle};
 use ledger::{
     hash::{BlockHash, Hash, StateRoot},
-    light::PictureRecord,
     units::Height,
 };
 use serde::Serialize;
@@ -36,6 +35,9 @@ pub struct Report {
     /// Waiting transactions that were exported with the snapshot. Missing if there is no picture of them.
     #[serde(skip_serializing_if = "Option::is_none")]
     waiting: Option<u64>,
+    /// The blocks after the snapshot that were exported with it, because they decided some of these.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    blocks: Option<u64>,
     /// Whether it has everything that was waiting. Missing for an import, which takes only the state.
     #[serde(skip_serializing_if = "Option::is_none")]
     complete: Option<bool>,
@@ -64,6 +66,7 @@ impl Report {
             file_bytes,
             verified: true,
             waiting: None,
+            blocks: None,
             complete: None,
             blocks_behind: None,
             chunks_uploaded: None,
@@ -84,10 +87,11 @@ impl Report {
     }
 
     /// Adds the figures of the picture that was exported with the snapshot.
-    pub fn with_picture(self, picture: Option<&PictureRecord>, complete: bool) -> Self {
+    pub fn with_picture(self, supplement: Option<&Supplement>, complete: bool) -> Self {
         Self {
             complete: Some(complete),
-            waiting: picture.map(|picture| picture.transactions.len() as u64),
+            waiting: supplement.map(|s| s.picture.transactions.len() as u64),
+            blocks: supplement.map(Supplement::block_count),
             ..self
         }
     }
@@ -109,7 +113,8 @@ impl Report {
                 .map(|yes| ("complete", if yes { "yes" } else { "no" }.into())),
         );
         let figures = [
-            ("later blocks, not included", self.blocks_behind),
+            ("blocks behind the head", self.blocks_behind),
+            ("later blocks included", self.blocks),
             ("waiting transactions", self.waiting),
             ("chunks uploaded", self.chunks_uploaded),
             ("bytes uploaded", self.bytes_uploaded),
@@ -123,8 +128,8 @@ impl Report {
     }
 }
 
-pub fn progress_bar(context: &Context, bytes: u64) -> ProgressBar {
-    if !context.out.has_progress() {
+pub fn progress_bar(out: Output, bytes: u64) -> ProgressBar {
+    if !out.has_progress() {
         return ProgressBar::hidden();
     }
     let style = ProgressStyle::with_template(

@@ -1,8 +1,10 @@
-//! Snapshots in an object store: the layout of objects under a prefix, and the order in which they are written and verified.
+//! Snapshots in a bucket or a backup folder: the layout of their objects, and the order in which they are written and verified.
 //!
 //! ```text
 //! manifests/HEIGHT-ID     a manifest in the node's format; the height has 20 digits, so that the last name is the newest
-//! pictures/HEIGHT-ID      the picture of its height, if the node had one
+//! supplements/HEIGHT-ID   a frame with the headers that lead to it, and the hashes of its parts
+//! parts/HEIGHT-ID-HASH    some sections of its supplement
+//! pictures/HEIGHT-ID      only its picture, from release 1807688
 //! chunks/ID               a complete chunk
 //! ```
 //! Chunks are uploaded first and the manifest last. So if a manifest exists, its snapshot is complete. An interrupted export leaves only
@@ -18,30 +20,32 @@
 //! downloads only missing chunks from the node. At most [`BATCH_CHUNKS`] chunks are in memory.
 
 use super::{
-    bucket::Bucket,
-    location::Location,
     node_snapshot::NodeSnapshot,
-    trust::{Trust, check_same_chain, invalid_picture, manifest_failure, newer_snapshot},
+    place::BackupPlace,
+    supplement::Supplement,
+    trust::{
+        Trust, check_same_chain, invalid_picture, invalid_snapshot, manifest_failure,
+        newer_snapshot,
+    },
 };
 use crate::failure::{Exit, Failure, Result};
 use indicatif::ProgressBar;
 use ledger::{
-    codec::{self, CodecError},
-    hash::ChainId,
-    light::{PICTURE_RECORD_BYTES_MAX, PictureRecord},
+    codec::{self, ENCODED_BYTES_MAX},
+    hash::{ChainId, Hash},
+    light::HeaderPath,
     state::tree::Part,
+    store::frames,
     units::Height,
 };
 use rayon::iter::{IntoParallelIterator, ParallelIterator};
+use sha2::{Digest, Sha256};
 use snapshot::{
-    archive::VerifiedBytes,
+    archive::{Section, VerifiedBytes},
     chunk::{self, ChunkId},
     manifest::{MANIFEST_BYTES_MAX, Manifest, ManifestError, ManifestId, UntrustedManifest},
 };
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    ops::ControlFlow,
-};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// Chunks that are transferred and verified together.
 const BATCH_CHUNKS: usize = 16;
@@ -49,14 +53,20 @@ const BATCH_CHUNKS: usize = 16;
 const MANIFESTS: &str = "manifests";
 const CHUNKS: &str = "chunks";
 const PICTURES: &str = "pictures";
+const SUPPLEMENTS: &str = "supplements";
+const PARTS: &str = "parts";
+/// A part gets no further section once it has this many bytes.
+const PART_BYTES: usize = 8 << 20;
 
 /// A snapshot in an object store with a verified manifest.
 #[derive(Debug)]
 pub struct BucketSnapshot {
-    bucket: Bucket,
+    bucket: BackupPlace,
     /// The snapshot's URL with its height.
     pub name: String,
     pub manifest: Manifest,
+    pub headers: HeaderPath,
+    parts: Vec<Hash>,
 }
 
 /// The result of an upload.
@@ -86,11 +96,24 @@ fn chunk_name(id: ChunkId) -> String {
 }
 
 impl BucketSnapshot {
-    /// Opens the snapshot at `location` and verifies its manifest.
-    pub fn open(location: &Location, trust: &Trust) -> Result<Self> {
-        let bucket = Bucket::open(location)?;
-        let (height, id) = find(&bucket, location)?;
-        let name = location.url_of(height);
+    /// Opens the snapshot at a height, or the newest one, and verifies its manifest.
+    pub fn open(bucket: &BackupPlace, height: Option<Height>, trust: &Trust) -> Result<Self> {
+        let found = manifests(bucket)?
+            .into_iter()
+            .rfind(|(at, _)| height.is_none_or(|height| height == *at));
+        let none = || {
+            no_snapshot_at(&height.map_or_else(|| bucket.name(), |height| bucket.name_at(height)))
+        };
+        Self::open_listed(bucket, found.ok_or_else(none)?, trust)
+    }
+
+    /// Opens one of [`manifests`].
+    pub fn open_listed(
+        bucket: &BackupPlace,
+        (height, id): (Height, ManifestId),
+        trust: &Trust,
+    ) -> Result<Self> {
+        let name = bucket.name_at(height);
         let invalid = |why: String| {
             let message = format!("{name} is invalid: {why}");
             Failure::new(Exit::Disagreement, "verification_failed", message)
@@ -104,13 +127,23 @@ impl BucketSnapshot {
             let found = manifest_name(claimed.height_claimed(), claimed.id());
             return Err(invalid(format!("its manifest is actually {found}")));
         }
-        let manifest = trust
-            .verify(claimed)
-            .map_err(|e| manifest_failure(&name, &e))?;
+        let index = bucket.get_one(
+            format!("{SUPPLEMENTS}/{}", manifest_name(height, id)),
+            ENCODED_BYTES_MAX,
+        )?;
+        // Damage here must not cost the state. `supplement` then finds no such part.
+        let decode = |bytes: Vec<u8>| {
+            frames::read(&mut &bytes[..])
+                .unwrap_or_else(|_| (HeaderPath::new(), vec![Hash::default()]))
+        };
+        let (headers, parts) = index.map(decode).unwrap_or_default();
+        let manifest = trust.verify(&name, claimed, &headers)?;
         Ok(Self {
-            bucket,
+            bucket: bucket.clone(),
             name,
             manifest,
+            headers,
+            parts,
         })
     }
 
@@ -119,27 +152,18 @@ impl BucketSnapshot {
     /// # Errors
     /// If the node does not return the snapshot, or if the upload fails. Without its manifest, the snapshot is then not offered.
     pub fn export(
-        location: &Location,
+        bucket: &BackupPlace,
         source: &NodeSnapshot,
-        picture: Option<&PictureRecord>,
+        supplement: Option<&Supplement>,
         all: bool,
         bar: &ProgressBar,
     ) -> Result<UploadReport> {
         let manifest = &source.manifest;
-        let bucket = Bucket::open(location)?;
-        // Readers take the highest snapshot, and retention begins with the lowest.
-        let listed = manifests(&bucket, None)?;
-        let ends: Vec<_> = listed
-            .first()
-            .into_iter()
-            .chain(listed.last())
-            .copied()
-            .collect();
-        check_manifests(&bucket, location, &ends, manifest.header().chain)?;
+        check_chain(bucket, manifest.header().chain)?;
         let existing = if all {
             BTreeMap::new()
         } else {
-            existing_chunks(&bucket, manifest)?
+            existing_chunks(bucket, manifest)?
         };
         let is_missing = |chunk: &&Part| !existing.contains_key(&ChunkId(chunk.hash));
         let missing: Vec<&Part> = manifest.chunks().iter().filter(is_missing).collect();
@@ -167,8 +191,13 @@ impl BucketSnapshot {
         uploaded.bytes += bytes.len() as u64;
         uploaded.bytes_total = uploaded.bytes + existing.values().sum::<u64>();
         let name = manifest_name(manifest.height(), manifest.id());
-        if let Some(picture) = picture {
-            bucket.put(vec![(format!("{PICTURES}/{name}"), codec::encode(picture))])?;
+        // The nodes may have forgotten what an earlier export of this height got.
+        let is_whole = supplement.is_some_and(Supplement::has_all_transactions);
+        let stored =
+            || Self::open(bucket, Some(manifest.height()), &Trust::SelfSigned)?.supplement();
+        let count = |s: &Supplement| s.picture.transactions.len();
+        if is_whole || !stored().is_ok_and(|old| old.as_ref().map(count) > supplement.map(count)) {
+            put_supplement(bucket, &name, &source.headers, supplement)?;
         }
         bucket.put(vec![(format!("{MANIFESTS}/{name}"), bytes)])?;
         Ok(uploaded)
@@ -180,10 +209,9 @@ impl BucketSnapshot {
     /// # Errors
     /// If a request fails, or a manifest that stays cannot be read. Then no chunk is deleted.
     /// Nothing is deleted either if a newer program wrote one of the manifests.
-    pub fn retain(location: &Location, keep: usize, exported: &Manifest) -> Result {
+    pub fn retain(bucket: &BackupPlace, keep: usize, exported: &Manifest) -> Result {
         let (newest, chain) = (exported.height(), exported.header().chain);
-        let bucket = Bucket::open(location)?;
-        let (known, ahead): (Vec<_>, Vec<_>) = manifests(&bucket, None)?
+        let (known, ahead): (Vec<_>, Vec<_>) = manifests(bucket)?
             .into_iter()
             .partition(|(height, _)| *height <= newest);
         let names: Vec<_> = known
@@ -202,42 +230,69 @@ impl BucketSnapshot {
                 .map(|name| format!("{folder}/{name}"))
                 .collect()
         };
-        check_manifests(&bucket, location, &known[..surplus], chain)?;
+        check_manifests(bucket, &known[..surplus], chain)?;
         let mut needed = BTreeSet::new();
         for bytes in bucket.get(&objects(MANIFESTS, kept), MANIFEST_BYTES_MAX) {
             let manifest = UntrustedManifest::decode(&bytes?);
-            let manifest = manifest.map_err(|e| manifest_failure(&location.folder_url(), &e))?;
+            let manifest = manifest.map_err(|e| manifest_failure(&bucket.name(), &e))?;
             needed.extend(manifest.chunk_ids());
         }
         // The manifests first, so that each snapshot that is found is complete.
         bucket.delete(&objects(MANIFESTS, old))?;
         bucket.delete(&objects(PICTURES, old))?;
+        bucket.delete(&objects(SUPPLEMENTS, old))?;
         let mut unused = Vec::new();
-        bucket.list(CHUNKS, "", |name, _| {
+        bucket.list(PARTS, |name, _| {
+            let owner = name.rsplit_once('-').map(|(owner, _)| owner.to_owned());
+            if owner.is_some_and(|owner| {
+                parse_manifest_name(&owner).is_some() && !kept.contains(&owner)
+            }) {
+                unused.push(format!("{PARTS}/{name}"));
+            }
+        })?;
+        bucket.delete(&std::mem::take(&mut unused))?;
+        bucket.list(CHUNKS, |name, _| {
             let id = name.parse().ok().map(ChunkId);
             unused.extend(id.filter(|id| !needed.contains(id)).map(chunk_name));
-            ControlFlow::Continue(())
         })?;
         bucket.delete(&unused)
     }
 
-    /// The picture of the snapshot's height, if it was exported. It is not verified.
+    /// Reads and verifies the supplement, if one was exported.
     ///
     /// # Errors
     /// Exit code 4 if it is damaged.
-    pub fn picture(&self) -> Result<Option<PictureRecord>> {
+    pub fn supplement(&self) -> Result<Option<Supplement>> {
         let name = manifest_name(self.manifest.height(), self.manifest.id());
-        let object = format!("{PICTURES}/{name}");
-        let mut got = self.bucket.get(&[object], PICTURE_RECORD_BYTES_MAX);
-        let bytes = match got.pop() {
-            Some(Ok(bytes)) => bytes,
-            Some(Err(failure)) if failure.code == "not_found" => return Ok(None),
-            Some(Err(failure)) => return Err(failure),
-            None => return Ok(None),
+        let invalid = |why: &dyn std::fmt::Display| {
+            invalid_picture(&format!("the picture in {}", self.name), why)
         };
-        let picture = codec::decode(&bytes, PICTURE_RECORD_BYTES_MAX);
-        let invalid = |e: &CodecError| invalid_picture(&format!("the picture in {}", self.name), e);
-        picture.map(Some).map_err(|e| invalid(&e))
+        if self.parts.is_empty() {
+            let Some(bytes) = self
+                .bucket
+                .get_one(format!("{PICTURES}/{name}"), ENCODED_BYTES_MAX)?
+            else {
+                return Ok(None);
+            };
+            let record = codec::decode(&bytes, ENCODED_BYTES_MAX).map_err(|e| invalid(&e))?;
+            return Supplement::new(&self.name, &self.manifest, &self.headers, record).map(Some);
+        }
+        let (mut parts, mut rest) = (self.parts.iter(), VecDeque::new());
+        Supplement::read(&self.name, &self.manifest, &self.headers, || {
+            if rest.is_empty()
+                && let Some(hash) = parts.next()
+            {
+                let part = self.bucket.get_one(
+                    format!("{PARTS}/{name}-{hash}"),
+                    PART_BYTES + ENCODED_BYTES_MAX,
+                )?;
+                let intact = part.filter(|part| part_hash(part) == *hash);
+                rest = intact
+                    .ok_or_else(|| invalid(&"a part of it is missing or damaged"))?
+                    .into();
+            }
+            frames::read(&mut rest).map_err(|e| invalid(&e))
+        })
     }
 
     /// Downloads and verifies all chunks in the manifest's order, and passes them to `on_chunk`. Returns the size of the snapshot in the
@@ -295,22 +350,57 @@ impl BucketSnapshot {
     }
 }
 
-/// The manifests in the bucket, or those from a height on, sorted. A listing has no order.
-fn manifests(bucket: &Bucket, from: Option<Height>) -> Result<Vec<(Height, ManifestId)>> {
-    let after = from.map_or_else(String::new, |height| format!("{:020}", height.0));
+fn part_hash(part: &[u8]) -> Hash {
+    Hash(Sha256::digest(part).into())
+}
+
+/// Parts are named by their content, so an interrupted export leaves an earlier supplement whole.
+fn put_supplement(
+    bucket: &BackupPlace,
+    name: &str,
+    headers: &HeaderPath,
+    supplement: Option<&Supplement>,
+) -> Result {
+    let too_large = |error| invalid_snapshot(name, &error);
+    let (mut part, mut parts, mut index) = (Vec::new(), Vec::new(), Vec::new());
+    let mut put = |section: &Section| {
+        frames::write(&mut part, section).map_err(too_large)?;
+        if part.len() < PART_BYTES && *section != Section::End {
+            return Ok(());
+        }
+        let hash = part_hash(&part);
+        parts.push(hash);
+        bucket.put(vec![(
+            format!("{PARTS}/{name}-{hash}"),
+            std::mem::take(&mut part),
+        )])
+    };
+    if let Some(supplement) = supplement {
+        supplement.write(&mut put)?;
+        put(&Section::End)?;
+    }
+    frames::write(&mut index, &(headers, parts)).map_err(too_large)?;
+    bucket.put(vec![(format!("{SUPPLEMENTS}/{name}"), index)])
+}
+
+/// Refuses a place of another chain. Readers take the highest snapshot, and retention the lowest.
+pub fn check_chain(bucket: &BackupPlace, chain: ChainId) -> Result {
+    let listed = manifests(bucket)?;
+    let ends = listed.first().into_iter().chain(listed.last());
+    check_manifests(bucket, &Vec::from_iter(ends.copied()), chain)
+}
+
+/// The manifests in a place, sorted. A listing has no order.
+pub fn manifests(bucket: &BackupPlace) -> Result<Vec<(Height, ManifestId)>> {
     let mut found = Vec::new();
-    bucket.list(MANIFESTS, &after, |name, _| {
-        found.extend(parse_manifest_name(name));
-        ControlFlow::Continue(())
-    })?;
+    bucket.list(MANIFESTS, |name, _| found.extend(parse_manifest_name(name)))?;
     found.sort_unstable_by_key(|(height, id)| (*height, id.0));
     Ok(found)
 }
 
 /// Fails if one of these manifests is of another chain or a newer program. Damaged ones pass.
 fn check_manifests(
-    bucket: &Bucket,
-    location: &Location,
+    bucket: &BackupPlace,
     listed: &[(Height, ManifestId)],
     chain: ChainId,
 ) -> Result {
@@ -321,7 +411,7 @@ fn check_manifests(
             Some(Err(failure)) if failure.exit != Exit::Disagreement => return Err(failure),
             _ => continue,
         };
-        let url = location.url_of(height);
+        let url = bucket.name_at(height);
         match UntrustedManifest::decode_named(&bytes, id) {
             Ok(found) if found.id() == id => check_same_chain(&url, &found, chain)?,
             Err(ManifestError::Newer(found)) => return Err(newer_snapshot(&url, found)),
@@ -331,32 +421,19 @@ fn check_manifests(
     Ok(())
 }
 
-/// Finds the manifest at the requested height, or else the newest one.
-fn find(bucket: &Bucket, location: &Location) -> Result<(Height, ManifestId)> {
-    let wanted = location.height;
-    let mut listed = manifests(bucket, wanted)?.into_iter();
-    let found = match wanted {
-        None => listed.next_back(),
-        Some(wanted) => listed.find(|(height, _)| *height == wanted),
-    };
-    let name = wanted.map_or_else(|| location.folder_url(), |height| location.url_of(height));
-    found.ok_or_else(|| no_snapshot_at(&name))
-}
-
-fn no_snapshot_at(name: &str) -> Failure {
+pub fn no_snapshot_at(name: &str) -> Failure {
     Failure::not_found(format!("no snapshot at {name}"))
         .help("use the URL of the export, s3://BUCKET/PREFIX, and add @HEIGHT for a snapshot that is not the newest")
 }
 
 /// The chunks of a manifest that exist in the bucket, with their sizes.
-fn existing_chunks(bucket: &Bucket, manifest: &Manifest) -> Result<BTreeMap<ChunkId, u64>> {
+fn existing_chunks(bucket: &BackupPlace, manifest: &Manifest) -> Result<BTreeMap<ChunkId, u64>> {
     let mut existing = BTreeMap::new();
-    bucket.list(CHUNKS, "", |name, bytes| {
+    bucket.list(CHUNKS, |name, bytes| {
         let id = name.parse().ok().map(ChunkId);
         if let Some(id) = id.filter(|id| manifest.chunk(id).is_some()) {
             existing.insert(id, bytes);
         }
-        ControlFlow::Continue(())
     })?;
     Ok(existing)
 }

@@ -3,11 +3,10 @@
 //! Its entries can stay in a store. They are loaded when they are needed, which is much faster if there are millions.
 
 use super::{
-    archive::{store_failure, write_chunks},
-    export::SnapshotHeight,
-    node_snapshot::NodeSnapshot,
-    picture::verify_picture,
-    source::StoredSnapshot,
+    collect::collect,
+    node_snapshot::{NodeSnapshot, SnapshotHeight},
+    stored::StoredSnapshot,
+    supplement::Supplement,
     trust::{Trust, invalid_snapshot},
 };
 use crate::{
@@ -17,7 +16,7 @@ use crate::{
 };
 use client::Client;
 use ledger::{
-    light::{PictureRecord, VerifiedPicture},
+    light::HeaderPath,
     state::{
         State,
         tree::{Part, Tree},
@@ -25,16 +24,19 @@ use ledger::{
 };
 use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
 use snapshot::{
-    manifest::Manifest,
-    store::{Store, StoreError},
+    archive::VerifiedBytes,
+    manifest::{Manifest, ManifestId},
+    store::{ChunkToWrite, ChunkWriter, Store, StoreError},
 };
 
 /// A snapshot, loaded from an archive or a node.
 pub struct LoadedArchive {
+    pub name: String,
     pub manifest: Manifest,
-    pub state: State,
-    /// The picture, which is not verified yet, or why it cannot be read. The state is valid all the same.
-    picture: Result<Option<PictureRecord>>,
+    pub tree: Tree,
+    pub headers: HeaderPath,
+    /// If it cannot be read, the state is valid all the same.
+    pub supplement: Result<Option<Supplement>>,
 }
 
 impl LoadedArchive {
@@ -58,7 +60,13 @@ impl LoadedArchive {
                 Tree::join(&chunks).map_err(|e| invalid_snapshot(&name, &e))?
             }
         };
-        Self::new(&name, manifest, tree, stored.take_picture())
+        Ok(Self {
+            name,
+            manifest,
+            tree,
+            headers: stored.headers().clone(),
+            supplement: stored.supplement(),
+        })
     }
 
     /// Fetches the newest snapshot with a picture from a node into the store, and verifies it.
@@ -67,7 +75,12 @@ impl LoadedArchive {
     /// `not_found` if the node has no snapshot, exit code 4 if it is invalid.
     pub fn fetch(client: &Client, store: &Store) -> Result<Self> {
         let height = SnapshotHeight::Latest.resolve(client)?;
-        let source = NodeSnapshot::open(client.clone(), height, &Trust::SelfSigned)?;
+        let mut source = NodeSnapshot::open(
+            vec![client.clone()],
+            height,
+            &Trust::SelfSigned,
+            &HeaderPath::new(),
+        )?;
         let fetch = |listed: &Part| {
             let (chunk, bytes) = source.fetch(listed)?;
             let put = store.put_chunk(source.manifest.id(), chunk.subtree(), &bytes);
@@ -75,51 +88,57 @@ impl LoadedArchive {
             synced.map_err(|error| store_failure(&error))
         };
         with_parallel_requests(|| source.manifest.chunks().par_iter().try_for_each(fetch))??;
-        let picture = match source
-            .picture()
-            .map(|found| found.map(|(record, _)| record))
-        {
-            Err(failure) if failure.code == "no_picture" => Ok(None),
-            picture => picture,
-        };
-        let tree = stored_state(store, &source.manifest)?;
-        Self::new(client.name(), source.manifest, tree, picture)
-    }
-
-    fn new(
-        name: &str,
-        manifest: Manifest,
-        tree: Tree,
-        picture: Result<Option<PictureRecord>>,
-    ) -> Result<Self> {
-        let state = State::after(manifest.header(), tree);
-        let state = state.map_err(|error| invalid_snapshot(name, &error))?;
-        // A new network must not begin with entries that its nodes cannot read.
-        state
-            .checked_supply()
-            .map_err(|error| invalid_snapshot(name, &error))?;
         Ok(Self {
-            state,
-            manifest,
-            picture,
+            name: client.name().to_owned(),
+            supplement: collect(&mut source, Output::new(false)),
+            tree: stored_state(store, &source.manifest)?,
+            manifest: source.manifest,
+            headers: source.headers,
         })
     }
 
-    pub const fn has_picture(&self) -> bool {
-        !matches!(self.picture, Ok(None))
+    pub fn state(&self) -> Result<State> {
+        State::after(self.manifest.header(), self.tree.clone())
+            .map_err(|e| invalid_snapshot(&self.name, &e))
     }
+}
 
-    /// Verifies the picture and removes it from the archive.
-    ///
-    /// # Errors
-    /// `not_found` if the archive has none, exit code 4 if it is invalid.
-    pub fn take_picture(&mut self, name: &str) -> Result<VerifiedPicture> {
-        let record = std::mem::replace(&mut self.picture, Ok(None))?.ok_or_else(|| {
-            let message = format!("{name} has no picture of the waiting transactions");
-            Failure::not_found(message)
-                .help("export a snapshot that all nodes have taken (`tintype snapshot take`), or leave them out with `tintype restore --in-flight drop`")
-        })?;
-        verify_picture(name, &self.manifest, record)
+pub fn no_picture(name: &str) -> Failure {
+    Failure::not_found(format!("{name} has no picture of the waiting transactions"))
+        .help("export a snapshot that all nodes have taken (`tintype snapshot take`), or leave them out with `tintype restore --in-flight drop`")
+}
+
+/// Runs `read`, which passes verified chunks to the function that it gets. They are written on other threads.
+pub fn write_chunks<T>(
+    store: &Store,
+    target: ManifestId,
+    read: impl FnOnce(&(dyn Fn(VerifiedBytes) -> Result + Sync)) -> Result<T>,
+) -> Result<T> {
+    let writer = ChunkWriter::start(store).map_err(|e| store_failure(&e))?;
+    let read = read(&|VerifiedBytes { chunk, bytes }| {
+        writer.write(ChunkToWrite {
+            target,
+            chunk,
+            bytes,
+        });
+        match writer.has_failed() {
+            false => Ok(()),
+            true => Err(Failure::failed("io", "cannot write the snapshot")),
+        }
+    });
+    // This error says why writing has failed.
+    writer.finish().map_err(|e| store_failure(&e))?;
+    read
+}
+
+pub fn store_failure(error: &StoreError) -> Failure {
+    match error {
+        StoreError::Io {
+            doing,
+            path,
+            source,
+        } => Failure::io(&format!("cannot {doing}"), path, source),
+        other => Failure::failed("io", other.to_string()),
     }
 }
 

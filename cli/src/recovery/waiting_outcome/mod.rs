@@ -2,9 +2,10 @@
 
 use ledger::{
     hash::{Address, TxId},
-    outcome::Code,
+    outcome::{Code, Outcome},
     state::{Execution, State},
     transaction::{VerifiedTransaction, outcome_message},
+    units::Height,
 };
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,6 +17,15 @@ pub struct WaitingOutcome {
     /// `applied`, `failed`, `inadmissible` if no block can contain it, or `dropped` if the user left it out.
     pub outcome: &'static str,
     pub message: String,
+    /// Whether a block of the old chain decided this. Otherwise the restore did.
+    pub certified: bool,
+    /// The block that has it, or that has the transaction which used its nonce.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub height: Option<Height>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub replaced_by: Option<TxId>,
+    #[serde(skip)]
+    pub executed: Option<Outcome>,
 }
 
 /// How many transactions a text lists.
@@ -80,22 +90,19 @@ fn apply_in_turns(
     });
     let mut execution = Execution::new(state);
     let (mut outcomes, mut unpaid) = (Vec::new(), BTreeSet::new());
+    let (height, mut winners) = (state.height().next(), BTreeMap::new());
     for transaction in ordered {
-        let (outcome, message) = match execution.apply(transaction) {
-            Ok(outcome) if outcome.code == Code::Applied => ("applied", outcome.message()),
-            Ok(outcome) => {
+        let (id, slot) = (transaction.id(), (transaction.sender(), transaction.nonce));
+        outcomes.push(match (execution.apply(transaction), winners.get(&slot)) {
+            (Ok(outcome), _) => {
                 if outcome.code == Code::InsufficientBalance {
                     unpaid.insert(transaction.sender());
                 }
-                ("failed", outcome_message(&outcome, &transaction.operations))
+                winners.insert(slot, id);
+                WaitingOutcome::in_block(transaction, height, outcome)
             }
-            Err(why) => ("inadmissible", why.to_string()),
-        };
-        let id = transaction.id();
-        outcomes.push(WaitingOutcome {
-            id,
-            outcome,
-            message,
+            (Err(_), Some(winner)) => WaitingOutcome::replaced(transaction, height, *winner),
+            (Err(why), None) => WaitingOutcome::left_out(id, "inadmissible", why.to_string()),
         });
     }
     Applied {
@@ -125,11 +132,51 @@ pub fn outcomes_text(outcomes: &[WaitingOutcome]) -> String {
 }
 
 impl WaitingOutcome {
+    pub const fn left_out(id: TxId, outcome: &'static str, message: String) -> Self {
+        Self {
+            id,
+            outcome,
+            message,
+            certified: false,
+            height: None,
+            replaced_by: None,
+            executed: None,
+        }
+    }
+
+    pub fn in_block(transaction: &VerifiedTransaction, height: Height, executed: Outcome) -> Self {
+        let outcome = if executed.code == Code::Applied {
+            "applied"
+        } else {
+            "failed"
+        };
+        let message = outcome_message(&executed, &transaction.operations);
+        Self {
+            height: Some(height),
+            executed: Some(executed),
+            ..Self::left_out(transaction.id(), outcome, message)
+        }
+    }
+
+    /// The loser of a nonce.
+    pub fn replaced(transaction: &VerifiedTransaction, height: Height, by: TxId) -> Self {
+        let message = format!(
+            "the nonce {} was used already, by transaction {by}",
+            transaction.nonce
+        );
+        Self {
+            height: Some(height),
+            replaced_by: Some(by),
+            ..Self::left_out(transaction.id(), "inadmissible", message)
+        }
+    }
+
     fn line(&self) -> String {
         let Self {
             id,
             outcome,
             message,
+            ..
         } = self;
         match *outcome == message {
             true => format!("{outcome:<12}  {id}\n"),

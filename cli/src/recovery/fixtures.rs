@@ -21,7 +21,7 @@ impl Snapshot {
     pub fn export(&self, folder: &Path) -> String {
         let path = folder.join("state.tintype");
         let file = File::create(&path).unwrap();
-        let mut archive = ArchiveWriter::begin(file, &self.manifest, false).unwrap();
+        let mut archive = ArchiveWriter::begin(file, &self.manifest, None).unwrap();
         for (listed, subtree) in self.manifest.chunks().iter().zip(&self.chunks) {
             let bytes = chunk::encode(subtree).unwrap();
             let verified = self.manifest.verify_chunk(listed, &bytes).unwrap();

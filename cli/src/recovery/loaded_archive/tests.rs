@@ -1,7 +1,7 @@
 //! Tests that the entries of a state need not be in memory to change it.
 
 use super::*;
-use crate::commands::snapshot::{fixtures::snapshot_with, waiting_outcome::apply_waiting};
+use crate::recovery::{fixtures::snapshot_with, waiting_outcome::apply_waiting};
 use ledger::{
     genesis::Generated,
     test_chain::keys,
@@ -49,7 +49,7 @@ fn a_state_whose_records_are_in_the_store_changes_like_a_whole_one() {
     let read = |store| {
         let mut stored = StoredSnapshot::open(&file, &Trust::SelfSigned).unwrap();
         let archive = LoadedArchive::read(&mut stored, store).unwrap();
-        let (state, outcomes) = apply_waiting(&archive.state, &waiting);
+        let (state, outcomes) = apply_waiting(&archive.state().unwrap(), &waiting);
         assert!(
             outcomes.iter().all(|w| w.outcome == "applied"),
             "{outcomes:?}"

@@ -49,11 +49,8 @@ fn an_account_can_spend_what_a_waiting_transaction_pays_it() {
 
 #[test]
 fn transactions_that_are_not_applied_are_listed_first() {
-    let outcome = |outcome: &'static str| WaitingOutcome {
-        id: TxId::default(),
-        outcome,
-        message: outcome.into(),
-    };
+    let outcome =
+        |outcome: &'static str| WaitingOutcome::left_out(TxId::default(), outcome, outcome.into());
     let mut outcomes = vec![outcome("applied"); LINES_MAX];
     outcomes.push(outcome("failed"));
     assert!(outcomes_text(&outcomes).starts_with("failed"));

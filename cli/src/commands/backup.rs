@@ -1,0 +1,150 @@
+//! `tintype backup`: follows a chain into a folder or a bucket, and verifies such a backup.
+
+use super::snapshot::{CompletenessArgs, S3_HELP, TrustArgs};
+use crate::{
+    context::Context,
+    failure::{Failure, Result},
+    recovery::{
+        backup::{Backup, BackupProgress},
+        export::{Destination, Exporter},
+        place::BackupPlace,
+        rehearsal::rehearse,
+        trust::Trust,
+    },
+    table::{fields, grouped},
+    testnet::create::now,
+};
+use clap::{Args, Subcommand};
+use serde_json::json;
+
+/// `tintype backup`
+#[derive(Debug, Args)]
+#[command(subcommand_negates_reqs = true)]
+pub struct BackupArgs {
+    /// Folder, or s3://BUCKET/PREFIX. Use one place for each chain, and one backup for each place
+    #[arg(required = true)]
+    pub place: Option<String>,
+    /// Leave at least this many blocks between two stored snapshots
+    #[arg(long, value_name = "BLOCKS", default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]
+    pub every: u64,
+    /// Keep only the newest COUNT snapshots, and the blocks from the oldest one on [default: all]
+    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u64).range(1..))]
+    pub keep: Option<u64>,
+    #[command(flatten)]
+    pub trust: TrustArgs,
+    #[command(subcommand)]
+    pub command: Option<BackupCommand>,
+}
+
+#[derive(Debug, Subcommand)]
+pub enum BackupCommand {
+    /// Read a whole backup and rehearse a restore, without a node
+    #[command(after_help = S3_HELP)]
+    Verify {
+        /// Folder, or s3://BUCKET/PREFIX
+        place: String,
+        #[command(flatten)]
+        trust: TrustArgs,
+        #[command(flatten)]
+        completeness: CompletenessArgs,
+    },
+}
+
+pub fn run(context: &Context, args: &BackupArgs) -> Result {
+    let place = match (&args.command, &args.place) {
+        (
+            Some(BackupCommand::Verify {
+                place,
+                trust,
+                completeness,
+            }),
+            None,
+        ) if args.trust.given()?.is_none() => {
+            let failed = json!({"ok": false, "complete": false});
+            return verify(context, place, trust, *completeness)
+                .map_err(|failure| failure.with_details(&failed));
+        }
+        (None, Some(place)) if !place.is_empty() => BackupPlace::open(place)?,
+        _ => {
+            return Err(Failure::usage(
+                "expected `backup PLACE [OPTIONS]` or `backup verify PLACE [OPTIONS]`",
+            ));
+        }
+    };
+    let backup = Backup {
+        exporter: Exporter {
+            to: Destination::Objects(place.clone()),
+            force: false,
+            out: context.out,
+            judge: &|found| CompletenessArgs::default().check(context, found),
+        },
+        trust: args.trust.resolve(context)?,
+        every: args.every,
+        keep: args.keep,
+        nodes: &|| context.clients_best_first(),
+        progress: &|progress| print(context, &progress),
+    };
+    backup.follow_chain(&place)
+}
+
+fn print(context: &Context, progress: &BackupProgress<'_>) {
+    match progress {
+        BackupProgress::Snapshot(report) => {
+            let mut document = json!(report);
+            document["kind"] = "snapshot".into();
+            context.out.result(&document, || {
+                format!("stored the snapshot of height {}", report.height)
+            });
+        }
+        BackupProgress::Blocks { from, last } => {
+            let (to, behind_ms) = (last.height, now().0.saturating_sub(last.time.0));
+            let document =
+                json!({"kind": "blocks", "from": from, "to": to, "behind_ms": behind_ms});
+            context.out.result(&document, || {
+                format!("stored the blocks up to height {to}, {behind_ms} ms behind")
+            });
+        }
+    }
+}
+
+fn verify(
+    context: &Context,
+    place: &str,
+    trust: &TrustArgs,
+    completeness: CompletenessArgs,
+) -> Result {
+    let (from, recovery) = rehearse(place, &trust.for_recovery(context)?)?;
+    let complete = completeness.check(context, &recovery.completeness)?;
+    let (last, trusted) = (recovery.last, !matches!(recovery.trust, Trust::SelfSigned));
+    let document = json!({
+        "ok": true, "from": from, "to": last.height, "complete": complete, "trusted": trusted,
+        "chain_id": last.chain_id, "root": last.state_root, "time": recovery.time,
+    });
+    context.out.result(&document, || {
+        fields(&[
+            ("chain", last.chain_id.to_string()),
+            ("from", grouped(from.0)),
+            ("to", grouped(last.height.0)),
+            ("state root", last.state_root.to_string()),
+            (
+                "age",
+                format!(
+                    "{} s",
+                    grouped(now().0.saturating_sub(recovery.time.0) / 1000)
+                ),
+            ),
+            (
+                "trusted",
+                if trusted {
+                    "yes"
+                } else {
+                    "no: set --genesis or --trust"
+                }
+                .into(),
+            ),
+            ("complete", if complete { "yes" } else { "no" }.into()),
+            ("ok", "yes".into()),
+        ])
+    });
+    Ok(())
+}

@@ -1,0 +1,140 @@
+//! `tintype restore --label`: restores one node, where each member has only its own key.
+
+use super::{RestoreArgs, print};
+use crate::{
+    commands::init::{DEFAULT_HTTP, DEFAULT_LISTEN, option_failure},
+    context::Context,
+    failure::{Failure, Result},
+    recovery::{restore_report::RestoreReport, workspace::Workspace},
+    testnet::create::create_host,
+};
+use clap::{Args, builder::NonEmptyStringValueParser};
+use ledger::{genesis::GenesisValidator, keys::SecretKey, units::Power};
+use node::config::{Config, NodeDir, read_key};
+use std::{
+    net::SocketAddr,
+    path::{Path, PathBuf},
+};
+
+#[derive(Debug, Args)]
+#[command(next_help_heading = "Separate hosts")]
+pub struct HostArgs {
+    /// A validator of the new chain (repeatable). All members give the same list
+    #[arg(long, value_name = "NAME=PUBLIC_KEY[=POWER]", value_parser = parse_validator, requires = "label", conflicts_with_all = ["validators", "validator_key", "base_port"])]
+    pub validator: Vec<GenesisValidator>,
+    /// Name of this attempt. All members give the same, and never one that was used before
+    #[arg(long, value_name = "TEXT", requires = "validator", conflicts_with_all = ["validators", "validator_key", "base_port"], value_parser = NonEmptyStringValueParser::new())]
+    pub label: Option<String>,
+    /// This member's secret key. A tintype.toml beside it is taken over [default: the key in --dir]
+    #[arg(long, value_name = "FILE", requires = "label", conflicts_with_all = ["validators", "validator_key", "base_port"])]
+    pub key: Option<PathBuf>,
+    /// Multiaddress to listen on for peers (repeatable)
+    #[arg(long, value_name = "MULTIADDR", requires = "label")]
+    pub listen: Vec<String>,
+    /// Address of the HTTP API
+    #[arg(long, value_name = "ADDRESS", requires = "label")]
+    pub http: Option<SocketAddr>,
+    /// Multiaddress of a peer to connect to (repeatable)
+    #[arg(long, value_name = "MULTIADDR", requires = "label")]
+    pub peer: Vec<String>,
+}
+
+fn parse_validator(text: &str) -> std::result::Result<GenesisValidator, String> {
+    let parse = || {
+        let (name, rest) = text.split_once('=')?;
+        let (key, power) = rest.split_once('=').unwrap_or((rest, "1"));
+        Some(GenesisValidator {
+            name: name.to_owned(),
+            public_key: key.to_ascii_lowercase().parse().ok()?,
+            power: Power(power.parse().ok()?),
+        })
+    };
+    parse().ok_or_else(|| "expected a name, `=`, and a public key of 64 hex digits".into())
+}
+
+pub fn run(context: &Context, args: &RestoreArgs, label: &str) -> Result {
+    let (host, dir) = (&args.host, NodeDir::new(&context.dir));
+    let load = |workspace: Option<&mut Workspace>| -> Result<_> {
+        let recovery = args.recover(context, workspace)?;
+        let genesis = recovery.shared_genesis(label, host.validator.clone(), Vec::new())?;
+        Ok((recovery, genesis))
+    };
+    if args.dry_run {
+        host.key
+            .as_deref()
+            .map(|file| host.own_key(file))
+            .transpose()?;
+        let (recovery, genesis) = load(None)?;
+        print(context, &RestoreReport::new(&recovery, &genesis)?, None);
+        return Ok(());
+    }
+    if !context.dir_given || (host.key.is_none() && !dir.key_file().exists()) {
+        return Err(Failure::usage(
+            "--dir and --key are required: the folder for the new node, and its key",
+        ));
+    }
+    let key_file = host.key.clone().unwrap_or_else(|| dir.key_file());
+    let (key, name) = host.own_key(&key_file)?;
+    let report = create_host(
+        &dir,
+        &host.config(&dir, &key_file, name)?,
+        &key,
+        |workspace| load(Some(workspace)),
+    )?;
+    let next = format!(
+        "Check that all members have this chain id. Then run `tintype node --dir {}`.\nThe chain begins when a quorum is up.",
+        context.dir.display()
+    );
+    print(context, &report, Some(&next));
+    Ok(())
+}
+
+impl HostArgs {
+    /// The key in a file, and the name of its validator.
+    fn own_key(&self, file: &Path) -> Result<(SecretKey, &str)> {
+        let key = read_key(file)?;
+        if self.validator.iter().any(|v| v.public_key.0 == key.seed()) {
+            return Err(Failure::usage(format!("{} has a public key of the list, not a secret key", file.display()))
+                .help("give --key the file `key` in the validator's folder, and --validator only public keys"));
+        }
+        match self
+            .validator
+            .iter()
+            .find(|v| v.public_key == key.public_key())
+        {
+            Some(own) => Ok((key, &own.name)),
+            None => Err(Failure::usage(format!(
+                "no --validator has the public key of {}, {}",
+                file.display(),
+                key.public_key()
+            ))
+            .help("use the key of one of the new validators")),
+        }
+    }
+
+    /// The configuration in the new folder, or beside the key, or that of `init`, with the options.
+    fn config(&self, dir: &NodeDir, key_file: &Path, name: &str) -> Result<Config> {
+        let beside_key = NodeDir::new(key_file.parent().unwrap_or(Path::new(".")));
+        let mut config = Config::named(name);
+        (config.p2p.listen, config.http.address) = (vec![DEFAULT_LISTEN.into()], DEFAULT_HTTP);
+        if let Some(found) = [dir, &beside_key]
+            .into_iter()
+            .find(|dir| dir.config_file().is_file())
+        {
+            config = found.config()?;
+            // A trusted block is of the old chain, and a validator needs all spaces.
+            (config.sync.trust, config.sync.spaces) = (None, Vec::new());
+        }
+        for (setting, given) in [
+            (&mut config.p2p.listen, &self.listen),
+            (&mut config.p2p.peers, &self.peer),
+        ] {
+            if !given.is_empty() {
+                setting.clone_from(given);
+            }
+        }
+        config.http.address = self.http.unwrap_or(config.http.address);
+        config.check(&dir.config_file()).map_err(option_failure)?;
+        Ok(config)
+    }
+}

@@ -1,0 +1,197 @@
+//! `tintype restore`: starts a new network from archives, backups or node folders.
+
+mod host;
+
+use super::snapshot::{CompletenessArgs, TrustArgs};
+use crate::{
+    context::Context,
+    failure::{Failure, Result},
+    names::Names,
+    recovery::{
+        RecoveryOptions,
+        replay::{Recovery, recover},
+        restore_report::RestoreReport,
+        workspace::Workspace,
+    },
+    testnet::{
+        Testnet,
+        create::{Plan, SuccessorPlan, VALIDATORS_MAX, create_successor, make_dir},
+    },
+};
+use clap::{Args, ValueEnum};
+use ledger::{
+    hash::Address,
+    keys::{PublicKey, SecretKey},
+    state::State,
+    units::Height,
+};
+use node::config::read_key;
+use std::path::PathBuf;
+
+/// `tintype restore`
+#[derive(Debug, Args)]
+#[command(mut_arg("genesis", |arg| arg.help("Verify the sources with this genesis of the old network [default: only check that they are consistent]")))]
+pub struct RestoreArgs {
+    /// Archive, backup, s3://BUCKET/PREFIX[@HEIGHT], or folder of a node or a testnet. None is changed
+    #[arg(value_name = "SOURCE", required = true)]
+    pub from: Vec<String>,
+    /// Restore the state after this block [default: the last one]
+    #[arg(long, value_name = "H")]
+    pub to_height: Option<u64>,
+    /// Number of validators of the new network
+    #[arg(long, value_name = "N", default_value_t = 4, value_parser = clap::value_parser!(u16).range(1..=VALIDATORS_MAX as i64))]
+    pub validators: u16,
+    /// Key file of a validator of the new network (repeatable). The other validators get new keys
+    #[arg(long, value_name = "FILE")]
+    pub validator_key: Vec<PathBuf>,
+    /// Use ports from this one on, two per node [default: free ports from 26000]
+    #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1024..))]
+    pub base_port: Option<u16>,
+    /// What to do with the pending transactions. With --to-height they are dropped unless you ask
+    #[arg(
+        long,
+        value_enum,
+        default_value = "keep",
+        default_value_if("to_height", clap::builder::ArgPredicate::IsPresent, "drop")
+    )]
+    pub in_flight: KeepOrDrop,
+    /// Verify everything and show what would happen, without creating anything
+    #[arg(long)]
+    pub dry_run: bool,
+    #[command(flatten)]
+    pub trust: TrustArgs,
+    #[command(flatten)]
+    pub completeness: CompletenessArgs,
+    #[command(flatten)]
+    pub host: host::HostArgs,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum KeepOrDrop {
+    /// Apply them in the first block
+    Keep,
+    /// Leave them out. An archive then gives the state of its snapshot, even if the rest is damaged
+    Drop,
+}
+
+pub fn run(context: &Context, args: &RestoreArgs) -> Result {
+    if let Some(label) = &args.host.label {
+        return host::run(context, args, label);
+    }
+    let validator_keys = read_validator_keys(args)?;
+    let load = |workspace: Option<&mut Workspace>| -> Result<_> {
+        let recovery = args.recover(context, workspace)?;
+        refuse_public_keys(args, &validator_keys, &recovery.state)?;
+        Ok(recovery)
+    };
+    if args.dry_run {
+        let given = validator_keys.iter().map(SecretKey::public_key).collect();
+        print(
+            context,
+            &RestoreReport::without_genesis(&load(None)?, given)?,
+            None,
+        );
+        return Ok(());
+    }
+    let testnet = Testnet::at(&context.dir);
+    let plan = Plan {
+        validators: Some(usize::from(args.validators)),
+        base_port: args.base_port,
+        ..Plan::default()
+    };
+    let successor = create_successor(&testnet, &plan, |workspace| {
+        Ok(SuccessorPlan {
+            recovery: load(Some(workspace))?,
+            validator_keys: validator_keys.clone(),
+            funds_accounts: false,
+            allows_impersonation: false,
+        })
+    })?;
+    let report = RestoreReport::new(&successor.recovery, &testnet.genesis()?)?;
+    // The nodes need the memory.
+    drop(successor);
+    make_dir(&testnet.keys_dir())?;
+    super::testnet::start_in_background(context, &testnet)?;
+    let next = format!(
+        "To use the old accounts, copy their keys to {}.\nThe network is running. See it with `tintype testnet status --dir {}`.",
+        testnet.keys_dir().display(),
+        context.dir.display()
+    );
+    print(context, &report, Some(&next));
+    Ok(())
+}
+
+impl RestoreArgs {
+    fn recover(&self, context: &Context, workspace: Option<&mut Workspace>) -> Result<Recovery> {
+        let drops_waiting = self.in_flight == KeepOrDrop::Drop;
+        let options = RecoveryOptions {
+            to_height: self.to_height.map(Height),
+            drops_waiting,
+            needs_picture: !drops_waiting && self.from.len() == 1,
+            ..self.trust.for_recovery(context)?
+        };
+        let recovery = recover(&self.from, &options, workspace)?;
+        warn(context, &recovery, self.completeness).map(|()| recovery)
+    }
+}
+
+/// Prints the faults of the sources, and fails if the user does not accept a loss.
+pub(super) fn warn(
+    context: &Context,
+    recovery: &Recovery,
+    completeness: CompletenessArgs,
+) -> Result {
+    recovery
+        .warnings
+        .iter()
+        .for_each(|why| context.out.note(&format!("warning: {why}")));
+    completeness
+        .check(context, &recovery.completeness)
+        .map(drop)
+}
+
+/// `next` says what to do now. A dry run has none.
+pub(super) fn print(context: &Context, report: &RestoreReport, next: Option<&str>) {
+    let (names, dir) = (Names::of(&context.dir), next.map(|_| context.dir.as_path()));
+    context.out.result(report, || {
+        report.text(dir, |nodes| names.list(nodes)) + next.unwrap_or_default()
+    });
+}
+
+fn read_validator_keys(args: &RestoreArgs) -> Result<Vec<SecretKey>> {
+    if args.validator_key.len() > usize::from(args.validators) {
+        let message = format!(
+            "{} validator keys for {} validators",
+            args.validator_key.len(),
+            args.validators
+        );
+        return Err(Failure::usage(message).help("set the number of validators with --validators"));
+    }
+    let mut keys: Vec<SecretKey> = Vec::new();
+    for file in &args.validator_key {
+        let key = read_key(file)?;
+        if keys.iter().any(|other| other.address() == key.address()) {
+            let message = format!("two validators cannot have the key in {}", file.display());
+            return Err(Failure::usage(message).help("give each validator a key of its own"));
+        }
+        keys.push(key);
+    }
+    Ok(keys)
+}
+
+/// A public key or an address looks like a secret key, and anybody could sign with it.
+fn refuse_public_keys(args: &RestoreArgs, keys: &[SecretKey], state: &State) -> Result {
+    for (file, key) in args.validator_key.iter().zip(keys) {
+        let readings = [PublicKey(key.seed()).address(), Address(key.seed())];
+        if readings.iter().any(|address| state.has_account(address)) {
+            let message = format!(
+                "{} has a public key or an address of the old network, not a secret key",
+                file.display()
+            );
+            return Err(
+                Failure::usage(message).help("use the file `key` in the validator's folder")
+            );
+        }
+    }
+    Ok(())
+}

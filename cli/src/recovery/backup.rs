@@ -1,0 +1,248 @@
+//! Follows a chain: exports its newest snapshot again and again, and for a backup also every block.
+//!
+//! Only the start must succeed. Later failures are tried again, also with other nodes, unless the
+//! nodes have turned to another chain. Blocks have a thread of their own, so that a large snapshot
+//! does not delay them.
+
+use super::{
+    block_follower::{BlockFollower, NEW_PLACE, stored_header},
+    export::Exporter,
+    node_snapshot::{NodeSnapshot, SnapshotHeight, newest_with_picture},
+    objects::BucketSnapshot,
+    place::BackupPlace,
+    report::Report,
+    trust::{Trust, forked},
+};
+use crate::{
+    api,
+    failure::{Exit, Failure, Result},
+};
+use client::{Client, paths};
+use ledger::{
+    block::Header,
+    hash::ChainId,
+    light::HeaderPath,
+    store::{DirLock, StoreError},
+    units::Height,
+};
+use std::{
+    sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
+    thread::{self, sleep},
+    time::{Duration, Instant},
+};
+
+const SNAPSHOT_POLL: Duration = Duration::from_millis(500);
+const BLOCK_POLL: Duration = Duration::from_millis(200);
+/// The pause after a snapshot that failed.
+const RETRY_INTERVAL: Duration = Duration::from_secs(5);
+/// How often the best node is chosen again.
+const CHOOSE_EVERY: Duration = Duration::from_secs(5);
+/// How long a snapshot waits for the blocks before it. It is worth having without them, too.
+const BLOCKS_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Something has become durable.
+pub enum BackupProgress<'a> {
+    Snapshot(&'a Report),
+    Blocks { from: Height, last: &'a Header },
+}
+
+pub struct Backup<'a> {
+    pub exporter: Exporter<'a>,
+    pub trust: Trust,
+    /// The least number of blocks from one exported snapshot to the next.
+    pub every: u64,
+    /// How many snapshots to keep. `None` keeps all.
+    pub keep: Option<u64>,
+    /// Returns the running nodes, at least one, and the best one first.
+    pub nodes: &'a (dyn Fn() -> Result<Vec<Client>> + Sync),
+    pub progress: &'a (dyn Fn(BackupProgress<'_>) + Sync),
+}
+
+/// How far the snapshots are.
+#[derive(Default)]
+struct ExportCursor {
+    next: Height,
+    /// The headers that lead to the last snapshot, and its own.
+    known: HeaderPath,
+}
+
+impl Backup<'_> {
+    /// Exports only snapshots, beginning with `first`. Returns only if that one fails.
+    pub fn follow_snapshots(&self, first: SnapshotHeight) -> Result {
+        self.exporter.to.prepare(chain_of(&(self.nodes)()?)?)?;
+        let mut cursor = ExportCursor::default();
+        self.export(&mut self.first_snapshot(first, &cursor)?, &mut cursor)?;
+        self.export_until(&AtomicBool::new(false), cursor, &|_| Ok(()));
+        Ok(())
+    }
+
+    /// Stores snapshots and blocks in `place`, where the exporter writes. Returns only with an error.
+    pub fn follow_chain(&self, place: &BackupPlace) -> Result {
+        let nodes = (self.nodes)()?;
+        self.exporter.to.prepare(chain_of(&nodes)?)?;
+        let _lock = lock(place)?;
+        let mut cursor = ExportCursor::default();
+        // Without these headers, all that are needed come from the nodes.
+        if let Ok(newest) = BucketSnapshot::open(place, None, &Trust::SelfSigned) {
+            cursor.known = newest.headers;
+            cursor
+                .known
+                .insert(newest.manifest.height(), newest.manifest.light_block());
+        }
+        let mut follower = match BlockFollower::resume(place, &nodes, &self.trust, &cursor.known)? {
+            Some(follower) => follower,
+            None => {
+                let mut source = self.first_snapshot(SnapshotHeight::Latest, &cursor)?;
+                self.export(&mut source, &mut cursor)?;
+                BlockFollower::after(place, source.manifest.header().clone())
+            }
+        };
+        self.store_blocks(&mut follower, &(self.nodes)()?)?;
+        let (stop, stored) = (AtomicBool::new(false), AtomicU64::new(0));
+        let fits_blocks = |header: &Header| {
+            let deadline = Instant::now() + BLOCKS_TIMEOUT;
+            while stored.load(Relaxed) < header.height.0
+                && Instant::now() < deadline
+                && !stop.load(Relaxed)
+            {
+                sleep(BLOCK_POLL);
+            }
+            match stop.load(Relaxed)
+                || stored_header(place, header.height)?.is_some_and(|own| own != *header)
+            {
+                true => Err(forked(header.height, &place.name(), "the node")),
+                false => Ok(()),
+            }
+        };
+        thread::scope(|scope| {
+            scope.spawn(|| self.export_until(&stop, cursor, &fits_blocks));
+            let failure = self.follow_blocks(follower, &stored);
+            stop.store(true, Relaxed);
+            Err(failure.help(NEW_PLACE))
+        })
+    }
+
+    fn first_snapshot(&self, first: SnapshotHeight, cursor: &ExportCursor) -> Result<NodeSnapshot> {
+        let mut nodes = (self.nodes)()?;
+        if first == SnapshotHeight::Latest && newest_with_picture(&nodes[0])?.is_none() {
+            self.exporter
+                .out
+                .note("waiting for the first snapshot; `tintype snapshot take` asks for one");
+            while !newest_with_picture(&nodes[0]).is_ok_and(|newest| newest.is_some()) {
+                sleep(SNAPSHOT_POLL);
+                nodes = (self.nodes)()?;
+            }
+        }
+        let height = first.resolve(&nodes[0])?;
+        NodeSnapshot::open(nodes, height, &self.trust, &cursor.known)
+    }
+
+    fn export(&self, source: &mut NodeSnapshot, cursor: &mut ExportCursor) -> Result {
+        if let Some(report) = self.exporter.export(source)? {
+            (self.progress)(BackupProgress::Snapshot(&report));
+        }
+        let manifest = &source.manifest;
+        if let Some(keep) = self.keep.and_then(|keep| usize::try_from(keep).ok()) {
+            self.exporter.to.retain(keep, manifest)?;
+        }
+        cursor.next = manifest.height().after(self.every);
+        cursor.known.clone_from(&source.headers);
+        cursor
+            .known
+            .insert(manifest.height(), manifest.light_block());
+        Ok(())
+    }
+
+    fn export_until(
+        &self,
+        stop: &AtomicBool,
+        mut cursor: ExportCursor,
+        check: &dyn Fn(&Header) -> Result,
+    ) {
+        let mut export_newest = || {
+            let nodes = (self.nodes)()?;
+            let Some(height) =
+                newest_with_picture(&nodes[0])?.filter(|height| *height >= cursor.next)
+            else {
+                return Ok(());
+            };
+            let mut source = NodeSnapshot::open(nodes, height, &self.trust, &cursor.known)?;
+            check(source.manifest.header())?;
+            self.export(&mut source, &mut cursor)
+        };
+        let mut reported = None;
+        while !stop.load(Relaxed) {
+            self.report_once(export_newest().err(), &mut reported);
+            sleep(reported.as_ref().map_or(SNAPSHOT_POLL, |_| RETRY_INTERVAL));
+        }
+    }
+
+    fn follow_blocks(&self, mut follower: BlockFollower, stored: &AtomicU64) -> Failure {
+        let (mut nodes, mut chosen_at, mut reported) = (Vec::new(), Instant::now(), None);
+        loop {
+            let begun = Instant::now();
+            let mut step = || {
+                if nodes.is_empty() || reported.is_some() || chosen_at.elapsed() > CHOOSE_EVERY {
+                    (nodes, chosen_at) = ((self.nodes)()?, begun);
+                    if chain_of(&nodes)? != follower.last.chain {
+                        return Err(Failure::failed(
+                            "other_chain",
+                            "the node now runs another chain",
+                        ));
+                    }
+                }
+                self.store_blocks(&mut follower, &nodes)
+            };
+            match step() {
+                Err(failure)
+                    if failure.exit == Exit::Disagreement || failure.code == "other_chain" =>
+                {
+                    return failure;
+                }
+                done => self.report_once(done.err(), &mut reported),
+            }
+            stored.store(follower.last.height.0, Relaxed);
+            sleep(BLOCK_POLL.saturating_sub(begun.elapsed()));
+        }
+    }
+
+    fn store_blocks(&self, follower: &mut BlockFollower, nodes: &[Client]) -> Result {
+        let from = follower.last.height.next();
+        follower.store_more(nodes)?;
+        if follower.last.height >= from {
+            (self.progress)(BackupProgress::Blocks {
+                from,
+                last: &follower.last,
+            });
+        }
+        Ok(())
+    }
+
+    fn report_once(&self, failure: Option<Failure>, reported: &mut Option<Failure>) {
+        if let Some(why) = failure.as_ref().filter(|_| failure != *reported) {
+            self.exporter.out.note(&format!("trying again: {why}"));
+        }
+        *reported = failure;
+    }
+}
+
+fn chain_of(nodes: &[Client]) -> Result<ChainId> {
+    Ok(nodes[0].get::<api::Status>(paths::STATUS)?.chain_id)
+}
+
+/// One backup's retention would delete the chunks that another one is writing.
+fn lock(place: &BackupPlace) -> Result<Option<DirLock>> {
+    let BackupPlace::Folder(folder) = place else {
+        return Ok(None);
+    };
+    DirLock::acquire(folder)
+        .map(Some)
+        .map_err(|error| match error {
+            StoreError::Locked { .. } => Failure::failed(
+                "already_running",
+                format!("another process is using {}", place.name()),
+            )
+            .help("give each backup a folder of its own"),
+            error => error.into(),
+        })
+}

@@ -1,0 +1,108 @@
+//! Appends a chain's blocks to a backup. Each is verified as the child of the one before.
+
+use super::{
+    blocks::{fetch_after, fetch_header, from_any},
+    place::BackupPlace,
+    segments::{self, BlockSegment},
+    trust::{Trust, forked},
+};
+use crate::failure::{Failure, Result};
+use client::Client;
+use ledger::{block::Header, light::HeaderPath, units::Height};
+
+/// A smaller segment is written again with the next blocks, so that a quiet chain makes few objects.
+const SEGMENT_BYTES_MIN: usize = 128 << 10;
+pub const NEW_PLACE: &str = "keep this backup, and start another one in a new folder or prefix";
+
+pub struct BlockFollower {
+    place: BackupPlace,
+    tail: BlockSegment,
+    /// The last block that is stored.
+    pub last: Header,
+}
+
+impl BlockFollower {
+    /// Begins after a verified header.
+    pub fn after(place: &BackupPlace, last: Header) -> Self {
+        let tail = BlockSegment {
+            first: last.height.next(),
+            ..BlockSegment::default()
+        };
+        Self {
+            place: place.clone(),
+            tail,
+            last,
+        }
+    }
+
+    /// Continues after the last intact block. Returns `None` if the place has no blocks.
+    pub fn resume(
+        place: &BackupPlace,
+        nodes: &[Client],
+        trust: &Trust,
+        known: &HeaderPath,
+    ) -> Result<Option<Self>> {
+        let Some(first) = segments::list(place)?.pop_last() else {
+            return Ok(None);
+        };
+        let tail = BlockSegment::read(place, first)?;
+        let height = tail.next().previous().unwrap_or_default();
+        let theirs = fetch_header(nodes, height).map_err(|failure| {
+            let message = format!(
+                "cannot continue {} after its last block, {height}: {failure}",
+                place.name()
+            );
+            Failure { message, ..failure }.help(format!(
+                "use a --node that has this block; if none has, {NEW_PLACE}"
+            ))
+        })?;
+        trust.prove(&place.name(), &theirs, known, |height| {
+            fetch_header(nodes, height)
+        })?;
+        if theirs.header.height != height
+            || tail
+                .blocks
+                .last()
+                .is_some_and(|own| own.block.header != theirs.header)
+        {
+            return Err(forked(height, &place.name(), "the node").help(NEW_PLACE));
+        }
+        Ok(Some(Self {
+            place: place.clone(),
+            tail,
+            last: theirs.header,
+        }))
+    }
+
+    /// Stores the next blocks, if there are any. After a failure it can be called again.
+    pub fn store_more(&mut self, nodes: &[Client]) -> Result {
+        let blocks = from_any(nodes, |node| {
+            fetch_after(node, &self.last, &mut self.tail.validators)
+        })?;
+        let Some(last) = blocks.last().map(|block| block.block.header.clone()) else {
+            return Ok(());
+        };
+        let before = self.tail.blocks.len();
+        self.tail.blocks.extend(blocks);
+        let written = self.tail.write(&self.place);
+        let bytes = written.inspect_err(|_| self.tail.blocks.truncate(before))?;
+        if bytes >= SEGMENT_BYTES_MIN {
+            self.tail.first = last.height.next();
+            self.tail.blocks.clear();
+            self.tail
+                .validators
+                .retain(|hash, _| *hash == last.next_validators);
+        }
+        self.last = last;
+        Ok(())
+    }
+}
+
+/// The stored header of a height, if the place has it.
+pub fn stored_header(place: &BackupPlace, height: Height) -> Result<Option<Header>> {
+    let first = segments::list(place)?.range(..=height).next_back().copied();
+    let segment = first
+        .map(|first| BlockSegment::read(place, first))
+        .transpose()?;
+    Ok(segment.and_then(|segment| Some(segment.get(height)?.block.header.clone())))
+}

@@ -1,0 +1,89 @@
+//! Tells the waiting transactions that blocks have decided from those that a restore carries.
+
+use super::waiting_outcome::{WaitingOutcome, apply_waiting};
+use ledger::{
+    block::CommittedBlock, hash::TxId, keys::PublicKey, outcome::Outcome, state::State,
+    transaction::VerifiedTransaction, units::Nonce,
+};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The transactions of the new chain's first block, in order.
+pub type CarriedTransactions = Vec<(VerifiedTransaction, Outcome)>;
+
+#[derive(Default)]
+pub struct Undecided {
+    by_nonce: BTreeMap<(PublicKey, Nonce), Vec<VerifiedTransaction>>,
+    /// Reported even if a block has them.
+    pictured: BTreeSet<TxId>,
+    decided: Vec<WaitingOutcome>,
+}
+
+impl Undecided {
+    pub fn new(
+        waiting: impl Iterator<Item = VerifiedTransaction>,
+        pictured: BTreeSet<TxId>,
+    ) -> Self {
+        let mut all = Self {
+            pictured,
+            ..Self::default()
+        };
+        for transaction in waiting {
+            all.by_nonce
+                .entry((transaction.signed().transaction.sender, transaction.nonce))
+                .or_default()
+                .push(transaction);
+        }
+        all
+    }
+
+    pub fn settle(&mut self, committed: &CommittedBlock) {
+        let height = committed.block.header.height;
+        let all = committed.block.transactions.iter().zip(&committed.outcomes);
+        for (signed, outcome) in all.filter(|(signed, _)| signed.transaction.uses_nonce()) {
+            let slot = (signed.transaction.sender, signed.transaction.nonce);
+            for waiting in self.by_nonce.remove(&slot).unwrap_or_default() {
+                let decided = match waiting.signed() == signed {
+                    true if !self.pictured.contains(&waiting.id()) => continue,
+                    true => WaitingOutcome::in_block(&waiting, height, *outcome),
+                    false => WaitingOutcome::replaced(&waiting, height, signed.id()),
+                };
+                self.decided.push(WaitingOutcome {
+                    certified: true,
+                    ..decided
+                });
+            }
+        }
+    }
+
+    /// Executes or drops the rest. Returns the state of the next height, and all outcomes.
+    pub fn carry(
+        self,
+        state: &State,
+        drops: bool,
+    ) -> (State, CarriedTransactions, Vec<WaitingOutcome>) {
+        let (mut outcomes, mut kept) = (self.decided, BTreeMap::new());
+        for waiting in self.by_nonce.into_values().flatten() {
+            let (id, nonce) = (waiting.id(), waiting.nonce);
+            if state
+                .account(&waiting.sender())
+                .is_some_and(|account| account.nonce > nonce)
+            {
+                let message = format!(
+                    "the nonce {nonce} was used already, by this transaction or another one, in a block that no source has"
+                );
+                outcomes.push(WaitingOutcome::left_out(id, "inadmissible", message));
+            } else if drops {
+                outcomes.push(WaitingOutcome::left_out(id, "dropped", "dropped".into()));
+            } else {
+                kept.insert(id, waiting);
+            }
+        }
+        let (after, applied) = apply_waiting(state, &Vec::from_iter(kept.values().cloned()));
+        let carried = applied
+            .iter()
+            .filter_map(|w| kept.remove(&w.id).zip(w.executed))
+            .collect();
+        outcomes.extend(applied);
+        (after, carried, outcomes)
+    }
+}

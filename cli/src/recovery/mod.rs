@@ -1,0 +1,69 @@
+//! Backups and recovery, as a library. `docs/recovery.md` is the runbook.
+//!
+//! ```text
+//! nodes ── export, backup ──► archive, backup ─┐
+//!                              node folders ───┴─► Sources ── replay ──► Recovery ── successor ──► new chain
+//! ```
+//! Every way back is the same: the newest snapshot, then all certified blocks, then what still waits.
+//!
+//! # Trust
+//! No node, file or bucket is trusted. The snapshot is verified with [`trust::Trust`], each later block
+//! with its certificate and by executing it, and each waiting transaction with its sender's signature.
+//!
+//! ```no_run
+//! use cli::recovery::{RecoveryOptions, replay::recover};
+//!
+//! let recovery = recover(&["backups".into()], &RecoveryOptions::default(), None)?;
+//! println!("the backup reaches height {}", recovery.last.height);
+//! # Ok::<(), cli::failure::Failure>(())
+//! ```
+
+mod atomic_file;
+pub mod backup;
+mod base;
+mod block_follower;
+mod blocks;
+#[cfg_attr(not(feature = "s3"), path = "no_bucket.rs")]
+mod bucket;
+mod carry;
+mod collect;
+pub mod completeness;
+pub mod export;
+#[cfg(test)]
+pub mod fixtures;
+pub mod loaded_archive;
+pub mod location;
+pub mod node_snapshot;
+pub mod objects;
+pub mod place;
+pub mod rehearsal;
+pub mod replay;
+pub mod report;
+pub mod restore_report;
+mod segments;
+mod sources;
+pub mod stored;
+pub mod successor;
+pub mod supplement;
+pub mod trust;
+pub mod waiting_outcome;
+pub mod workspace;
+
+use ledger::{state::legacy::StoredGenesis, units::Height};
+
+/// What to recover from the sources.
+#[derive(Debug, Default)]
+pub struct RecoveryOptions {
+    /// The last block to recover. `None` means all.
+    pub to_height: Option<Height>,
+    /// Whether to leave out what waits. An archive then gives the state of its snapshot.
+    pub drops_waiting: bool,
+    /// Whether an archive without a picture is an error.
+    pub needs_picture: bool,
+    pub trust: Option<trust::Trust>,
+    /// Trusted if there is no `trust`, and it is of the sources' chain.
+    pub local_genesis: Option<StoredGenesis>,
+    /// Whether the sources are used all the same if that genesis cannot verify them. A node that
+    /// joined by a snapshot lacks the headers for it.
+    pub is_own_data: bool,
+}

@@ -1,0 +1,165 @@
+//! A snapshot on a running node, read through its API. The manifest and every chunk are verified.
+
+use super::{
+    blocks::fetch_header,
+    trust::{Trust, manifest_failure},
+};
+use crate::{
+    api,
+    failure::{Exit, Failure, Result},
+};
+use client::{Client, Lookup, paths};
+use ledger::{genesis::Genesis, light::HeaderPath, state::tree::Part, units::Height};
+use snapshot::{
+    chunk::{ChunkId, ENCODED_BYTES_MAX, VerifiedChunk},
+    manifest::{Manifest, UntrustedManifest},
+};
+use std::{collections::BTreeSet, str::FromStr, time::Duration};
+
+const CHUNK_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// A snapshot on a node, with a verified manifest.
+#[derive(Debug)]
+pub struct NodeSnapshot {
+    client: Client,
+    /// All nodes that can be asked for what this one lacks, this one first.
+    pub nodes: Vec<Client>,
+    pub manifest: Manifest,
+    /// The headers with which the manifest can be verified offline.
+    pub headers: HeaderPath,
+}
+
+impl NodeSnapshot {
+    /// Requests the manifest at `height` from the first node, and verifies it. `known` has headers
+    /// that the nodes may no longer have.
+    pub fn open(
+        nodes: Vec<Client>,
+        height: Height,
+        trust: &Trust,
+        known: &HeaderPath,
+    ) -> Result<Self> {
+        let client = nodes[0].clone();
+        let answer: api::SnapshotDetail = client.get(&paths::snapshot(&height))?;
+        let what = format!("at height {height} from {}", client.name());
+        let invalid = |why: String| {
+            let message = format!("the snapshot {what} is invalid: {why}");
+            Failure::new(Exit::Disagreement, "verification_failed", message)
+        };
+        let bytes = hex::decode(&answer.manifest_hex).map_err(|e| invalid(e.to_string()))?;
+        let claimed = UntrustedManifest::decode(&bytes).map_err(|e| manifest_failure(&what, &e))?;
+        if claimed.height_claimed() != height {
+            return Err(invalid(format!(
+                "it has height {}",
+                claimed.height_claimed()
+            )));
+        }
+        let (block, fetch) = (claimed.light_block(), |height| fetch_header(&nodes, height));
+        let mut headers = trust.prove(&what, &block, known, fetch)?;
+        // Whoever restores may have only the genesis. The nodes may lack the headers for that.
+        if let Trust::Blocks(..) = trust
+            && let Ok(genesis) = client.get::<Genesis>(paths::GENESIS)
+        {
+            let from_genesis = Trust::Genesis(Box::new(genesis.into()));
+            headers.extend(
+                from_genesis
+                    .prove(&what, &block, known, fetch)
+                    .unwrap_or_default(),
+            );
+        }
+        let manifest = claimed
+            .verify_block(block.checkpoint())
+            .map_err(|e| manifest_failure(&what, &e))?;
+        Ok(Self {
+            client,
+            nodes,
+            manifest,
+            headers,
+        })
+    }
+
+    /// How many blocks the node says that it has after the snapshot.
+    pub fn blocks_behind(&self) -> Result<u64> {
+        let status: api::Status = self.client.get(paths::STATUS)?;
+        Ok(status.height.0.saturating_sub(self.manifest.height().0))
+    }
+
+    /// Downloads and verifies a chunk. Returns its bytes, too.
+    pub fn fetch(&self, chunk: &Part) -> Result<(VerifiedChunk, Vec<u8>)> {
+        let height = self.manifest.height();
+        let path = paths::chunk(&height, &ChunkId(chunk.hash));
+        let (status, bytes) = self.client.fetch(&path, CHUNK_TIMEOUT)?;
+        if status != 200 {
+            return Err(self.client.error_from(&path, status, &bytes).into());
+        }
+        if bytes.len() > ENCODED_BYTES_MAX {
+            let message = format!(
+                "{path} from {} is too large for a chunk",
+                self.client.name()
+            );
+            return Err(Failure::new(
+                Exit::Disagreement,
+                "verification_failed",
+                message,
+            ));
+        }
+        let verified = self.manifest.verify_chunk(chunk, &bytes).map_err(|error| {
+            let message = format!(
+                "chunk {} from {} is invalid: {error}",
+                ChunkId(chunk.hash),
+                self.client.name()
+            );
+            Failure::new(Exit::Disagreement, "verification_failed", message)
+                .help("try another --node")
+        })?;
+        Ok((verified, bytes))
+    }
+}
+
+/// Which snapshot of a node is meant.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SnapshotHeight {
+    Latest,
+    At(Height),
+}
+
+impl FromStr for SnapshotHeight {
+    type Err = String;
+
+    fn from_str(text: &str) -> std::result::Result<Self, String> {
+        match text {
+            "latest" => Ok(Self::Latest),
+            digits => digits
+                .parse()
+                .map(|height| Self::At(Height(height)))
+                .map_err(|_| "expected a height or `latest`".to_owned()),
+        }
+    }
+}
+
+impl SnapshotHeight {
+    /// The height of a snapshot to export. `latest` is the newest one with a picture.
+    pub fn resolve(self, client: &Client) -> Result<Height> {
+        match self {
+            Self::At(height) => Ok(height),
+            Self::Latest => newest_with_picture(client)?.ok_or_else(|| no_snapshot(client)),
+        }
+    }
+}
+
+pub fn no_snapshot(client: &Client) -> Failure {
+    Failure::not_found(format!("{} has no snapshot yet", client.name()))
+        .help("take one with `tintype snapshot take`")
+}
+
+/// The height of a node's newest snapshot that has a picture. If none has, the height of the newest one. Snapshots that only one node has taken
+/// have no picture.
+pub fn newest_with_picture(client: &Client) -> Result<Option<Height>> {
+    let list: api::Snapshots = client.get(paths::SNAPSHOTS)?;
+    let heights = list.snapshots.iter().map(|snapshot| snapshot.height);
+    let pictures: BTreeSet<Height> = match client.lookup::<api::PictureList>(paths::PICTURES)? {
+        Lookup::Found(list) => list.pictures.heights().collect(),
+        Lookup::NotFound(..) => BTreeSet::new(),
+    };
+    let with_picture = heights.clone().find(|height| pictures.contains(height));
+    Ok(with_picture.or_else(|| heights.max()))
+}

@@ -1,0 +1,70 @@
+//! Verifies a whole backup: it rehearses a restore to the end, and reads every older snapshot.
+
+use super::{
+    RecoveryOptions,
+    objects::{BucketSnapshot, manifests},
+    place::BackupPlace,
+    replay::{Recovery, recover},
+    segments,
+    trust::{Trust, invalid_snapshot},
+};
+use crate::failure::Result;
+use ledger::units::Height;
+use std::collections::BTreeSet;
+
+/// How many chunks are in memory.
+const BATCH_CHUNKS: usize = 16;
+
+/// Returns the height from which on every height can be restored, and the rehearsed recovery.
+///
+/// # Errors
+/// Exit code 4 for any damage, also if a restore would get around it.
+pub fn rehearse(name: &str, options: &RecoveryOptions) -> Result<(Height, Recovery)> {
+    let recovery = recover(&[name.to_owned()], options, None)?;
+    if let Some(why) = recovery
+        .warnings
+        .iter()
+        .chain(&recovery.completeness.damage)
+        .next()
+    {
+        let help = format!(
+            "a restore still reaches height {}; start a new backup in another place",
+            recovery.last.height
+        );
+        return Err(invalid_snapshot(name, why).help(help));
+    }
+    let (place, mut from) = (BackupPlace::open(name)?, recovery.snapshot_height);
+    if matches!(&place, BackupPlace::Folder(path) if !path.is_dir()) {
+        return Ok((from, recovery));
+    }
+    let (first_block, mut seen) = (segments::list(&place)?.pop_first(), BTreeSet::new());
+    for listed in manifests(&place)?
+        .into_iter()
+        .filter(|(height, _)| *height < recovery.snapshot_height)
+    {
+        let mut read = || {
+            let snapshot = BucketSnapshot::open_listed(&place, listed, &Trust::SelfSigned)?;
+            let unseen = snapshot
+                .manifest
+                .chunks()
+                .iter()
+                .filter(|chunk| seen.insert(chunk.hash));
+            for batch in Vec::from_iter(unseen.copied()).chunks(BATCH_CHUNKS) {
+                snapshot
+                    .fetch(batch)
+                    .into_iter()
+                    .try_for_each(|chunk| chunk.map(drop))?;
+            }
+            snapshot.supplement()
+        };
+        match read() {
+            Ok(_) if first_block.is_some_and(|first| first <= listed.0.next()) => {
+                from = from.min(listed.0)
+            }
+            // Otherwise a running backup has deleted it meanwhile.
+            Err(failure) if manifests(&place)?.contains(&listed) => return Err(failure),
+            _ => {}
+        }
+    }
+    Ok((from, recovery))
+}

@@ -1,0 +1,325 @@
+//! Recovers the last state that some sources have: a snapshot, the blocks, and then what waits.
+//!
+//! Blocks up to the snapshot are checked and kept as the past. One that is lost there makes the
+//! recovery incomplete. One that is lost after the snapshot is an error, because the state would
+//! lack certified transactions.
+
+use super::{
+    RecoveryOptions,
+    base::{ChainTip, ReplayState},
+    carry::{CarriedTransactions, Undecided},
+    completeness::Completeness,
+    sources::Sources,
+    trust::{Trust, forked, invalid_snapshot},
+    waiting_outcome::WaitingOutcome,
+    workspace::Workspace,
+};
+use crate::{
+    failure::{Exit, Failure, Result},
+    table::counted,
+};
+use ledger::{
+    block::CommittedBlock,
+    genesis::Predecessor,
+    hash::BlockHash,
+    light::{Checkpoint, LightBlock},
+    state::{Execution, State},
+    units::{Height, TimestampMs},
+    upgrade::ApprovalPool,
+};
+use node::past::KnownValidators;
+
+/// What a new chain can continue from.
+#[derive(Debug)]
+pub struct Recovery {
+    /// The last block of the old chain.
+    pub last: Predecessor,
+    pub time: TimestampMs,
+    pub snapshot_height: Height,
+    /// How many of the old chain's blocks the sources have.
+    pub past_blocks: u64,
+    /// The state after the carried transactions, still with the old validators.
+    pub state: State,
+    /// All balances and deposits before the carried transactions.
+    pub supply: u128,
+    pub(super) carried: CarriedTransactions,
+    pub outcomes: Vec<WaitingOutcome>,
+    pub(super) validators: KnownValidators,
+    pub upgrade_approvals: ApprovalPool,
+    pub trust: Trust,
+    pub completeness: Completeness,
+    pub picture_damaged: bool,
+    /// Faults that cost nothing, because something else stands in.
+    pub warnings: Vec<String>,
+}
+
+/// Reads and verifies archives, backups and node folders. Without a workspace it is a rehearsal.
+pub fn recover(
+    names: &[String],
+    options: &RecoveryOptions,
+    workspace: Option<&mut Workspace>,
+) -> Result<Recovery> {
+    let mut sources = Sources::open(names, options, workspace.as_ref().map(|w| &w.store))?;
+    let (mut tip, base) = ChainTip::load(&mut sources)?;
+    let snapshot_height = tip.last.height;
+    let local = options
+        .local_genesis
+        .clone()
+        .filter(|genesis| genesis.chain == tip.last.chain_id);
+    let trust = options
+        .trust
+        .clone()
+        .or_else(|| local.map(Box::new).map(Trust::Genesis))
+        .unwrap_or(Trust::SelfSigned);
+    sources
+        .waiting
+        .keys()
+        .for_each(|id| sources.completeness.found(id));
+    let undecided = Undecided::new(
+        std::mem::take(&mut sources.waiting).into_values(),
+        std::mem::take(&mut sources.pictured),
+    );
+    let mut walk = BlockWalk {
+        sources,
+        workspace,
+        undecided,
+        previous: None,
+        count: 0,
+    };
+    walk.keep_up_to(snapshot_height)?;
+    walk.execute_up_to(&mut tip, options.to_height)?;
+    let BlockWalk {
+        mut sources,
+        undecided,
+        count,
+        ..
+    } = walk;
+    let name = names.join(", ");
+    let trust = match check_trust(&name, &trust, base.as_ref(), &tip.last, &mut sources) {
+        Err(_) if options.is_own_data && options.trust.is_none() => Trust::SelfSigned,
+        checked => checked.map(|()| trust)?,
+    };
+    let (state, supply) = tip
+        .checked_state()
+        .map_err(|e| invalid_snapshot(&name, &e))?;
+    let (state, carried, outcomes) = undecided.carry(&state, options.drops_waiting);
+    sources.warnings.extend(sources.blocks.faults.into_values());
+    Ok(Recovery {
+        last: tip.last,
+        time: tip.time,
+        snapshot_height,
+        past_blocks: count,
+        state,
+        supply,
+        carried,
+        outcomes,
+        validators: sources.blocks.validators,
+        upgrade_approvals: sources.upgrade_approvals,
+        trust,
+        completeness: sources.completeness,
+        picture_damaged: sources.picture_damaged,
+        warnings: sources.warnings,
+    })
+}
+
+/// The executed blocks follow from the snapshot, so it is enough to trust that, or any of them.
+fn check_trust(
+    name: &str,
+    trust: &Trust,
+    base: Option<&LightBlock>,
+    last: &Predecessor,
+    sources: &mut Sources,
+) -> Result {
+    let first = base
+        .map_or(Height::GENESIS, |base| base.header.height)
+        .next();
+    if let Trust::Blocks(one, more) = trust {
+        let executed: Vec<&Checkpoint> = more
+            .iter()
+            .chain([one])
+            .filter(|c| (first..=last.height).contains(&c.height))
+            .collect();
+        for trusted in &executed {
+            let found = match trusted.height == last.height {
+                true => last.block,
+                false => sources.blocks.light_block(trusted.height)?.header.hash(),
+            };
+            if found != trusted.hash {
+                return Err(invalid_snapshot(
+                    name,
+                    &format!(
+                        "its block {} is {found}, not the trusted one",
+                        trusted.height
+                    ),
+                ));
+            }
+        }
+        if !executed.is_empty() {
+            return Ok(());
+        }
+    }
+    let target = match (base, trust) {
+        (_, Trust::SelfSigned) => return Ok(()),
+        (None, Trust::Genesis(genesis)) if genesis.chain == last.chain_id => return Ok(()),
+        (None, _) => sources.blocks.light_block(first)?,
+        (Some(base), _) => base.clone(),
+    };
+    trust
+        .prove(name, &target, &sources.headers, |height| {
+            sources.blocks.light_block(height)
+        })
+        .map(drop)
+}
+
+/// One pass over the blocks of all sources, from the lowest height on.
+struct BlockWalk<'a> {
+    sources: Sources,
+    workspace: Option<&'a mut Workspace>,
+    undecided: Undecided,
+    /// The last block that was kept, and its source.
+    previous: Option<(Height, (BlockHash, String))>,
+    count: u64,
+}
+
+impl BlockWalk<'_> {
+    fn keep_up_to(&mut self, last: Height) -> Result {
+        let (mut height, mut lost, mut first_lost) = (Height::GENESIS, 0, None);
+        while let Some(next) = self
+            .sources
+            .blocks
+            .next_after(height)
+            .filter(|next| *next <= last)
+        {
+            height = next;
+            match self.sources.blocks.get(height)? {
+                Some((block, source)) => self.keep(&block, source)?,
+                None => (lost, first_lost) = (lost + 1, first_lost.or(Some(height))),
+            }
+        }
+        let describe = |first| {
+            format!(
+                "the history lacks {} from height {first} on, but the state has their effects",
+                counted(lost, "block")
+            )
+        };
+        self.sources
+            .completeness
+            .damage
+            .extend(first_lost.map(describe));
+        Ok(())
+    }
+
+    fn execute_up_to(&mut self, tip: &mut ChainTip, wanted: Option<Height>) -> Result {
+        while wanted.is_none_or(|last| tip.last.height < last) {
+            let (height, voters) = (tip.last.height.next(), tip.voters()?);
+            self.sources.blocks.validators.insert(voters.hash(), voters);
+            let found = match self.sources.blocks.get(height)? {
+                None => self.certified_by_votes(tip)?,
+                found => found,
+            };
+            let Some((block, source)) = found else {
+                return self.check_end(tip.last.height, wanted);
+            };
+            let what = format!("block {height} in {source}");
+            self.keep(&block, source)?;
+            tip.apply(&block)
+                .map_err(|error| invalid_snapshot(&what, &error))?;
+        }
+        Ok(())
+    }
+
+    fn certified_by_votes(&self, tip: &ChainTip) -> Result<Option<(CommittedBlock, String)>> {
+        const SOURCE: &str = "a write-ahead log";
+        let found = self
+            .sources
+            .votes
+            .certified(tip.last.height.next(), &tip.voters()?);
+        let (ReplayState::Current(state), Some((block, certificate))) = (&tip.state, found) else {
+            return Ok(None);
+        };
+        let executed =
+            Execution::run(state, block).map_err(|error| invalid_snapshot(SOURCE, &error))?;
+        let outcomes = executed
+            .outcomes
+            .into_iter()
+            .map(|(_, outcome)| outcome)
+            .collect();
+        Ok(Some((
+            CommittedBlock {
+                block: block.to_unverified(),
+                certificate,
+                outcomes,
+            },
+            SOURCE.into(),
+        )))
+    }
+
+    /// Fails if there should be a block after `last`.
+    fn check_end(&self, last: Height, wanted: Option<Height>) -> Result {
+        let Sources {
+            reached,
+            blocks,
+            warnings,
+            ..
+        } = &self.sources;
+        let reached = blocks.last().unwrap_or_default().max(*reached);
+        if reached > last {
+            let why = blocks
+                .faults
+                .values()
+                .chain(warnings)
+                .next()
+                .map(|why| format!(" ({why})"))
+                .unwrap_or_default();
+            let message = format!(
+                "the chain has reached height {reached}, but no source has an intact block {}{why}",
+                last.next()
+            );
+            return Err(Failure::new(Exit::Disagreement, "incomplete", message)
+                .help(format!(
+                    "add another source, or accept the loss with --to-height {last}"
+                ))
+                .with_details(&serde_json::json!({"complete": false})));
+        }
+        wanted.map_or(Ok(()), |wanted| {
+            Err(Failure::not_found(format!(
+                "the sources end at height {last}, before height {wanted}"
+            ))
+            .help("choose a lower --to-height"))
+        })
+    }
+
+    /// Checks that a block fits its neighbours from other sources, and adds it to the past.
+    fn keep(&mut self, committed: &CommittedBlock, source: String) -> Result {
+        let header = &committed.block.header;
+        let (height, hash) = (header.height, header.hash());
+        let before = height.previous().unwrap_or_default();
+        let previous = self
+            .previous
+            .as_ref()
+            .filter(|(at, _)| *at == before)
+            .map(|(_, known)| known);
+        let certified = &self.sources.certified;
+        for (at, claimed, known) in [
+            (before, header.parent, previous.or(certified.get(&before))),
+            (height, hash, certified.get(&height)),
+        ] {
+            if let Some((_, other)) = known.filter(|(known, _)| *known != claimed) {
+                return Err(forked(at, other, &source));
+            }
+        }
+        if !self.sources.completeness.unknown.is_empty() {
+            committed
+                .block
+                .transactions
+                .iter()
+                .for_each(|signed| self.sources.completeness.found(&signed.id()));
+        }
+        self.undecided.settle(committed);
+        self.previous = Some((height, (hash, source)));
+        self.count += 1;
+        self.workspace
+            .as_mut()
+            .map_or(Ok(()), |workspace| workspace.keep(committed))
+    }
+}

@@ -1,0 +1,224 @@
+//! Reads what is left in a node's folder. It needs no key, takes no lock, and repairs nothing.
+
+use super::{BaseCandidate, CandidateState, Sources};
+use crate::{
+    failure::{Failure, Result},
+    recovery::{RecoveryOptions, trust::read_genesis},
+};
+use ledger::{
+    codec,
+    hash::ChainId,
+    store::{LogReader, disk::names},
+    transaction::verify_batch,
+    units::Height,
+    validators::ValidatorSet,
+};
+use node::{
+    config::NodeDir,
+    past::Past,
+    runtime::{decode_approvals, read_pictured, salvage_accepted},
+    versions,
+};
+use snapshot::store::Inspector;
+use std::{fs, io::ErrorKind, path::Path};
+
+/// The folder itself if it is a node's, or else the nodes in it.
+pub fn nodes_in(path: &Path) -> Result<Vec<NodeDir>> {
+    let is_node = |dir: &NodeDir| {
+        let has_data = [dir.ledger(), dir.snapshots(), dir.wal()]
+            .iter()
+            .any(|data| data.is_dir());
+        dir.config_file().is_file()
+            || (has_data && !NodeDir::new(dir.ledger()).config_file().exists())
+    };
+    if is_node(&NodeDir::new(path)) {
+        return Ok(vec![NodeDir::new(path)]);
+    }
+    let mut names = names(path)?;
+    names.retain(|name| !name.starts_with('.'));
+    names.sort();
+    Ok(names
+        .iter()
+        .map(|name| NodeDir::new(path.join(name)))
+        .filter(is_node)
+        .collect())
+}
+
+fn read_if_there(path: &Path) -> Result<Option<Vec<u8>>> {
+    match fs::read(path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        read => read
+            .map(Some)
+            .map_err(|error| Failure::io("cannot read", path, &error)),
+    }
+}
+
+impl Sources {
+    pub(super) fn add_node(&mut self, dir: &NodeDir, options: &RecoveryOptions) -> Result {
+        let name = dir.path().display().to_string();
+        versions::check_files(dir)?;
+        if dir.run_info().is_some_and(|info| info.is_alive()) {
+            self.warnings.push(format!(
+                "the node of {name} is still running, so the old chain may go on"
+            ));
+        }
+        self.add_snapshots(dir, &name, options)?;
+        let chain = match (read_genesis(&dir.genesis_file()), &self.chain) {
+            (Ok(genesis), _) => {
+                self.check_chain(&name, genesis.chain)?;
+                self.blocks
+                    .validators
+                    .extend(genesis.content.validator_set().map(|set| (set.hash(), set)));
+                self.genesis.insert(genesis).chain
+            }
+            (Err(failure), Some((chain, _))) => {
+                self.warnings.push(failure.message);
+                *chain
+            }
+            (Err(failure), None) => {
+                return Err(
+                    failure.help("copy genesis.json from another node, or name that node first")
+                );
+            }
+        };
+        // Before the blocks, because a running node moves transactions from here to there.
+        self.add_accepted(dir, &chain, options.to_height.unwrap_or(Height(u64::MAX)))?;
+        if dir.validators().is_dir() {
+            for file in names(&dir.validators())? {
+                let path = dir.validators().join(file);
+                match codec::decode::<ValidatorSet>(
+                    &read_if_there(&path)?.unwrap_or_default(),
+                    usize::MAX,
+                ) {
+                    Ok(set) => drop(self.blocks.validators.insert(set.hash(), set)),
+                    Err(error) => self.warnings.push(format!("{}: {error}", path.display())),
+                }
+            }
+        }
+        self.add_blocks(dir, &name, &chain, options);
+        Ok(())
+    }
+
+    fn add_snapshots(&mut self, dir: &NodeDir, name: &str, options: &RecoveryOptions) -> Result {
+        let inspector = Inspector::new(&dir.snapshots());
+        let stored = inspector
+            .manifests()
+            .map_err(|error| Failure::failed("io", error.to_string()))?;
+        self.warnings.extend(stored.unreadable);
+        for claimed in stored.manifests {
+            let block = claimed.block_claimed();
+            match claimed.verify_block(block) {
+                Ok(manifest) => {
+                    let state = CandidateState::InFolder(inspector.clone());
+                    self.add_snapshot(
+                        BaseCandidate {
+                            source: name.to_owned(),
+                            manifest,
+                            state,
+                        },
+                        options,
+                    )?;
+                }
+                Err(error) => self.warnings.push(format!(
+                    "the snapshot of height {} in {name}: {error}",
+                    block.height
+                )),
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds the transactions that the node had before the block after `last`.
+    fn add_accepted(&mut self, dir: &NodeDir, chain: &ChainId, last: Height) -> Result {
+        let (records, is_damaged) =
+            salvage_accepted(&read_if_there(&dir.accepted())?.unwrap_or_default());
+        let claims = records
+            .into_iter()
+            .filter(|(at, _)| *at <= last)
+            .map(|(_, claim)| claim);
+        let verified = verify_batch(claims.collect(), chain);
+        if is_damaged || verified.iter().any(|transaction| transaction.is_err()) {
+            self.completeness.damage.push(format!(
+                "some transactions in {} are damaged",
+                dir.accepted().display()
+            ));
+        }
+        self.add_waiting(verified.into_iter().flatten());
+        let (pictured, read) = read_pictured(&dir.pictured(), chain);
+        self.completeness.damage.extend(
+            read.err()
+                .map(|error| format!("{}: {error}", dir.pictured().display())),
+        );
+        self.add_waiting(
+            pictured
+                .into_iter()
+                .filter(|(at, _)| *at.start() <= last)
+                .map(|(_, transaction)| transaction),
+        );
+        match read_if_there(&dir.approvals())?.map(|bytes| decode_approvals(&bytes, chain)) {
+            Some(Ok(pool)) => {
+                for approval in pool.iter() {
+                    self.upgrade_approvals.insert(approval.clone());
+                }
+            }
+            Some(Err(error)) => self
+                .warnings
+                .push(format!("{}: {error}", dir.approvals().display())),
+            None => {}
+        }
+        Ok(())
+    }
+
+    fn add_blocks(
+        &mut self,
+        dir: &NodeDir,
+        name: &str,
+        chain: &ChainId,
+        options: &RecoveryOptions,
+    ) {
+        match Past::open(&dir.past()) {
+            Ok(past) => past
+                .into_iter()
+                .for_each(|past| self.blocks.add_past(name, past)),
+            Err(error) => self
+                .completeness
+                .damage
+                .push(format!("{}: {error}", dir.past().display())),
+        }
+        let (last, damage) = match dir
+            .ledger()
+            .is_dir()
+            .then(|| LogReader::open_to_damage(&dir.ledger()))
+        {
+            Some(Ok((log, report, damage))) => {
+                self.blocks.add_log(name, *chain, log);
+                (report.last, damage)
+            }
+            Some(Err(error)) => (None, Some(error)),
+            None => (None, None),
+        };
+        // The write-ahead log shows how far the node was, also if its block log no longer does.
+        let voted = self
+            .votes
+            .read(&dir.wal(), last.unwrap_or_default().next(), chain)
+            .unwrap_or_else(|error| {
+                self.warnings.push(format!(
+                    "cannot read the write-ahead log of {name}: {error}"
+                ));
+                None
+            });
+        self.reached = self
+            .reached
+            .max(voted.and_then(Height::previous).unwrap_or_default());
+        if options.to_height.is_none() {
+            self.add_waiting(self.votes.proposed_transactions());
+        }
+        match (damage, voted.or(options.to_height)) {
+            (Some(error), None) => self
+                .completeness
+                .damage
+                .push(format!("{name} may have had more blocks: {error}")),
+            (damage, _) => self.warnings.extend(damage.map(|error| error.to_string())),
+        }
+    }
+}

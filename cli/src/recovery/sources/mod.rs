@@ -1,0 +1,287 @@
+//! Everything that some archives, backups and node folders have of one chain. None is changed.
+
+mod folder;
+mod open_votes;
+mod stores;
+
+pub use open_votes::OpenVotes;
+pub use stores::BlockStores;
+
+use super::{
+    RecoveryOptions,
+    completeness::Completeness,
+    export::list_exports,
+    loaded_archive::{LoadedArchive, no_picture},
+    objects::{BucketSnapshot, manifests, no_snapshot_at},
+    place::BackupPlace,
+    segments,
+    stored::StoredSnapshot,
+    trust::{Trust, forked},
+};
+use crate::failure::{Exit, Failure, Result};
+use client::Client;
+use ledger::{
+    hash::{BlockHash, ChainId, TxId},
+    light::HeaderPath,
+    protocol::LEGACY,
+    state::{legacy::StoredGenesis, tree::Tree},
+    transaction::VerifiedTransaction,
+    units::Height,
+    upgrade::ApprovalPool,
+};
+use snapshot::{
+    manifest::Manifest,
+    store::{Inspector, Store},
+};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::Path,
+};
+
+/// A snapshot that a recovery can begin with. It is consistent, but not yet trusted.
+pub struct BaseCandidate {
+    pub source: String,
+    pub manifest: Manifest,
+    pub state: CandidateState,
+}
+
+pub enum CandidateState {
+    Loaded(Tree),
+    InFolder(Inspector),
+}
+
+#[derive(Default)]
+pub struct Sources {
+    /// The chain, and the first source that is of it.
+    pub chain: Option<(ChainId, String)>,
+    pub genesis: Option<StoredGenesis>,
+    pub snapshots: Vec<BaseCandidate>,
+    /// The blocks of all snapshots, and a source of each.
+    pub certified: BTreeMap<Height, (BlockHash, String)>,
+    pub headers: HeaderPath,
+    pub blocks: BlockStores,
+    pub votes: OpenVotes,
+    /// The chain is known to have had this block, whether or not it can be read.
+    pub reached: Height,
+    /// Transactions that waited. A block may have decided them since.
+    pub waiting: BTreeMap<TxId, VerifiedTransaction>,
+    /// Those that an archive's picture lists. They are reported even if a block has them.
+    pub pictured: BTreeSet<TxId>,
+    pub upgrade_approvals: ApprovalPool,
+    pub completeness: Completeness,
+    pub picture_damaged: bool,
+    /// Faults that cost nothing, because something else stands in.
+    pub warnings: Vec<String>,
+}
+
+impl Sources {
+    /// If there is a store, the chunks of archives go there.
+    pub fn open(
+        names: &[String],
+        options: &RecoveryOptions,
+        store: Option<&Store>,
+    ) -> Result<Self> {
+        let mut sources = Self::default();
+        for name in names {
+            let is_url = name.starts_with("http://") || name.starts_with("https://");
+            match (BackupPlace::open(name)?, store) {
+                (_, Some(store)) if is_url => sources.add_archive(
+                    LoadedArchive::fetch(&Client::new(name, name), store)?,
+                    options,
+                )?,
+                (BackupPlace::Folder(path), _) if path.is_dir() => {
+                    sources.add_folder(&path, options, store)?
+                }
+                (place @ BackupPlace::Bucket(..), _)
+                    if place.height().is_none()
+                        && (options.to_height.is_some() || !segments::list(&place)?.is_empty()) =>
+                {
+                    sources.add_backup(&place, options, store)?;
+                }
+                _ => sources.add_archive(read_archive(name, store)?, options)?,
+            }
+        }
+        Ok(sources)
+    }
+
+    fn add_folder(
+        &mut self,
+        path: &Path,
+        options: &RecoveryOptions,
+        store: Option<&Store>,
+    ) -> Result {
+        let nodes = folder::nodes_in(path)?;
+        nodes
+            .iter()
+            .try_for_each(|node| self.add_node(node, options))?;
+        let is_backup = path.join("manifests").is_dir();
+        if is_backup {
+            self.add_backup(&BackupPlace::Folder(path.to_owned()), options, store)?;
+        }
+        let mut exports = list_exports(path)?.into_iter();
+        match exports.rfind(|(height, _)| options.to_height.is_none_or(|last| *height <= last.0)) {
+            Some((_, file)) => {
+                self.add_archive(read_archive(&file.to_string_lossy(), store)?, options)
+            }
+            None if is_backup || !nodes.is_empty() => Ok(()),
+            None => Err(Failure::not_found(format!(
+                "{} has nothing to restore from",
+                path.display()
+            ))
+            .help("name an archive, a backup, or the folder of a node or a testnet")),
+        }
+    }
+
+    fn add_archive(&mut self, mut archive: LoadedArchive, options: &RecoveryOptions) -> Result {
+        let has_pictures = archive.manifest.header().protocol_version != LEGACY;
+        match &mut archive.supplement {
+            Err(failure)
+                if !options.drops_waiting
+                    || options.to_height > Some(archive.manifest.height()) =>
+            {
+                return Err(failure.clone());
+            }
+            Ok(None) if options.needs_picture && has_pictures => {
+                return Err(no_picture(&archive.name));
+            }
+            Ok(Some(supplement)) if options.to_height.is_none() => {
+                self.pictured
+                    .extend(supplement.picture.transactions.iter().map(|t| t.id()));
+                if options.drops_waiting {
+                    supplement.blocks.keep_up_to(Height::GENESIS);
+                }
+            }
+            _ => {}
+        }
+        self.add_loaded(archive, options)
+    }
+
+    /// Adds the newest snapshot that can be read, and all blocks.
+    fn add_backup(
+        &mut self,
+        place: &BackupPlace,
+        options: &RecoveryOptions,
+        store: Option<&Store>,
+    ) -> Result {
+        let listed = manifests(place)?;
+        let (Some((oldest, _)), Some((newest, _))) = (listed.first(), listed.last()) else {
+            return Err(no_snapshot_at(&place.name()));
+        };
+        self.reached = self.reached.max(*newest);
+        self.warnings
+            .extend(self.blocks.add_segments(place, *newest)?);
+        let mut first_failure = None;
+        for &entry in listed
+            .iter()
+            .rev()
+            .filter(|(at, _)| options.to_height.is_none_or(|last| *at <= last))
+        {
+            let opened = BucketSnapshot::open_listed(place, entry, &Trust::SelfSigned);
+            match opened.and_then(|snapshot| {
+                LoadedArchive::read(&mut StoredSnapshot::Bucket(snapshot), store)
+            }) {
+                Ok(archive) => return self.add_loaded(archive, options),
+                Err(failure) if failure.exit == Exit::Disagreement => {
+                    self.warnings.push(failure.message.clone());
+                    if first_failure.is_none() && !options.drops_waiting {
+                        self.completeness.damage.push(format!(
+                            "the picture of height {} is lost with its snapshot",
+                            entry.0
+                        ));
+                    }
+                    first_failure.get_or_insert(failure);
+                }
+                Err(failure) => return Err(failure),
+            }
+        }
+        Err(first_failure.unwrap_or_else(|| {
+            Failure::not_found(format!("{} begins at height {oldest}", place.name()))
+                .help("choose a later --to-height")
+        }))
+    }
+
+    fn add_loaded(&mut self, archive: LoadedArchive, options: &RecoveryOptions) -> Result {
+        let LoadedArchive {
+            name,
+            manifest,
+            tree,
+            headers,
+            supplement,
+        } = archive;
+        let supplement = match supplement {
+            Err(failure) if failure.exit == Exit::Disagreement => {
+                self.picture_damaged = true;
+                self.warnings.push(failure.message);
+                None
+            }
+            read => read?,
+        };
+        // A restore to a height is whole without what waited then.
+        if options.to_height.is_none() || !options.drops_waiting {
+            self.completeness
+                .add_picture(supplement.as_ref().map(|s| &s.picture));
+        }
+        if let Some(supplement) = supplement {
+            self.add_waiting(supplement.picture.transactions);
+            self.blocks.validators.extend(supplement.validators);
+            self.blocks.add_spool(&name, supplement.blocks);
+        }
+        self.headers.extend(headers);
+        self.add_snapshot(
+            BaseCandidate {
+                source: name,
+                manifest,
+                state: CandidateState::Loaded(tree),
+            },
+            options,
+        )
+    }
+
+    fn add_snapshot(&mut self, candidate: BaseCandidate, options: &RecoveryOptions) -> Result {
+        let BaseCandidate {
+            source, manifest, ..
+        } = &candidate;
+        let height = manifest.height();
+        self.check_chain(source, manifest.header().chain)?;
+        self.blocks
+            .validators
+            .insert(manifest.header().validators, manifest.validators().clone());
+        self.headers.insert(height, manifest.light_block());
+        self.reached = self.reached.max(height);
+        if options.to_height.is_some_and(|last| height > last) {
+            return Ok(());
+        }
+        let (block, other) = self
+            .certified
+            .entry(height)
+            .or_insert_with(|| (manifest.block(), source.clone()));
+        if *block != manifest.block() {
+            return Err(forked(height, other, source));
+        }
+        self.snapshots.push(candidate);
+        Ok(())
+    }
+
+    fn add_waiting(&mut self, transactions: impl IntoIterator<Item = VerifiedTransaction>) {
+        let sent = transactions
+            .into_iter()
+            .filter(|transaction| transaction.uses_nonce());
+        self.waiting
+            .extend(sent.map(|transaction| (transaction.id(), transaction)));
+    }
+
+    fn check_chain(&mut self, source: &str, found: ChainId) -> Result {
+        let (chain, first) = self.chain.get_or_insert_with(|| (found, source.to_owned()));
+        if *chain == found {
+            return Ok(());
+        }
+        let message =
+            format!("{source} has data of chain {found:.12}, and {first} of chain {chain:.12}");
+        Err(Failure::new(Exit::Disagreement, "other_chain", message)
+            .help("name only sources of one chain"))
+    }
+}
+
+fn read_archive(name: &str, store: Option<&Store>) -> Result<LoadedArchive> {
+    LoadedArchive::read(&mut StoredSnapshot::open(name, &Trust::SelfSigned)?, store)
+}

@@ -1,0 +1,213 @@
+//! The blocks of all sources. One intact copy of a block is enough, and two different ones are a fork.
+
+use crate::{
+    failure::{Failure, Result},
+    recovery::{
+        blocks::{BlockSpool, check_alone},
+        place::BackupPlace,
+        segments::{self, BlockSegment},
+        trust::forked,
+    },
+};
+use ledger::{
+    block::CommittedBlock, hash::ChainId, light::LightBlock, state::legacy::decode_block,
+    store::LogReader, units::Height,
+};
+use node::past::{KnownValidators, Past};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::RangeInclusive,
+};
+
+enum BlockStore {
+    Log(ChainId, LogReader),
+    Past(Past),
+    Spool(BlockSpool),
+    /// The first heights of all segments, and the one that was read last.
+    Segments(BackupPlace, BTreeSet<Height>, BlockSegment),
+}
+
+struct NamedStore {
+    name: String,
+    /// The heights that it should have.
+    ranges: Vec<RangeInclusive<Height>>,
+    store: BlockStore,
+}
+
+#[derive(Default)]
+pub struct BlockStores {
+    stores: Vec<NamedStore>,
+    pub validators: KnownValidators,
+    /// The first unreadable block of each source.
+    pub faults: BTreeMap<String, String>,
+}
+
+impl BlockStores {
+    fn add(&mut self, name: &str, ends: Option<(Height, Height)>, store: BlockStore) {
+        let ranges = Vec::from_iter(ends.map(|(first, last)| first..=last));
+        self.stores.push(NamedStore {
+            name: name.to_owned(),
+            ranges,
+            store,
+        });
+    }
+
+    pub(super) fn add_log(&mut self, name: &str, chain: ChainId, log: LogReader) {
+        self.add(
+            name,
+            log.first().zip(log.last()),
+            BlockStore::Log(chain, log),
+        );
+    }
+
+    pub(super) fn add_past(&mut self, name: &str, past: Past) {
+        self.validators.extend(
+            past.validators()
+                .values()
+                .map(|set| (set.hash(), set.clone())),
+        );
+        self.stores.push(NamedStore {
+            name: name.to_owned(),
+            ranges: past.ranges().to_vec(),
+            store: BlockStore::Past(past),
+        });
+    }
+
+    pub(super) fn add_spool(&mut self, name: &str, spool: BlockSpool) {
+        let ends = spool.heights().next().zip(spool.heights().next_back());
+        self.add(name, ends, BlockStore::Spool(spool));
+    }
+
+    /// A backup should have the blocks up to its `newest` snapshot. Returns any damage at its end.
+    pub(super) fn add_segments(
+        &mut self,
+        place: &BackupPlace,
+        newest: Height,
+    ) -> Result<Option<String>> {
+        let firsts = segments::list(place)?;
+        let (Some(&first), Some(&last)) = (firsts.first(), firsts.last()) else {
+            return Ok(None);
+        };
+        let tail = BlockSegment::read(place, last)?;
+        let damage = tail.damage.clone();
+        let end = Height(tail.next().0.saturating_sub(u64::from(damage.is_none())));
+        self.add(
+            &place.name(),
+            Some((first, end.max(newest))),
+            BlockStore::Segments(place.clone(), firsts, BlockSegment::default()),
+        );
+        Ok(damage)
+    }
+
+    fn ranges(&self) -> impl Iterator<Item = &RangeInclusive<Height>> {
+        self.stores.iter().flat_map(|store| &store.ranges)
+    }
+
+    pub fn last(&self) -> Option<Height> {
+        self.ranges().map(|range| *range.end()).max()
+    }
+
+    /// The lowest height above `height` that a source should have.
+    pub fn next_after(&self, height: Height) -> Option<Height> {
+        self.ranges()
+            .filter(|range| *range.end() > height)
+            .map(|range| height.next().max(*range.start()))
+            .min()
+    }
+
+    /// The block of a height, and a source that has it. Its certificate is valid if its validators
+    /// are known.
+    pub fn get(&mut self, height: Height) -> Result<Option<(CommittedBlock, String)>> {
+        let mut found: Option<(CommittedBlock, String)> = None;
+        for NamedStore {
+            name,
+            ranges,
+            store,
+        } in &mut self.stores
+        {
+            if !ranges.iter().any(|range| range.contains(&height)) {
+                continue;
+            }
+            let checked = match (store.read(height, &mut self.validators)?, &found) {
+                (Ok(block), Some((first, _))) if block.block.header == first.block.header => {
+                    continue;
+                }
+                (Ok(block), _) if block.block.header.height != height => {
+                    Err("it has another height".into())
+                }
+                (read, _) => {
+                    read.and_then(|block| check_alone(&block, &self.validators).map(|()| block))
+                }
+            };
+            match (checked, &found) {
+                (Ok(_), Some((_, first))) => return Err(forked(height, first, name)),
+                (Ok(block), None) => found = Some((block, name.clone())),
+                (Err(why), _) => {
+                    self.faults
+                        .entry(name.clone())
+                        .or_insert_with(|| format!("block {height} in {name}: {why}"));
+                }
+            }
+        }
+        Ok(found)
+    }
+
+    pub fn light_block(&mut self, height: Height) -> Result<LightBlock> {
+        let found = self.get(height)?.and_then(
+            |(
+                CommittedBlock {
+                    block, certificate, ..
+                },
+                _,
+            )| {
+                let validators = self.validators.get(&block.header.validators)?.clone();
+                Some(LightBlock {
+                    header: block.header,
+                    certificate,
+                    validators,
+                })
+            },
+        );
+        found.ok_or_else(|| Failure::not_found("no source has it"))
+    }
+}
+
+impl BlockStore {
+    /// The inner error is damage. The outer one, such as a lost connection, ends the recovery.
+    fn read(
+        &mut self,
+        height: Height,
+        validators: &mut KnownValidators,
+    ) -> Result<std::result::Result<CommittedBlock, String>> {
+        let missing = || "it is missing".to_owned();
+        Ok(match self {
+            Self::Log(chain, log) => {
+                log.read(height)
+                    .map_err(|e| e.to_string())
+                    .and_then(|record| {
+                        let block = decode_block(&record.ok_or_else(missing)?.payload)
+                            .map_err(|e| e.to_string())?;
+                        (block.block.header.chain == *chain)
+                            .then_some(block)
+                            .ok_or_else(|| "it is of another chain".into())
+                    })
+            }
+            Self::Past(past) => past.block(height).map_err(|e| e.to_string()),
+            Self::Spool(spool) => spool.get(height)?.ok_or_else(missing),
+            Self::Segments(place, firsts, segment) => {
+                if let Some(first) = firsts
+                    .range(..=height)
+                    .next_back()
+                    .filter(|first| **first != segment.first)
+                {
+                    *segment = BlockSegment::read(place, *first)?;
+                    validators.append(&mut segment.validators);
+                }
+                segment
+                    .get(height)
+                    .cloned()
+                    .ok_or_else(|| segment.damage.clone().unwrap_or_else(missing))
+            }
+        })
+    }
+}

@@ -1,0 +1,77 @@
+//! Creates the folder of one node of a restored chain, on a host that has only its own key.
+
+use super::{make_dir, remove_staging, successor::WORKSPACE};
+use crate::{
+    failure::{Failure, Result},
+    recovery::{replay::Recovery, restore_report::RestoreReport, workspace::Workspace},
+    testnet::Testnet,
+};
+use ledger::{
+    genesis::Genesis,
+    keys::SecretKey,
+    store::{Wal, disk},
+};
+use node::config::{Config, NodeDir, write_key};
+
+/// The folder may be new, or come from `tintype init` with this key. The genesis is written last, so
+/// an interrupted run can be repeated.
+pub fn create_host(
+    dir: &NodeDir,
+    config: &Config,
+    key: &SecretKey,
+    load: impl FnOnce(&mut Workspace) -> Result<(Recovery, Genesis)>,
+) -> Result<RestoreReport> {
+    let staging = Testnet::at(dir.path()).staging();
+    let has_data = !staging.dir().exists() && (dir.snapshots().exists() || dir.past().exists());
+    let has_other_key = dir.key_file().exists() && dir.key()?.address() != key.address();
+    if has_data
+        || has_other_key
+        || [dir.genesis_file(), dir.ledger(), dir.accepted()]
+            .iter()
+            .any(|path| path.exists())
+    {
+        let message = format!(
+            "{} has the data or the key of another node or chain",
+            dir.path().display()
+        );
+        return Err(Failure::failed("exists", message).help("choose a new folder with --dir"));
+    }
+    make_dir(dir.path())?;
+    [dir.snapshots(), dir.past()]
+        .iter()
+        .try_for_each(|left| disk::remove_dir(left))?;
+    remove_staging(&staging)?;
+    let prepare = || -> Result<_> {
+        let mut workspace = Workspace::create(&staging.dir().join(WORKSPACE))?;
+        let (recovery, genesis) = load(&mut workspace)?;
+        let report = RestoreReport::new(&recovery, &genesis)?;
+        Ok((
+            recovery.write_first_block(&genesis, std::slice::from_ref(key), workspace)?,
+            genesis,
+            report,
+        ))
+    };
+    let (first, genesis, report) = prepare().inspect_err(|_| {
+        // The second one succeeds only if the folder is empty.
+        let _ = (remove_staging(&staging), std::fs::remove_dir(dir.path()));
+    })?;
+    for path in [NodeDir::snapshots, NodeDir::past, NodeDir::first_state]
+        .iter()
+        .filter(|path| path(&first).exists())
+    {
+        disk::rename(&path(&first), &path(dir))?;
+    }
+    if !dir.config().is_ok_and(|own| own == *config) {
+        dir.write_config(config)?;
+    }
+    if !dir.key_file().exists() {
+        write_key(&dir.key_file(), key)?;
+    }
+    if dir.wal().exists() {
+        disk::rename(&dir.wal(), &disk::free_name(&dir.wal(), "set-aside")?)?;
+    }
+    Wal::create_never_signed(&dir.wal())?;
+    report.save(dir.path())?;
+    disk::write_atomic(&dir.genesis_file(), genesis.to_json().as_bytes())?;
+    remove_staging(&staging).map(|()| report)
+}

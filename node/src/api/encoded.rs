@@ -1,0 +1,76 @@
+//! Blocks and pictured transactions in their canonical encoding, a page at a time, for backups.
+
+use super::{
+    Api,
+    error::ApiError,
+    extract::{self, BodiesQuery, NoQuery, Path, Query},
+    types,
+};
+use crate::handle::{BlockName, ReadError};
+use axum::{extract::State, http::header, response::IntoResponse};
+use ledger::codec;
+
+/// A page gets no further item once it has this many bytes.
+const PAGE_BYTES: usize = 2 << 20;
+const PAGE_BLOCKS_MAX: u64 = 256;
+
+#[utoipa::path(get, path = types::paths::LOG, tag = "chain", summary = "Download blocks from a height on",
+    params(("height" = u64, Path, description = "Height of the first block")),
+    responses(
+        (status = 200, description = "An encoded list of committed blocks, empty if there is none yet: see docs/formats.md", body = types::Bytes, content_type = "application/octet-stream"),
+        (status = "4XX", description = "The request is invalid, or the node no longer keeps the block", body = types::ErrorDocument),
+    ))]
+pub(super) async fn blocks(
+    State(api): State<Api>,
+    Path(from): Path,
+    Query(NoQuery {}): Query<NoQuery>,
+) -> Result<impl IntoResponse, ApiError> {
+    let from = extract::height(&from)?;
+    let page = api.read(move |node| {
+        let blocks = (0..PAGE_BLOCKS_MAX).map(|n| node.block(&BlockName::Height(from.after(n))));
+        let blocks = blocks.take_while(|block| !matches!(block, Err(ReadError::Future { .. })));
+        page(blocks.map(|block| Ok(codec::encode(&block?))))
+    });
+    Ok((
+        [(header::CONTENT_TYPE, "application/octet-stream")],
+        page.await?,
+    ))
+}
+
+#[utoipa::path(get, path = types::paths::PICTURE_BODIES, tag = "snapshots", summary = "Download the transactions of a picture that are in no block",
+    params(("height" = u64, Path, description = "A snapshot height"), BodiesQuery),
+    responses(
+        (status = 200, description = "An encoded list of signed transactions, ordered by id. The last page is empty", body = types::Bytes, content_type = "application/octet-stream"),
+        (status = "4XX", description = "The request is invalid", body = types::ErrorDocument),
+    ))]
+pub(super) async fn bodies(
+    State(api): State<Api>,
+    Path(height): Path,
+    Query(BodiesQuery { after }): Query<BodiesQuery>,
+) -> Result<impl IntoResponse, ApiError> {
+    let height = extract::height(&height)?;
+    let page = api.read(move |node| {
+        let kept = node.pictured(height, after.unwrap_or_default());
+        page(
+            kept.iter()
+                .map(|transaction| Ok(codec::encode(transaction.signed()))),
+        )
+    });
+    Ok((
+        [(header::CONTENT_TYPE, "application/octet-stream")],
+        page.await?,
+    ))
+}
+
+/// Encodes the first of some encoded items as a list.
+fn page(mut items: impl Iterator<Item = Result<Vec<u8>, ReadError>>) -> Result<Vec<u8>, ApiError> {
+    let (mut bytes, mut count) = (vec![0; 8], 0u64);
+    while bytes.len() < PAGE_BYTES
+        && let Some(item) = items.next()
+    {
+        bytes.extend(item?);
+        count += 1;
+    }
+    bytes[..8].copy_from_slice(&count.to_be_bytes());
+    Ok(bytes)
+}

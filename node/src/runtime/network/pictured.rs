@@ -1,0 +1,150 @@
+//! Fetches the transactions that other nodes have reported for a picture and that this one lacks,
+//! so that any single node can export the whole picture. Also saves them.
+
+use super::PeerService;
+use crate::{handle::TransactionStatus, runtime::transactions::pictured::CommittedReport};
+use futures_util::{StreamExt, stream};
+use ledger::{
+    hash::TxId,
+    picture::TxIdPrefix,
+    transaction::{SignedTransaction, VerifiedTransaction, verify_batch},
+    units::Height,
+};
+use p2p::{BODIES_ASKED_MAX, Peer, Request, Response};
+use std::{collections::BTreeSet, convert::Infallible, sync::Arc, time::Duration};
+use tokio::{
+    task::spawn_blocking,
+    time::{sleep, timeout},
+};
+
+/// By then most transactions are in a block, and are neither fetched nor written.
+const CHECK_EVERY: Duration = Duration::from_millis(200);
+/// How long slow peers may delay the next reports.
+const PAGE_TIMEOUT: Duration = Duration::from_secs(20);
+const PAGES_AT_ONCE: usize = 4;
+/// The most peers that are asked besides the node that has reported.
+const OTHER_PEERS_MAX: usize = 3;
+/// A node that is further behind than this finds most transactions in the next blocks.
+const BLOCKS_BEHIND_MAX: u64 = 100;
+
+/// Runs until the future is dropped.
+pub async fn keep(service: &Arc<PeerService>) -> Infallible {
+    tokio::select! {
+        never = fetch_all(service) => never,
+        never = save(service) => never,
+    }
+}
+
+async fn save(service: &Arc<PeerService>) -> Infallible {
+    loop {
+        sleep(CHECK_EVERY).await;
+        let service = Arc::clone(service);
+        let _ =
+            spawn_blocking(move || service.pictured.save(service.snapshots.oldest_height())).await;
+    }
+}
+
+async fn fetch_all(service: &Arc<PeerService>) -> Infallible {
+    loop {
+        sleep(CHECK_EVERY).await;
+        let reports = service.pictured.take_reports();
+        if service.chain.highest_certified() <= service.chain.latest().after(BLOCKS_BEHIND_MAX) {
+            let fetch = |report| async {
+                let _ = timeout(PAGE_TIMEOUT, fetch_page(service, report)).await;
+            };
+            stream::iter(reports)
+                .for_each_concurrent(PAGES_AT_ONCE, fetch)
+                .await;
+        }
+    }
+}
+
+/// The ids on a page that neither waited here nor are in a block.
+fn lacking(service: &PeerService, (page, own): &CommittedReport) -> Option<BTreeSet<TxId>> {
+    let report = page.report()?;
+    let is_committed = |id: &TxId| {
+        matches!(
+            service.backend.transaction(id),
+            TransactionStatus::Committed(_)
+        )
+    };
+    let ids = report.from_clients.iter().chain(&report.from_other_nodes);
+    let ids = ids.filter(|id| !own.contains(&TxIdPrefix::from(*id)) && !is_committed(id));
+    let prefixes = report.from_validators.iter().filter(|prefix| {
+        !own.contains(prefix) && service.chain.transaction_id(&prefix.to_string()).is_err()
+    });
+    Some(
+        ids.copied()
+            .chain(prefixes.map(TxIdPrefix::padded))
+            .collect(),
+    )
+}
+
+async fn fetch_page(service: &Arc<PeerService>, report: CommittedReport) -> Option<()> {
+    let (height, reporter) = (
+        report.0.report()?.height,
+        Peer::from_public_key(&report.0.signed().transaction.sender)?,
+    );
+    let shared = Arc::clone(service);
+    let mut wanted = spawn_blocking(move || lacking(&shared, &report))
+        .await
+        .ok()??;
+    let kept = service
+        .pictured
+        .get(&Vec::from_iter(wanted.iter().copied()));
+    keep_wanted(service, height, &mut wanted, kept);
+    let others = service.network.peers().into_iter().map(|info| info.peer);
+    let others = others
+        .filter(|peer| *peer != reporter)
+        .take(OTHER_PEERS_MAX);
+    for peer in Vec::from_iter([reporter].into_iter().chain(others)) {
+        while !wanted.is_empty()
+            && let Some(found) = request(service, peer, &wanted).await
+            && keep_wanted(service, height, &mut wanted, found)
+        {}
+    }
+    if !wanted.is_empty() {
+        tracing::debug!(%height, %reporter, count = wanted.len(), "no peer has sent the transactions of a report");
+    }
+    Some(())
+}
+
+async fn request(
+    service: &PeerService,
+    peer: Peer,
+    wanted: &BTreeSet<TxId>,
+) -> Option<Vec<VerifiedTransaction>> {
+    let ids = wanted.iter().copied().take(BODIES_ASKED_MAX).collect();
+    let Ok(Response::Bodies(bodies)) = service.network.request(peer, Request::Bodies { ids }).await
+    else {
+        return None;
+    };
+    let chain = service.id.chain_id;
+    let verify = move || {
+        let claims = bodies
+            .iter()
+            .map(|body| SignedTransaction::decode(&body.0).ok());
+        verify_batch(claims.collect::<Option<_>>()?, &chain)
+            .into_iter()
+            .map(Result::ok)
+            .collect()
+    };
+    spawn_blocking(verify).await.ok()?
+}
+
+/// Returns whether any was kept.
+fn keep_wanted(
+    service: &PeerService,
+    height: Height,
+    wanted: &mut BTreeSet<TxId>,
+    found: Vec<VerifiedTransaction>,
+) -> bool {
+    let mut has_kept = false;
+    for transaction in found {
+        let id = transaction.id();
+        if wanted.remove(&id) || wanted.remove(&TxIdPrefix::from(&id).padded()) {
+            has_kept |= service.pictured.add_fetched(height, transaction);
+        }
+    }
+    has_kept
+}

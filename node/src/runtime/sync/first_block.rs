@@ -1,0 +1,111 @@
+//! Certifies the first block of a chain that was restored on separate hosts.
+//!
+//! The chain id fixes this block, so there is nothing to decide. `tintype restore` has signed it
+//! with this node's key. Nodes ask each other for the block, and collect signatures until they have a
+//! quorum. Then the restored state becomes an ordinary snapshot.
+
+use super::SyncContext;
+use crate::{
+    past::{Past, first_state},
+    runtime::NodeError,
+};
+use futures_util::future::join_all;
+use ledger::{
+    certificate::SignedContent, light::LightBlock, store::disk::remove_file, units::Power,
+};
+use p2p::{Request, Response};
+use std::{path::Path, time::Duration};
+use tokio::time::{sleep, timeout};
+
+const ASK_EVERY: Duration = Duration::from_millis(200);
+/// How long a silent peer may delay the next round of requests.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
+const FAILED: &str = "cannot use the restored state; run `tintype restore` again";
+
+/// Waits for a quorum, and writes the first snapshot. Returns false if the chain has gone on, and no
+/// peer has its first block: then this node joins like a new one.
+pub async fn certify(
+    context: &SyncContext,
+    past: &Past,
+    state_file: &Path,
+) -> Result<bool, NodeError> {
+    let mut first = past.first_block().map_err(NodeError::os(FAILED))?;
+    let (height, mut logged) = (first.header.height, String::new());
+    loop {
+        let has_gone_on = context.chain.highest_certified() > height;
+        let ask = |peer| {
+            timeout(
+                ANSWER_TIMEOUT,
+                context.network.request(peer, Request::Light { height }),
+            )
+        };
+        for answer in join_all(context.network.peers().iter().map(|info| ask(info.peer))).await {
+            if let Ok(Ok(Response::Light(Some(bytes)))) = answer
+                && let Ok(theirs) = LightBlock::decode(&bytes.0)
+                && add_signatures(&mut first, &theirs)
+            {
+                // Peers read them from here, so they also reach validators that are not connected.
+                past.set_first_block(&first)
+                    .map_err(NodeError::os(FAILED))?;
+            }
+        }
+        let lacking = lacking(context, &first);
+        context.diagnostics.set_no_snapshot(lacking.as_deref());
+        match lacking {
+            None => break,
+            Some(_) if has_gone_on => return Ok(false),
+            Some(why) if why != logged => {
+                tracing::info!("{why}");
+                logged = why;
+            }
+            Some(_) => {}
+        }
+        sleep(ASK_EVERY).await;
+    }
+    let state = first_state::read(state_file, &first.header).map_err(NodeError::os(FAILED))?;
+    let written = context.snapshots.take_now(state, first.certified()).await;
+    written.map_err(|error| NodeError::Sync(error.to_string()))?;
+    remove_file(state_file)?;
+    tracing::info!(%height, "a quorum has signed the first block of the restored chain");
+    Ok(true)
+}
+
+/// Returns whether any was new. At most one signature is checked in vain.
+fn add_signatures(own: &mut LightBlock, theirs: &LightBlock) -> bool {
+    let before = own.certificate.signatures.len();
+    for signed in &theirs.certificate.signatures {
+        let Err(at) = own
+            .certificate
+            .signatures
+            .binary_search_by_key(&signed.validator, |s| s.validator)
+        else {
+            continue;
+        };
+        let (vote, signer) = (
+            own.certificate.vote(signed.validator),
+            own.validators.get(&signed.validator),
+        );
+        if signer.is_none_or(|v| {
+            vote.verify(&own.header.chain, &v.public_key, &signed.signature)
+                .is_err()
+        }) {
+            break;
+        }
+        own.certificate.signatures.insert(at, *signed);
+    }
+    own.certificate.signatures.len() > before
+}
+
+/// Names the validators that have not signed. `None` if a quorum has.
+fn lacking(context: &SyncContext, first: &LightBlock) -> Option<String> {
+    let signatures = &first.certificate.signatures;
+    let (signed, absent): (Vec<_>, Vec<_>) = context.id.genesis.validators.iter().partition(|v| {
+        signatures
+            .iter()
+            .any(|s| s.validator == v.public_key.address())
+    });
+    let names: Vec<&str> = absent.iter().map(|v| v.name.as_str()).collect();
+    (!first.validators.is_quorum(Power(signed.iter().map(|v| v.power.0).sum()))).then(|| {
+        format!("the restored chain begins when a quorum is up, and still lacks {}; all must have the chain id {}", names.join(", "), context.id.chain_id)
+    })
+}

@@ -1,0 +1,214 @@
+//! Keeps the transactions that pictures list, until a block has them or their snapshot is removed.
+//!
+//! The mempool is not enough for an export: it drops the loser of a nonce and what has expired, and
+//! a restart forgets what other nodes had accepted. A transaction leaves this store only after its
+//! block is readable, so whoever reads here first and then the blocks misses none.
+
+use crate::{replica::Committed, runtime::lock, versions::PICTURED_FORMAT};
+use ledger::{
+    hash::{ChainId, TxId},
+    picture::TxIdPrefix,
+    store::frames,
+    transaction::{SignedTransaction, VerifiedTransaction, verify_batch},
+    units::Height,
+    untrusted::Untrusted,
+};
+use std::{
+    collections::{BTreeMap, HashSet},
+    fs::File,
+    io::{self, BufReader},
+    ops::RangeInclusive,
+    path::{Path, PathBuf},
+    sync::{Arc, Mutex},
+};
+
+/// Three full mempools. Beyond this, the transactions of the oldest pictures go.
+const BYTES_MAX: u64 = 192 << 20;
+/// Peers can fill the store only this far, so their reports displace nothing of this node's.
+const FETCHED_BYTES_MAX: u64 = 128 << 20;
+/// The most pages of reports that wait for their transactions to be fetched.
+const REPORTS_MAX: usize = 256;
+
+/// The heights of the first and the last picture that list a transaction, and the transaction.
+pub type PicturedBody = (RangeInclusive<Height>, VerifiedTransaction);
+/// A page of a report, and what waited here at its height.
+pub type CommittedReport = (VerifiedTransaction, Arc<HashSet<TxIdPrefix>>);
+
+pub struct PicturedBodies {
+    /// Locked while the file is written.
+    file: Mutex<PathBuf>,
+    kept: Mutex<KeptBodies>,
+}
+
+#[derive(Default)]
+struct KeptBodies {
+    bodies: BTreeMap<TxId, PicturedBody>,
+    bytes: u64,
+    is_unsaved: bool,
+    /// What waited here at the last snapshot height.
+    own: Arc<HashSet<TxIdPrefix>>,
+    reports: Vec<CommittedReport>,
+}
+
+impl KeptBodies {
+    fn insert(&mut self, (heights, transaction): PicturedBody) {
+        let (known, _) = self.bodies.entry(transaction.id()).or_insert_with(|| {
+            self.bytes += transaction.encoded_bytes();
+            (heights.clone(), transaction)
+        });
+        *known = *known.start().min(heights.start())..=*known.end().max(heights.end());
+        self.is_unsaved = true;
+    }
+
+    fn remove(&mut self, id: &TxId) {
+        if let Some((_, transaction)) = self.bodies.remove(id) {
+            self.bytes -= transaction.encoded_bytes();
+            self.is_unsaved |= self.bodies.is_empty();
+        }
+    }
+
+    fn forget_before(&mut self, oldest: Height) {
+        let old = self
+            .bodies
+            .iter()
+            .filter(|(_, (heights, _))| *heights.end() < oldest);
+        Vec::from_iter(old.map(|(id, _)| *id))
+            .iter()
+            .for_each(|id| self.remove(id));
+    }
+}
+
+impl PicturedBodies {
+    pub fn open(path: PathBuf, chain: &ChainId) -> Self {
+        let (mut kept, (bodies, read)) = (KeptBodies::default(), read_pictured(&path, chain));
+        if let Err(error) = read {
+            tracing::error!(%error, "cannot read the file `pictured`: exports of earlier snapshots may be incomplete");
+        }
+        bodies.into_iter().for_each(|body| kept.insert(body));
+        kept.is_unsaved = false;
+        Self {
+            file: Mutex::new(path),
+            kept: Mutex::new(kept),
+        }
+    }
+
+    /// Call this after readers can see the block.
+    pub fn record_block(&self, committed: &Committed) {
+        let (mut kept, height) = (lock(&self.kept), committed.block.header.height);
+        for transaction in &committed.block.transactions {
+            kept.remove(&transaction.id());
+            if transaction.report().is_some() && kept.reports.len() < REPORTS_MAX {
+                let own = Arc::clone(&kept.own);
+                kept.reports.push((transaction.clone(), own));
+            }
+        }
+        if !committed.executed.state.is_at_snapshot_height() {
+            return;
+        }
+        kept.own = Arc::new(committed.waiting.iter().map(|t| (&t.id()).into()).collect());
+        committed
+            .waiting
+            .iter()
+            .for_each(|t| kept.insert((height..=height, t.clone())));
+        while kept.bytes > BYTES_MAX
+            && let Some(oldest) = kept
+                .bodies
+                .values()
+                .map(|(heights, _)| *heights.end())
+                .min()
+        {
+            tracing::warn!(%oldest, "no room for the dropped transactions of a picture: its export will be incomplete");
+            kept.forget_before(oldest.next());
+        }
+    }
+
+    /// The reports that were committed since the last call.
+    pub fn take_reports(&self) -> Vec<CommittedReport> {
+        std::mem::take(&mut lock(&self.kept).reports)
+    }
+
+    /// Keeps a transaction that another node has reported. Returns false if there is no room.
+    pub fn add_fetched(&self, height: Height, transaction: VerifiedTransaction) -> bool {
+        let mut kept = lock(&self.kept);
+        let has_room =
+            kept.bytes < FETCHED_BYTES_MAX || kept.bodies.contains_key(&transaction.id());
+        if has_room {
+            kept.insert((height..=height, transaction));
+        }
+        has_room
+    }
+
+    /// Finds transactions by the first halves of their ids.
+    pub fn get(&self, ids: &[TxId]) -> Vec<VerifiedTransaction> {
+        let kept = lock(&self.kept);
+        let find = |prefix: TxIdPrefix| {
+            let (id, (_, transaction)) = kept.bodies.range(prefix.padded()..).next()?;
+            (TxIdPrefix::from(id) == prefix).then(|| transaction.clone())
+        };
+        ids.iter().map(TxIdPrefix::from).filter_map(find).collect()
+    }
+
+    pub fn of_picture(&self, height: Height, after: TxId) -> Vec<VerifiedTransaction> {
+        let kept = lock(&self.kept);
+        let listed = kept
+            .bodies
+            .range(after..)
+            .filter(|(id, (heights, _))| **id > after && heights.contains(&height));
+        listed
+            .map(|(_, (_, transaction))| transaction.clone())
+            .collect()
+    }
+
+    /// Writes the file if anything was added, without what only pictures before `oldest` list.
+    pub fn save(&self, oldest: Height) {
+        let path = lock(&self.file);
+        let bodies: Vec<PicturedBody> = {
+            let mut kept = lock(&self.kept);
+            if !kept.is_unsaved {
+                return;
+            }
+            kept.forget_before(oldest);
+            kept.is_unsaved = false;
+            kept.bodies.values().cloned().collect()
+        };
+        let written = frames::replace_file(&path, |file| {
+            frames::write(file, &PICTURED_FORMAT)?;
+            frames::write(file, &(bodies.len() as u64))?;
+            bodies
+                .iter()
+                .try_for_each(|(heights, t)| frames::write(file, &(heights, t.signed())).map(drop))
+        });
+        if let Err(error) = written {
+            tracing::error!(%error, "cannot write the file `pictured`; the next picture tries again");
+        }
+    }
+}
+
+/// Reads a file `pictured`, if there is one, up to the first error.
+pub fn read_pictured(path: &Path, chain: &ChainId) -> (Vec<PicturedBody>, io::Result<()>) {
+    let (mut heights, mut claims) = (Vec::new(), Vec::new());
+    let mut read = || {
+        let mut file = match File::open(path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+            opened => BufReader::new(opened?),
+        };
+        if frames::read::<u32>(&mut file)? != PICTURED_FORMAT {
+            return Err(frames::damaged("it has an unknown format"));
+        }
+        for _ in 0..frames::read::<u64>(&mut file)? {
+            let (range, signed): (RangeInclusive<Height>, SignedTransaction) =
+                frames::read(&mut file)?;
+            heights.push(range);
+            claims.push(Untrusted::new(signed));
+        }
+        Ok(())
+    };
+    let (mut read, mut bodies) = (read(), Vec::new());
+    for (range, verified) in heights.into_iter().zip(verify_batch(claims, chain)) {
+        match verified {
+            Ok(transaction) => bodies.push((range, transaction)),
+            Err(error) => read = Err(frames::damaged(&error)),
+        }
+    }
+    (bodies, read)
+}
