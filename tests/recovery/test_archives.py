@@ -7,6 +7,7 @@ from tintype import CreateSpace, Put, TakeSnapshot, Transaction, Transfer
 from tintype.transactions import ReportWaiting
 
 SMALL_BLOCKS = {"block_bytes_max": 8192, "transaction_bytes_max": 4096}
+SMALL_PAGES = SMALL_BLOCKS | {"block_bytes_max": 32_768}
 
 
 class Backlog(Scene):
@@ -97,10 +98,10 @@ class Limits(Scene):
         self.assert_has(self.program(f"snapshot export {height} large --dir b"), waiting=len(waiting), complete=True)
         self.assertEqual(outcomes(self.rehearse("large --require-complete")), dict.fromkeys(waiting, "applied"))
 
-    def assert_reports_all_that_it_accepts(self, first, second, count, **parameters):
+    def assert_reports_all_that_it_accepts(self, first, second, count, request_at=None, **parameters):
         net = self.network({first: 1, second: 1}, **parameters)
-        net.commit(first, net.sign("bob", PAY))
-        sent = [net.sign("alice", TakeSnapshot()), *net.payments("alice", count)]
+        sent = [net.sign("alice", TakeSnapshot() if request_at else PAY), *net.payments("alice", count)]
+        self.program.reach(first, request_at or 1)
         with net.paused(second):
             answers = net.offer(first, sent)
         accepted = [tx for tx, answer in zip(sent, answers, strict=True) if answer["status"] == "pending"]
@@ -112,10 +113,13 @@ class Limits(Scene):
         self.assert_has(answers[len(accepted)], code="pool_full")
 
     def test_a_node_accepts_no_more_than_fits_into_its_pages(self):
-        self.assert_reports_all_that_it_accepts("c", "d", 2500, block_bytes_max=32_768, transaction_bytes_max=4096)
+        self.assert_reports_all_that_it_accepts("c", "d", 2500, request_at=1, **SMALL_PAGES)
 
     def test_a_node_accepts_no_more_than_fits_into_the_blocks_before_the_next_snapshot(self):
         self.assert_reports_all_that_it_accepts("e", "f", 1900, snapshot_interval=15, **SMALL_BLOCKS)
+
+    def test_a_snapshot_requested_shortly_before_a_regular_one_has_all_reports(self):
+        self.assert_reports_all_that_it_accepts("i", "j", 1900, request_at=7, snapshot_interval=15, **SMALL_BLOCKS)
 
     def test_every_command_warns_of_a_transaction_whose_body_nobody_has(self):
         net = self.network({"g": 100, "faulty": 1}, snapshot_interval=40)

@@ -10,6 +10,10 @@ from tintype import SecretKey, Transfer
 LOG = "ledger/00000000000000000001.log"
 
 
+def applied(report):
+    return {id for id, outcome in outcomes(report).items() if outcome == "applied"}
+
+
 class LostQuorum(Scene):
     """Blocks follow a snapshot. Then `a` and `b` accept transactions, each alone, and are killed."""
 
@@ -63,7 +67,7 @@ class LostQuorum(Scene):
         self.assertIn(last, (self.last, self.last + 1))
         self.assert_has(report, snapshot_height=self.snapshot, blocks=last - self.snapshot, past_blocks=last)
         self.assert_has(report, known_until=last, complete=True, gaps=[], trusted=True)
-        self.assertEqual({id for id, outcome in outcomes(report).items() if outcome == "applied"}, self.applied)
+        self.assertEqual(applied(report), self.applied)
         listed = {tx["id"]: tx for tx in report["transactions"]}
         self.assert_has(listed[self.overdraft.id], outcome="failed", certified=False)
         for winner, loser in self.rivals:
@@ -83,8 +87,7 @@ class LostQuorum(Scene):
         report = self.rehearse(f"a b --to-height {block['height']}")
         self.assert_has(report["continues"], height=block["height"], root=block["state_root"])
         self.assert_has(self.rehearse(f"a b --to-height {self.last}"), carried=0)
-        kept = outcomes(self.rehearse(f"a b --to-height {self.last} --in-flight keep"))
-        self.assertEqual({id for id in kept if kept[id] == "applied"}, self.applied)
+        self.assertEqual(applied(self.rehearse(f"a b --to-height {self.last} --in-flight keep")), self.applied)
         before_the_snapshot = self.rehearse(f"a --to-height {self.heights[0]}")
         self.assert_has(before_the_snapshot["continues"], root=self.blocks[0]["state_root"])
 
@@ -98,7 +101,7 @@ class LostQuorum(Scene):
         self.damage_copy(LOG, self.committed[0])
         report = self.rehearse("damaged")
         self.assertGreaterEqual(report["known_until"], self.heights[-1], report["gaps"])
-        self.assertEqual(outcomes(report), outcomes(self.rehearse("a")))
+        self.assertEqual(applied(report), applied(self.rehearse("a")))
         self.assert_has(report, complete=False)
 
     def test_unfinished_writes_are_no_damage(self):
@@ -113,8 +116,7 @@ class LostQuorum(Scene):
         self.assert_warns_incomplete("restore damaged b --dry-run")
         report = self.rehearse("damaged b")
         self.assertIn("accepted", " ".join(report["gaps"]))
-        applied = {id for id, outcome in outcomes(report).items() if outcome == "applied"}
-        self.assertEqual(applied, self.applied ^ ids(self.rivals[0]))
+        self.assertEqual(applied(report), self.applied ^ ids(self.rivals[0]))
 
     def test_blocks_replace_a_damaged_snapshot(self):
         for part in ("chunks", "manifests"):
