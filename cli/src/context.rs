@@ -106,10 +106,13 @@ impl Context {
     }
 
     fn unreachable(&self) -> Failure {
+        let help = match Testnet::at(&self.dir).genesis() {
+            // Its nodes cannot start, for example before a migration.
+            Err(failure) if failure.code == "genesis_malformed" => failure.message,
+            _ => "start the testnet with `tintype testnet`, or check it with `tintype testnet status`".into(),
+        };
         let message = format!("no node in {} is responding", self.dir.display());
-        Failure::new(Exit::Unreachable, "unreachable", message).help(
-            "start the testnet with `tintype testnet`, or check it with `tintype testnet status`",
-        )
+        Failure::new(Exit::Unreachable, "unreachable", message).help(help)
     }
 }
 

@@ -28,7 +28,11 @@ fn every_command_has_examples_that_parse() {
         all.extend(shown);
     }
     for line in all {
-        Cli::try_parse_from(line.split_whitespace()).unwrap_or_else(|e| panic!("{line}: {e}"));
+        Cli::try_parse_from(
+            line.replace("PUBLIC_KEY", &"ab".repeat(32))
+                .split_whitespace(),
+        )
+        .unwrap_or_else(|e| panic!("{line}: {e}"));
     }
 }
 

@@ -11,6 +11,7 @@ use super::{
     objects::BucketSnapshot,
     place::BackupPlace,
     report::Report,
+    segments,
     trust::{Trust, forked},
 };
 use crate::{
@@ -94,6 +95,7 @@ impl Backup<'_> {
             None => {
                 let mut source = self.first_snapshot(SnapshotHeight::Latest, &cursor)?;
                 self.export(&mut source, &mut cursor)?;
+                segments::mark_start(place, source.manifest.height())?;
                 BlockFollower::after(place, source.manifest.header().clone())
             }
         };

@@ -35,14 +35,15 @@ impl BlockFollower {
         }
     }
 
-    /// Continues after the last intact block. Returns `None` if the place has no blocks.
+    /// Continues after the last intact block. Returns `None` if no backup has begun in the place.
     pub fn resume(
         place: &BackupPlace,
         nodes: &[Client],
         trust: &Trust,
         known: &HeaderPath,
     ) -> Result<Option<Self>> {
-        let Some(first) = segments::list(place)?.pop_last() else {
+        let start = segments::start(place)?.map(Height::next);
+        let Some(first) = segments::list(place)?.pop_last().or(start) else {
             return Ok(None);
         };
         let tail = BlockSegment::read(place, first)?;

@@ -277,7 +277,7 @@ impl BlockWalk<'_> {
             );
             return Err(Failure::new(Exit::Disagreement, "incomplete", message)
                 .help(format!(
-                    "add another source, or accept the loss with --to-height {last}"
+                    "add a backup or the folder of a node that has this block, or accept the loss with --to-height {last}"
                 ))
                 .with_details(&serde_json::json!({"complete": false})));
         }

@@ -9,6 +9,7 @@ use snapshot::archive::Section;
 use std::collections::BTreeSet;
 
 const BLOCKS: &str = "blocks";
+const START: &str = "start";
 /// A node's largest answer, after a small segment.
 const SEGMENT_BYTES_MAX: usize = 2 * ENCODED_BYTES_MAX;
 
@@ -16,10 +17,24 @@ fn object_name(first: Height) -> String {
     format!("{BLOCKS}/{:020}", first.0)
 }
 
+/// Records that all blocks after this height are stored from now on, so that their loss shows.
+pub fn mark_start(place: &BackupPlace, height: Height) -> Result {
+    place.put(vec![(format!("{START}/{:020}", height.0), Vec::new())])
+}
+
+/// The height of [`mark_start`]. `None` if the place has only exports.
+pub fn start(place: &BackupPlace) -> Result<Option<Height>> {
+    Ok(heights_in(place, START)?.pop_first())
+}
+
 /// The first heights of all segments.
 pub fn list(place: &BackupPlace) -> Result<BTreeSet<Height>> {
+    heights_in(place, BLOCKS)
+}
+
+fn heights_in(place: &BackupPlace, folder: &str) -> Result<BTreeSet<Height>> {
     let mut found = BTreeSet::new();
-    place.list(BLOCKS, |name, _| {
+    place.list(folder, |name, _| {
         found.extend(name.parse::<Height>().ok().filter(|_| name.len() == 20))
     })?;
     Ok(found)

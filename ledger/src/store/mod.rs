@@ -27,6 +27,7 @@ pub mod index;
 pub mod log;
 pub mod prepend;
 pub mod records;
+mod remains;
 mod salvage;
 mod scan;
 mod segments;
@@ -41,6 +42,7 @@ pub use index::{
 };
 pub use log::{Log, LogOptions};
 pub use prepend::Prepender;
+pub use remains::LogRemains;
 pub use scan::TornTail;
 pub use segments::{BlockRecord, Blocks, Location, LogReader, OpenReport};
 pub use wal::{Wal, WalEntry, WalOpened, WalOptions};

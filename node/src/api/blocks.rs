@@ -117,6 +117,7 @@ pub(super) async fn light(
     Query(NoQuery {}): Query<NoQuery>,
 ) -> ApiResult<types::LightBlock> {
     api.read(move |node| {
+        past::check_begun(node)?;
         let block = named(&name, |name| node.light_block(name))?;
         Ok(Json(types::LightBlock {
             height: block.header.height,

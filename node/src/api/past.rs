@@ -4,8 +4,19 @@ use crate::handle::{Backend, BlockName, HistoryPage, Position, ReadError};
 use ledger::{block::CommittedBlock, state::entries::Key, units::Height};
 use std::io;
 
+/// Until a quorum has signed the first block of a restored chain, nothing of it is final.
+pub(super) fn check_begun(node: &dyn Backend) -> Result<(), ReadError> {
+    match node.past().is_some() && node.head().is_none() {
+        true => Err(ReadError::NotReady(
+            "it has no certified state of the restored chain".into(),
+        )),
+        false => Ok(()),
+    }
+}
+
 /// A block of the log or of the past.
 pub(super) fn block(node: &dyn Backend, name: &BlockName) -> Result<CommittedBlock, ReadError> {
+    check_begun(node)?;
     let own = node.block(name);
     let Some(past) = node.past() else {
         return own;
@@ -41,6 +52,7 @@ pub(super) fn transaction(
     let (Some(past), Ok(prefix)) = (node.past(), digits.parse()) else {
         return Ok(None);
     };
+    check_begun(node)?;
     let found = only(digits, past.find_transactions(&prefix))?;
     if found.is_some()
         && digits.len() < super::extract::HASH_DIGITS

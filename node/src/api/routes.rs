@@ -68,19 +68,8 @@ fn name_operations(document: &mut utoipa::openapi::OpenApi) {
     }
 }
 
-/// Builds the router. Each handler's attribute `utoipa::path` defines its path and its documentation.
-pub(super) fn router(api: Api) -> Router {
-    let probes = OpenApiRouter::new()
-        .routes(routes!(node::health))
-        .routes(routes!(node::ready))
-        .routes(routes!(node::metrics))
-        .route_layer(from_fn_with_state(api.clone(), guard::limit_probes));
-    // A body may arrive slowly, and must not count as a request in progress until it is complete.
-    let submit = OpenApiRouter::new()
-        .routes(routes!(transactions::submit))
-        .routes(routes!(upgrade::approve))
-        .route_layer(from_fn(guard::limit_time));
-    let limited = OpenApiRouter::new()
+fn reading_routes() -> OpenApiRouter<Api> {
+    OpenApiRouter::new()
         .routes(routes!(openapi))
         .routes(routes!(node::status))
         .routes(routes!(node::genesis))
@@ -111,7 +100,22 @@ pub(super) fn router(api: Api) -> Router {
         .routes(routes!(pending::list))
         .routes(routes!(states::parts))
         .routes(routes!(states::entries))
-        .route_layer(from_fn_with_state(api.clone(), guard::limit_requests));
+}
+
+/// Builds the router. Each handler's attribute `utoipa::path` defines its path and its documentation.
+pub(super) fn router(api: Api) -> Router {
+    let probes = OpenApiRouter::new()
+        .routes(routes!(node::health))
+        .routes(routes!(node::ready))
+        .routes(routes!(node::metrics))
+        .route_layer(from_fn_with_state(api.clone(), guard::limit_probes));
+    // A body may arrive slowly, and must not count as a request in progress until it is complete.
+    let submit = OpenApiRouter::new()
+        .routes(routes!(transactions::submit))
+        .routes(routes!(upgrade::approve))
+        .route_layer(from_fn(guard::limit_time));
+    let limited =
+        reading_routes().route_layer(from_fn_with_state(api.clone(), guard::limit_requests));
     let page = Router::new()
         .route("/", get(explorer::file))
         .route("/explorer/{*file}", get(explorer::file))

@@ -72,8 +72,7 @@ pub async fn serve(
     let until_stop = wait_for_stop(stopping.clone());
     let watch_task = start_watch(health, &charts, &backend, owners);
     let api_task = tokio::spawn(api::serve(backend, listener, api_config, until_stop));
-    let trust = node.config.sync.trust;
-    let trust_task = spawn_trust_check(trust, &context, &stop_sender);
+    let trust_task = spawn_trust_check(node.config.sync.trust, &context, &stop_sender);
     let ended = match &spaces {
         Some(spaces) => {
             let (sync, events) = (&node.config.sync, &node.owners.events);

@@ -66,7 +66,16 @@ impl Inspector {
 
     /// Lists the manifests in the store.
     pub fn manifests(&self) -> Result<StoredManifests> {
-        let folder = self.dir.join("manifests");
+        self.manifests_in("manifests")
+    }
+
+    /// Lists the snapshots of which the store has only the chunks of some spaces.
+    pub fn partial_manifests(&self) -> Result<StoredManifests> {
+        self.manifests_in("parts")
+    }
+
+    fn manifests_in(&self, folder: &str) -> Result<StoredManifests> {
+        let folder = self.dir.join(folder);
         let mut found = StoredManifests::default();
         if !folder.is_dir() {
             return Ok(found);

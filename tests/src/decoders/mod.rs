@@ -265,6 +265,12 @@ fn archive(bytes: &[u8]) -> bool {
 fn state_key(bytes: &[u8]) -> bool {
     PlaceFinder::default().of(bytes).is_some_and(|place| {
         let key: Option<Key> = codec::decode(bytes, bytes.len()).ok();
+        if key.is_none() {
+            // A key of protocol 2 lacks the last parameter.
+            let old = codec::decode(&[bytes, &[0; 8]].concat(), usize::MAX);
+            assert!(matches!(old, Ok(Key::Approvals(_))), "found a place");
+            return true;
+        }
         assert_eq!(
             key.map(|key| key.place()),
             Some(place),

@@ -111,9 +111,10 @@ fn damaged_files_are_rejected(net: &Testnet, file: &str) -> String {
     let damaged = net.temp_path("damaged.tintype");
     let good = fs::read(file).unwrap();
     let mut bytes = good.clone();
-    // The first chunk starts after the magic, the format, and the manifest with its length. Its middle byte is changed.
+    // The first chunk starts after the magic, the format, the manifest and the headers. Its middle byte is changed.
     let length = |at: usize| u32::from_be_bytes(good[at..at + 4].try_into().unwrap()) as usize;
-    let chunk = 21 + length(17);
+    let headers = 21 + length(17);
+    let chunk = headers + 8 + length(headers);
     let middle = chunk + 4 + length(chunk) / 2;
     bytes[middle] ^= 0x10;
     let damaged_name = damaged.to_str().unwrap().to_owned();

@@ -33,7 +33,7 @@ const ORDERS: [(&str, &str); 7] = [
     (
         "node/src/replica",
         "heights > inputs > {filter, proposal, validation} > io > {mempool, proposers} > {consensus, recent_votes} > \
-         {candidates, early, evidence, signer} > message",
+         {candidates, early, evidence, signer, startup} > message",
     ),
     (
         "cli/src",

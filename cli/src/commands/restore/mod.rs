@@ -70,7 +70,7 @@ pub struct RestoreArgs {
 pub enum KeepOrDrop {
     /// Apply them in the first block
     Keep,
-    /// Leave them out. An archive then gives the state of its snapshot, even if the rest is damaged
+    /// Leave them out. An archive then gives the state of its snapshot, even if its picture is damaged
     Drop,
 }
 

@@ -8,7 +8,7 @@ use crate::{
 use ledger::{
     codec,
     hash::ChainId,
-    store::{LogReader, disk::names},
+    store::{LogRemains, disk::names},
     transaction::verify_batch,
     units::Height,
     validators::ValidatorSet,
@@ -105,6 +105,15 @@ impl Sources {
             .manifests()
             .map_err(|error| Failure::failed("io", error.to_string()))?;
         self.warnings.extend(stored.unreadable);
+        let partial = inspector
+            .partial_manifests()
+            .map_err(|error| Failure::failed("io", error.to_string()))?;
+        // A node that follows only some spaces has no whole state, but knows how far the chain was.
+        self.reached = partial
+            .manifests
+            .iter()
+            .map(|m| m.height_claimed())
+            .fold(self.reached, Height::max);
         for claimed in stored.manifests {
             let block = claimed.block_claimed();
             match claimed.verify_block(block) {
@@ -188,19 +197,19 @@ impl Sources {
         let (last, damage) = match dir
             .ledger()
             .is_dir()
-            .then(|| LogReader::open_to_damage(&dir.ledger()))
+            .then(|| LogRemains::open(&dir.ledger()))
         {
-            Some(Ok((log, report, damage))) => {
+            Some(Ok(mut log)) => {
+                let found = (log.last().unwrap_or_default(), log.damaged_end.take());
                 self.blocks.add_log(name, *chain, log);
-                (report.last, damage)
+                found
             }
-            Some(Err(error)) => (None, Some(error)),
-            None => (None, None),
+            opened => (Height::GENESIS, opened.and_then(|opened| opened.err())),
         };
         // The write-ahead log shows how far the node was, also if its block log no longer does.
         let voted = self
             .votes
-            .read(&dir.wal(), last.unwrap_or_default().next(), chain)
+            .read(&dir.wal(), last, chain)
             .unwrap_or_else(|error| {
                 self.warnings.push(format!(
                     "cannot read the write-ahead log of {name}: {error}"
@@ -209,11 +218,15 @@ impl Sources {
             });
         self.reached = self
             .reached
+            .max(last)
             .max(voted.and_then(Height::previous).unwrap_or_default());
         if options.to_height.is_none() {
             self.add_waiting(self.votes.proposed_transactions());
         }
-        match (damage, voted.or(options.to_height)) {
+        match (
+            damage,
+            voted.filter(|height| *height > last).or(options.to_height),
+        ) {
             (Some(error), None) => self
                 .completeness
                 .damage

@@ -94,7 +94,9 @@ impl Sources {
                 }
                 (place @ BackupPlace::Bucket(..), _)
                     if place.height().is_none()
-                        && (options.to_height.is_some() || !segments::list(&place)?.is_empty()) =>
+                        && (options.to_height.is_some()
+                            || segments::start(&place)?.is_some()
+                            || !segments::list(&place)?.is_empty()) =>
                 {
                     sources.add_backup(&place, options, store)?;
                 }
@@ -168,8 +170,7 @@ impl Sources {
             return Err(no_snapshot_at(&place.name()));
         };
         self.reached = self.reached.max(*newest);
-        self.warnings
-            .extend(self.blocks.add_segments(place, *newest)?);
+        self.blocks.add_segments(place, *oldest, *newest)?;
         let mut first_failure = None;
         for &entry in listed
             .iter()

@@ -11,7 +11,7 @@ use crate::{
 };
 use ledger::{
     block::CommittedBlock, hash::ChainId, light::LightBlock, state::legacy::decode_block,
-    store::LogReader, units::Height,
+    store::LogRemains, units::Height,
 };
 use node::past::{KnownValidators, Past};
 use std::{
@@ -20,7 +20,7 @@ use std::{
 };
 
 enum BlockStore {
-    Log(ChainId, LogReader),
+    Log(ChainId, LogRemains),
     Past(Past),
     Spool(BlockSpool),
     /// The first heights of all segments, and the one that was read last.
@@ -44,7 +44,10 @@ pub struct BlockStores {
 
 impl BlockStores {
     fn add(&mut self, name: &str, ends: Option<(Height, Height)>, store: BlockStore) {
-        let ranges = Vec::from_iter(ends.map(|(first, last)| first..=last));
+        let ranges = Vec::from_iter(
+            ends.filter(|(first, last)| first <= last)
+                .map(|(first, last)| first..=last),
+        );
         self.stores.push(NamedStore {
             name: name.to_owned(),
             ranges,
@@ -52,7 +55,7 @@ impl BlockStores {
         });
     }
 
-    pub(super) fn add_log(&mut self, name: &str, chain: ChainId, log: LogReader) {
+    pub(super) fn add_log(&mut self, name: &str, chain: ChainId, log: LogRemains) {
         self.add(
             name,
             log.first().zip(log.last()),
@@ -78,25 +81,30 @@ impl BlockStores {
         self.add(name, ends, BlockStore::Spool(spool));
     }
 
-    /// A backup should have the blocks up to its `newest` snapshot. Returns any damage at its end.
+    /// A backup should have all blocks between its snapshots, from where it began to follow them.
     pub(super) fn add_segments(
         &mut self,
         place: &BackupPlace,
+        oldest: Height,
         newest: Height,
-    ) -> Result<Option<String>> {
+    ) -> Result {
         let firsts = segments::list(place)?;
-        let (Some(&first), Some(&last)) = (firsts.first(), firsts.last()) else {
-            return Ok(None);
-        };
-        let tail = BlockSegment::read(place, last)?;
-        let damage = tail.damage.clone();
-        let end = Height(tail.next().0.saturating_sub(u64::from(damage.is_none())));
-        self.add(
-            &place.name(),
-            Some((first, end.max(newest))),
-            BlockStore::Segments(place.clone(), firsts, BlockSegment::default()),
+        let expected = segments::start(place)?.map(|start| start.max(oldest).next());
+        let first = expected.into_iter().chain(firsts.first().copied()).min();
+        let tail = firsts
+            .last()
+            .map(|last| BlockSegment::read(place, *last))
+            .transpose()?
+            .unwrap_or_default();
+        // Damage at the end hides at least one more block.
+        let end = Height(
+            tail.next()
+                .0
+                .saturating_sub(u64::from(tail.damage.is_none())),
         );
-        Ok(damage)
+        let store = BlockStore::Segments(place.clone(), firsts, BlockSegment::default());
+        self.add(&place.name(), first.zip(Some(end.max(newest))), store);
+        Ok(())
     }
 
     fn ranges(&self) -> impl Iterator<Item = &RangeInclusive<Height>> {
@@ -128,7 +136,19 @@ impl BlockStores {
             if !ranges.iter().any(|range| range.contains(&height)) {
                 continue;
             }
-            let checked = match (store.read(height, &mut self.validators)?, &found) {
+            let read = store.read(height, &mut self.validators)?;
+            if let BlockStore::Segments(
+                ..,
+                BlockSegment {
+                    damage: Some(why), ..
+                },
+            ) = store
+            {
+                self.faults
+                    .entry(name.clone())
+                    .or_insert_with(|| why.clone());
+            }
+            let checked = match (read, &found) {
                 (Ok(block), Some((first, _))) if block.block.header == first.block.header => {
                     continue;
                 }
@@ -185,7 +205,7 @@ impl BlockStore {
                 log.read(height)
                     .map_err(|e| e.to_string())
                     .and_then(|record| {
-                        let block = decode_block(&record.ok_or_else(missing)?.payload)
+                        let block = decode_block(&record.ok_or_else(missing)?)
                             .map_err(|e| e.to_string())?;
                         (block.block.header.chain == *chain)
                             .then_some(block)

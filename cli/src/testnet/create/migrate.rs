@@ -215,7 +215,11 @@ impl Migration {
         if built.exists() {
             self.keep_originals("", &[GENESIS, "keys"], &[])?;
             for name in &self.nodes {
-                self.keep_originals(name, &[GENESIS, "key", "tintype.toml"], &OLD_DATA)?;
+                self.keep_originals(
+                    name,
+                    &[GENESIS, "key", "tintype.toml", "incarnation"],
+                    &OLD_DATA,
+                )?;
             }
             durable_move(&built, &installing)?;
         }
@@ -238,18 +242,19 @@ impl Migration {
     fn keep_originals(&self, folder: &str, copied: &[&str], moved: &[&str]) -> Result {
         let (from, to) = (self.dir.join(folder), self.dir.join(ORIGINALS).join(folder));
         disk::create_dir(&to)?;
+        let partial = to.join(".copying");
         for name in copied
             .iter()
             .filter(|name| from.join(name).exists() && !to.join(name).exists())
         {
-            let partial =
-                tempfile::tempdir_in(&to).map_err(|e| Failure::io("cannot write to", &to, &e))?;
-            let (original, copy_of) = (from.join(name), partial.path().join(name));
+            disk::remove_dir(&partial)?;
+            let (original, copy_of) = (from.join(name), partial.join(name));
             copy(&original, &copy_of)
                 .and_then(|()| sync_tree(&copy_of))
                 .map_err(|e| Failure::io("cannot copy", &original, &e))?;
             durable_move(&copy_of, &to.join(name))?;
         }
+        disk::remove_dir(&partial)?;
         let mut left = moved.iter().filter(|name| from.join(name).exists());
         left.try_for_each(|name| durable_move(&from.join(name), &to.join(name)))
     }
