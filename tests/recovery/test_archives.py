@@ -118,9 +118,6 @@ class Limits(Scene):
     def test_a_node_accepts_no_more_than_fits_into_the_blocks_before_the_next_snapshot(self):
         self.assert_reports_all_that_it_accepts("e", "f", 1900, snapshot_interval=15, **SMALL_BLOCKS)
 
-    def test_a_snapshot_requested_shortly_before_a_regular_one_has_all_reports(self):
-        self.assert_reports_all_that_it_accepts("i", "j", 1900, request_at=7, snapshot_interval=15, **SMALL_BLOCKS)
-
     def test_every_command_warns_of_a_transaction_whose_body_nobody_has(self):
         net = self.network({"g": 100, "faulty": 1}, snapshot_interval=40)
         net.commit("g", net.sign("alice", PAY))

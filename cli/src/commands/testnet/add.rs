@@ -114,6 +114,8 @@ pub(super) fn other_nodes(context: &Context, testnet: &Testnet, name: &str) -> R
     let others = members.iter().filter(|member| member.name != name);
     let others: Vec<Client> = others.filter_map(running_client).collect();
     if others.is_empty() {
+        // This names the reason if they cannot start, for example before a migration.
+        testnet.genesis()?;
         let dir = context.dir.display();
         let message =
             format!("no other node in {dir} is running, so there is nothing to sync from");
