@@ -104,6 +104,19 @@ class LostQuorum(Scene):
         self.assertEqual(applied(report), applied(self.rehearse("a")))
         self.assert_has(report, complete=False)
 
+    def test_votes_certify_a_block_that_no_log_has(self):
+        net = self.network({"voter": 1})
+        net.commit("voter", net.sign("alice", PAY))
+        tx = net.sign("alice", PAY)
+        block = net.get("voter", f"blocks/{net.commit('voter', tx)}")
+        net.kill("voter")
+        log = self.program.folder / "voter" / LOG
+        log.write_bytes(log.read_bytes().split(tx.encoded)[0])
+        report = self.rehearse(f"voter --to-height {block['height']}")
+        self.assert_has(report["continues"], height=block["height"], root=block["state_root"])
+        shutil.rmtree(self.program.folder / "voter/wal")
+        self.assert_has(self.rehearse("voter")["continues"], height=block["height"] - 1)
+
     def test_unfinished_writes_are_no_damage(self):
         folder = self.copy("a", "torn")
         for name, tail in ((LOG, b"\xa7REC\0\0"), ("accepted", b"\0\0\0\xc4\0\0")):
