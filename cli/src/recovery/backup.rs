@@ -6,6 +6,7 @@
 
 use super::{
     block_follower::{BlockFollower, NEW_PLACE, stored_header},
+    blocks::is_first_restored,
     export::Exporter,
     node_snapshot::{NodeSnapshot, SnapshotHeight, newest_with_picture},
     objects::BucketSnapshot,
@@ -92,12 +93,7 @@ impl Backup<'_> {
         }
         let mut follower = match BlockFollower::resume(place, &nodes, &self.trust, &cursor.known)? {
             Some(follower) => follower,
-            None => {
-                let mut source = self.first_snapshot(SnapshotHeight::Latest, &cursor)?;
-                self.export(&mut source, &mut cursor)?;
-                segments::mark_start(place, source.manifest.height())?;
-                BlockFollower::after(place, source.manifest.header().clone())
-            }
+            None => self.begin(place, &mut cursor)?,
         };
         self.store_blocks(&mut follower, &(self.nodes)()?)?;
         let (stop, stored) = (AtomicBool::new(false), AtomicU64::new(0));
@@ -122,6 +118,26 @@ impl Backup<'_> {
             stop.store(true, Relaxed);
             Err(failure.help(NEW_PLACE))
         })
+    }
+
+    fn begin(&self, place: &BackupPlace, cursor: &mut ExportCursor) -> Result<BlockFollower> {
+        let mut source = self.first_snapshot(SnapshotHeight::Latest, cursor)?;
+        self.export(&mut source, cursor)?;
+        let header = source.manifest.header();
+        let mut follower = BlockFollower::after(place, header.clone());
+        // It has the carried transactions, and is in no backup of the old chain. A chain that
+        // release 1807688 restored has no such block, and must be backed up all the same.
+        if is_first_restored(header)
+            && let Err(why) = follower.store_first(&source.nodes, source.manifest.validators())
+        {
+            let warning = format!(
+                "warning: the backup has the state of block {}, but not its transactions: {why}",
+                header.height
+            );
+            self.exporter.out.note(&warning);
+        }
+        segments::mark_start(place, header.height)?;
+        Ok(follower)
     }
 
     fn first_snapshot(&self, first: SnapshotHeight, cursor: &ExportCursor) -> Result<NodeSnapshot> {

@@ -1,14 +1,19 @@
 //! Appends a chain's blocks to a backup. Each is verified as the child of the one before.
 
 use super::{
-    blocks::{fetch_after, fetch_header, from_any},
+    blocks::{check_alone, fetch_after, fetch_header, fetch_page, from_any},
     place::BackupPlace,
     segments::{self, BlockSegment},
-    trust::{Trust, forked},
+    trust::{Trust, forked, invalid_snapshot},
 };
 use crate::failure::{Failure, Result};
-use client::Client;
-use ledger::{block::Header, light::HeaderPath, units::Height};
+use client::{Client, paths};
+use ledger::{
+    block::{CommittedBlock, Header},
+    light::HeaderPath,
+    units::Height,
+    validators::ValidatorSet,
+};
 
 /// A smaller segment is written again with the next blocks, so that a quiet chain makes few objects.
 const SEGMENT_BYTES_MIN: usize = 128 << 10;
@@ -33,6 +38,29 @@ impl BlockFollower {
             tail,
             last,
         }
+    }
+
+    /// Stores the block of the header that it began after, whose validators these are.
+    pub fn store_first(&mut self, nodes: &[Client], validators: &ValidatorSet) -> Result {
+        let mut tail = BlockSegment {
+            first: self.last.height,
+            validators: [(validators.hash(), validators.clone())].into(),
+            ..BlockSegment::default()
+        };
+        let block = from_any(nodes, |node| {
+            let page: Vec<CommittedBlock> = fetch_page(node, &paths::log(&tail.first))?;
+            page.into_iter()
+                .find(|block| block.block.header == self.last)
+                .ok_or_else(|| "it has another header".to_owned())
+                .and_then(|block| check_alone(&block, &tail.validators).map(|()| block))
+                .map_err(|why| {
+                    invalid_snapshot(&format!("block {} from {}", tail.first, node.name()), &why)
+                })
+        })?;
+        tail.blocks.push(block);
+        tail.write(&self.place)?;
+        self.tail = tail;
+        Ok(())
     }
 
     /// Continues after the last intact block. Returns `None` if no backup has begun in the place.

@@ -6,6 +6,7 @@ use client::{Client, light_block, paths};
 use ledger::{
     block::{CommittedBlock, Header},
     codec,
+    hash::{BlockHash, CertificateHash},
     light::LightBlock,
     state::legacy::matches_header,
     store::frames,
@@ -70,6 +71,11 @@ pub fn fetch_after(
         parent = &block.block.header;
     }
     Ok(blocks)
+}
+
+/// Whether this is the first block of a restored chain. Nothing can have waited at its height.
+pub fn is_first_restored(header: &Header) -> bool {
+    header.parent != BlockHash::default() && header.parent_certificate == CertificateHash::default()
 }
 
 /// Checks that a block is the certified child of `parent`, without executing it.

@@ -4,7 +4,7 @@
 //! read first, and then the blocks up to the node's height after that.
 
 use super::{
-    blocks::{fetch_after, fetch_header, fetch_page, from_any},
+    blocks::{fetch_after, fetch_header, fetch_page, from_any, is_first_restored},
     node_snapshot::NodeSnapshot,
     supplement::Supplement,
     trust::Trust,
@@ -26,6 +26,9 @@ const PAGES_MAX: usize = 256;
 
 /// Returns `None`, and says why, if no node can show a picture of the snapshot's height.
 pub fn collect(source: &mut NodeSnapshot, out: Output) -> Result<Option<Supplement>> {
+    if is_first_restored(source.manifest.header()) {
+        return Ok(None);
+    }
     let height = source.manifest.height();
     let record = from_any(&source.nodes, |node| {
         let none = || {

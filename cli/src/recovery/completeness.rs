@@ -1,7 +1,9 @@
 //! What an archive, a backup or some folders are known to lack.
 
+use super::blocks::is_first_restored;
 use crate::table::counted;
 use ledger::{
+    block::Header,
     hash::{Address, TxId},
     light::VerifiedPicture,
     picture::TxIdPrefix,
@@ -22,17 +24,20 @@ pub struct Completeness {
 }
 
 impl Completeness {
-    pub fn of(picture: Option<&VerifiedPicture>) -> Self {
+    pub fn of(snapshot: &Header, picture: Option<&VerifiedPicture>) -> Self {
         let mut found = Self::default();
-        found.add_picture(picture);
+        found.add_snapshot(snapshot, picture);
         found
     }
 
-    pub fn add_picture(&mut self, picture: Option<&VerifiedPicture>) {
-        let Some(picture) = picture else {
-            self.lacks_picture = true;
-            return;
-        };
+    pub fn add_snapshot(&mut self, header: &Header, picture: Option<&VerifiedPicture>) {
+        match picture {
+            Some(picture) => self.add_picture(picture),
+            None => self.lacks_picture |= !is_first_restored(header),
+        }
+    }
+
+    fn add_picture(&mut self, picture: &VerifiedPicture) {
         self.listed += (picture.transactions.len()
             + picture.unknown.len()
             + picture.unknown_prefixes.len()) as u64;
@@ -86,13 +91,14 @@ mod tests {
 
     #[test]
     fn transactions_known_only_by_id_or_prefix_are_a_gap_until_they_are_found() {
-        let mut found = Completeness::of(Some(&VerifiedPicture {
+        let mut found = Completeness::default();
+        found.add_picture(&VerifiedPicture {
             picture: Picture::new(Height(1), &validator_set(&keys(1, 1)), &[]),
             parts: vec![],
             transactions: vec![],
             unknown: [TxId([1; 32])].into(),
             unknown_prefixes: [TxIdPrefix([2; 16])].into(),
-        }));
+        });
         assert_eq!(
             found.gaps(|_| String::new()),
             ["it lacks 2 of 2 waiting transactions"]

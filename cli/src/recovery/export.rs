@@ -90,7 +90,10 @@ impl Exporter<'_> {
         store: impl FnOnce(&NodeSnapshot, Option<&Supplement>, &ProgressBar) -> Result<Report>,
     ) -> Result<Option<Report>> {
         let supplement = collect(source, self.out)?;
-        let complete = (self.judge)(&Completeness::of(supplement.as_ref().map(|s| &s.picture)))?;
+        let complete = (self.judge)(&Completeness::of(
+            source.manifest.header(),
+            supplement.as_ref().map(|s| &s.picture),
+        ))?;
         let blocks_behind = source.blocks_behind()?;
         let bar = progress_bar(self.out, source.manifest.totals().bytes);
         let stored = store(source, supplement.as_ref(), &bar);

@@ -56,6 +56,8 @@ use ledger::{state::legacy::StoredGenesis, units::Height};
 pub struct RecoveryOptions {
     /// The last block to recover. `None` means all.
     pub to_height: Option<Height>,
+    /// Sources of earlier chains, newest first. Only their blocks are used, as the past.
+    pub past: Vec<String>,
     /// Whether to leave out what waits. An archive then gives the state of its snapshot.
     pub drops_waiting: bool,
     /// Whether an archive without a picture is an error.

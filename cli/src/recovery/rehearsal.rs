@@ -2,15 +2,17 @@
 
 use super::{
     RecoveryOptions,
+    export::list_exports,
     objects::{BucketSnapshot, manifests},
     place::BackupPlace,
     replay::{Recovery, recover},
     segments,
+    stored::StoredSnapshot,
     trust::{Trust, invalid_snapshot},
 };
 use crate::failure::Result;
 use ledger::units::Height;
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, path::Path};
 
 /// How many chunks are in memory.
 const BATCH_CHUNKS: usize = 16;
@@ -34,8 +36,10 @@ pub fn rehearse(name: &str, options: &RecoveryOptions) -> Result<(Height, Recove
         return Err(invalid_snapshot(name, why).help(help));
     }
     let (place, mut from) = (BackupPlace::open(name)?, recovery.snapshot_height);
-    if matches!(&place, BackupPlace::Folder(path) if !path.is_dir()) {
-        return Ok((from, recovery));
+    match &place {
+        BackupPlace::Folder(path) if path.is_dir() => read_exports(path)?,
+        BackupPlace::Folder(_) => return Ok((from, recovery)),
+        BackupPlace::Bucket(..) => {}
     }
     let (first_block, mut seen) = (segments::list(&place)?.pop_first(), BTreeSet::new());
     for listed in manifests(&place)?
@@ -67,4 +71,21 @@ pub fn rehearse(name: &str, options: &RecoveryOptions) -> Result<(Height, Recove
         }
     }
     Ok((from, recovery))
+}
+
+fn read_exports(folder: &Path) -> Result {
+    for (_, file) in list_exports(folder)? {
+        let read = || {
+            let mut stored = StoredSnapshot::open(&file.to_string_lossy(), &Trust::SelfSigned)?;
+            stored.for_each_chunk(|_| Ok(()))?;
+            stored.supplement()
+        };
+        // A running export may have deleted it meanwhile.
+        if let Err(failure) = read()
+            && file.exists()
+        {
+            return Err(failure);
+        }
+    }
+    Ok(())
 }

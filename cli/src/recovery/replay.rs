@@ -190,12 +190,14 @@ impl BlockWalk<'_> {
             .next_after(height)
             .filter(|next| *next <= last)
         {
+            self.note_gap(height, next.previous().unwrap_or_default());
             height = next;
             match self.sources.blocks.get(height)? {
                 Some((block, source)) => self.keep(&block, source)?,
                 None => (lost, first_lost) = (lost + 1, first_lost.or(Some(height))),
             }
         }
+        self.note_gap(height, last);
         let describe = |first| {
             format!(
                 "the history lacks {} from height {first} on, but the state has their effects",
@@ -207,6 +209,16 @@ impl BlockWalk<'_> {
             .damage
             .extend(first_lost.map(describe));
         Ok(())
+    }
+
+    /// Warns if the past has the block `after`, and no source ever had the next ones up to `last`.
+    fn note_gap(&mut self, after: Height, last: Height) {
+        if Height::GENESIS < after && after < last {
+            self.sources.warnings.push(format!(
+                "no source has blocks {} to {last}, so clients may be unable to verify the blocks before them",
+                after.next()
+            ));
+        }
     }
 
     fn execute_up_to(&mut self, tip: &mut ChainTip, wanted: Option<Height>) -> Result {

@@ -30,7 +30,7 @@ pub enum Trust {
 pub fn read_genesis(path: &Path) -> Result<StoredGenesis> {
     let bytes = std::fs::read(path).map_err(|error| Failure::io("cannot read", path, &error))?;
     StoredGenesis::from_json(&bytes).map_err(|error| {
-        let message = format!("{} is not a valid genesis: {error}", path.display());
+        let message = format!("{}: {error}", path.display());
         Failure::failed("genesis_malformed", message)
     })
 }
@@ -75,7 +75,7 @@ impl Trust {
             FollowError::Fetch { height, source } => {
                 let message = format!("cannot verify the snapshot {what} without the header of height {height}: {source}");
                 Failure::new(Exit::Disagreement, "verification_failed", message)
-                    .help(format!("trust the snapshot's block with --trust {}:HASH", target.header.height))
+                    .help(format!("trust the snapshot's block with --trust {}:HASH, and leave out --genesis", target.header.height))
             }
             error => invalid_snapshot(what, &error),
         })

@@ -27,7 +27,8 @@ pub(super) async fn blocks(
 ) -> Result<impl IntoResponse, ApiError> {
     let from = extract::height(&from)?;
     let page = api.read(move |node| {
-        let blocks = (0..PAGE_BLOCKS_MAX).map(|n| node.block(&BlockName::Height(from.after(n))));
+        let blocks = (0..PAGE_BLOCKS_MAX)
+            .map(|n| super::past::block(node, &BlockName::Height(from.after(n))));
         let blocks = blocks.take_while(|block| !matches!(block, Err(ReadError::Future { .. })));
         page(blocks.map(|block| Ok(codec::encode(&block?))))
     });

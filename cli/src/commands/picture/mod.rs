@@ -66,7 +66,8 @@ pub enum PictureCommand {
     },
     /// Prove that a transaction was pending at a snapshot height
     ///
-    /// Save the proof with --json. Anybody can verify it offline with `tintype verify answer FILE`.
+    /// Save the proof with --json. Anybody can verify it offline with `tintype verify answer FILE`,
+    /// which needs --trust once most validators of the genesis are replaced.
     Prove {
         /// The first 8 or more digits of the transaction's id
         #[arg(value_name = "TX")]

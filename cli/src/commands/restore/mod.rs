@@ -38,6 +38,9 @@ pub struct RestoreArgs {
     /// Restore the state after this block [default: the last one]
     #[arg(long, value_name = "H")]
     pub to_height: Option<u64>,
+    /// Source of the chain that the restored one continued, to keep its blocks readable (repeatable, newest first)
+    #[arg(long, value_name = "SOURCE")]
+    pub past: Vec<String>,
     /// Number of validators of the new network
     #[arg(long, value_name = "N", default_value_t = 4, value_parser = clap::value_parser!(u16).range(1..=VALIDATORS_MAX as i64))]
     pub validators: u16,
@@ -126,6 +129,7 @@ impl RestoreArgs {
         let drops_waiting = self.in_flight == KeepOrDrop::Drop;
         let options = RecoveryOptions {
             to_height: self.to_height.map(Height),
+            past: self.past.clone(),
             drops_waiting,
             needs_picture: !drops_waiting && self.from.len() == 1,
             ..self.trust.for_recovery(context)?

@@ -43,7 +43,10 @@ pub fn verify(
     }
     let complete = completeness.check(
         context,
-        &Completeness::of(supplement.as_ref().map(|s| &s.picture)),
+        &Completeness::of(
+            stored.manifest().header(),
+            supplement.as_ref().map(|s| &s.picture),
+        ),
     )?;
     let report = Report::of(stored.name(), stored.manifest(), bytes)
         .with_picture(supplement.as_ref(), complete);

@@ -9,6 +9,7 @@ pub use stores::BlockStores;
 
 use super::{
     RecoveryOptions,
+    blocks::is_first_restored,
     completeness::Completeness,
     export::list_exports,
     loaded_archive::{LoadedArchive, no_picture},
@@ -103,7 +104,30 @@ impl Sources {
                 _ => sources.add_archive(read_archive(name, store)?, options)?,
             }
         }
+        options
+            .past
+            .iter()
+            .try_for_each(|name| sources.add_past(name))?;
         Ok(sources)
+    }
+
+    /// Adds the blocks before the known ones. Only a parent's hash ties them to this chain, so
+    /// there must be no gap in between.
+    fn add_past(&mut self, name: &str) -> Result {
+        let earlier = Self::open(&[name.to_owned()], &RecoveryOptions::default(), None)?;
+        let before_blocks = self
+            .blocks
+            .next_after(Height::GENESIS)
+            .and_then(Height::previous);
+        let last = before_blocks
+            .or(self.certified.keys().next().copied())
+            .unwrap_or_default();
+        if last == Height::GENESIS || self.blocks.add_up_to(earlier.blocks, last) {
+            return Ok(());
+        }
+        let message = format!("{name} lacks block {last}, after which the other sources begin");
+        Err(Failure::not_found(message)
+            .help("first name a source that has this block, or leave out --past"))
     }
 
     fn add_folder(
@@ -120,22 +144,53 @@ impl Sources {
         if is_backup {
             self.add_backup(&BackupPlace::Folder(path.to_owned()), options, store)?;
         }
-        let mut exports = list_exports(path)?.into_iter();
-        match exports.rfind(|(height, _)| options.to_height.is_none_or(|last| *height <= last.0)) {
-            Some((_, file)) => {
-                self.add_archive(read_archive(&file.to_string_lossy(), store)?, options)
+        if self.add_exports(path, options, store)? || is_backup || !nodes.is_empty() {
+            return Ok(());
+        }
+        Err(
+            Failure::not_found(format!("{} has nothing to restore from", path.display()))
+                .help("name an archive, a backup, or the folder of a node or a testnet"),
+        )
+    }
+
+    /// Adds the newest archive in a folder that can be read. Returns whether it has archives.
+    fn add_exports(
+        &mut self,
+        folder: &Path,
+        options: &RecoveryOptions,
+        store: Option<&Store>,
+    ) -> Result<bool> {
+        let exports = list_exports(folder)?;
+        for (height, file) in exports.iter().rev() {
+            self.reached = self.reached.max(Height(*height));
+            if options.to_height.is_some_and(|last| *height > last.0) {
+                continue;
             }
-            None if is_backup || !nodes.is_empty() => Ok(()),
-            None => Err(Failure::not_found(format!(
-                "{} has nothing to restore from",
-                path.display()
-            ))
-            .help("name an archive, a backup, or the folder of a node or a testnet")),
+            match read_archive(&file.to_string_lossy(), store) {
+                Ok(archive) if archive.supplement.is_ok() => {
+                    return self.add_archive(archive, options).map(|()| true);
+                }
+                Ok(archive) => return self.add_loaded(archive, options).map(|()| true),
+                Err(failure) if failure.exit == Exit::Disagreement => {
+                    self.skip_snapshot(Height(*height), &failure, options)
+                }
+                Err(failure) => return Err(failure),
+            }
+        }
+        Ok(!exports.is_empty())
+    }
+
+    fn skip_snapshot(&mut self, height: Height, why: &Failure, options: &RecoveryOptions) {
+        self.warnings.push(why.message.clone());
+        if !options.drops_waiting {
+            let lost = format!("the picture of height {height} is lost with its snapshot");
+            self.completeness.damage.push(lost);
         }
     }
 
     fn add_archive(&mut self, mut archive: LoadedArchive, options: &RecoveryOptions) -> Result {
-        let has_pictures = archive.manifest.header().protocol_version != LEGACY;
+        let header = archive.manifest.header();
+        let has_pictures = header.protocol_version != LEGACY && !is_first_restored(header);
         match &mut archive.supplement {
             Err(failure)
                 if !options.drops_waiting
@@ -183,13 +238,7 @@ impl Sources {
             }) {
                 Ok(archive) => return self.add_loaded(archive, options),
                 Err(failure) if failure.exit == Exit::Disagreement => {
-                    self.warnings.push(failure.message.clone());
-                    if first_failure.is_none() && !options.drops_waiting {
-                        self.completeness.damage.push(format!(
-                            "the picture of height {} is lost with its snapshot",
-                            entry.0
-                        ));
-                    }
+                    self.skip_snapshot(entry.0, &failure, options);
                     first_failure.get_or_insert(failure);
                 }
                 Err(failure) => return Err(failure),
@@ -220,7 +269,7 @@ impl Sources {
         // A restore to a height is whole without what waited then.
         if options.to_height.is_none() || !options.drops_waiting {
             self.completeness
-                .add_picture(supplement.as_ref().map(|s| &s.picture));
+                .add_snapshot(manifest.header(), supplement.as_ref().map(|s| &s.picture));
         }
         if let Some(supplement) = supplement {
             self.add_waiting(supplement.picture.transactions);
@@ -279,7 +328,7 @@ impl Sources {
         let message =
             format!("{source} has data of chain {found:.12}, and {first} of chain {chain:.12}");
         Err(Failure::new(Exit::Disagreement, "other_chain", message)
-            .help("name only sources of one chain"))
+            .help("name only sources of one chain, and those of the chain that it continues with --past"))
     }
 }
 

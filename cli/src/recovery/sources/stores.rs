@@ -107,6 +107,20 @@ impl BlockStores {
         Ok(())
     }
 
+    /// Adds the blocks of other sources up to `last`. Returns whether they should have that one.
+    pub(super) fn add_up_to(&mut self, other: Self, last: Height) -> bool {
+        let has_last = other.ranges().any(|range| range.contains(&last));
+        self.validators.extend(other.validators);
+        for mut store in other.stores {
+            store.ranges.retain_mut(|range| {
+                *range = *range.start()..=last.min(*range.end());
+                !range.is_empty()
+            });
+            self.stores.push(store);
+        }
+        has_last
+    }
+
     fn ranges(&self) -> impl Iterator<Item = &RangeInclusive<Height>> {
         self.stores.iter().flat_map(|store| &store.ranges)
     }

@@ -1,0 +1,63 @@
+"""Sources of several chains, sources with a gap between them, and folders of archives."""
+
+from scene import PAY, Backup, Network, Scene
+
+
+class MixedSources(Scene):
+    """Two exports and a copy of the block log from before them."""
+
+    @classmethod
+    def prepare(cls):
+        net = cls.net = Network(cls.program, {"a": 1}, snapshot_interval=40)
+        net.start("a")
+        net.commit("a", net.sign("alice", PAY))
+        with net.paused("a"):
+            cls.copy("a/ledger", "early/ledger")
+        cls.program.write("early/genesis.json", cls.program.read(net.genesis))
+        (cls.program.folder / "exports").mkdir()
+        cls.heights = []
+        for _ in range(2):
+            height = net.take_snapshot("a")
+            net.picture("a", height)
+            cls.program(f"snapshot export {height} exports/{height}.tintype --dir a")
+            cls.heights.append(height)
+        net.kill("a")
+
+    def cut_export(self, height):
+        file = self.copy("exports", "damaged") / f"{height}.tintype"
+        file.write_bytes(file.read_bytes()[:900])
+
+    def test_verify_reads_every_archive_of_a_folder(self):
+        self.assert_has(self.program("backup verify exports"), ok=True)
+        self.cut_export(self.heights[0])
+        self.program("backup verify damaged", 4)
+
+    def test_a_damaged_archive_hides_no_other_source(self):
+        self.cut_export(self.heights[1])
+        self.assert_fails("restore damaged --dry-run", 4, "incomplete")
+        self.assert_has(self.rehearse(f"damaged --to-height {self.heights[0]}"), snapshot_height=self.heights[0])
+        self.assert_has(self.rehearse("damaged a"), recovered_root=self.rehearse("a")["recovered_root"])
+
+    def test_a_gap_in_the_past_is_named(self):
+        process = self.program.spawn("restore early exports --dry-run --dir unused", "gap.log")
+        process.communicate()
+        self.assertEqual(process.returncode, 0)
+        self.assertRegex((self.program.folder / "gap.log").read_text(), rf"blocks \d+ to {self.heights[1]},")
+
+    def test_the_backup_of_a_restored_chain_and_the_old_sources_have_the_whole_past(self):
+        net = self.network({"c": 1, "d": 1})
+        committed, waiting = net.sign("alice", PAY), net.sign("alice", PAY)
+        net.commit("c", committed)
+        net.kill("d")
+        net.send("c", [waiting])
+        net.kill("c")
+        first = self.restore("c", "first")["known_until"] + 1
+        backup = Backup(self.program, "backups --keep 1 --dir first")
+        backup.reach("blocks", first + 1)
+        backup.kill()
+        self.assert_has(self.program("backup verify backups"), complete=True)
+        self.assert_fails("restore backups c --dry-run", 4, "other_chain")
+        self.assertIn(self.program.run("restore backups --past a --dry-run")[0], (3, 4))
+        self.assert_has(self.restore("backups --past c", "second"), complete=True)
+        for tx in (committed, waiting):
+            self.assert_has(self.query(f"tx {tx.id}", "second"), status="committed")
