@@ -282,10 +282,9 @@ impl BucketSnapshot {
             if rest.is_empty()
                 && let Some(hash) = parts.next()
             {
-                let part = self.bucket.get_one(
-                    format!("{PARTS}/{name}-{hash}"),
-                    PART_BYTES + ENCODED_BYTES_MAX,
-                )?;
+                let part = self
+                    .bucket
+                    .get_one(part_name(&name, hash), PART_BYTES + ENCODED_BYTES_MAX)?;
                 let intact = part.filter(|part| part_hash(part) == *hash);
                 rest = intact
                     .ok_or_else(|| invalid(&"a part of it is missing or damaged"))?
@@ -350,6 +349,11 @@ impl BucketSnapshot {
     }
 }
 
+/// Short enough for servers that encode an object's key as the name of a file.
+fn part_name(manifest: &str, hash: &Hash) -> String {
+    format!("{PARTS}/{manifest}-{hash:.16}")
+}
+
 fn part_hash(part: &[u8]) -> Hash {
     Hash(Sha256::digest(part).into())
 }
@@ -370,10 +374,7 @@ fn put_supplement(
         }
         let hash = part_hash(&part);
         parts.push(hash);
-        bucket.put(vec![(
-            format!("{PARTS}/{name}-{hash}"),
-            std::mem::take(&mut part),
-        )])
+        bucket.put(vec![(part_name(&name, &hash), std::mem::take(&mut part))])
     };
     if let Some(supplement) = supplement {
         supplement.write(&mut put)?;

@@ -11,6 +11,7 @@ use std::{
     collections::BTreeSet,
     fs,
     path::{Path, PathBuf},
+    time::Duration,
 };
 
 const FOLDER: &str = "chains/one";
@@ -116,7 +117,9 @@ fn snapshots_are_put_into_a_bucket_and_nodes_start_from_them() {
     // Stop the export before it writes the manifest: there is no snapshot yet, but its chunks need not be uploaded again.
     let unanswered = server.stop_answering("PUT", &format!("{FOLDER}/manifests/"));
     let mut killed = program.start(&world.export_line(old));
-    unanswered.recv().unwrap();
+    while unanswered.recv_timeout(Duration::from_secs(1)).is_err() {
+        assert!(killed.try_wait().unwrap().is_none(), "the export has ended");
+    }
     killed.kill().unwrap();
     killed.wait().unwrap();
     server.resume_answering();
