@@ -374,7 +374,7 @@ fn put_supplement(
         }
         let hash = part_hash(&part);
         parts.push(hash);
-        bucket.put(vec![(part_name(&name, &hash), std::mem::take(&mut part))])
+        bucket.put(vec![(part_name(name, &hash), std::mem::take(&mut part))])
     };
     if let Some(supplement) = supplement {
         supplement.write(&mut put)?;
