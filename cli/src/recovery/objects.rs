@@ -17,7 +17,7 @@
 //!
 //! # Cost
 //! An export lists `chunks/` once, with one request per 1000 objects. (Asking for each chunk would need one request per chunk.) It
-//! downloads only missing chunks from the node. At most [`BATCH_CHUNKS`] chunks are in memory.
+//! downloads only missing chunks from the node. At most `BATCH_CHUNKS` chunks are in memory.
 
 use super::{
     node_snapshot::NodeSnapshot,
