@@ -7,7 +7,7 @@
 
 use super::{
     Checkpoint, Clock, FollowError, LightBlock, LightError, TrustedHeader, follow,
-    follow::half_way, verify_alone, verify_skipping,
+    follow::fetch_half_way, verify_alone, verify_skipping,
 };
 use crate::{
     genesis::{Genesis, GenesisError},
@@ -132,15 +132,7 @@ fn follow_back<E>(
         match verified {
             Ok(()) => trusted = block,
             Err(LightError::TooFar { .. } | LightError::OtherChain { .. }) => {
-                let asked = half_way(height, later.height);
-                let between = fetch(asked).map_err(|source| FollowError::Fetch {
-                    height: asked,
-                    source,
-                })?;
-                let found = between.header.height;
-                if found != asked {
-                    return Err(FollowError::OtherHeight { asked, found });
-                }
+                let between = fetch_half_way(height, later.height, &mut fetch)?;
                 pending.extend([block, between]);
             }
             Err(source) => return Err(FollowError::Light { height, source }),

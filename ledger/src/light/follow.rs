@@ -124,15 +124,7 @@ pub fn follow<E>(
                 trusted = next;
             }
             Err(LightError::TooFar { .. }) if height > trusted.base.next() => {
-                let asked = half_way(trusted.base, height);
-                let between = fetch(asked).map_err(|source| FollowError::Fetch {
-                    height: asked,
-                    source,
-                })?;
-                let found = between.header.height;
-                if found != asked {
-                    return Err(FollowError::OtherHeight { asked, found });
-                }
+                let between = fetch_half_way(trusted.base, height, &mut fetch)?;
                 pending.extend([block, between]);
             }
             Err(source) => return Err(FollowError::Light { height, source }),
@@ -145,7 +137,19 @@ pub fn follow<E>(
     })
 }
 
-/// A height between two heights that are not neighbours. (Verifying a neighbour never fails with `TooFar`.)
-pub(super) const fn half_way(trusted: Height, too_far: Height) -> Height {
-    Height(trusted.0 + (too_far.0 - trusted.0) / 2)
+/// Fetches the header between two heights that are not neighbours. (Verifying a neighbour never fails with `TooFar`.)
+pub(super) fn fetch_half_way<E>(
+    low: Height,
+    high: Height,
+    fetch: impl FnOnce(Height) -> Result<LightBlock, E>,
+) -> Result<LightBlock, FollowError<E>> {
+    let asked = Height(low.0 + (high.0 - low.0) / 2);
+    let between = fetch(asked).map_err(|source| FollowError::Fetch {
+        height: asked,
+        source,
+    })?;
+    match between.header.height {
+        found if found == asked => Ok(between),
+        found => Err(FollowError::OtherHeight { asked, found }),
+    }
 }
