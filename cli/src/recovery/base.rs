@@ -124,7 +124,7 @@ impl ChainTip {
     }
 
     /// Executes the next block. The caller has verified its certificate, if it names [`Self::voters`].
-    pub fn apply(&mut self, committed: &CommittedBlock) -> Replayed<()> {
+    pub fn apply(&mut self, committed: &mut CommittedBlock) -> Replayed<()> {
         let header = &committed.block.header;
         if (header.chain, header.parent, header.validators)
             != (self.last.chain_id, self.last.block, self.voters()?.hash())
@@ -134,11 +134,11 @@ impl ChainTip {
         match &mut self.state {
             ReplayState::Legacy(state) => state.apply(committed)?,
             ReplayState::Current(state) => {
-                *state = Execution::run(
-                    state,
-                    &committed.block.clone().verify_transactions(&header.chain)?,
-                )?
-                .state;
+                let block = committed.block.clone().verify_transactions(&header.chain)?;
+                let executed = Execution::run(state, &block)?;
+                // No hash covers the numbers beside the codes, and not every source has them.
+                committed.outcomes = executed.outcomes.iter().map(|(_, o)| *o).collect();
+                *state = executed.state;
             }
         }
         (self.last, self.time) = (as_predecessor(header), header.time);

@@ -55,7 +55,17 @@ pub fn fetch_after(
     last: &Header,
     validators: &mut KnownValidators,
 ) -> Result<Vec<CommittedBlock>> {
-    let blocks: Vec<CommittedBlock> = fetch_page(node, &paths::log(&last.height.next()))?;
+    let blocks = fetch_page(node, &paths::log(&last.height.next()))?;
+    verify_after(node, last, blocks, validators)
+}
+
+/// Verifies blocks from a node that follow `last`, and adds their validators to `validators`.
+pub fn verify_after(
+    node: &Client,
+    last: &Header,
+    blocks: Vec<CommittedBlock>,
+    validators: &mut KnownValidators,
+) -> Result<Vec<CommittedBlock>> {
     let mut parent = last;
     for block in &blocks {
         if !validators.contains_key(&parent.next_validators) {

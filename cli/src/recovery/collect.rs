@@ -4,8 +4,9 @@
 //! read first, and then the blocks up to the node's height after that.
 
 use super::{
-    blocks::{fetch_after, fetch_header, fetch_page, from_any, is_first_restored},
+    blocks::{fetch_after, fetch_header, fetch_page, from_any, is_first_restored, verify_after},
     node_snapshot::NodeSnapshot,
+    older_node,
     supplement::Supplement,
     trust::Trust,
 };
@@ -15,7 +16,13 @@ use crate::{
     output::Output,
 };
 use client::{Client, get_picture_reports, get_picture_transactions, paths};
-use ledger::{block::Header, hash::TxId, transaction::SignedTransaction, units::Height};
+use ledger::{
+    block::{CommittedBlock, Header},
+    hash::TxId,
+    transaction::SignedTransaction,
+    units::Height,
+};
+use node::past::KnownValidators;
 use std::{collections::BTreeMap, time::Duration};
 
 /// How often to ask all nodes for what the first one lacks. It may still be fetching from the others.
@@ -62,16 +69,7 @@ pub fn collect(source: &mut NodeSnapshot, out: Output) -> Result<Option<Suppleme
         .headers
         .extend(path.into_iter().filter(|(at, _)| *at != height));
     let mut supplement = Supplement::new(&name, &source.manifest, &source.headers, record)?;
-    match add_transactions(source, &mut supplement) {
-        Err(failure) if failure.code == "not_found" => {
-            out.note("warning: the node runs an older program that sends no blocks, so a restore can give committed transactions another outcome");
-            supplement.blocks.keep_up_to(height);
-            supplement.add_pictured(from_any(&source.nodes, |node| {
-                Ok(get_picture_transactions(node, height)?)
-            })?)?;
-        }
-        added => added?,
-    }
+    add_transactions(source, &mut supplement)?;
     Ok(Some(supplement))
 }
 
@@ -106,10 +104,15 @@ fn add_transactions(source: &NodeSnapshot, supplement: &mut Supplement) -> Resul
 fn add_kept(node: &Client, picture: Height, supplement: &mut Supplement) -> Result<Height> {
     let mut after = TxId::default();
     for _ in 0..PAGES_MAX {
-        let page: Vec<SignedTransaction> = fetch_page(
-            node,
-            &format!("{}?after={after}", paths::picture_bodies(&picture)),
-        )?;
+        let path = format!("{}?after={after}", paths::picture_bodies(&picture));
+        let page: Vec<SignedTransaction> = match fetch_page(node, &path) {
+            // Release 1807688 lacks this path, and sends what it still has in one answer.
+            Err(failure) if failure.code == "not_found" => {
+                supplement.add_pictured(get_picture_transactions(node, picture)?)?;
+                break;
+            }
+            page => page?,
+        };
         let Some(last) = page.last() else { break };
         after = last.id();
         supplement.add_pictured(page)?;
@@ -137,13 +140,7 @@ fn last_deciding_block(
         let height = parent.height.next();
         let Some(committed) = supplement.blocks.get(height)? else {
             let page = from_any(nodes, |node| {
-                match fetch_after(node, &parent, &mut supplement.validators)? {
-                    page if page.is_empty() => Err(Failure::failed(
-                        "bad_answer",
-                        format!("{} does not send block {height}", node.name()),
-                    )),
-                    page => Ok(page),
-                }
+                next_blocks(node, &parent, &mut supplement.validators)
             })?;
             page.iter()
                 .try_for_each(|block| supplement.blocks.push(block))?;
@@ -165,4 +162,24 @@ fn last_deciding_block(
         parent = committed.block.header;
     }
     Ok(last)
+}
+
+/// At least one verified block after `parent`.
+fn next_blocks(
+    node: &Client,
+    parent: &Header,
+    validators: &mut KnownValidators,
+) -> Result<Vec<CommittedBlock>> {
+    let height = parent.height.next();
+    match fetch_after(node, parent, validators) {
+        Err(failure) if failure.code == "not_found" => {
+            let block = older_node::fetch_block(node, height)?;
+            verify_after(node, parent, vec![block], validators)
+        }
+        Ok(page) if page.is_empty() => {
+            let message = format!("{} does not send block {height}", node.name());
+            Err(Failure::failed("bad_answer", message))
+        }
+        page => page,
+    }
 }

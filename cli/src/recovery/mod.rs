@@ -35,6 +35,7 @@ pub mod loaded_archive;
 pub mod location;
 pub mod node_snapshot;
 pub mod objects;
+mod older_node;
 pub mod place;
 pub mod rehearsal;
 pub mod replay;

@@ -229,13 +229,14 @@ impl BlockWalk<'_> {
                 None => self.certified_by_votes(tip)?,
                 found => found,
             };
-            let Some((block, source)) = found else {
+            let Some((mut block, source)) = found else {
                 return self.check_end(tip.last.height, wanted);
             };
             let what = format!("block {height} in {source}");
+            let applied = tip.apply(&mut block);
+            // A fork is the better explanation of a block that does not follow.
             self.keep(&block, source)?;
-            tip.apply(&block)
-                .map_err(|error| invalid_snapshot(&what, &error))?;
+            applied.map_err(|error| invalid_snapshot(&what, &error))?;
         }
         Ok(())
     }
