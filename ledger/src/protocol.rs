@@ -28,6 +28,9 @@ pub struct Rules {
     pub first_block_follows_genesis: bool,
     /// Whether pictures stop to expect the report of a validator that was removed.
     pub pictures_forget_removed: bool,
+    /// Whether a requested snapshot waits until its picture and the one before have room for all
+    /// reports.
+    pub requests_leave_room: bool,
 }
 
 /// All versions that this program can execute, oldest first.
@@ -37,12 +40,21 @@ pub const RULES: &[Rules] = &[
         deposits_follow_size: false,
         first_block_follows_genesis: false,
         pictures_forget_removed: false,
+        requests_leave_room: false,
     },
     Rules {
         version: 6,
         deposits_follow_size: true,
         first_block_follows_genesis: true,
         pictures_forget_removed: true,
+        requests_leave_room: false,
+    },
+    Rules {
+        version: 7,
+        deposits_follow_size: true,
+        first_block_follows_genesis: true,
+        pictures_forget_removed: true,
+        requests_leave_room: true,
     },
 ];
 

@@ -1,6 +1,7 @@
 """An archive has every transaction that waited, with its certified outcome, or says what it lacks."""
 
 from program import eventually
+from proxy import without_paths
 from scene import ACCOUNTS, LAST_VALID, PAY, PAYEE, Network, Scene, ids, outcomes
 
 from tintype import CreateSpace, Put, TakeSnapshot, Transaction, Transfer
@@ -72,6 +73,13 @@ class Backlog(Scene):
         self.assert_has(listed[winner.id], outcome="applied", certified=True)
         self.assert_has(listed[loser.id], outcome="inadmissible", replaced_by=winner.id)
 
+    def test_a_node_of_release_1807688_gives_the_deciding_blocks_too(self):
+        with without_paths(self.program.url("a"), "^/v1/log/|/bodies") as url:
+            export = self.program(f"snapshot export {self.height} older --node {url} --genesis {self.net.genesis}")
+        self.assert_has(export, waiting=len(self.waiting), complete=True)
+        older, newer = self.rehearse("older"), self.rehearse("a.tintype")
+        self.assert_has(older, recovered_root=newer["recovered_root"], transactions=newer["transactions"])
+
     def test_dropping_what_waited_gives_the_snapshot(self):
         report = self.rehearse("a.tintype --in-flight drop")
         self.assert_has(report["continues"], height=self.height, root=self.root)
@@ -118,6 +126,9 @@ class Limits(Scene):
     def test_a_node_accepts_no_more_than_fits_into_the_blocks_before_the_next_snapshot(self):
         self.assert_reports_all_that_it_accepts("e", "f", 1900, snapshot_interval=15, **SMALL_BLOCKS)
 
+    def test_a_snapshot_requested_shortly_before_a_regular_one_has_all_reports(self):
+        self.assert_reports_all_that_it_accepts("i", "j", 1900, request_at=7, snapshot_interval=15, **SMALL_BLOCKS)
+
     def test_every_command_warns_of_a_transaction_whose_body_nobody_has(self):
         net = self.network({"g": 100, "faulty": 1}, snapshot_interval=40)
         net.commit("g", net.sign("alice", PAY))
@@ -145,7 +156,7 @@ class LostValidator(Scene):
         net = cls.net = Network(cls.program, {"a": 20, "b": 20, "c": 1}, snapshot_interval=15, **SMALL_BLOCKS)
         net.start("a", "b", "c")
         eventually("c has reported", lambda: net.picture("a", net.take_snapshot("a"))["complete"])
-        sent = [net.sign("alice", TakeSnapshot()), *(net.sign("alice", *[PAY] * 60) for _ in range(30))]
+        sent = [net.sign("alice", TakeSnapshot()), *(net.sign("alice", *[PAY] * 60) for _ in range(60))]
         with net.paused("b"):
             net.send("c", sent)
             eventually("a has them", lambda: all(net.get("a", f"transactions/{tx.id}") for tx in sent))

@@ -11,6 +11,10 @@
 //! accounts, but only [`OTHER_NODES_MAX`] of them, with one page each. So whoever has money can put false reports there, beside the
 //! validators' own. A node that has reported once is expected to report again, and named if it does not.
 
+mod budget;
+
+pub use budget::{REPORTS_BLOCK_SHARE, ReportBudget};
+
 use crate::{
     codec,
     hash::{Address, Domain, Hash, TxId, fixed_bytes, hash},
@@ -198,8 +202,13 @@ impl Picture {
 
     /// The last height whose block may contain reports. Until then, every validator has its turn as a proposer.
     pub fn closes_after(&self) -> Height {
-        let validators = self.reports.iter().filter(|r| r.is_validator).count();
-        self.height.after(REPORT_BLOCKS_MIN.max(validators as u64))
+        self.height
+            .after(REPORT_BLOCKS_MIN.max(self.validators() as u64))
+    }
+
+    /// How many of the expected nodes are validators.
+    pub fn validators(&self) -> usize {
+        self.reports.iter().filter(|r| r.is_validator).count()
     }
 
     /// Whether each expected node has sent all pages that it may send.

@@ -193,6 +193,10 @@ impl State {
         self.rules.version
     }
 
+    pub const fn rules(&self) -> Rules {
+        self.rules
+    }
+
     /// The next block, as far as approvals of an upgrade depend on it.
     pub fn upgrade_context(&self) -> UpgradeContext<'_> {
         UpgradeContext {

@@ -105,3 +105,30 @@ fn the_state_certifies_one_report_of_each_node() {
         assert_eq!(account.nonce, Nonce(0), "a report uses no nonce");
     }
 }
+
+#[test]
+fn from_protocol_7_on_a_request_leaves_room_for_the_longest_reports() {
+    // Four validators with 16 pages each take 16 blocks, after 3 in which the pages spread.
+    for (protocol_version, late, early) in [(6, 82, 110), (7, 100, 119)] {
+        let genesis = Genesis {
+            protocol_version,
+            ..genesis()
+        };
+        let state = after(State::genesis(&genesis).unwrap(), 80);
+        assert!(request(&state).is_at_snapshot_height());
+        let first_snapshot = |mut state: State| {
+            while !state.is_at_snapshot_height() {
+                state = after(state, 1);
+            }
+            state.height().0
+        };
+        assert_eq!(first_snapshot(request(&after(state.clone(), 1))), late);
+        let waiting = request(&after(state, 20));
+        assert_eq!(first_snapshot(waiting.clone()), early);
+        let mut execution = Execution::new(&waiting);
+        for node in 1..=4 {
+            execution.apply(&report(node, 100)).unwrap();
+        }
+        assert_eq!(first_snapshot(execution.finish().state), 110);
+    }
+}

@@ -14,7 +14,7 @@ test('an open page follows the switch, and verifies blocks on both sides', async
   await alice.send({ kind: 'transfer', to: bob, amount: 55 });
   await shows(page, 'alice sent 55 to bob');
 
-  const { height } = await testnet.run('tx', 'upgrade');
+  const { height } = await testnet.run('tx', 'upgrade', '6');
   await shows(page, /node\d approves protocol 6/);
   await alice.send({ kind: 'transfer', to: bob, amount: 66 });
   await shows(page, 'alice sent 66 to bob');

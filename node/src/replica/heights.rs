@@ -6,7 +6,7 @@ use crate::replica::{
     consensus::{Action, ConsensusError},
     inputs::peer_blocks,
     io::{Committed, Effect, Now, StepContext, Timer},
-    mempool::{Source, page_bytes},
+    mempool::Source,
     message::{Message, WalRecord},
     startup::{self, Startup},
     waiting::HeightPhase,
@@ -14,7 +14,8 @@ use crate::replica::{
 use ledger::{
     block::{CertifiedHeader, CommittedBlock},
     certificate::{Certificate, Vote, VoteKind},
-    picture::{Pictures, pages_max},
+    picture::{Pictures, ReportBudget, pages_max},
+    state::Outcome,
     transaction::{Operation, Transaction},
     units::{Height, Nonce, Round},
     untrusted::Untrusted,
@@ -65,6 +66,7 @@ impl Replica {
             let work = !self.mempool.has_nothing_ready() && !self.is_before_genesis(step.now)
                 || early.is_some_and(|early| early.has_begun_elsewhere(set))
                 || self.block_sync.has_block(height)
+                || self.hurries_to_snapshot()
                 || self.startup.as_ref().is_some_and(|startup| startup.is_due);
             if work {
                 self.begin_height(step)?;
@@ -72,6 +74,17 @@ impl Replica {
             return Ok(self.phase != HeightPhase::Pausing);
         }
         self.feed_synced(step)
+    }
+
+    /// Whether empty blocks should follow at once, because a requested snapshot waits for them.
+    /// They do not while reports are on their way, which the snapshot could shut out.
+    fn hurries_to_snapshot(&self) -> bool {
+        let is_final = |Pictures { newest, .. }| {
+            newest.has_all_reports() || self.state.height() >= newest.closes_after()
+        };
+        self.awaits_snapshot
+            && self.state.rules().requests_leave_room
+            && self.state.pictures().is_none_or(is_final)
     }
 
     pub(crate) fn is_before_genesis(&self, now: Now) -> bool {
@@ -267,8 +280,14 @@ impl Replica {
         let sets = self.state.validators();
         self.was_removed = sets.next.get(&self.address).is_none()
             && (self.was_removed || sets.current.get(&self.address).is_some());
+        let mut outcomes = block.transactions.iter().zip(&committed.outcomes);
+        self.awaits_snapshot |= outcomes.any(|(transaction, outcome)| {
+            *outcome == Outcome::APPLIED
+                && transaction.operations.contains(&Operation::TakeSnapshot)
+        });
         let mut waiting = Vec::new();
         if self.state.is_at_snapshot_height() {
+            self.awaits_snapshot = false;
             waiting = self.mempool.pictured(self.state.height());
             self.report_waiting_transactions();
         }
@@ -290,7 +309,8 @@ impl Replica {
             return;
         }
         let height = self.state.height();
-        let page_bytes = page_bytes(self.state.parameters());
+        let validators = self.state.next_validators().len();
+        let page_bytes = ReportBudget::new(self.state.parameters(), validators).page_bytes;
         let report = self.mempool.report(height);
         // A report would make later pictures wait for a node that is about to be shut down.
         let is_expected = |pictures: Pictures| {

@@ -94,6 +94,8 @@ pub struct Replica {
     decided: Height,
     /// Whether this node was removed from the validators since its start.
     was_removed: bool,
+    /// Whether a block since the last snapshot height has requested a snapshot.
+    awaits_snapshot: bool,
     phase: HeightPhase,
     /// Whether this node disagrees with the chain, or lacks its rules. Then it does not continue.
     halted: bool,
@@ -146,6 +148,7 @@ impl Replica {
             startup: None,
             decided: Height::GENESIS,
             was_removed: false,
+            awaits_snapshot: false,
             phase: HeightPhase::UnderWay,
             halted: false,
             upgrade_approvals: ApprovalPool::default(),

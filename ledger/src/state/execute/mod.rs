@@ -27,7 +27,7 @@ use crate::{
     genesis::Parameters,
     hash::{Address, TransactionIdsHash, TransactionsRoot, TxId},
     outcome::Outcome,
-    picture::{Pictures, ReportError, WaitingReport},
+    picture::{Pictures, ReportBudget, ReportError, WaitingReport},
     protocol::Rules,
     transaction::{TransactionError, VerifiedTransaction},
     units::{Height, Nonce},
@@ -277,8 +277,10 @@ impl<'a> Execution<'a> {
         let is_late_enough = pictures.is_none() || self.height >= last.after(distance);
         // Shortly before a regular snapshot, the request waits for that one.
         let until_regular = interval - self.height.0 % interval;
-        let may_be_taken = is_late_enough && until_regular >= distance;
-        let is_taken = (self.requests_snapshot || is_requested) && may_be_taken;
+        let is_taken = (self.requests_snapshot || is_requested)
+            && is_late_enough
+            && until_regular >= distance
+            && self.has_room_for_reports(pictures.as_ref(), next_validators, until_regular);
         if is_taken || self.height.0.is_multiple_of(interval) {
             let closed = pictures.as_ref().map(|before| before.newest.clone());
             let closed = closed.filter(|_| self.rules.pictures_forget_removed);
@@ -300,6 +302,20 @@ impl<'a> Execution<'a> {
             self.write(&(), pictures);
         }
         last
+    }
+
+    /// Whether a picture that opens now, and the one that it closes, can have the longest reports.
+    fn has_room_for_reports(
+        &self,
+        pictures: Option<&Pictures>,
+        validators: &ValidatorSet,
+        until_regular: u64,
+    ) -> bool {
+        let blocks = |validators| ReportBudget::new(&self.parameters, validators).blocks();
+        let may_close = pictures.map(|p| &p.newest).is_none_or(|open| {
+            open.has_all_reports() || self.height >= open.height.after(blocks(open.validators()))
+        });
+        !self.rules.requests_leave_room || may_close && until_regular >= blocks(validators.len())
     }
 
     fn has_account(&self, address: &Address) -> bool {

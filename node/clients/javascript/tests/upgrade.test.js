@@ -18,7 +18,7 @@ test('one client, sender and stream cross the switch', async (t) => {
   const stream = client.events({ from: before.height, details: true, signal: t.signal });
   const events = [(await stream.next()).value];
 
-  const { protocol, height } = await testnet.run('tx', 'upgrade');
+  const { protocol, height } = await testnet.run('tx', 'upgrade', '6');
   const after = await alice.send(put('after'));
   assert.deepEqual([protocol, before.verified, after.verified], [6, true, true]);
 

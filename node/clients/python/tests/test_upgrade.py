@@ -26,7 +26,7 @@ class UpgradeTest(unittest.TestCase):
         stream = client.events(start=before.height, details=True)
         events = [next(stream)]
 
-        switch = testnet.run("tx", "upgrade")
+        switch = testnet.run("tx", "upgrade", "6")
         after = alice.send(Put("notes", b"after", VALUE))
         self.assertEqual((switch["protocol"], before.verified, after.verified), (6, True, True))
 

@@ -25,7 +25,6 @@ use ledger::{
     transaction::VerifiedTransaction,
     units::{Height, Nonce},
 };
-pub use reports::page_bytes;
 pub use source::Source;
 
 use nonces::Nonces;

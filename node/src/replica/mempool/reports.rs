@@ -6,45 +6,13 @@
 
 use super::{Mempool, Source};
 use ledger::{
-    genesis::Parameters,
     hash::{Address, TxId},
-    picture::{OTHER_NODES_MAX, REPORT_BLOCKS_MIN, REPORT_PAGES_MAX, TxIdPrefix, WaitingReport},
+    picture::{OTHER_NODES_MAX, REPORTS_BLOCK_SHARE, ReportBudget, TxIdPrefix, WaitingReport},
     state::{Execution, State},
     transaction::VerifiedTransaction,
     units::Height,
 };
 use std::collections::BTreeMap;
-
-/// A block is filled with reports up to this part of its bytes. The rest is for other transactions.
-const REPORTS_BLOCK_SHARE: u64 = 2;
-/// The blocks that may pass until a report has reached the proposers.
-const REPORT_DELAY_BLOCKS: u64 = 3;
-/// A node accepts this many transactions even if the blocks have no room for all reports.
-const REPORTABLE_MIN: u64 = 8;
-
-/// The size of a full page.
-pub fn page_bytes(parameters: &Parameters) -> u64 {
-    parameters
-        .transaction_bytes_max
-        .min(parameters.block_bytes_max / REPORTS_BLOCK_SHARE)
-}
-
-/// How many ids each validator can report before the next regular snapshot closes the picture.
-fn reportable(parameters: &Parameters, validators: u64) -> u64 {
-    let open_blocks = parameters
-        .snapshot_interval
-        .min(REPORT_BLOCKS_MIN.max(validators));
-    let blocks = open_blocks.saturating_sub(REPORT_DELAY_BLOCKS).max(1);
-    let (share, page) = (
-        parameters.block_bytes_max / REPORTS_BLOCK_SHARE,
-        page_bytes(parameters),
-    );
-    let ids = match blocks * (share / page.max(1)) / validators {
-        0 => WaitingReport::ids_per_page(share / validators.div_ceil(blocks)),
-        pages => pages.min(REPORT_PAGES_MAX as u64) * WaitingReport::ids_per_page(page),
-    };
-    ids.max(REPORTABLE_MIN)
-}
 
 #[derive(Debug, Default)]
 pub(super) struct Reports {
@@ -137,20 +105,18 @@ impl Mempool {
         let (Some(node), validators) = (self.reporter, head.next_validators()) else {
             return false;
         };
+        let budget = ReportBudget::new(head.parameters(), validators.len());
         match source {
             // It was accepted already.
             Source::Restored { .. } => false,
-            _ if validators.get(&node).is_some() => {
-                self.count() as u64 >= reportable(head.parameters(), validators.len() as u64)
-            }
+            _ if validators.get(&node).is_some() => self.count() as u64 >= budget.ids(),
             // The single page of another node may leave out all but one of these.
             Source::Gossip {
                 from_validator: true,
                 ..
             } => false,
             _ => {
-                self.listed_in_full + 1
-                    >= WaitingReport::ids_per_page(page_bytes(head.parameters()))
+                self.listed_in_full + 1 >= WaitingReport::ids_per_page(budget.page_bytes)
                     && head.has_account(&node)
             }
         }
