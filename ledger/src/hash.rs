@@ -87,6 +87,10 @@ pub struct Hash(pub [u8; 32]);
 /// Implements a fixed-size byte string: lower-case hex in human-readable formats, raw bytes in the canonical codec.
 macro_rules! fixed_bytes {
     ($name:ident, $len:literal) => {
+        fixed_bytes!($name, $len, $crate::hash::parse_hex::<$len>);
+    };
+    // `$parse` reads the bytes from a text.
+    ($name:ident, $len:literal, $parse:expr) => {
         impl $name {
             pub const fn as_bytes(&self) -> &[u8; $len] {
                 &self.0
@@ -119,14 +123,12 @@ macro_rules! fixed_bytes {
             type Err = $crate::hash::ParseHexError;
 
             fn from_str(text: &str) -> Result<Self, Self::Err> {
-                let mut bytes = [0u8; $len];
-                hex::decode_to_slice(text, &mut bytes).map_err(|_| {
-                    $crate::hash::ParseHexError {
+                $parse(text)
+                    .map(Self)
+                    .map_err(|_| $crate::hash::ParseHexError {
                         expected: $len * 2,
                         found: text.chars().count(),
-                    }
-                })?;
-                Ok(Self(bytes))
+                    })
             }
         }
 
@@ -138,7 +140,7 @@ macro_rules! fixed_bytes {
 
         impl<'de> serde::Deserialize<'de> for $name {
             fn deserialize<D: serde::Deserializer<'de>>(d: D) -> Result<Self, D::Error> {
-                $crate::hash::deserialize_bytes::<$len, D>(d).map(Self)
+                $crate::hash::deserialize_bytes(d, $parse).map(Self)
             }
         }
     };
@@ -149,12 +151,12 @@ fixed_bytes!(Hash, 32);
 
 /// Declares a type for one kind of hash.
 macro_rules! named_hash {
-    ($(#[$doc:meta])* $name:ident) => {
+    ($(#[$doc:meta])* $name:ident $(, $parse:expr)?) => {
         $(#[$doc])*
         #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub struct $name(pub [u8; 32]);
 
-        fixed_bytes!($name, 32);
+        fixed_bytes!($name, 32 $(, $parse)?);
 
         impl From<Hash> for $name {
             fn from(hash: Hash) -> Self {
@@ -198,8 +200,16 @@ named_hash!(
 );
 named_hash!(
     /// An account's address: the hash of its public key.
-    Address
+    Address,
+    crate::text::parse_address
 );
+
+impl Address {
+    /// The form for people, `tt1...`. [`fmt::Display`] gives hex.
+    pub fn to_bech32(&self) -> String {
+        crate::text::Identity::Address(self.0).to_string()
+    }
+}
 
 /// Returned when a text is not the hex form of the expected number of bytes.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -234,11 +244,26 @@ pub(crate) fn serialize_bytes<const N: usize, S: serde::Serializer>(
     tuple.end()
 }
 
-pub(crate) fn deserialize_bytes<'de, const N: usize, D: serde::Deserializer<'de>>(
+pub(crate) fn parse_hex<const N: usize>(text: &str) -> Result<[u8; N], ParseHexError> {
+    let (digits, mut bytes) = (crate::text::without_hex_prefix(text), [0u8; N]);
+    hex::decode_to_slice(digits, &mut bytes).map_err(|_| ParseHexError {
+        expected: N * 2,
+        found: digits.chars().count(),
+    })?;
+    Ok(bytes)
+}
+
+pub(crate) fn deserialize_bytes<
+    'de,
+    const N: usize,
+    D: serde::Deserializer<'de>,
+    W: fmt::Display,
+>(
     deserializer: D,
+    parse: fn(&str) -> Result<[u8; N], W>,
 ) -> Result<[u8; N], D::Error> {
-    struct Text<const N: usize>;
-    impl<const N: usize> serde::de::Visitor<'_> for Text<N> {
+    struct Text<const N: usize, W>(fn(&str) -> Result<[u8; N], W>);
+    impl<const N: usize, W: fmt::Display> serde::de::Visitor<'_> for Text<N, W> {
         type Value = [u8; N];
 
         fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -246,10 +271,7 @@ pub(crate) fn deserialize_bytes<'de, const N: usize, D: serde::Deserializer<'de>
         }
 
         fn visit_str<E: serde::de::Error>(self, text: &str) -> Result<[u8; N], E> {
-            let mut bytes = [0u8; N];
-            hex::decode_to_slice(text, &mut bytes)
-                .map_err(|_| E::invalid_value(serde::de::Unexpected::Str(text), &self))?;
-            Ok(bytes)
+            self.0(text).map_err(|why| E::custom(format_args!("invalid value: {why}")))
         }
     }
 
@@ -277,7 +299,7 @@ pub(crate) fn deserialize_bytes<'de, const N: usize, D: serde::Deserializer<'de>
     }
 
     if deserializer.is_human_readable() {
-        deserializer.deserialize_str(Text::<N>)
+        deserializer.deserialize_str(Text(parse))
     } else {
         deserializer.deserialize_tuple(N / GROUP + N % GROUP, Raw::<N>)
     }

@@ -20,6 +20,7 @@ pub mod state;
 #[cfg(feature = "store")]
 pub mod store;
 pub mod test_chain;
+pub mod text;
 pub mod transaction;
 pub mod units;
 pub mod untrusted;

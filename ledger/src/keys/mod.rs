@@ -10,7 +10,7 @@ use std::fmt;
 /// A public key. It need not be a valid curve point.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PublicKey(pub [u8; 32]);
-fixed_bytes!(PublicKey, 32);
+fixed_bytes!(PublicKey, 32, crate::text::parse_public_key);
 
 /// A signature that is not verified yet.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -58,6 +58,11 @@ impl fmt::Debug for SecretKey {
 }
 
 impl PublicKey {
+    /// The form for people, `ttpub1...`. [`fmt::Display`] gives hex.
+    pub fn to_bech32(&self) -> String {
+        crate::text::Identity::PublicKey(self.0).to_string()
+    }
+
     /// The address of the account that this key controls.
     pub fn address(&self) -> Address {
         Hasher::new(Domain::Address).chain(self.0).finish().into()
