@@ -1,6 +1,6 @@
 //! A client for a node's HTTP API. Responses are limited in size, every request has a timeout, and errors name the node and the path.
 
-use crate::{Error, ErrorKind, Result, paths, resolver::AddressResolver};
+use crate::{Error, ErrorKind, Result, node_address::base_url, paths, resolver::AddressResolver};
 use api_types::ErrorDocument;
 use serde::{Serialize, de::DeserializeOwned};
 use std::{
@@ -56,6 +56,7 @@ pub struct Client {
 }
 
 impl Client {
+    /// `url` may lack the scheme, as in `localhost:26001`, or be the address of the explorer.
     pub fn new(name: impl Into<String>, url: &str) -> Self {
         // No proxy: a testnet's nodes are on this machine, so the proxy settings in the environment do not apply.
         let config = ureq::Agent::config_builder()
@@ -67,7 +68,7 @@ impl Client {
             .build();
         let connector = DefaultConnector::default();
         let agent = ureq::Agent::with_parts(config, connector, AddressResolver::default());
-        let (name, url) = (name.into(), url.trim_end_matches('/').to_owned());
+        let (name, url) = (name.into(), base_url(url));
         Self {
             name,
             url,
@@ -258,7 +259,7 @@ impl Client {
     }
 
     fn label(&self) -> String {
-        if self.name == self.url {
+        if base_url(&self.name) == self.url {
             self.url.clone()
         } else {
             format!("{} ({})", self.name, self.url)

@@ -8,6 +8,7 @@ mod entries;
 mod error;
 mod history;
 mod http;
+mod node_address;
 pub mod paths;
 mod pictures;
 mod proof_checker;
@@ -21,6 +22,7 @@ pub use entries::get_entries;
 pub use error::{Error, ErrorKind, Result};
 pub use history::{get_history, is_detail_of};
 pub use http::{Client, Lookup, Readiness};
+pub use node_address::is_node_address;
 pub use paths::query;
 pub use pictures::{
     WaitingProof, get_complete_picture, get_listed_picture, get_picture, get_picture_record,
