@@ -14,7 +14,7 @@ use ledger::{
     hash::{BlockHash, Hash, StateRoot, TxId, ValidatorSetHash},
     keys::PublicKey,
     light::LightBlock,
-    state::{Outcome, Preview, StateView, entries::Key},
+    state::{FailedOperation, Outcome, Preview, StateView, entries::Key},
     transaction::{SignedTransaction, VerifiedTransaction},
     units::{Height, Nonce},
     untrusted::Untrusted,
@@ -175,6 +175,10 @@ pub trait Backend: Send + Sync + 'static {
     /// The full id of the transaction whose id starts with `prefix`.
     fn transaction_id(&self, prefix: &str) -> Result<TxId, ReadError>;
     fn transaction(&self, id: &TxId) -> TransactionStatus;
+    /// Where the transaction at this position failed, if it did and the node remembers it.
+    fn failed_operation(&self, _position: Position) -> Option<FailedOperation> {
+        None
+    }
     /// What came before the block log of a restored chain.
     fn past(&self) -> Option<&Past> {
         None

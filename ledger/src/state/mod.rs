@@ -16,7 +16,9 @@ pub mod tree;
 mod view;
 
 pub use crate::outcome::{Code, Outcome};
-pub use execute::{EntryChange, ExecutedBlock, Execution, Inadmissible, InvalidBlock, Preview};
+pub use execute::{
+    EntryChange, ExecutedBlock, Execution, FailedOperation, Inadmissible, InvalidBlock, Preview,
+};
 pub use read::UnreadableEntry;
 pub use subjects::subjects;
 pub use view::{StateView, ViewError};

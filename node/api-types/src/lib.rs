@@ -13,22 +13,23 @@ mod snapshots;
 mod state_entries;
 mod states;
 mod sync;
+mod to_sign;
 mod transactions;
 mod upgrade;
 
 pub use events::{Alarm, BlockEvent, Event, Lagged};
 pub use lists::{Accounts, ListedAccount, ListedSpace, SpaceSummary, Spaces};
 pub use network::{ChartSample, Charts, Network, NetworkNode};
-pub use operations::{
-    History, Operation, OperationError, RecordKey, TransactionContent, TransactionDetail,
-};
+pub use operations::{History, Operation, RecordKey, TransactionContent, TransactionDetail};
 pub use pictures::{NodePart, Picture, PictureList, PictureTransactions};
 pub use snapshots::{Snapshot, SnapshotDetail, Snapshots};
 pub use state_entries::{EntryChange, decode_entry, entry_name};
 pub use states::{StateParts, StateRange};
 pub use sync::{Backfill, Origin, SyncProgress};
+pub use to_sign::{InvalidOperation, OperationError};
 pub use transactions::{
     DryRun, PendingTransactions, Submission, TransactionAnswer, TransactionStatusKind,
+    WithFailedOperation,
 };
 pub use upgrade::{Upgrade, UpgradeApproval, UpgradeValidator};
 

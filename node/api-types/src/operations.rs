@@ -6,6 +6,7 @@ use ledger::{
     keys::PublicKey,
     protocol,
     state::{Code, legacy},
+    text::without_hex_prefix,
     transaction::{self, Proposal, SignedTransaction},
     units::{Amount, Height, Nonce, Power, TimestampMs, Version},
 };
@@ -117,7 +118,7 @@ impl RecordKey {
     /// If `key_hex` is not hex.
     pub fn bytes(&self) -> Result<Vec<u8>, hex::FromHexError> {
         match &self.key_hex {
-            Some(text) => hex::decode(text),
+            Some(text) => hex::decode(without_hex_prefix(text)),
             None => Ok(self.key.clone().into_bytes()),
         }
     }
@@ -166,63 +167,6 @@ impl From<&transaction::Operation> for Operation {
             Signed::TakeSnapshot => Self::TakeSnapshot,
             Signed::ActAs { account } => Self::ActAs { account },
         }
-    }
-}
-
-/// Why an operation in JSON cannot be signed.
-#[derive(Clone, Debug, PartialEq, thiserror::Error)]
-pub enum OperationError {
-    #[error("not hex: {0}")]
-    Hex(#[from] hex::FromHexError),
-    #[error("a record needs a value")]
-    NoValue,
-    #[error("only nodes report waiting transactions")]
-    Report,
-}
-
-impl TryFrom<Operation> for transaction::Operation {
-    type Error = OperationError;
-
-    fn try_from(operation: Operation) -> Result<Self, OperationError> {
-        Ok(match operation {
-            Operation::Transfer { to, amount } => Self::Transfer { to, amount },
-            Operation::CreateSpace { space, writers } => Self::CreateSpace { space, writers },
-            Operation::SetWriters { space, writers } => Self::SetWriters { space, writers },
-            Operation::Put {
-                space,
-                key,
-                value,
-                value_hex,
-                if_version,
-            } => Self::Put {
-                space,
-                key: key.bytes()?,
-                value: match (value_hex, value) {
-                    (Some(text), _) => hex::decode(text)?,
-                    (None, Some(text)) => text.into_bytes(),
-                    (None, None) => return Err(OperationError::NoValue),
-                },
-                expected: if_version,
-            },
-            Operation::Delete {
-                space,
-                key,
-                if_version,
-            } => Self::Delete {
-                space,
-                key: key.bytes()?,
-                expected: if_version,
-            },
-            Operation::ApproveValidator { public_key, power } => Self::Approve {
-                proposal: Proposal::Validator { public_key, power },
-            },
-            Operation::ApproveParameters { parameters } => Self::Approve {
-                proposal: Proposal::Parameters(parameters),
-            },
-            Operation::ReportWaiting { .. } => return Err(OperationError::Report),
-            Operation::TakeSnapshot => Self::TakeSnapshot,
-            Operation::ActAs { account } => Self::ActAs { account },
-        })
     }
 }
 
@@ -315,25 +259,4 @@ pub struct History {
     /// Height of the last block that the history covers. Under load this can be older than the latest one.
     #[schema(value_type = u64)]
     pub to_height: Height,
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_key_and_a_value_can_be_given_as_text_or_in_hex() {
-        let parse = |text: &str| serde_json::from_str::<Operation>(text).unwrap();
-        let text = parse(r#"{"kind": "put", "space": "notes", "key": "k", "value": "v"}"#);
-        let hex = r#"{"kind": "put", "space": "notes", "key_hex": "6b", "value_hex": "76"}"#;
-        let signed = transaction::Operation::try_from(text).unwrap();
-        assert_eq!(parse(hex).try_into(), Ok(signed.clone()));
-        // What the API shows can be sent again.
-        let shown = serde_json::to_string(&Operation::from(&signed)).unwrap();
-        assert_eq!(parse(&shown).try_into(), Ok(signed));
-        let no_value = parse(r#"{"kind": "put", "space": "notes", "key": "k"}"#);
-        let refused = transaction::Operation::try_from(no_value);
-        assert_eq!(refused, Err(OperationError::NoValue));
-        serde_json::from_str::<Operation>(r#"{"kind": "steal"}"#).unwrap_err();
-    }
 }

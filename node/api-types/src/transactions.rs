@@ -102,6 +102,33 @@ pub struct DryRun {
     pub changes: Vec<EntryChange>,
 }
 
+/// A [`TransactionAnswer`] or a [`DryRun`] with one more field in the same JSON object.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct WithFailedOperation<T> {
+    #[serde(flatten)]
+    pub answer: T,
+    /// Position of the operation that failed, from 0. `None` if none did, or if the node does not
+    /// know which. No proof covers it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failed_operation: Option<usize>,
+}
+
+impl<T> WithFailedOperation<T> {
+    pub const fn new(answer: T, failed_operation: Option<usize>) -> Self {
+        Self {
+            answer,
+            failed_operation,
+        }
+    }
+}
+
+impl<T> From<T> for WithFailedOperation<T> {
+    fn from(answer: T) -> Self {
+        Self::new(answer, None)
+    }
+}
+
 /// A transaction to submit.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]

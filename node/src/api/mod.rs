@@ -29,6 +29,7 @@ mod history;
 mod lists;
 mod node;
 mod origins;
+mod outcomes;
 mod past;
 mod pending;
 mod picture_bodies;

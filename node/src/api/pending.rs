@@ -4,7 +4,7 @@ use super::{
     Api,
     error::{ApiError, ApiResult},
     extract::{PendingQuery, Query},
-    transactions::pending,
+    outcomes::pending,
     types::{self, TransactionAnswer, TransactionContent},
 };
 use axum::{Json, extract::State};

@@ -1,8 +1,8 @@
 //! The routes of the API, and the OpenAPI document that describes them.
 
 use super::{
-    Api, blocks, encoded, error::ApiError, events, explorer, guard, history, lists, node, pending,
-    pictures, query, records, snapshots, states, transactions, types, upgrade,
+    Api, blocks, encoded, error::ApiError, events, explorer, guard, history, lists, node, outcomes,
+    pending, pictures, query, records, snapshots, states, transactions, types, upgrade,
 };
 use axum::{
     Extension, Router,
@@ -133,6 +133,7 @@ pub(super) fn router(api: Api) -> Router {
         .merge(long_lived)
         .split_for_parts();
     name_operations(&mut description);
+    outcomes::describe_failed_operation(&mut description);
     router
         .merge(page)
         .fallback(unknown_path)

@@ -8,9 +8,12 @@ use super::{
     codes::{self, ErrorCode},
     error::{ApiError, ApiResult},
     extract::{self, HASH_DIGITS, Path, Query, SubmitQuery, WaitQuery},
+    outcomes::{self, Answer, in_block, pending},
     past,
     slots::Client,
-    types::{self, TransactionAnswer, TransactionContent, TransactionStatusKind},
+    types::{
+        self, TransactionAnswer, TransactionContent, TransactionStatusKind, WithFailedOperation,
+    },
 };
 use crate::handle::{BlockName, Inclusion, ReadError, Refusal, TransactionStatus};
 use axum::{
@@ -18,12 +21,7 @@ use axum::{
     extract::{Request, State},
     response::{IntoResponse, Response},
 };
-use ledger::{
-    hash::TxId,
-    state::{Code, Preview},
-    transaction::{TransactionError, outcome_message},
-    units::Height,
-};
+use ledger::{hash::TxId, state::Preview, transaction::TransactionError, units::Height};
 use std::time::Duration;
 use tokio::time::Instant;
 use utoipa::openapi::{ArrayBuilder, Ref, RefOr, Schema, schema::AnyOfBuilder};
@@ -103,7 +101,7 @@ pub(super) async fn submit(
                 result.unwrap_or_else(|(id, refusal)| {
                     let answer = refused(id, &refusal);
                     let help = help_after_restore(&api, &refusal).or(answer.help);
-                    TransactionAnswer { help, ..answer }
+                    TransactionAnswer { help, ..answer }.into()
                 })
             });
             Ok(Json(answers.collect::<Vec<_>>()).into_response())
@@ -144,9 +142,14 @@ async fn preview(
     let _permits = api.limits.begin_request(client.address).await;
     let preview = api.read(move |node| Ok(node.preview(transaction))).await?;
     let answer = match preview {
-        Ok(Preview { outcome, changes }) => {
+        Ok(Preview {
+            outcome,
+            failed_operation,
+            changes,
+        }) => {
             let why = codes::outcome(outcome.code);
-            types::DryRun {
+            let (message, position) = outcomes::explain(&outcome, failed_operation, &operations);
+            let answer = types::DryRun {
                 id,
                 status: if why.is_none() {
                     "would_commit"
@@ -155,10 +158,11 @@ async fn preview(
                 }
                 .into(),
                 code: why.map(|(code, _)| code.into()),
-                message: outcome_message(&outcome, &operations),
+                message,
                 help: why.map(|(_, help)| help.into()),
                 changes: changes.iter().map(types::EntryChange::from).collect(),
-            }
+            };
+            WithFailedOperation::new(answer, position)
         }
         Err(refusal @ Refusal::Inadmissible(_)) => {
             let ErrorCode { code, help, .. } = codes::refusal(&refusal);
@@ -170,6 +174,7 @@ async fn preview(
                 help: Some(help.into()),
                 changes: Vec::new(),
             }
+            .into()
         }
         Err(refusal) => return Err(ApiError::from(&refusal)),
     };
@@ -177,7 +182,7 @@ async fn preview(
 }
 
 /// The answer for a transaction, or why it was refused, with its id if it could be decoded.
-type SubmitResult = Result<TransactionAnswer, (Option<TxId>, Refusal)>;
+type SubmitResult = Result<Answer, (Option<TxId>, Refusal)>;
 
 /// Submits all transactions that could be decoded. Returns a result for each, in order.
 async fn submit_all(
@@ -209,8 +214,11 @@ async fn submit_all(
         .map(|id| {
             let id = id.map_err(|refusal| (None, refusal))?;
             match statuses.next() {
-                Some(TransactionStatus::Pending) => Ok(pending(id)),
-                Some(TransactionStatus::Committed(committed)) => Ok(in_block(id, &committed)),
+                Some(TransactionStatus::Pending) => Ok(pending(id).into()),
+                Some(TransactionStatus::Committed(committed)) => {
+                    let failed = outcomes::remembered(api, &committed);
+                    Ok(in_block(id, &committed, failed, &[]))
+                }
                 Some(TransactionStatus::Dropped(refusal)) => Err((Some(id), refusal)),
                 Some(TransactionStatus::Unknown) | None => {
                     Err((Some(id), Refusal::NotReady("it is stopping".into())))
@@ -231,7 +239,7 @@ pub(super) async fn lookup(
     client: Client,
     Path(name): Path,
     Query(WaitQuery { wait }): Query<WaitQuery>,
-) -> ApiResult<TransactionAnswer> {
+) -> ApiResult<Answer> {
     let started = Instant::now();
     if wait.is_some_and(|seconds| seconds > WAIT_SECONDS_MAX) {
         return Err(ApiError::bad_request(
@@ -268,22 +276,22 @@ pub(super) async fn lookup(
             }
         }
     };
-    let mut answer = match status {
+    let mut found = match status {
         TransactionStatus::Unknown => {
             let message = format!("no transaction {id} is known here");
             return Err(unknown(&api, &message).await);
         }
-        TransactionStatus::Pending => pending(id),
-        TransactionStatus::Committed(committed) => TransactionAnswer {
-            message: message(&api, &client, &committed).await,
-            ..in_block(id, &committed)
-        },
+        TransactionStatus::Pending => pending(id).into(),
+        TransactionStatus::Committed(committed) => {
+            outcomes::look_up(&api, &client, id, &committed).await
+        }
         // The transaction may be committed. An answer that it failed would invite the client to send a second one.
         TransactionStatus::Dropped(uncertain @ Refusal::NonceUsedElsewhere { .. }) => {
             return Err(ApiError::from(&uncertain));
         }
-        TransactionStatus::Dropped(refusal) => refused(Some(id), &refusal),
+        TransactionStatus::Dropped(refusal) => refused(Some(id), &refusal).into(),
     };
+    let answer = &mut found.answer;
     if wait.is_some() {
         let waited = started.elapsed().as_millis();
         answer.elapsed_ms = Some(u64::try_from(waited).unwrap_or(u64::MAX));
@@ -291,11 +299,11 @@ pub(super) async fn lookup(
         let _permits = api.limits.begin_request(client.address).await;
         answer.content = content(&api, id, answer.height.zip(answer.index)).await;
     }
-    Ok(Json(answer))
+    Ok(Json(found))
 }
 
 /// The answer for a transaction from before a restore.
-async fn in_past(api: &Api, digits: &str) -> Result<Option<TransactionAnswer>, ApiError> {
+async fn in_past(api: &Api, digits: &str) -> Result<Option<Answer>, ApiError> {
     if api.node.past().is_none() {
         return Ok(None);
     }
@@ -316,35 +324,11 @@ async fn in_past(api: &Api, digits: &str) -> Result<Option<TransactionAnswer>, A
             index,
             outcome,
         };
-        Some(TransactionAnswer {
-            content: Some(detail.content),
-            ..in_block(detail.id, &inclusion)
-        })
+        let signed = committed.block.transactions.get(index as usize)?;
+        let mut found = in_block(detail.id, &inclusion, None, &signed.transaction.operations);
+        found.answer.content = Some(detail.content);
+        Some(found)
     }))
-}
-
-/// Says how a transaction ended. The amount that its sender lacked is only in its block.
-async fn message(api: &Api, client: &Client, committed: &Inclusion) -> String {
-    let Inclusion {
-        height,
-        index,
-        outcome,
-        ..
-    } = *committed;
-    if outcome.code != Code::InsufficientBalance {
-        return outcome.message();
-    }
-    let _permits = api.limits.begin_request(client.address).await;
-    let block = api.read(move |node| Ok(node.block(&BlockName::Height(height))?));
-    let transactions = block.await.map(|block| block.block.transactions);
-    let signed = transactions.ok().and_then(|all| {
-        let index = usize::try_from(index).ok()?;
-        all.into_iter().nth(index)
-    });
-    signed.map_or_else(
-        || outcome.message(),
-        |signed| outcome_message(&outcome, &signed.transaction.operations),
-    )
 }
 
 /// Reads what a transaction does from its block or, if it is in none, from the mempool.
@@ -388,42 +372,6 @@ async fn unknown(api: &Api, message: &str) -> ApiError {
         format!("{message}: this node's blocks begin at height {first}"),
         "check the id, or ask another node whose `earliest_block` in /v1/status is lower",
     )
-}
-
-pub(super) fn pending(id: TxId) -> TransactionAnswer {
-    TransactionAnswer {
-        id: Some(id),
-        status: TransactionStatusKind::Pending,
-        code: None,
-        message: "waiting for a block".into(),
-        help: None,
-        replaced_by: None,
-        height: None,
-        block_hash: None,
-        state_root: None,
-        index: None,
-        elapsed_ms: None,
-        content: None,
-    }
-}
-
-fn in_block(id: TxId, committed: &Inclusion) -> TransactionAnswer {
-    let why = codes::outcome(committed.outcome.code);
-    let status = match why {
-        None => TransactionStatusKind::Committed,
-        Some(_) => TransactionStatusKind::Failed,
-    };
-    TransactionAnswer {
-        status,
-        code: why.map(|(code, _)| code.into()),
-        message: committed.outcome.message(),
-        help: why.map(|(_, help)| help.into()),
-        height: Some(committed.height),
-        block_hash: Some(committed.block),
-        state_root: Some(committed.state_root),
-        index: Some(committed.index),
-        ..pending(id)
-    }
 }
 
 fn refused(id: Option<TxId>, refusal: &Refusal) -> TransactionAnswer {

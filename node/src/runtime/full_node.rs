@@ -24,7 +24,7 @@ use ledger::{
     hash_prefix::HashPrefix,
     keys::PublicKey,
     state::{
-        Preview, State, StateView,
+        FailedOperation, Preview, State, StateView,
         entries::{Account, Key},
     },
     transaction::{SignedTransaction, VerifiedTransaction, verify_batch},
@@ -286,6 +286,10 @@ impl Backend for FullNode {
             true => TransactionStatus::Pending,
             false => self.transactions.status(id),
         }
+    }
+
+    fn failed_operation(&self, position: Position) -> Option<FailedOperation> {
+        self.context.chain.failed_operation(position)
     }
 
     fn past(&self) -> Option<&Past> {

@@ -105,6 +105,7 @@ impl Node {
             history: recovered.history,
             state: recovered.folder.state.clone(),
             head: recovered.folder.head.clone(),
+            failed_operations: recovered.failed_operations,
             idle: Duration::from_millis(config.timing.idle_block_interval_ms),
         };
         let (transactions, accepted_writer) =

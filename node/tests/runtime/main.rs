@@ -9,6 +9,7 @@
 mod accepted;
 mod backfill;
 mod diverged;
+mod failed_batch;
 mod fetching;
 mod folder;
 #[path = "../../../p2p/tests/loopback/free_ports.rs"]

@@ -10,9 +10,11 @@
 
 mod attempt;
 mod block;
+mod failed_operation;
 mod preview;
 
 pub use block::InvalidBlock;
+pub use failed_operation::FailedOperation;
 pub use preview::{EntryChange, Preview};
 
 use super::{
@@ -75,6 +77,7 @@ pub struct Execution<'a> {
     requests_snapshot: bool,
     bytes: u64,
     outcomes: Vec<(TxId, Outcome)>,
+    failed_operations: Vec<(usize, FailedOperation)>,
 }
 
 /// Keys and encoded values by place. The value is `None` if the entry was removed.
@@ -87,6 +90,8 @@ pub struct ExecutedBlock {
     pub state: State,
     /// The outcome of each transaction, in order.
     pub outcomes: Vec<(TxId, Outcome)>,
+    /// For each failed transaction, in order: its index in the block, and where it failed.
+    pub failed_operations: Vec<(usize, FailedOperation)>,
 }
 
 impl ExecutedBlock {
@@ -117,6 +122,7 @@ impl<'a> Execution<'a> {
             requests_snapshot: false,
             bytes: 0,
             outcomes: Vec::new(),
+            failed_operations: Vec::new(),
         }
     }
 
@@ -172,10 +178,10 @@ impl<'a> Execution<'a> {
             requests_snapshot: false,
         };
         attempt.write(&sender, &account);
-        let result = transaction
-            .operations
-            .iter()
-            .try_for_each(|operation| attempt.operation(operation));
+        let mut operations = transaction.operations.iter().enumerate();
+        let result = operations.try_for_each(|(position, operation)| {
+            attempt.operation(operation).map_err(|why| (position, why))
+        });
         let outcome = match result {
             Ok(()) => {
                 let Attempt {
@@ -191,11 +197,14 @@ impl<'a> Execution<'a> {
                 }
                 Outcome::APPLIED
             }
-            Err(Abort::Failed(outcome)) => {
+            Err((position, Abort::Failed(outcome))) => {
+                let of = transaction.operations.len();
+                self.failed_operations
+                    .push((self.outcomes.len(), FailedOperation { position, of }));
                 self.write(&sender, &account);
                 outcome
             }
-            Err(Abort::Unreadable(entry)) => return Err(entry.into()),
+            Err((_, Abort::Unreadable(entry))) => return Err(entry.into()),
         };
         self.record(transaction, outcome);
         Ok(outcome)
@@ -252,6 +261,7 @@ impl<'a> Execution<'a> {
         ExecutedBlock {
             state,
             outcomes: self.outcomes,
+            failed_operations: self.failed_operations,
         }
     }
 

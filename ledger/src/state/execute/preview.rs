@@ -1,6 +1,6 @@
 //! What a transaction would do, without a block.
 
-use super::{Execution, Inadmissible};
+use super::{Execution, FailedOperation, Inadmissible};
 use crate::{
     codec,
     outcome::Outcome,
@@ -16,6 +16,7 @@ use crate::{
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Preview {
     pub outcome: Outcome,
+    pub failed_operation: Option<FailedOperation>,
     /// The entries that would change, sorted by place.
     pub changes: Vec<EntryChange>,
 }
@@ -38,7 +39,12 @@ impl State {
         let outcome = execution.apply(transaction)?;
         execution.write_settings();
         let changes = execution.changes();
-        Ok(Preview { outcome, changes })
+        let failed_operation = execution.failed_operations.pop().map(|(_, failed)| failed);
+        Ok(Preview {
+            outcome,
+            failed_operation,
+            changes,
+        })
     }
 }
 

@@ -5,6 +5,7 @@
 
 mod attestations;
 mod disputed;
+pub mod failed_operations;
 pub mod history;
 pub mod index;
 pub mod paged_reads;
@@ -20,6 +21,7 @@ use crate::{
     replica::{Alarm, Committed, Start},
 };
 use attestations::Attestations;
+use failed_operations::FailedOperations;
 use history::History;
 use index::{IndexedBlock, TransactionIndex};
 use ledger::{
@@ -28,7 +30,7 @@ use ledger::{
     genesis::Genesis,
     hash::{StateRoot, TxId, ValidatorSetHash},
     keys::PublicKey,
-    state::{State, StateView, entries::Key},
+    state::{FailedOperation, State, StateView, entries::Key},
     store::{BlockRecord, LogReader, StoreError},
     transaction::VerifiedTransaction,
     units::Height,
@@ -59,6 +61,7 @@ pub struct ChainView {
     history: Option<History>,
     validator_sets: ValidatorSetStore,
     recent: Mutex<RecentStates>,
+    failed_operations: Mutex<FailedOperations>,
     attestations: Mutex<Attestations>,
     state_dropper: StateDropper,
     /// The highest block that a peer has proven to be final.
@@ -77,6 +80,8 @@ pub struct ChainViewInit {
     /// `None` if this node has to get a state first.
     pub state: Option<State>,
     pub head: Option<CertifiedHeader>,
+    /// Those of the blocks that were replayed.
+    pub failed_operations: FailedOperations,
     pub idle: Duration,
 }
 
@@ -99,6 +104,7 @@ impl ChainView {
             history: init.history,
             validator_sets: ValidatorSetStore::new(validators_dir, validators),
             recent: Mutex::new(RecentStates::new(init.state, init.head)),
+            failed_operations: Mutex::new(init.failed_operations),
             attestations: Mutex::default(),
             state_dropper,
             highest_certified: AtomicU64::new(0),
@@ -124,6 +130,7 @@ impl ChainView {
             block, executed, ..
         } = &**committed;
         let indexed = IndexedBlock::new(block, &executed.state, &executed.outcomes);
+        lock(&self.failed_operations).record(executed);
         // Wait without the lock: checking votes needs it too.
         self.index.wait_for_room();
         let old = {
@@ -230,6 +237,11 @@ impl ChainView {
     /// The id of the committed transaction that begins with `prefix`.
     pub fn transaction_id(&self, prefix: &str) -> Result<TxId, ReadError> {
         self.index.transaction_id(prefix)
+    }
+
+    /// Where the transaction at this position failed, if it did and is remembered.
+    pub fn failed_operation(&self, position: Position) -> Option<FailedOperation> {
+        lock(&self.failed_operations).get(position)
     }
 
     /// The height from which on this node has all blocks and finds their transactions.

@@ -87,6 +87,7 @@ async fn node() -> Node {
         index: recovered.index,
         state: recovered.folder.state,
         head: recovered.folder.head,
+        failed_operations: recovered.failed_operations,
         idle: Duration::ZERO,
     };
     let chain = ChainView::new(&genesis, &dir.validators(), init).unwrap();

@@ -18,7 +18,7 @@ pub mod wal;
 
 use super::{
     NodeError,
-    chain_view::{history::History, index::TransactionIndex},
+    chain_view::{failed_operations::FailedOperations, history::History, index::TransactionIndex},
     replica_thread::journal::DiskJournal,
     upgrades,
 };
@@ -69,6 +69,8 @@ pub struct RecoveredNode {
     pub folder: FolderState,
     /// How many blocks were executed to get the state.
     pub replayed: u64,
+    /// Where the transactions of these blocks failed.
+    pub failed_operations: FailedOperations,
     pub snapshots: Store,
     /// The snapshot that the state was loaded from.
     pub last_snapshot: Option<LoadedSnapshot>,
@@ -114,6 +116,7 @@ pub fn recover(dir: NodeDir) -> Result<RecoveredNode, NodeError> {
         last_snapshot,
         state_loader,
         replayed,
+        failed_operations,
     } = rebuilt;
     let RecoveredWal {
         wal,
@@ -137,6 +140,7 @@ pub fn recover(dir: NodeDir) -> Result<RecoveredNode, NodeError> {
             fetched: false,
         },
         replayed,
+        failed_operations,
         snapshots,
         last_snapshot,
         state_loader,
@@ -214,6 +218,7 @@ struct Rebuilt {
     head: Option<CertifiedHeader>,
     /// How many blocks were executed.
     replayed: u64,
+    failed_operations: FailedOperations,
 }
 
 impl Rebuilt {
@@ -294,6 +299,7 @@ fn rebuild(log: &mut Log, snapshots: &Store, genesis: &Genesis) -> Result<Rebuil
                 height: record.height,
                 why,
             })?;
+        rebuilt.failed_operations.record(&executed);
         state = executed.state;
         rebuilt.head = Some(CertifiedHeader {
             header: block.header,
@@ -338,7 +344,7 @@ fn load_newest_snapshot(
                     last_snapshot: Some(LoadedSnapshot { manifest, tree }),
                     state_loader,
                     state: Some(state),
-                    replayed: 0,
+                    ..Rebuilt::default()
                 });
             }
             Err(error) => {
