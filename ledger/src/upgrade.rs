@@ -92,7 +92,7 @@ pub enum UpgradeError {
     Unsupported(#[from] UnsupportedProtocol),
     #[error("the approval is for protocol version {found}, and the chain already uses {in_force}")]
     NotNewer { found: u32, in_force: u32 },
-    #[error("{0} is not a validator")]
+    #[error("{} is not a validator", .0.to_bech32())]
     NotAValidator(Address),
     #[error("the approval was valid up to height {last_valid}, the next block is {height}")]
     Expired { last_valid: Height, height: Height },

@@ -49,7 +49,7 @@ const REQUEST_DELAY_MAX: u64 = 100;
 pub enum Inadmissible {
     #[error(transparent)]
     Limits(#[from] TransactionError),
-    #[error("the account {0} does not exist")]
+    #[error("the account {} does not exist", .0.to_bech32())]
     UnknownSender(Address),
     #[error("the nonce {found} was used already, the account's next is {expected}")]
     StaleNonce { found: Nonce, expected: Nonce },
