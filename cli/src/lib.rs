@@ -33,7 +33,7 @@ pub mod transaction_text;
 mod version;
 
 use args::Cli;
-use clap::{Parser, error::ErrorKind};
+use clap::{CommandFactory, Parser, error::ErrorKind};
 use failure::{Exit, Failure};
 use output::Output;
 use std::process::ExitCode;
@@ -53,7 +53,7 @@ pub fn main() -> ExitCode {
     };
     let result = signals
         .and_then(|()| context.check_dir())
-        .and_then(|()| commands::run(&context, cli.command));
+        .and_then(|()| commands::run(&context, cli.command, Cli::command));
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {

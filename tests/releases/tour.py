@@ -131,6 +131,8 @@ demo cloud --seconds 5
 init --dir solo --listen /ip4/127.0.0.1/tcp/0 --http 127.0.0.1:0
 genesis solo
 keys add alice --dir solo
+completions bash
+man pages
 """
 
 PATHS = """

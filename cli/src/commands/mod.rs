@@ -10,6 +10,7 @@ pub mod events;
 pub mod genesis;
 pub mod init;
 pub mod keys;
+pub mod manual;
 pub mod migrate;
 pub mod node;
 pub mod parameter;
@@ -33,6 +34,7 @@ use events::EventsArgs;
 use genesis::GenesisArgs;
 use init::InitArgs;
 use keys::KeysCommand;
+use manual::{CompletionsArgs, ManArgs};
 use migrate::MigrateArgs;
 use node::NodeArgs;
 use picture::PictureCommand;
@@ -207,6 +209,18 @@ Examples:
   tintype doctor                             # check the testnet
   tintype doctor --dir /var/lib/tintype      # check a node")]
     Doctor,
+    /// Print a script that completes commands and options in a shell
+    #[command(after_help = "\
+Examples:
+  tintype completions bash                   # in ~/.bashrc: source <(tintype completions bash)
+  tintype completions zsh                    # save it as _tintype in a folder of $fpath
+  tintype completions fish                   # save it as ~/.config/fish/completions/tintype.fish")]
+    Completions(CompletionsArgs),
+    /// Write a man page for each command
+    #[command(after_help = "\
+Example:
+  tintype man ~/.local/share/man/man1        # then: man tintype-tx-transfer")]
+    Man(ManArgs),
 }
 
 impl Command {
@@ -220,7 +234,8 @@ impl Command {
     }
 }
 
-pub fn run(context: &Context, command: Command) -> Result {
+/// Runs a command. `program` builds the definition of the whole command line.
+pub fn run(context: &Context, command: Command, program: fn() -> clap::Command) -> Result {
     match command {
         Command::Testnet(args) => testnet::run(context, args),
         Command::Tx(args) => tx::run(context, &args),
@@ -240,5 +255,7 @@ pub fn run(context: &Context, command: Command) -> Result {
         Command::Genesis(args) => genesis::run(context, &args),
         Command::Node(args) => node::run(context, &args),
         Command::Doctor => doctor::run(context),
+        Command::Completions(args) => manual::completions(context, &args, program()),
+        Command::Man(args) => manual::man(context, &args, program()),
     }
 }
