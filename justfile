@@ -28,6 +28,15 @@ lint:
 test *ARGS="--workspace":
     cargo test --release --locked {{ARGS}}
 
+# Write docs/commands.md again, and compare the references of settings and errors with the code.
+references:
+    TINTYPE_WRITE_DOCS=1 cargo test --release --locked --workspace --test tidy -- references error_codes
+
+# Run the commands of the README and of docs/tour.md, in bash and in zsh.
+tour:
+    cargo build --release --locked
+    TINTYPE="$PWD/target/release/tintype" .ci/tour
+
 # Run all tests several times while all cores are busy, to find tests that fail now and then.
 steady TIMES="3":
     #!/usr/bin/env bash
@@ -84,7 +93,7 @@ bench:
 peers:
     cargo run --release --locked --manifest-path tests/peers/Cargo.toml
 
-# Measure all figures in docs/benchmarks.md and draw its plots, in about 35 minutes.
+# Measure the generated part of docs/benchmarks.md and draw its plots, in about 35 minutes.
 figures:
     cargo run --release --locked --manifest-path tests/figures/Cargo.toml
 

@@ -1,4 +1,4 @@
-//! Measures all figures in `docs/benchmarks.md`, writes that file and draws its plots.
+//! Measures the figures of the generated part of `docs/benchmarks.md`, writes it and draws its plots.
 //!
 //! ```text
 //! just figures                       everything: about 35 minutes on two cores, 14 GB of memory, 5 GB of disk

@@ -1,10 +1,10 @@
-//! Writes `docs/benchmarks.md` and its plots from the results.
+//! Writes the generated part of `docs/benchmarks.md` and its plots from the results.
 
 use crate::{
     Figures, PARTS,
     plot::{Line, draw, short},
 };
-use anyhow::Result;
+use anyhow::{Context, Result};
 use serde_json::Value;
 use std::{fmt::Write as _, fs, path::Path};
 
@@ -12,7 +12,12 @@ use std::{fmt::Write as _, fs, path::Path};
 pub fn write(root: &Path, figures: &Figures) -> Result<()> {
     let plots = root.join("docs/plots");
     fs::create_dir_all(&plots)?;
-    let mut page = String::from(HEAD);
+    let path = root.join("docs/benchmarks.md");
+    let old = fs::read_to_string(&path)?;
+    let (by_hand, _) = old
+        .split_once(MARKER)
+        .with_context(|| format!("{} lacks the line {MARKER}", path.display()))?;
+    let mut page = format!("{by_hand}{MARKER}\n");
     writeln!(
         page,
         "Measured on: {}; {}.
@@ -26,18 +31,12 @@ pub fn write(root: &Path, figures: &Figures) -> Result<()> {
     index(&mut page, figures)?;
     system(&mut page, figures, &plots)?;
     flame(&mut page, figures)?;
-    fs::write(root.join("docs/benchmarks.md"), page)?;
+    fs::write(path, page)?;
     Ok(())
 }
 
-const HEAD: &str = "\
-# Benchmarks
-
-`just figures` (`cargo run --release --manifest-path tests/figures/Cargo.toml`) measures all figures and writes this page with its plots. Do not
-edit it by hand. Entries are records with a 32-byte key and a 48-byte value. Machines differ and may be busy, so each figure has a competitor or
-a limit of the hardware beside it, measured in the same run.
-
-";
+/// The line of the page after which everything is generated.
+const MARKER: &str = "<!-- `just figures` writes everything below this line. -->\n";
 
 fn number(figure: &Value, name: &str) -> f64 {
     figure[name].as_f64().unwrap_or(0.0)
@@ -324,7 +323,7 @@ the first answer, and its memory is measured after that.
 
 /// The throughput of four validators.
 fn load(page: &mut String, figures: &Figures) -> Result<()> {
-    page.push_str("Four validators and their client under load, on the same two cores. `tintype bench --seconds 20` ran four times with each setting, alternating, on one chain; these are the medians:\n\n");
+    page.push_str("Four validators and their client under load, on the same two cores. `tintype bench --seconds 20` ran four times with each setting, alternating, on one chain; these are the medians. The difference is within the noise ([what features cost](#what-features-cost)):\n\n");
     page.push_str("| entries | snapshot every | transfers/s | lost | share of what signature checks allow |\n|---|---|---|---|---|\n");
     for f in figures.of("system", "load") {
         let interval = interval(f);

@@ -1,4 +1,4 @@
-//! The commands of the README, with `--json`. Each does what the README says, and its output has all documented fields.
+//! The commands of the tour, with `--json`. Each does what the tour says, and its output has all documented fields.
 
 use crate::{
     by_hand::StandaloneNode,

@@ -5,8 +5,10 @@
 
 mod crates;
 mod documents;
+mod error_codes;
 mod files;
 mod imports;
 mod modules;
+mod references;
 mod style;
 mod text;
