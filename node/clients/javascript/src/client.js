@@ -2,11 +2,16 @@
 
 import { invalid, TintypeError } from './error.js';
 import { follow } from './events.js';
+import { Freshness } from './freshness.js';
 import { hasCryptography } from './hash.js';
 import { toHex } from './hex.js';
-import { escape, parseJson, query, request } from './http.js';
+import { parseJson, query, request } from './http.js';
+import { asRequest, checkOptions, nodeUrl, unicode } from './input.js';
 import { headerHash, LightClient, trustBlock, trustGenesis } from './light.js';
-import { Sender } from './sender.js';
+import { addressOrPrefix, digitsOf, historyOf, pathOf } from './paths.js';
+import { entryByPlace, recordsByPlace } from './places.js';
+import { contradicts } from './position.js';
+import { checkKey, Sender } from './sender.js';
 import { provenEntry, provenPage } from './state.js';
 import { asExecuted, concerns, isInBlock, readContent, verifyTransactions } from './transaction.js';
 
@@ -26,15 +31,22 @@ import { asExecuted, concerns, isInBlock, readContent, verifyTransactions } from
  *   outcomes: string[], transactions_detail?: TransactionDetail[], protocol_version: number, verified: boolean }} Block
  */
 /**
- * `code`, `message` and `help` say why it failed.
+ * `code`, `message` and `help` say why it failed, and `failed_operation` where, counted from 0.
  * @typedef {Partial<Content> & { id: string, status: 'committed' | 'failed' | 'pending' | 'unknown', code: string | null, message: string,
- *   help?: string, height: number | null, index: number | null, verified: boolean }} TransactionStatus
+ *   help?: string, failed_operation?: number | null, height: number | null, index: number | null,
+ *   verified: boolean }} TransactionStatus
  */
-/** @typedef {{ height?: number }} AtHeight */
+/**
+ * @typedef {{ minHeight?: number }} Fresh `minHeight` refuses answers from a state before this
+ *   height
+ */
+/** @typedef {{ height?: number, minHeight?: number }} AtHeight */
 /** @typedef {AtHeight & { after?: string | null, limit?: number }} PageOptions `after` is `next_after` of the page before */
 
 /** Blocks that stay in memory, because somebody may ask for more of their transactions. */
 const BLOCKS_MAX = 4;
+/** The paths that answer from the newest state, unless they name a height. */
+const STATE_PATH = /^\/v1\/(accounts|spaces|validators|parameters)\b(?!.*[?&]height=)/;
 
 /** Reads one chain. If a node does not answer, or answers wrongly, the next one is asked. */
 export class Client {
@@ -43,17 +55,24 @@ export class Client {
   #light;
   /** @type {Map<string, Sender>} */
   #senders = new Map();
-  /** The last blocks that were read for their transactions. @type {Map<number, Promise<Block>>} */
+  /** The last blocks that were read for their transactions. @type {Map<string, Promise<Block>>} */
   #blocks = new Map();
+  #minHeight;
+  #freshness = new Freshness(this, (node, head, written) => this.#hasGoneBack(node, head, written));
 
   /**
-   * @param {string | string[]} [nodes] URLs of nodes. By default the one that the page comes from
-   * @param {{ trust?: string }} [options] `trust` is the text of the genesis file, or a block as `HEIGHT:HASH`. Answers are verified from
+   * @param {string | URL | (string | URL)[]} [nodes] URLs of nodes. By default the one that the
+   *   page comes from
+   * @param {Fresh & { trust?: string }} [options] `trust` is the text of the genesis file, or a
+   *   block as `HEIGHT:HASH`. Answers are verified from
    *   there on. Without it, nothing is verified
    */
-  constructor(nodes = '', { trust } = {}) {
-    this.nodes = [nodes].flat().map((url) => url.replace(/\/+$/, ''));
-    this.#trust = trust?.trim();
+  constructor(nodes = '', options = {}) {
+    checkOptions(options, ['trust', 'minHeight']);
+    const { trust, minHeight } = options;
+    this.nodes = asRequest(() => [nodes].flat().map(nodeUrl));
+    this.#trust = trust == null ? undefined : asRequest(() => unicode('trust', trust).trim());
+    this.#minHeight = Number(minHeight ?? 0);
   }
 
   /**
@@ -76,14 +95,51 @@ export class Client {
         this.nodes = [...this.nodes.filter((other) => other !== node), node];
       }
     }
-    const failure = failures.find(({ code }) => code !== 'unreachable') ?? failures[0];
+    const failure =
+      failures.find(({ code }) => code !== 'unreachable' && code !== 'behind') ??
+      failures.find(({ code }) => code === 'behind') ??
+      failures[0] ??
+      new TintypeError('unreachable', 'the client has no node', 'give it the URL of a node');
     failure.details.codes = failures.map(({ code }) => code);
     throw failure;
   }
 
+  /**
+   * Like `ask`, but takes no answer from before `minHeight` or this client's last write.
+   * @type {<T>(options: AtHeight, attempt: (node: string) => Promise<T>, heightOf?: (answer: any)
+   *   => number | null) => Promise<T>}
+   */
+  #askFresh({ height, minHeight }, attempt, heightOf = (/** @type {any} */ answer) => answer.to_height ?? answer.height) {
+    if (height != null && Number(height) < Number(minHeight ?? 0)) throw new TintypeError('bad_request', 'height is below minHeight', 'give only one of them');
+    const least = Math.max(Number(minHeight ?? 0), this.#minHeight);
+    return this.#freshness.ask({ minHeight: least, heightOf: height == null ? heightOf : () => Infinity }, attempt);
+  }
+
+  /**
+   * Later reads answer from this block or a newer one. Senders call this.
+   * @type {(block: import('./position.js').Position) => void}
+   */
+  noteWrite(block) {
+    this.#freshness.wrote(block);
+  }
+
+  /**
+   * Checks a node's claim that the chain went back, as far as this client verifies anything.
+   * @type {(node: string, head: import('./position.js').Position, written:
+   *   import('./position.js').Position) => Promise<boolean>}
+   */
+  async #hasGoneBack(node, { height }, written) {
+    if (!this.#canVerify()) return true;
+    // The newest verified header may be one of the lost blocks.
+    this.#light = undefined;
+    const header = await this.#verifyHeader(node, await request(node, `/v1/light/${height}`), { height });
+    return header !== null && contradicts(written, { ...header, hash: await headerHash(header) });
+  }
+
   /** Requests a path of the API. Nothing is verified. @type {(path: string) => Promise<any>} */
   get(path) {
-    return this.ask((node) => request(node, path));
+    const attempt = (/** @type {string} */ node) => request(node, path);
+    return STATE_PATH.test(path) ? this.#askFresh({}, attempt) : this.ask(attempt);
   }
 
   /**
@@ -92,8 +148,13 @@ export class Client {
    * @param {AtHeight} [at]
    * @returns {Promise<Account & Source & { next_nonce: number }>}
    */
-  account(address, at = {}) {
-    return this.#entry(`/v1/accounts/${escape(address)}`, { kind: 'account', address }, at);
+  async account(address, at = {}) {
+    const digits = asRequest(() => addressOrPrefix(address));
+    return this.#entry(`/v1/accounts/${digits}`, { kind: 'account', address: digits }, at).catch((error) => {
+      // The node repeats a prefix, and a long one may be a damaged secret.
+      if (digits.length < 64) error.message = error.message.replaceAll(digits, `${digits.slice(0, 8)}...`);
+      throw error;
+    });
   }
 
   /**
@@ -102,8 +163,8 @@ export class Client {
    * @param {AtHeight} [at]
    * @returns {Promise<Space & Source>}
    */
-  space(name, at = {}) {
-    return this.#entry(`/v1/spaces/${escape(name)}`, { kind: 'space', space: name }, at);
+  async space(name, at = {}) {
+    return this.#entry(pathOf(name), { kind: 'space', space: name }, at);
   }
 
   /**
@@ -112,8 +173,9 @@ export class Client {
    * @param {AtHeight} [at]
    * @returns {Promise<SpaceRecord & Source>}
    */
-  record(space, key, at = {}) {
-    return this.#entry(`/v1/spaces/${escape(space)}/records/${escape(key)}`, { kind: 'record', space, key_hex: toHex(key) }, at);
+  async record(space, key, at = {}) {
+    const key_hex = asRequest(() => toHex(key, 'the key'));
+    return this.#entry(pathOf(space, key), { kind: 'record', space, key_hex }, at);
   }
 
   /**
@@ -142,19 +204,23 @@ export class Client {
    * @param {PageOptions} [page]
    * @returns {Promise<Source & { records: SpaceRecord[], next_after: string | null }>}
    */
-  records(space, page = {}) {
-    return this.#page(`/v1/spaces/${escape(space)}/records`, 'records', space, page);
+  async records(space, page = {}) {
+    const path = pathOf(space);
+    return this.#page(path && `${path}/records`, 'records', space, page);
   }
 
   /**
    * A block by its height or hash.
    * @param {number | string} [name]
-   * @param {{ details?: boolean }} [options]
+   * @param {Fresh & { details?: boolean }} [options]
    * @returns {Promise<Block>}
    */
-  block(name = 'latest', { details } = {}) {
-    return this.ask(async (node) => {
-      const answer = await request(node, `/v1/blocks/${escape(`${name}`)}${query({ details })}`);
+  async block(name = 'latest', options = {}) {
+    checkOptions(options, ['details', 'minHeight']);
+    const { details, minHeight } = options;
+    name = digitsOf('a block', `${name}`, /^(latest|\d{1,20}|[0-9a-f]{8,64})$/);
+    const read = async (/** @type {string} */ node) => {
+      const answer = await request(node, `/v1/blocks/${name}${query({ details })}`);
       const header = await this.#verifyHeader(node, answer, { past: name !== 'latest' });
       answer.transactions_detail &&= await Promise.all(answer.transactions_detail.map(readContent));
       if (!header) return { ...withoutProof(answer), protocol_version: answer.header?.protocol_version, verified: false };
@@ -168,33 +234,40 @@ export class Client {
         throw invalid('a transaction does not match its block');
       block.transactions_detail &&= found.map((one) => asExecuted(one, block));
       return block;
-    });
+    };
+    return this.#askFresh({ minHeight }, read, ({ height }) => (name === 'latest' ? height : Infinity));
   }
 
-  /** @type {(id: string) => Promise<TransactionStatus>} */
-  transaction(id) {
-    return this.ask(async (node) => {
-      const answer = await readContent(await request(node, `/v1/transactions/${escape(id)}`));
+  /** @type {(id: string, options?: Fresh) => Promise<TransactionStatus>} */
+  async transaction(id, options = {}) {
+    checkOptions(options, ['minHeight']);
+    id = digitsOf('the id of a transaction', id, /^[0-9a-f]{8,64}$/);
+    const read = async (/** @type {string} */ node) => {
+      const answer = await readContent(await request(node, `/v1/transactions/${id}`));
       if (!answer.height || !this.#canVerify()) return { ...answer, verified: false };
-      const block = await this.#blockAt(answer.height);
+      const block = await this.#blockAt(answer.height, answer.block_hash);
       const { height, hash, time, transactions, outcomes } = block;
       const index = transactions.indexOf(answer.id);
       if (index < 0 || !answer.id.startsWith(id)) throw invalid('the transaction is not in this block');
       const code = outcomes[index] === 'applied' ? null : outcomes[index];
       return { ...asExecuted(answer, block), status: code ? 'failed' : 'committed', code, height, block_hash: hash, time, index, verified: true };
-    });
+    };
+    return this.#askFresh({ minHeight: options.minHeight }, read, ({ height }) => (height ? Infinity : null));
   }
 
   /**
    * A block at a height. Who asks for several transactions of one block verifies it once.
-   * @type {(height: number) => Promise<Block>}
+   * `mark` is its hash or time, because a chain that went back has other blocks at the same
+   * heights.
+   * @type {(height: number, mark: string | number) => Promise<Block>}
    */
-  #blockAt(height) {
-    const known = this.#blocks.get(height);
+  #blockAt(height, mark) {
+    const name = `${height} ${mark}`;
+    const known = this.#blocks.get(name);
     if (known) return known;
     const block = this.block(height);
-    this.#blocks.set(height, block);
-    block.catch(() => this.#blocks.delete(height));
+    this.#blocks.set(name, block);
+    block.catch(() => this.#blocks.delete(name));
     if (this.#blocks.size > BLOCKS_MAX) this.#blocks.delete([...this.#blocks.keys()][0]);
     return block;
   }
@@ -203,24 +276,26 @@ export class Client {
    * The transactions of an account, a space or a record, newest first. `before` is `next` of the page before. Each one is verified with its
    * block, unless `verify` is false. That none is missing is the word of the node. `past` adds the chains that this one continues.
    * @param {{ account: string } | { space: string, key?: string | Uint8Array }} of
-   * @param {{ before?: string | null, limit?: number, verify?: boolean, past?: boolean }} [page]
+   * @param {Fresh & { before?: string | null, limit?: number, verify?: boolean, past?: boolean }}
+   *   [page]
    * @returns {Promise<{ transactions: (TransactionDetail & { verified: boolean })[], next: string | null, from_height: number,
    *   to_height: number }>}
    */
-  async history(of, { verify = true, past, ...page } = {}) {
-    const records = 'space' in of && of.key !== undefined ? `/records/${escape(of.key)}` : '';
-    const path = 'space' in of ? `/v1/spaces/${escape(of.space)}${records}` : `/v1/accounts/${escape(of.account)}`;
+  async history(of, page = {}) {
+    checkOptions(page, ['before', 'limit', 'verify', 'past', 'minHeight']);
+    const { verify = true, before, limit, past, minHeight } = page;
+    const { subject, read } = historyOf(of);
     // What is before the trusted block cannot be verified.
     const start = verify && this.#canVerify() ? (await this.#startLight()).start.header.height : Infinity;
-    return this.ask(async (node) => {
-      const answer = await request(node, `${path}/transactions${query({ ...page, past: past || null })}`);
+    return this.#askFresh({ minHeight }, async (node) => {
+      const answer = await read(node, { before, limit, past: past || null });
       const transactions = [];
       for (let one of await Promise.all(answer.transactions.map(readContent))) {
         const verified = !start || one.height >= start;
         if (verified) {
-          const block = await this.#blockAt(one.height);
+          const block = await this.#blockAt(one.height, one.time);
           one = asExecuted(one, block);
-          if (!isInBlock(one, block) || !concerns(one, of)) throw invalid('a transaction does not match its block');
+          if (!isInBlock(one, block) || !concerns(one, subject)) throw invalid('a transaction does not match its block');
         }
         transactions.push({ ...one, verified });
       }
@@ -238,6 +313,7 @@ export class Client {
 
   /** The sender of an account, always the same one. @type {(key: import('./keys.js').Key) => Sender} */
   sender(key) {
+    checkKey(key);
     const sender = this.#senders.get(key.address) ?? new Sender(this, key);
     this.#senders.set(key.address, sender);
     return sender;
@@ -255,8 +331,8 @@ export class Client {
   /** @type {() => Promise<LightClient>} */
   #startLight() {
     const start = async (trust = '') => {
-      const [, height, hash] = /^(\d+):([0-9a-f]{64})$/.exec(trust) ?? [];
-      if (!hash) return trustGenesis(parseJson(trust));
+      const [, height, hash] = /^(\d+):(?:0x)?([0-9a-f]{64})$/.exec(trust.toLowerCase()) ?? [];
+      if (!hash) return trustGenesis(genesisIn(trust));
       return this.ask(async (node) => trustBlock(hash, await request(node, `/v1/light/${height}`)));
     };
     this.#light ??= start(this.#trust).then((trusted) => new LightClient(trusted));
@@ -274,13 +350,19 @@ export class Client {
     if (!header || !certificate) throw new TintypeError('unverified', 'the answer has no certificate', 'ask for another height');
     const light = await this.#startLight();
     const verified = await light[past ? 'verifyWithPast' : 'verify'](header, certificate, (needed) => request(node, `/v1/light/${needed}`));
-    if (height !== undefined && height !== verified.height) throw invalid('it is for another height than requested');
+    if (height != null && Number(height) !== verified.height) throw invalid('it is for another height than requested');
     return verified;
   }
 
-  /** @type {(path: string, name: import('./state.js').Name, at: AtHeight) => Promise<any>} */
-  #entry(path, name, { height }) {
-    return this.ask(async (node) => {
+  /**
+   * `path` is null if no URL can name the entry.
+   * @type {(path: string | null, name: import('./state.js').Name, at: AtHeight) => Promise<any>}
+   */
+  #entry(path, name, at) {
+    checkOptions(at, ['height', 'minHeight']);
+    const { height } = at;
+    return this.#askFresh(at, async (node) => {
+      if (!path) return entryByPlace(node, await this.#stateAt(node, height), name);
       /** @type {any} */
       let missing;
       const answer = await request(node, path + query({ height, proof: true })).catch((error) => {
@@ -289,26 +371,57 @@ export class Client {
       });
       if (!answer) throw missing;
       const header = await this.#verifyHeader(node, answer, { height });
-      const entry = header && (await provenEntry(header.state_root, name, answer.proof));
+      // Only the node knows the rest of a prefix.
+      const isPrefix = name.kind === 'account' && name.address.length < 64;
+      if (isPrefix && missing) throw missing;
+      const full = isPrefix && answer.address?.startsWith(name.address) ? { ...name, address: answer.address } : name;
+      const entry = header && (await provenEntry(header.state_root, full, answer.proof));
       // The proof decides whether there is an entry, and not the node.
       if (!entry && (header || missing)) {
         const { code = 'not_found', message = 'there is no such entry', help } = missing ?? {};
-        throw new TintypeError(code, message, help, { verified: header !== null });
+        throw new TintypeError(code, message, help, { verified: header !== null, height: (header ?? answer).height });
       }
       return { ...withoutProof(answer), ...entry, ...source(header) };
     });
   }
 
-  /** @type {(path: string, list: 'accounts' | 'spaces' | 'records', space: string, page: PageOptions) => Promise<any>} */
-  #page(path, list, space, page) {
-    return this.ask(async (node) => {
-      const answer = await request(node, path + query({ ...page, proof: true }));
+  /**
+   * The state of a height, or the newest one.
+   * @type {(node: string, height?: number) => Promise<Source>}
+   */
+  async #stateAt(node, height) {
+    const answer = await request(node, `/v1/light/${height ?? 'latest'}`);
+    const header = await this.#verifyHeader(node, answer, { height });
+    return { height: answer.header.height, state_root: answer.header.state_root, verified: false, ...source(header) };
+  }
+
+  /**
+   * @type {(path: string | null, list: 'accounts' | 'spaces' | 'records', space: string, page:
+   *   PageOptions) => Promise<any>}
+   */
+  async #page(path, list, space, page) {
+    checkOptions(page, ['height', 'minHeight', 'after', 'limit']);
+    const { height, after, limit } = page;
+    return this.#askFresh(page, async (node) => {
+      if (!path) return recordsByPlace(node, await this.#stateAt(node, height), space, page);
+      const answer = await request(node, path + query({ height, after, limit, proof: true }));
       const header = await this.#verifyHeader(node, answer, { height: page.height });
       if (!header) return { ...withoutProof(answer), verified: false };
       const { entries, next_after } = await provenPage(header.state_root, list, space, page.after, answer.proof);
       return { [list]: entries.map((entry, index) => ({ ...answer[list][index], ...entry })), next_after, ...source(header) };
     });
   }
+}
+
+/** @type {(text: string) => any} */
+function genesisIn(text) {
+  try {
+    const genesis = parseJson(text);
+    if (genesis.protocol_version) return genesis;
+  } catch {
+    // The parser's error quotes the text, which may be a key file.
+  }
+  throw new TintypeError('bad_request', 'trust is neither a genesis nor HEIGHT:HASH', 'give the text of genesis.json, not its path');
 }
 
 /** @type {(answer: any) => any} */

@@ -45,6 +45,10 @@ export const u16 = integer(2, Number);
 export const u32 = integer(4, Number);
 /** Heights, nonces, times and counts, which stay far below 2^53. */
 export const u64 = integer(8, Number);
+/** The number if it is exact, and otherwise the bigint. @type {(digits: string) => number} */
+export const exact = (digits) => (Number.isSafeInteger(Number(digits)) ? Number(digits) : /** @type {any} */ (BigInt(digits)));
+/** Numbers that people choose. They are nearly always small, but may need all 64 bits. */
+export const chosen = integer(8, exact);
 /** Amounts, which may need all 64 bits. */
 export const amount = integer(8, BigInt);
 

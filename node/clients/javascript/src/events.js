@@ -1,11 +1,16 @@
 // Follows the events of the chain. When a node fails, the next one continues after the last block that arrived.
 
 import { escape, open, parseJson, query } from './http.js';
+import { readIdentity } from './identity.js';
+import { asRequest, checkOptions, malformed, unicode } from './input.js';
+import { headAfter, headOf, positionAt } from './position.js';
 import { readContent } from './transaction.js';
 
 /**
  * @typedef {object} EventOptions
  * @property {number} [from] the height of the first block. By default the one after the newest block
+ * @property {Position} [after] the last block of an earlier stream. This one
+ *   continues after it, and fails if the chain does not have it any more
  * @property {string} [account] only blocks with transactions that concern this account
  * @property {string} [space] only blocks with changes in this space
  * @property {string | Uint8Array} [key] with `space`: only records whose keys begin with this
@@ -23,6 +28,8 @@ import { readContent } from './transaction.js';
  * @typedef {{ event: 'snapshot' | 'sync' | 'alarm' | 'lagged', [field: string]: any }} NodeEvent
  */
 
+/** @typedef {import('./position.js').Position} Position */
+
 const ANSWER_MAX_MS = 5_000;
 /** Nodes send at least a comment every 15 seconds. */
 const SILENCE_MAX_MS = 20_000;
@@ -32,33 +39,56 @@ const PRUNED_MAX = 60;
 
 /**
  * Each block comes once, in order, and none is left out. The stream ends with `signal`, or with an error if no node has the blocks any
- * more.
+ * more, or if the chain went back.
  * @param {import('./client.js').Client} client
  * @param {EventOptions} [options]
  * @returns {AsyncGenerator<BlockEvent | NodeEvent, void>}
  */
-export async function* follow(client, { signal, from, key, ...filter } = {}) {
-  const prefix = key === undefined ? '' : `&key=${escape(key)}`;
-  let next = from ?? (await client.get('/v1/status')).height + 1;
+export async function* follow(client, options = {}) {
+  checkOptions(options, ['from', 'after', 'account', 'space', 'key', 'details', 'signal']);
+  const { signal, from, after } = options;
+  const filter = asRequest(() => filterOf(options));
+  /**
+   * The newest block that is known. It is never before the last one that was passed.
+   * @type {Position | undefined}
+   */
+  let seen = after;
+  if (from == null) seen ??= await client.ask((node) => headOf(node));
+  let next = Number(from ?? (seen?.height ?? 0) + 1);
   let pruned = 0;
   while (!signal?.aborted) {
     const before = next;
+    let wentBack;
     try {
-      const path = `/v1/events${query({ from: next, ...filter })}${prefix}`;
-      for await (const event of await client.ask((node) => connect(node, path, signal))) {
+      const path = `/v1/events?from=${next}${filter}`;
+      const { node, head, events } = await client.ask((node) =>
+        resume(node, path, seen, signal).catch((error) => {
+          if (error.code === 'chain_went_back') wentBack = error;
+          throw error;
+        }),
+      );
+      // Only this node has left the chain.
+      wentBack = undefined;
+      seen = head;
+      for await (const event of events) {
         pruned = 0;
         if (event.event === 'nothing') {
+          // Without the hash, blocks that replace the skipped ones would be missed.
+          if (event.height > head.height) seen = await inTime(signal, (ended) => positionAt(node, event.height, ended));
           next = event.height + 1;
           continue;
         }
         if (event.event === 'block') {
-          if (event.height < next) continue;
-          next = event.height + 1;
+          const { height, hash, time } = event;
+          if (height < next) continue;
+          if (height > head.height) seen = { chain: head.chain, height, hash, time };
+          next = height + 1;
           event.details &&= await Promise.all(event.details.map(readContent));
         }
         yield event;
       }
     } catch (/** @type {any} */ error) {
+      if (wentBack) throw wentBack;
       if (error.code === 'bad_request') throw error;
       // A node with another error may still have the blocks.
       if (error.code === 'pruned' && (new Set(error.details.codes).size === 1 || ++pruned >= PRUNED_MAX)) throw error;
@@ -67,22 +97,58 @@ export async function* follow(client, { signal, from, key, ...filter } = {}) {
   }
 }
 
+/** The part of the query that selects transactions. @type {(options: EventOptions) => string} */
+function filterOf({ account, space, key, details, after }) {
+  if (after != null && !(Number.isInteger(after.height) && Number.isInteger(after.time) && typeof after.hash === 'string')) {
+    throw malformed('after is not a block', 'give a block event, or its height, hash and time');
+  }
+  const filter = {
+    account: account == null ? null : readIdentity('tt', account, 'account'),
+    space: space == null ? null : unicode('space', space),
+    details,
+  };
+  return query(filter).replace('?', '&') + (key === undefined ? '' : `&key=${escape(key)}`);
+}
+
+/**
+ * Runs requests that end with `signal`, or if they take too long.
+ * @type {<T>(signal: AbortSignal | undefined, step: (ended: AbortSignal) => Promise<T>) =>
+ *   Promise<T>}
+ */
+function inTime(signal, step) {
+  const limit = new AbortController();
+  const timer = setTimeout(() => limit.abort(), ANSWER_MAX_MS);
+  return step(AbortSignal.any(signal ? [signal, limit.signal] : [limit.signal])).finally(() => clearTimeout(timer));
+}
+
+/**
+ * Opens the stream of a node whose chain has the block `seen`.
+ * @param {string} node
+ * @param {string} path
+ * @param {Position | undefined} seen
+ * @param {AbortSignal} [signal]
+ */
+async function resume(node, path, seen, signal) {
+  const head = await inTime(signal, (ended) => headAfter(node, seen, ended));
+  return { node, head, events: await connect(node, path, signal) };
+}
+
 /** Opens the stream of a node. @type {(node: string, path: string, signal?: AbortSignal) => Promise<AsyncGenerator<any, void>>} */
 async function connect(node, path, signal) {
   const connection = new AbortController();
   /** Waits for the node, but not for ever. @type {<T>(step: Promise<T>, limit_ms: number) => Promise<T>} */
-  const inTime = (step, limit_ms) => {
+  const within = (step, limit_ms) => {
     const timer = setTimeout(() => connection.abort(), limit_ms);
     return step.finally(() => clearTimeout(timer));
   };
   const ended = AbortSignal.any(signal ? [signal, connection.signal] : [connection.signal]);
-  const { body } = await inTime(open(node, path, { signal: ended }), ANSWER_MAX_MS);
+  const { body } = await within(open(node, path, { signal: ended }), ANSWER_MAX_MS);
   const reader = /** @type {ReadableStream<any>} */ (body).pipeThrough(new TextDecoderStream()).getReader();
   return (async function* () {
     try {
       let text = '';
       for (;;) {
-        const { done, value } = await inTime(reader.read(), SILENCE_MAX_MS);
+        const { done, value } = await within(reader.read(), SILENCE_MAX_MS);
         if (done) return;
         const events = (text + value).split('\n\n');
         text = events.pop() ?? '';

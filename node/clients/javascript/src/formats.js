@@ -1,10 +1,11 @@
 // The encodings of the chain's objects (docs/formats.md). The objects have the same fields as in the JSON of the nodes.
 
-import { amount, bool, bytes, fixed, hash, list, oneOf, option, struct, text, u32, u64 } from './codec.js';
+import { amount, bool, bytes, chosen, fixed, hash, list, oneOf, option, struct, text, u32, u64 } from './codec.js';
 import { toHex, toText } from './hex.js';
 
 /** @template C @typedef {import('./codec.js').Value<C>} Value */
 
+/** @typedef {import('./input.js').Whole} Whole */
 /** @typedef {string | Uint8Array} Bytes text, or any other bytes */
 /**
  * What a transaction does. Keys and values are text or bytes, or else hex. `if_version` is the version that the record must have; 0 means
@@ -19,22 +20,30 @@ import { toHex, toText } from './hex.js';
  *   | { kind: 'take_snapshot' }
  *   | { kind: 'act_as', account: string }} Operation
  */
+/**
+ * What `send` takes: an operation whose numbers may also be bigints or texts of digits.
+ * @typedef {Operation | { kind: 'transfer', to: string, amount: Whole }
+ *   | { kind: 'approve_validator', public_key: string, power: Whole }
+ *   | (Omit<Extract<Operation, { kind: 'put' }>, 'if_version'> & { if_version: Whole })
+ *   | (Omit<Extract<Operation, { kind: 'delete' }>, 'if_version'> & { if_version: Whole })}
+ *   GivenOperation
+ */
 
 /** The protocol of the blocks before a migration. It differs only in having no `entry_deposit`. */
 export const MIGRATED_PROTOCOL = 2;
 
 /** @type {typeof u64} */
-const entryDeposit = { ...u64, read: (input) => (input.protocol === MIGRATED_PROTOCOL ? 0 : u64.read(input)) };
+const entryDeposit = { ...u64, read: (input) => (input.protocol === MIGRATED_PROTOCOL ? 0 : chosen.read(input)) };
 
 export const parameters = struct({
-  block_bytes_max: u64,
-  transaction_bytes_max: u64,
+  block_bytes_max: chosen,
+  transaction_bytes_max: chosen,
   operations_max: u32,
   key_bytes_max: u32,
   value_bytes_max: u32,
-  entries_per_account_max: u64,
-  chunk_bytes_max: u64,
-  snapshot_interval: u64,
+  entries_per_account_max: chosen,
+  chunk_bytes_max: chosen,
+  snapshot_interval: chosen,
   entry_deposit: entryDeposit,
 });
 
@@ -65,7 +74,7 @@ export const certificate = struct({
 
 export const lightBlock = struct({ header, certificate, validators });
 
-const proposal = oneOf({ validator: struct({ public_key: hash, power: u64 }), parameters: struct({ parameters }) });
+const proposal = oneOf({ validator: struct({ public_key: hash, power: chosen }), parameters: struct({ parameters }) });
 
 export const report = struct({
   height: u64,
@@ -80,23 +89,18 @@ const encodedOperation = oneOf({
   transfer: struct({ to: hash, amount }),
   create_space: struct({ space: text, writers: list(hash) }),
   set_writers: struct({ space: text, writers: list(hash) }),
-  put: struct({ space: text, key_hex: bytes, value_hex: bytes, if_version: option(u64) }),
-  delete: struct({ space: text, key_hex: bytes, if_version: option(u64) }),
+  put: struct({ space: text, key_hex: bytes, value_hex: bytes, if_version: option(chosen) }),
+  delete: struct({ space: text, key_hex: bytes, if_version: option(chosen) }),
   approve: struct({ proposal }),
   report_waiting: report,
   take_snapshot: struct({}),
   act_as: struct({ account: hash }),
 });
 
-const RECORD_FIELDS = new Set(['kind', 'space', 'key', 'key_hex', 'value', 'value_hex', 'if_version']);
-
 /** Reads operations as the nodes show them. @type {import('./codec.js').Codec<Operation>} */
 export const operation = {
   write(/** @type {any} */ value) {
     const { kind, key = '', key_hex = toHex(key), value: content, value_hex = toHex(content ?? '') } = value;
-    // A misspelled `if_version` must not be ignored.
-    const unknown = Object.keys(value).find((name) => /^(put|delete)$/.test(kind) && !RECORD_FIELDS.has(name));
-    if (unknown) throw new TypeError(`there is no field ${unknown}`);
     const [, approved] = /^approve_(.*)/.exec(kind) ?? [];
     return encodedOperation.write(
       approved ? { kind: 'approve', proposal: { ...value, kind: approved } } : { ...value, key_hex, value_hex },
@@ -133,6 +137,6 @@ export const stateKey = oneOf({
   record: struct({ space: text, key_hex: bytes }),
 });
 
-export const account = struct({ balance: amount, nonce: u64, entries: u64, deposit: u64 });
-export const space = struct({ owner: hash, writers: list(hash), changes: u64, deposit: u64 });
-export const record = struct({ value_hex: bytes, version: u64, writer: hash, written_at: u64, deposit: u64 });
+export const account = struct({ balance: amount, nonce: u64, entries: u64, deposit: chosen });
+export const space = struct({ owner: hash, writers: list(hash), changes: u64, deposit: chosen });
+export const record = struct({ value_hex: bytes, version: u64, writer: hash, written_at: u64, deposit: chosen });

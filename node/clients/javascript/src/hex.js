@@ -1,20 +1,26 @@
 // Bytes are hex text in this client, as in the JSON of the nodes.
 
-import { TintypeError } from './error.js';
+import { malformed, typeOf, unicode } from './input.js';
 
 /**
  * Checks that a text is hex, of `length` bytes if given, and returns it in lower case.
- * @type {(text: string, length?: number) => string}
+ * The error does not repeat the text, which may be a secret.
+ * @type {(text: string, length?: number, what?: string) => string}
  */
-export function hex(text, length) {
+export function hex(text, length, what = 'a text') {
   if (typeof text === 'string' && text.length === (length ? 2 * length : text.length & ~1) && !/[^0-9a-f]/i.test(text))
     return text.toLowerCase();
-  throw new TintypeError(
-    'malformed',
-    `not hex${length ? ` of ${length} bytes` : ''}: ${String(text).slice(0, 80)}`,
-    'give two digits for each byte',
-  );
+  throw malformed(`${what} is not hex${length ? ` of ${length} bytes` : ''}`, 'give two digits for each byte');
 }
+
+/**
+ * Hex as people write it, without spaces around it, `0x` and upper case.
+ * @type {(text: string) => string}
+ */
+export const plainHex = (text) => text.trim().toLowerCase().replace(/^0x/, '');
+
+/** @type {(text: string) => string} */
+export const fromBase64 = (text) => fromBytes(Uint8Array.from(atob(text), (character) => character.charCodeAt(0)));
 
 /** @type {(text: string) => Uint8Array} */
 export function toBytes(text) {
@@ -37,11 +43,12 @@ export function fromBytes(bytes) {
 /** The UTF-8 bytes of a text. @type {(text: string) => string} */
 export const fromText = (text) => fromBytes(new TextEncoder().encode(text));
 
-/** @type {(value: string | Uint8Array) => string} */
-export function toHex(value) {
-  if (typeof value === 'string') return fromText(value);
-  if (value instanceof Uint8Array) return fromBytes(value);
-  throw new TypeError(`give a text or a Uint8Array, not ${value === null ? 'null' : typeof value}`);
+/** @type {(value: string | Uint8Array, what?: string) => string} */
+export function toHex(value, what = 'a name') {
+  if (typeof value === 'string') return fromText(unicode(what, value));
+  // `instanceof` fails for the arrays of another frame or test context.
+  if (ArrayBuffer.isView(value) && value[Symbol.toStringTag] === 'Uint8Array') return fromBytes(value);
+  throw malformed(`${what} must be a text or a Uint8Array, not ${typeOf(value)}`, "convert it; '' is the empty text");
 }
 
 /** The text of UTF-8 bytes, or null if they are something else. @type {(text: string) => string | null} */

@@ -1,18 +1,26 @@
 // Requests to one node.
 
+import { exact } from './codec.js';
 import { TintypeError } from './error.js';
 import { toHex } from './hex.js';
 
 const TIMEOUT_MS = 10_000;
 
+/** A text or a number in JSON. */
+const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|[-\d][\d.eE+-]*/g;
+
 /**
  * Parses the JSON of a node, or a genesis file. Amounts become bigints, because they can be larger than the numbers of JavaScript.
+ * Other integers become bigints only if they are that large.
  * @type {(text: string) => any}
  */
 export function parseJson(text) {
-  // No text is changed: inside one, the quotes have backslashes.
-  const quoted = text.replace(/"(amount|balance|seed)"\s*:\s*(\d+)/g, '"$1":"$2"');
-  return JSON.parse(quoted, (name, value) => (/^(amount|balance|seed)$/.test(name) ? BigInt(value) : value));
+  const wrap = (/** @type {string} */ token) => (/^\d{16,}$/.test(token) ? `{"$digits":"${token}"}` : token);
+  const wrapped = /[:,[]\s*\d{16}/.test(text) ? text.replace(TOKEN, wrap) : text;
+  return JSON.parse(wrapped, (name, value) => {
+    const read = value?.$digits ? exact(value.$digits) : value;
+    return /^(amount|balance|seed)$/.test(name) ? BigInt(read) : read;
+  });
 }
 
 /** The error for a node that does not answer. @type {(node: string, cause: any) => TintypeError} */
@@ -42,17 +50,24 @@ export async function open(node, path, options) {
 }
 
 /**
- * Requests a path, and returns the parsed answer. With a `body`, it is a POST.
- * @type {(node: string, path: string, body?: unknown) => Promise<any>}
+ * @type {(node: string, path: string, body: unknown, signal?: AbortSignal) => Promise<{ answer:
+ *   any, redirected: boolean }>}
  */
-export async function request(node, path, body) {
+export async function exchange(node, path, body, signal) {
   const post = { method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(body) };
-  const response = await open(node, path, { ...(body === undefined ? {} : post), signal: AbortSignal.timeout(TIMEOUT_MS) });
+  const response = await open(node, path, { ...(body === undefined ? {} : post), signal: signal ?? AbortSignal.timeout(TIMEOUT_MS) });
   const text = await response.text().catch((cause) => {
     throw unreachable(node, cause);
   });
-  return parseJson(text);
+  return { answer: parseJson(text), redirected: response.redirected };
 }
+
+/**
+ * Requests a path, and returns the parsed answer. With a `body`, it is a POST. A `signal` replaces
+ * the time limit.
+ * @type {(node: string, path: string, body?: unknown, signal?: AbortSignal) => Promise<any>}
+ */
+export const request = async (node, path, body, signal) => (await exchange(node, path, body, signal)).answer;
 
 /** The query string with the options that are given. @type {(options: Record<string, any>) => string} */
 export function query(options) {
@@ -62,3 +77,9 @@ export function query(options) {
 
 /** Writes a name as a part of a path or query, also if it is no text. @type {(name: string | Uint8Array) => string} */
 export const escape = (name) => toHex(name).replace(/../g, '%$&');
+
+/**
+ * Whether a name can be a part of a path. URLs drop `.` and `..`, also if they are escaped.
+ * @type {(name: string | Uint8Array) => boolean}
+ */
+export const fitsPath = (name) => !/^(2e){0,2}$/.test(toHex(name));

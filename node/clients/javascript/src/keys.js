@@ -1,11 +1,11 @@
 // Ed25519 keys and signatures.
 
 import { hash, signedBytes, subtle, Tag } from './hash.js';
-import { fromBytes, hex, toBytes } from './hex.js';
+import { fromBase64, fromBytes, toBytes } from './hex.js';
+import { readIdentity, remember } from './identity.js';
+import { malformed } from './input.js';
+import { PKCS8_HEAD, readKeyFile } from './key-file.js';
 import { verify } from './zip215.js';
-
-/** What precedes the seed of a key in PKCS #8 (RFC 8410). */
-const PKCS8_HEAD = '302e020100300506032b657004220420';
 
 /** A key that signs transactions. `Key.create` and `Key.import` return one. */
 export class Key {
@@ -23,6 +23,9 @@ export class Key {
     this.#seed = seed;
     this.publicKey = publicKey;
     this.address = address;
+    remember(this, seed, 'a secret key');
+    remember(this, publicKey, 'a public key');
+    remember(this, address, 'an address');
   }
 
   /** The secret, to be saved. `Key.import` takes it again. */
@@ -34,13 +37,22 @@ export class Key {
     return Key.import(fromBytes(crypto.getRandomValues(new Uint8Array(32))));
   }
 
-  /** @param {string} text the content of a key file: the seed, as 64 hex digits */
+  /**
+   * @param {string | Uint8Array} text the content of a key file: the seed as 64 hex digits, the
+   *   JSON
+   *   of `tintype keys export`, or an unencrypted Ed25519 key of OpenSSL or OpenSSH
+   */
   static async import(text) {
-    const seed = hex(text.trim(), 32);
+    const { seed, ...named } = readKeyFile(text);
     const key = await subtle().importKey('pkcs8', toBytes(PKCS8_HEAD + seed), 'Ed25519', true, ['sign']);
     const { x = '' } = await subtle().exportKey('jwk', key);
-    const publicKey = fromBytes(Uint8Array.from(atob(x.replace(/-/g, '+').replace(/_/g, '/')), (character) => character.charCodeAt(0)));
-    return new Key(key, seed, publicKey, await hash(Tag.address, publicKey));
+    const publicKey = fromBase64(x.replace(/-/g, '+').replace(/_/g, '/'));
+    const address = await hash(Tag.address, publicKey);
+    const isOther =
+      readIdentity('tt', named.address ?? address, 'address') !== address ||
+      readIdentity('ttpub', named.public_key ?? publicKey, 'public_key') !== publicKey;
+    if (isOther) throw malformed('the seed does not belong to the address and public key beside it', 'export the key again');
+    return new Key(key, seed, publicKey, address);
   }
 
   /** @type {(tag: string, content: string) => Promise<string>} */

@@ -3,22 +3,32 @@
 // Each transaction is applied once:
 // - The sender chooses the nonces. The chain accepts one transaction for each nonce.
 // - If a node does not answer, the same signed bytes go to the next one. The chain can have them only once.
+// - Only a well-formed verdict about the transaction counts as an answer. All else may hide that it
+// is committed.
 // - A transaction is signed again only if no block has it and none ever will: no node has kept it, another transaction used its nonce, or
 //   its last valid height has passed.
 // - Only a block shows what became of a transaction. If the client has a genesis or a block to trust, it verifies that block.
 
 import { invalid, TintypeError } from './error.js';
 import { operation } from './formats.js';
-import { request } from './http.js';
+import { exchange, request } from './http.js';
+import { checkFields, malformed, typeOf } from './input.js';
+import { MixUps } from './mix-ups.js';
+import { checkOperations, inOperation } from './operations.js';
 import { signTransaction } from './transaction.js';
 
 /** @typedef {import('./formats.js').Operation} Operation */
+/** @typedef {import('./formats.js').GivenOperation} GivenOperation */
 /** @typedef {{ id: string, height: number, index: number, block_hash: string, verified: boolean }} Committed where it is in the chain */
 /**
  * A transaction without an outcome. `sent` says whether any node may have it, and `node` is the one that has accepted it. `isLate` says
- * that the caller waits no longer, and knows its id.
- * @typedef {{ operations: Operation[], deadline: number, resolve: (committed: Committed) => void, reject: (error: Error) => void, nonce:
- *   number, signed?: import('./transaction.js').Signed, sent: boolean, node?: string, isLate?: boolean }} Pending
+ * that the caller waits no longer, and knows its id. `failure` is the error of one that has failed
+ * in a block.
+ * @typedef {{ operations: Operation[], bare: import('./operations.js').Bare[], resolve: (committed:
+ *   Committed) => void, reject: (error:
+ *   Error) => void, nonce: number, signed?: import('./transaction.js').Signed, sent: boolean,
+ *   node?: string, isLate?: boolean,
+ *   failure?: TintypeError }} Pending
  */
 
 /** The codes of transactions that no node accepts. */
@@ -41,6 +51,9 @@ const TRANSACTION_DIGITS_MAX = 2 ** 21;
  * random number tells them apart.
  */
 const VALID_BLOCKS = 100;
+const TIMEOUT_MS = 60_000;
+/** A timer for a longer time fires at once. */
+const TIMER_MAX_MS = 2 ** 31 - 1;
 
 export class Sender {
   #client;
@@ -48,8 +61,11 @@ export class Sender {
   /** @type {Pending[]} oldest first */
   #pending = [];
   #running = false;
-  /** The lowest nonce that no known block has used. */
-  #nonce = 0;
+  #mixUps;
+  /** How many transactions were given up before a node had them. */
+  #givenUp = 0;
+  /** Why the last attempt failed. @type {TintypeError | undefined} */
+  #trouble;
   /** @type {string | undefined} the id of the chain, which never changes, even if a URL leads to a node of another one */
   #chain;
 
@@ -58,7 +74,9 @@ export class Sender {
    * @param {import('./keys.js').Key} key
    */
   constructor(client, key) {
+    checkKey(key);
     this.#client = client;
+    this.#mixUps = new MixUps(client);
     this.#key = key;
   }
 
@@ -66,23 +84,23 @@ export class Sender {
    * Sends a transaction, and waits until it is in a block. Either all of its operations are applied, or none. Calls need not wait for each
    * other, and take effect in their order.
    *
-   * After an error, nothing was applied. The code `timeout` is the exception: the transaction may still be applied, and the sender goes on
-   * with it.
-   * @param {Operation | Operation[]} operations
+   * After an error, nothing was applied. An error with the code `timeout` and `details.id` is the
+   * exception: the transaction may still be applied, and the sender goes on with it.
+   * @param {GivenOperation | GivenOperation[]} operations
    * @param {{ timeout_ms?: number }} [options]
    * @returns {Promise<Committed>}
    */
-  async send(operations, { timeout_ms = 60_000 } = {}) {
-    const copy = structuredClone([operations].flat());
-    // Throws if one is malformed.
-    if (copy.map(operation.write).join('').length > TRANSACTION_DIGITS_MAX) {
+  async send(operations, options = {}) {
+    const timeout_ms = timeoutOf(options, arguments.length);
+    const checked = checkOperations(operations);
+    if (checked.operations.map(operation.write).join('').length > TRANSACTION_DIGITS_MAX) {
       throw new TintypeError('too_large', 'a transaction has at most 1 MiB', 'split it into smaller transactions');
     }
     return new Promise((resolve, reject) => {
       /** @type {Pending} */
-      const item = { operations: copy, deadline: Date.now() + timeout_ms, resolve, reject, nonce: -1, sent: false };
+      const item = { ...checked, resolve, reject, nonce: -1, sent: false };
       // Nodes that do not answer must not keep the caller waiting for longer.
-      const timer = setTimeout(() => this.#rejectLate(new TintypeError('timeout', 'no node has answered in time'), false), timeout_ms + 1);
+      const timer = timeout_ms > TIMER_MAX_MS ? undefined : setTimeout(() => this.#timeOut(item), timeout_ms);
       item.resolve = (committed) => (clearTimeout(timer), resolve(committed));
       item.reject = (error) => (clearTimeout(timer), reject(error));
       this.#pending.push(item);
@@ -97,10 +115,14 @@ export class Sender {
       try {
         await this.#client.ask((node) => this.#advance(node));
         failures = 0;
+        this.#trouble = undefined;
       } catch (/** @type {any} */ error) {
         failures++;
         const isLasting = error.details.codes?.every((/** @type {string} */ code) => LASTING.test(code));
-        this.#rejectLate(error, isLasting && failures >= LASTING_FAILURES_MAX);
+        this.#trouble = error;
+        if (isLasting && failures >= LASTING_FAILURES_MAX) {
+          for (const item of this.#pending.filter(({ sent }) => !sent)) this.#giveUp(item, error);
+        }
         const pause_ms = Math.min(1000, 10 * 2 ** failures) * (0.5 + Math.random());
         await new Promise((resolve) => setTimeout(resolve, pause_ms));
       }
@@ -116,7 +138,9 @@ export class Sender {
     if (!oldest) return;
     // If it does not get into a block now, the node gets it again, and then says why.
     oldest.node = undefined;
-    const { height, status } = await request(node, `/v1/transactions/${oldest.signed?.id}?wait=5`);
+    const answer = await request(node, `/v1/transactions/${oldest.signed?.id}?wait=5`);
+    if (!isVerdict(answer, oldest.signed?.id)) throw unclear(node);
+    const { height, status } = answer;
     if (height) await this.#settle(node, height);
     else if (status === 'pending') throw new TintypeError('unreachable', `${node} has no new block with the transaction`);
   }
@@ -125,6 +149,7 @@ export class Sender {
   async #sign() {
     if (this.#pending.slice(0, WINDOW).every((item) => item.signed)) return;
     const { address } = this.#key;
+    // The client reads its own writes, so this nonce is after those of all settled transactions.
     const account = await this.#client.account(address).catch((error) => {
       if (error.code !== 'not_found') throw error;
       throw new TintypeError(
@@ -134,17 +159,36 @@ export class Sender {
       );
     });
     const chain = (this.#chain ??= await this.#client.chain());
-    this.#nonce = Math.max(this.#nonce, account.nonce);
-    const unsigned = this.#pending.slice(0, WINDOW).filter((item) => !item.signed);
+    const checked = await this.#refuseMixUps();
+    const unsigned = this.#pending.filter((item) => checked.has(item));
     const taken = new Set(this.#pending.map((item) => item.signed && item.nonce));
-    let nonce = this.#nonce;
-    const sign = async (/** @type {Pending} */ item) => {
+    let { nonce } = account;
+    const sign = (/** @type {Pending} */ item) => {
       while (taken.has(nonce)) nonce++;
       item.nonce = nonce++;
       const last_valid = account.height + VALID_BLOCKS + Math.floor(Math.random() * 16384);
-      item.signed = await signTransaction(this.#key, { chain, nonce: item.nonce, last_valid, operations: item.operations });
+      return signTransaction(this.#key, { chain, nonce: item.nonce, last_valid, operations: item.operations });
     };
-    await Promise.all(unsigned.map(sign));
+    const count = this.#givenUp;
+    const signed = await Promise.all(unsigned.map(sign));
+    // One that has timed out meanwhile would leave a gap in the nonces.
+    if (count === this.#givenUp) unsigned.forEach((item, index) => (item.signed = signed[index]));
+  }
+
+  /**
+   * Refuses the transactions to be signed next in which hex is of the wrong kind, and returns the
+   * others.
+   */
+  async #refuseMixUps() {
+    const items = new Set(this.#pending.slice(0, WINDOW).filter((item) => !item.signed));
+    const errors = await this.#mixUps.find([...items].flatMap(({ bare }) => bare));
+    for (const item of items) {
+      const wrong = item.bare.find((bare) => errors.has(bare));
+      const error = wrong && errors.get(wrong);
+      if (error) this.#giveUp(item, inOperation(error, wrong.index, item.operations.length));
+      item.bare = [];
+    }
+    return items;
   }
 
   /** @type {(node: string) => Promise<void>} */
@@ -158,20 +202,18 @@ export class Sender {
     if (batch.length === 0) return;
     const isNew = batch.map((item) => !item.sent);
     for (const item of batch) item.sent = true;
-    const answers = await request(
-      node,
-      '/v1/transactions',
-      batch.map((item) => item.signed?.transaction),
-    );
+    const { answers, redirected } = await post(node, batch);
+    // Whoever redirected the request may also have passed it on.
+    if (redirected) isNew.fill(false);
     const heights = new Set();
     /** @type {any} */
     let refusal;
     batch.forEach((item, index) => {
-      const { status, code, message, help, height } = answers[index];
+      const { status, code, height } = answers[index];
       if (height) heights.add(height);
       else if (status === 'pending') item.node = node;
       else if (INVALID.test(code)) {
-        item.reject(new TintypeError(code, message, help));
+        item.reject(errorOf(answers[index], code));
         this.#drop(item, isNew[index]);
       } else {
         refusal = answers[index];
@@ -183,34 +225,31 @@ export class Sender {
       }
     });
     for (const height of heights) await this.#settle(node, height);
-    if (refusal) throw new TintypeError(refusal.code, refusal.message, refusal.help);
+    if (refusal) throw errorOf(refusal, refusal.code);
   }
 
   /** Tells those who wait for a transaction in this block what became of it. @type {(node: string, height: number) => Promise<void>} */
   async #settle(node, height) {
-    const { transactions, outcomes, hash, verified } = await this.#client.block(height);
+    const { transactions, outcomes, hash, time, verified } = await this.#client.block(height);
     const positions = new Map(transactions.map((id, index) => [id, index]));
     const settled = this.#pending.filter((item) => item.signed && positions.has(item.signed.id));
     if (settled.length === 0) throw invalid('the transaction is not in this block');
-    const failed = [];
+    this.#client.noteWrite({ chain: this.#chain, height, hash, time });
     for (const item of settled) {
       const id = /** @type {string} */ (item.signed?.id);
       const index = /** @type {number} */ (positions.get(id));
+      const committed = { id, height, index, block_hash: hash, verified };
       this.#remove(item);
-      this.#nonce = Math.max(this.#nonce, item.nonce + 1);
-      if (outcomes[index] === 'applied') item.resolve({ id, height, index, block_hash: hash, verified });
-      else failed.push({ item, code: outcomes[index], details: { id, height, index, block_hash: hash, verified } });
+      if (outcomes[index] === 'applied') item.resolve(committed);
+      else item.failure = errorOf({}, outcomes[index], committed);
     }
+    const failed = settled.filter(({ failure }) => failure);
     if (failed.length === 0) return;
     // Sent again, they are answered with the reasons.
-    const reasons = await request(
-      node,
-      '/v1/transactions',
-      failed.map(({ item }) => item.signed?.transaction),
-    ).catch(() => []);
-    failed.forEach(({ item, code, details }, index) => {
-      const { message = `the transaction failed: ${code}`, help } = reasons[index] ?? {};
-      item.reject(new TintypeError(code, message, help, details));
+    const { answers } = await post(node, failed).catch(() => ({ answers: [] }));
+    failed.forEach(({ failure, reject }, index) => {
+      const { code, details } = /** @type {TintypeError} */ (failure);
+      reject(errorOf(answers[index]?.code === code ? answers[index] : {}, code, details));
     });
   }
 
@@ -222,7 +261,7 @@ export class Sender {
   #drop(item, isNonceSettled) {
     if (isNonceSettled) return this.#remove(item);
     const nothing = { kind: 'transfer', to: this.#key.address, amount: 0 };
-    Object.assign(item, { operations: [nothing], deadline: Infinity, signed: undefined, sent: false, isLate: false });
+    Object.assign(item, { operations: [nothing], signed: undefined, sent: false, isLate: false });
   }
 
   /** @type {(item: Pending) => void} */
@@ -231,20 +270,82 @@ export class Sender {
   }
 
   /**
-   * Gives up transactions that no node has, and tells the callers of others that they have waited long enough.
-   * @type {(error: TintypeError, isLasting: boolean) => void}
+   * Gives up a transaction that no node has.
+   * @type {(item: Pending, error: TintypeError) => void}
    */
-  #rejectLate(error, isLasting) {
-    for (const item of this.#pending) {
-      const isLate = Date.now() > item.deadline;
-      if (!item.sent && (isLate || isLasting)) {
-        item.reject(error);
-        this.#remove(item);
-      } else if (isLate && !item.isLate) {
-        item.isLate = true;
-        const id = item.signed?.id;
-        item.reject(new TintypeError('timeout', `transaction ${id} may still be committed: ${error.message}`, 'look it up later', { id }));
-      }
-    }
+  #giveUp(item, error) {
+    item.reject(error);
+    this.#remove(item);
+    this.#givenUp++;
+    // Later ones would wait for its nonce.
+    if (item.signed) for (const other of this.#pending) if (!other.sent) other.signed = undefined;
   }
+
+  /** Tells a caller that it has waited long enough. @type {(item: Pending) => void} */
+  #timeOut(item) {
+    if (item.failure) return item.reject(item.failure);
+    const why = this.#trouble?.message ?? 'no node has answered in time';
+    if (!item.sent) return this.#giveUp(item, new TintypeError('timeout', `no node has the transaction: ${why}`, 'check the nodes, and send it again'));
+    item.isLate = true;
+    const id = item.signed?.id;
+    const message = `transaction ${id} may still be committed, so do not send a new one: ${why}`;
+    item.reject(new TintypeError('timeout', message, 'look it up later with `client.transaction(id)`', { id }));
+  }
+}
+
+/** Refuses all but a key, or something that signs like one. @type {(key: any) => void} */
+export function checkKey(key) {
+  if (typeof key?.sign !== 'function') throw malformed(`a sender needs a Key, not ${typeOf(key)}`, 'use `await Key.import(text)`');
+}
+
+/**
+ * Checks the arguments of `send` after the first one.
+ * @type {(options: any, count: number) => number}
+ */
+function timeoutOf(options, count) {
+  if (count > 2 || Array.isArray(options) || options?.kind !== undefined) {
+    throw malformed('send takes its operations as one argument', 'put them into an array: send([first, second])');
+  }
+  checkFields('the options', options, ['timeout_ms']);
+  const { timeout_ms = TIMEOUT_MS } = options;
+  if (typeof timeout_ms === 'number' && timeout_ms >= 0) return timeout_ms;
+  throw malformed('timeout_ms is not a number of 0 or more', 'give milliseconds, or Infinity');
+}
+
+/**
+ * Submits transactions, and returns a verdict for each.
+ * @type {(node: string, items: Pending[]) => Promise<{ answers: any[], redirected: boolean }>}
+ */
+async function post(node, items) {
+  const body = items.map(({ signed }) => signed?.transaction);
+  const { answer: answers, redirected } = await exchange(node, '/v1/transactions', body).catch((error) => {
+    // Such an error is about the request, and may come from a proxy. The next node must be asked.
+    throw error.code === 'bad_request' ? unclear(node) : error;
+  });
+  const isComplete = Array.isArray(answers) && answers.length === items.length;
+  if (!isComplete || !items.every(({ signed }, index) => isVerdict(answers[index], signed?.id))) throw unclear(node);
+  return { answers, redirected };
+}
+
+/**
+ * Whether this is what a node says about the transaction with this id.
+ * @type {(answer: any, id?: string) => boolean}
+ */
+function isVerdict(answer, id) {
+  const { status, code, height } = answer ?? {};
+  // A transaction that a node cannot decode has no id.
+  if (answer?.id !== id) return answer?.id === null && status === 'failed' && height == null && INVALID.test(code);
+  if (height != null) return Number.isInteger(height) && height > 0 && (status === 'committed' || status === 'failed');
+  return status === 'pending' || (status === 'failed' && typeof code === 'string');
+}
+
+/** @type {(node: string) => TintypeError} */
+const unclear = (node) => new TintypeError('bad_answer', `the answer of ${node} is not about the transaction`, 'ask another node');
+
+/**
+ * The error for a node's verdict.
+ * @type {(answer: any, code: string, details?: object) => TintypeError}
+ */
+function errorOf({ message, help, failed_operation = null }, code, details) {
+  return new TintypeError(code, message ?? `the transaction failed: ${code}`, help ?? '', { ...details, failed_operation });
 }

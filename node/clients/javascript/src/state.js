@@ -37,18 +37,41 @@ export async function provenEntry(root, name, proof) {
 }
 
 /**
+ * The first and last place of a page of a list.
+ * @type {(list: string, space: string, after?: string | null) => Promise<[string, string]>}
+ */
+export async function rangeOfPage(list, space, after) {
+  const prefix = list === 'records' ? `05${await spacePrefix(space)}` : list === 'spaces' ? '04' : '03';
+  return [after ? beside(after, 1n) : prefix.padEnd(64, '0'), prefix.padEnd(64, 'f')];
+}
+
+/** @type {(name: Name) => Promise<string>} */
+export const placeOfName = (name) => placeOf(name, stateKey.write(/** @type {any} */ (name)));
+
+/** @type {(place: string, distance: bigint) => string} */
+export const beside = (place, distance) => (BigInt(`0x${place}`) + distance).toString(16).padStart(64, '0');
+
+/**
  * A page of all accounts, of all spaces, or of the records of a space: those after the place `after`. `next_after` is null on the last
  * page.
  * @type {(root: string, list: string, space: string, after: string | null | undefined, proof: string) => Promise<{ entries: any[],
  *   next_after: string | null }>}
  */
 export async function provenPage(root, list, space, after, proof) {
-  const prefix = list === 'records' ? `05${await spacePrefix(space)}` : list === 'spaces' ? '04' : '03';
-  const from = after ? (BigInt(`0x${after}`) + 1n).toString(16).padStart(64, '0') : prefix.padEnd(64, '0');
-  const { entries, next } = await verifyRangeProof(root, from, prefix.padEnd(64, 'f'), proof);
+  return provenRange(root, await rangeOfPage(list, space, after), proof);
+}
+
+/**
+ * The first entries of a range of places.
+ * @type {(root: string, range: [string, string], proof: string, limit?: number) => Promise<{
+ *   entries: any[], next_after: string | null }>}
+ */
+export async function provenRange(root, [from, to], proof, limit = Infinity) {
+  const { entries: all, next } = await verifyRangeProof(root, from, to, proof);
+  const entries = all.slice(0, limit);
   const last = entries.at(-1);
   if (next && !last) throw invalid('the page is empty, although more entries follow');
-  return { entries: entries.map(readEntry), next_after: (next && last?.place) || null };
+  return { entries: entries.map(readEntry), next_after: ((next || all.length > limit) && last?.place) || null };
 }
 
 /** @type {(entry: import('./proof.js').Entry) => any} */

@@ -52,9 +52,11 @@ export function asExecuted(one, { protocol_version }) {
 }
 
 /** The outcomes of transactions, in the order of their codes. */
-const OUTCOMES = `applied insufficient_balance balance_overflow space_exists space_not_found not_a_writer not_the_owner version_mismatch
-  record_not_found too_many_entries not_a_validator already_approved unsound_change insufficient_for_deposit too_many_changes
-  not_the_impersonator`.split(/\s+/);
+const OUTCOMES = [
+  'applied insufficient_balance balance_overflow space_exists space_not_found not_a_writer not_the_owner version_mismatch',
+  'record_not_found too_many_entries not_a_validator already_approved unsound_change insufficient_for_deposit too_many_changes',
+  'not_the_impersonator',
+].flatMap((line) => line.split(' '));
 
 /**
  * Checks that a block has exactly these transactions, with these outcomes.

@@ -63,12 +63,17 @@ export type TransactionStatus = Partial<Content> & {
     code: string | null;
     message: string;
     help?: string;
+    failed_operation?: number | null;
     height: number | null;
     index: number | null;
     verified: boolean;
 };
+export type Fresh = {
+    minHeight?: number;
+};
 export type AtHeight = {
     height?: number;
+    minHeight?: number;
 };
 export type PageOptions = AtHeight & {
     after?: string | null;
@@ -79,11 +84,13 @@ export declare class Client {
     #private;
     nodes: string[];
     /**
-     * @param {string | string[]} [nodes] URLs of nodes. By default the one that the page comes from
-     * @param {{ trust?: string }} [options] `trust` is the text of the genesis file, or a block as `HEIGHT:HASH`. Answers are verified from
+     * @param {string | URL | (string | URL)[]} [nodes] URLs of nodes. By default the one that the
+     *   page comes from
+     * @param {Fresh & { trust?: string }} [options] `trust` is the text of the genesis file, or a
+     *   block as `HEIGHT:HASH`. Answers are verified from
      *   there on. Without it, nothing is verified
      */
-    constructor(nodes?: string | string[], { trust }?: {
+    constructor(nodes?: string | URL | (string | URL)[], options?: Fresh & {
         trust?: string;
     });
     /**
@@ -93,6 +100,11 @@ export declare class Client {
      * @param {(node: string) => Promise<T>} attempt
      */
     ask<T>(attempt: (node: string) => Promise<T>): Promise<T>;
+    /**
+     * Later reads answer from this block or a newer one. Senders call this.
+     * @type {(block: import('./position.js').Position) => void}
+     */
+    noteWrite(block: import("./position.js").Position): void;
     /** Requests a path of the API. Nothing is verified. @type {(path: string) => Promise<any>} */
     get(path: string): Promise<any>;
     /**
@@ -149,19 +161,20 @@ export declare class Client {
     /**
      * A block by its height or hash.
      * @param {number | string} [name]
-     * @param {{ details?: boolean }} [options]
+     * @param {Fresh & { details?: boolean }} [options]
      * @returns {Promise<Block>}
      */
-    block(name?: number | string, { details }?: {
+    block(name?: number | string, options?: Fresh & {
         details?: boolean;
     }): Promise<Block>;
-    /** @type {(id: string) => Promise<TransactionStatus>} */
-    transaction(id: string): Promise<TransactionStatus>;
+    /** @type {(id: string, options?: Fresh) => Promise<TransactionStatus>} */
+    transaction(id: string, options?: {}): Promise<TransactionStatus>;
     /**
      * The transactions of an account, a space or a record, newest first. `before` is `next` of the page before. Each one is verified with its
      * block, unless `verify` is false. That none is missing is the word of the node. `past` adds the chains that this one continues.
      * @param {{ account: string } | { space: string, key?: string | Uint8Array }} of
-     * @param {{ before?: string | null, limit?: number, verify?: boolean, past?: boolean }} [page]
+     * @param {Fresh & { before?: string | null, limit?: number, verify?: boolean, past?: boolean }}
+     *   [page]
      * @returns {Promise<{ transactions: (TransactionDetail & { verified: boolean })[], next: string | null, from_height: number,
      *   to_height: number }>}
      */
@@ -170,7 +183,7 @@ export declare class Client {
     } | {
         space: string;
         key?: string | Uint8Array;
-    }, { verify, past, ...page }?: {
+    }, page?: Fresh & {
         before?: string | null;
         limit?: number;
         verify?: boolean;

@@ -22,6 +22,10 @@ export declare const u16: Codec<number>;
 export declare const u32: Codec<number>;
 /** Heights, nonces, times and counts, which stay far below 2^53. */
 export declare const u64: Codec<number>;
+/** The number if it is exact, and otherwise the bigint. @type {(digits: string) => number} */
+export declare const exact: (digits: string) => number;
+/** Numbers that people choose. They are nearly always small, but may need all 64 bits. */
+export declare const chosen: Codec<number>;
 /** Amounts, which may need all 64 bits. */
 export declare const amount: Codec<bigint>;
 /** A fixed number of bytes. @type {(length: number) => Codec<string>} */

@@ -4,6 +4,11 @@ export type EventOptions = {
      */
     from?: number;
     /**
+     * the last block of an earlier stream. This one
+     * continues after it, and fails if the chain does not have it any more
+     */
+    after?: Position;
+    /**
      * only blocks with transactions that concern this account
      */
     account?: string;
@@ -41,11 +46,12 @@ export type NodeEvent = {
     event: 'snapshot' | 'sync' | 'alarm' | 'lagged';
     [field: string]: any;
 };
+export type Position = import('./position.js').Position;
 /**
  * Each block comes once, in order, and none is left out. The stream ends with `signal`, or with an error if no node has the blocks any
- * more.
+ * more, or if the chain went back.
  * @param {import('./client.js').Client} client
  * @param {EventOptions} [options]
  * @returns {AsyncGenerator<BlockEvent | NodeEvent, void>}
  */
-export declare function follow(client: import('./client.js').Client, { signal, from, key, ...filter }?: EventOptions): AsyncGenerator<BlockEvent | NodeEvent, void>;
+export declare function follow(client: import('./client.js').Client, options?: EventOptions): AsyncGenerator<BlockEvent | NodeEvent, void>;

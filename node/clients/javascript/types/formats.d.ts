@@ -1,4 +1,5 @@
 export type Value<C> = import('./codec.js').Value<C>;
+export type Whole = import('./input.js').Whole;
 export type Bytes = string | Uint8Array;
 export type Operation = {
     kind: 'transfer';
@@ -39,7 +40,25 @@ export type Operation = {
     kind: 'act_as';
     account: string;
 };
+export type GivenOperation = Operation | {
+    kind: 'transfer';
+    to: string;
+    amount: Whole;
+} | {
+    kind: 'approve_validator';
+    public_key: string;
+    power: Whole;
+} | (Omit<Extract<Operation, {
+    kind: 'put';
+}>, 'if_version'> & {
+    if_version: Whole;
+}) | (Omit<Extract<Operation, {
+    kind: 'delete';
+}>, 'if_version'> & {
+    if_version: Whole;
+});
 /** @template C @typedef {import('./codec.js').Value<C>} Value */
+/** @typedef {import('./input.js').Whole} Whole */
 /** @typedef {string | Uint8Array} Bytes text, or any other bytes */
 /**
  * What a transaction does. Keys and values are text or bytes, or else hex. `if_version` is the version that the record must have; 0 means
@@ -53,6 +72,14 @@ export type Operation = {
  *   | { kind: 'report_waiting', height: number, transactions: number }
  *   | { kind: 'take_snapshot' }
  *   | { kind: 'act_as', account: string }} Operation
+ */
+/**
+ * What `send` takes: an operation whose numbers may also be bigints or texts of digits.
+ * @typedef {Operation | { kind: 'transfer', to: string, amount: Whole }
+ *   | { kind: 'approve_validator', public_key: string, power: Whole }
+ *   | (Omit<Extract<Operation, { kind: 'put' }>, 'if_version'> & { if_version: Whole })
+ *   | (Omit<Extract<Operation, { kind: 'delete' }>, 'if_version'> & { if_version: Whole })}
+ *   GivenOperation
  */
 /** The protocol of the blocks before a migration. It differs only in having no `entry_deposit`. */
 export declare const MIGRATED_PROTOCOL = 2;

@@ -1,15 +1,23 @@
 /**
  * Checks that a text is hex, of `length` bytes if given, and returns it in lower case.
- * @type {(text: string, length?: number) => string}
+ * The error does not repeat the text, which may be a secret.
+ * @type {(text: string, length?: number, what?: string) => string}
  */
-export declare function hex(text: string, length: number | undefined): string;
+export declare function hex(text: string, length: number | undefined, what?: string | undefined): string;
+/**
+ * Hex as people write it, without spaces around it, `0x` and upper case.
+ * @type {(text: string) => string}
+ */
+export declare const plainHex: (text: string) => string;
+/** @type {(text: string) => string} */
+export declare const fromBase64: (text: string) => string;
 /** @type {(text: string) => Uint8Array} */
 export declare function toBytes(text: string): Uint8Array<ArrayBufferLike>;
 /** @type {(bytes: Uint8Array) => string} */
 export declare function fromBytes(bytes: Uint8Array<ArrayBufferLike>): string;
 /** The UTF-8 bytes of a text. @type {(text: string) => string} */
 export declare const fromText: (text: string) => string;
-/** @type {(value: string | Uint8Array) => string} */
-export declare function toHex(value: string | Uint8Array<ArrayBufferLike>): string;
+/** @type {(value: string | Uint8Array, what?: string) => string} */
+export declare function toHex(value: string | Uint8Array<ArrayBufferLike>, what?: string | undefined): string;
 /** The text of UTF-8 bytes, or null if they are something else. @type {(text: string) => string | null} */
 export declare function toText(text: string): string | null;

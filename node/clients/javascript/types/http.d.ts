@@ -1,6 +1,7 @@
 import { TintypeError } from './error.js';
 /**
  * Parses the JSON of a node, or a genesis file. Amounts become bigints, because they can be larger than the numbers of JavaScript.
+ * Other integers become bigints only if they are that large.
  * @type {(text: string) => any}
  */
 export declare function parseJson(text: string): any;
@@ -9,11 +10,25 @@ export declare function unreachable(node: string, cause: any): TintypeError;
 /** Requests a path. The response is successful. @type {(node: string, path: string, options?: RequestInit) => Promise<Response>} */
 export declare function open(node: string, path: string, options: RequestInit | undefined): Promise<Response>;
 /**
- * Requests a path, and returns the parsed answer. With a `body`, it is a POST.
- * @type {(node: string, path: string, body?: unknown) => Promise<any>}
+ * @type {(node: string, path: string, body: unknown, signal?: AbortSignal) => Promise<{ answer:
+ *   any, redirected: boolean }>}
  */
-export declare function request(node: string, path: string, body: unknown): Promise<any>;
+export declare function exchange(node: string, path: string, body: unknown, signal: AbortSignal | undefined): Promise<{
+    answer: any;
+    redirected: boolean;
+}>;
+/**
+ * Requests a path, and returns the parsed answer. With a `body`, it is a POST. A `signal` replaces
+ * the time limit.
+ * @type {(node: string, path: string, body?: unknown, signal?: AbortSignal) => Promise<any>}
+ */
+export declare const request: (node: string, path: string, body?: unknown, signal?: AbortSignal) => Promise<any>;
 /** The query string with the options that are given. @type {(options: Record<string, any>) => string} */
 export declare function query(options: Record<string, any>): string;
 /** Writes a name as a part of a path or query, also if it is no text. @type {(name: string | Uint8Array) => string} */
 export declare const escape: (name: string | Uint8Array) => string;
+/**
+ * Whether a name can be a part of a path. URLs drop `.` and `..`, also if they are escaped.
+ * @type {(name: string | Uint8Array) => boolean}
+ */
+export declare const fitsPath: (name: string | Uint8Array) => boolean;

@@ -1,4 +1,5 @@
 export * from './client.js';
 export { TintypeError } from './error.js';
+export { formatAddress, formatPublicKey, parseAddress, parsePublicKey } from './identity.js';
 export { Key } from './keys.js';
 export { Sender } from './sender.js';

@@ -13,8 +13,12 @@ export declare class Key {
     /** The secret, to be saved. `Key.import` takes it again. */
     get seed(): string;
     static create(): Promise<Key>;
-    /** @param {string} text the content of a key file: the seed, as 64 hex digits */
-    static import(text: string): Promise<Key>;
+    /**
+     * @param {string | Uint8Array} text the content of a key file: the seed as 64 hex digits, the
+     *   JSON
+     *   of `tintype keys export`, or an unencrypted Ed25519 key of OpenSSL or OpenSSH
+     */
+    static import(text: string | Uint8Array): Promise<Key>;
     /** @type {(tag: string, content: string) => Promise<string>} */
     sign(tag: string, content: string): Promise<string>;
 }

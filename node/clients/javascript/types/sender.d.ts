@@ -1,4 +1,6 @@
+import { TintypeError } from './error.js';
 export type Operation = import('./formats.js').Operation;
+export type GivenOperation = import('./formats.js').GivenOperation;
 export type Committed = {
     id: string;
     height: number;
@@ -8,7 +10,7 @@ export type Committed = {
 };
 export type Pending = {
     operations: Operation[];
-    deadline: number;
+    bare: import('./operations.js').Bare[];
     resolve: (committed: Committed) => void;
     reject: (error: Error) => void;
     nonce: number;
@@ -16,6 +18,7 @@ export type Pending = {
     sent: boolean;
     node?: string;
     isLate?: boolean;
+    failure?: TintypeError;
 };
 export declare class Sender {
     #private;
@@ -28,13 +31,15 @@ export declare class Sender {
      * Sends a transaction, and waits until it is in a block. Either all of its operations are applied, or none. Calls need not wait for each
      * other, and take effect in their order.
      *
-     * After an error, nothing was applied. The code `timeout` is the exception: the transaction may still be applied, and the sender goes on
-     * with it.
-     * @param {Operation | Operation[]} operations
+     * After an error, nothing was applied. An error with the code `timeout` and `details.id` is the
+     * exception: the transaction may still be applied, and the sender goes on with it.
+     * @param {GivenOperation | GivenOperation[]} operations
      * @param {{ timeout_ms?: number }} [options]
      * @returns {Promise<Committed>}
      */
-    send(operations: Operation | Operation[], { timeout_ms }?: {
+    send(operations: GivenOperation | GivenOperation[], options?: {
         timeout_ms?: number;
     }): Promise<Committed>;
 }
+/** Refuses all but a key, or something that signs like one. @type {(key: any) => void} */
+export declare function checkKey(key: any): void;

@@ -15,12 +15,30 @@ export type Name = {
  */
 export declare function provenEntry(root: string, name: Name, proof: string): Promise<any>;
 /**
+ * The first and last place of a page of a list.
+ * @type {(list: string, space: string, after?: string | null) => Promise<[string, string]>}
+ */
+export declare function rangeOfPage(list: string, space: string, after: string | null | undefined): Promise<[string, string]>;
+/** @type {(name: Name) => Promise<string>} */
+export declare const placeOfName: (name: Name) => Promise<string>;
+/** @type {(place: string, distance: bigint) => string} */
+export declare const beside: (place: string, distance: bigint) => string;
+/**
  * A page of all accounts, of all spaces, or of the records of a space: those after the place `after`. `next_after` is null on the last
  * page.
  * @type {(root: string, list: string, space: string, after: string | null | undefined, proof: string) => Promise<{ entries: any[],
  *   next_after: string | null }>}
  */
 export declare function provenPage(root: string, list: string, space: string, after: string | null | undefined, proof: string): Promise<{
+    entries: any[];
+    next_after: string | null;
+}>;
+/**
+ * The first entries of a range of places.
+ * @type {(root: string, range: [string, string], proof: string, limit?: number) => Promise<{
+ *   entries: any[], next_after: string | null }>}
+ */
+export declare function provenRange(root: string, [from, to]: [string, string], proof: string, limit?: number | undefined): Promise<{
     entries: any[];
     next_after: string | null;
 }>;

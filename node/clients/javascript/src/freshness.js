@@ -1,0 +1,80 @@
+// Keeps reads from answering with a state that is older than the client's own writes.
+//
+// The client compares the heights itself, so this needs nothing from the nodes.
+
+import { behind, contradicts, headOf } from './position.js';
+
+/** @typedef {import('./position.js').Position} Position */
+/**
+ * `heightOf` is the height of an answer's state: `Infinity` if it holds at any later one, and null
+ * if it does not say.
+ * @typedef {{ minHeight?: number | null, heightOf: (answer: any) => number | null }} Wanted
+ */
+
+/** How long a read waits for a node to catch up. A chain that went back has a new block by then. */
+const WAIT_MS = 5000;
+const PAUSE_MIN_MS = 10;
+const PAUSE_MAX_MS = 250;
+/** The errors that a node may have only because it is behind. */
+const ABSENT = /^(not_found|future_height)$/;
+
+export class Freshness {
+  /** The newest block with a transaction of this client. @type {Position | undefined} */
+  written;
+
+  /**
+   * @param {Pick<import('./client.js').Client, 'ask'>} client
+   * @param {(node: string, head: Position, written: Position) => Promise<boolean>} confirm whether
+   *   to believe that the chain went back
+   */
+  constructor(client, confirm) {
+    this.client = client;
+    this.confirm = confirm;
+  }
+
+  /** @type {(block: Position) => void} */
+  wrote(block) {
+    if (!this.written || block.height > this.written.height || block.time > this.written.time) this.written = block;
+  }
+
+  /**
+   * Like `ask` of the client, but only a node that is new enough counts.
+   * @type {<T>(wanted: Wanted, attempt: (node: string) => Promise<T>) => Promise<T>}
+   */
+  async ask(wanted, attempt) {
+    const written = this.written;
+    const deadline = Date.now() + WAIT_MS;
+    for (let pause_ms = PAUSE_MIN_MS; ; pause_ms = Math.min(2 * pause_ms, PAUSE_MAX_MS)) {
+      try {
+        // Writes that end during a read do not count for it, or a busy client might never get an
+        // answer.
+        return await this.client.ask((node) => this.read(node, this.written && written, wanted, attempt));
+      } catch (/** @type {any} */ error) {
+        if (ABSENT.test(error.code) || !error.details.codes?.includes('behind') || Date.now() > deadline) throw error;
+      }
+      await new Promise((resolve) => setTimeout(resolve, pause_ms));
+    }
+  }
+
+  /**
+   * @type {<T>(node: string, written: Position | undefined, wanted: Wanted, attempt: (node: string)
+   *   => Promise<T>) => Promise<T>}
+   */
+  async read(node, written, wanted, attempt) {
+    const needed = Math.max(Number(wanted.minHeight ?? 0), written?.height ?? 0);
+    const answer = attempt(node);
+    if (needed === 0) return answer;
+    const height = await answer.then(wanted.heightOf, ({ code, details }) =>
+      ABSENT.test(code) ? (details.height ?? details.absence?.height) : Infinity,
+    );
+    if (height >= needed) return answer;
+    const head = await headOf(node);
+    if (written && contradicts(written, head) && (await this.confirm(node, head, written))) {
+      if (this.written === written) this.written = undefined;
+      return this.read(node, undefined, wanted, attempt);
+    }
+    // The node may have caught up only after its answer.
+    if (height == null && head.height >= needed) return attempt(node);
+    throw behind(node, height ?? head.height, needed);
+  }
+}

@@ -1,0 +1,125 @@
+// Checks the operations that a caller wants signed, and copies them into their one exact form.
+
+import { TintypeError } from './error.js';
+import { hex, plainHex, toBytes, toHex } from './hex.js';
+import { kindOf, readIdentity } from './identity.js';
+import { checkFields, malformed, quoted, typeOf, unicode, whole } from './input.js';
+
+/** @typedef {import('./formats.js').Operation} Operation */
+/**
+ * @typedef {{ hex: string, isAddress: boolean, what: string, index: number }} Bare hex in operation
+ *   `index` that may be of either kind
+ */
+/**
+ * @typedef {(what: string, value: any, note: (hex: string, isAddress: boolean, what: string) =>
+ *   void) => unknown} Check
+ */
+
+/** @type {(prefix: 'tt' | 'ttpub') => Check} */
+const identity = (prefix) => (what, value, note) => {
+  const read = readIdentity(prefix, value, what);
+  if (!kindOf(value)) note(read, prefix === 'tt', what);
+  return read;
+};
+const address = identity('tt');
+
+/** @type {Check} */
+const u64 = (what, value) => whole(what, value);
+/** @type {Check} */
+const u32 = (what, value) => whole(what, value, 32);
+/** @type {Check} */
+const if_version = (what, value) => (value == null ? null : whole(what, value));
+
+/** @type {Check} */
+function writers(what, value, note) {
+  if (!Array.isArray(value)) throw malformed(`${what} must be an array, not ${typeOf(value)}`, 'give [] if only the owner may write');
+  return Array.from(value, (one, index) => address(`${what}[${index}]`, one, note));
+}
+
+const PARAMETERS = {
+  block_bytes_max: u64,
+  transaction_bytes_max: u64,
+  operations_max: u32,
+  key_bytes_max: u32,
+  value_bytes_max: u32,
+  entries_per_account_max: u64,
+  chunk_bytes_max: u64,
+  snapshot_interval: u64,
+  entry_deposit: u64,
+};
+
+/** @type {Check} */
+function parameters(what, value, note) {
+  checkFields(what, value, Object.keys(PARAMETERS));
+  return Object.fromEntries(Object.entries(PARAMETERS).map(([name, check]) => [name, check(name, value[name], note)]));
+}
+
+/**
+ * The fields of each kind. Those in `bytes` are given as they are, or as hex.
+ * @type {Record<string, { fields: Record<string, Check>, bytes?: string[] }>}
+ */
+const KINDS = {
+  transfer: { fields: { to: address, amount: u64 } },
+  create_space: { fields: { space: unicode, writers } },
+  set_writers: { fields: { space: unicode, writers } },
+  put: { fields: { space: unicode, if_version }, bytes: ['key', 'value'] },
+  delete: { fields: { space: unicode, if_version }, bytes: ['key'] },
+  approve_validator: { fields: { public_key: identity('ttpub'), power: u64 } },
+  approve_parameters: { fields: { parameters } },
+  take_snapshot: { fields: {} },
+  act_as: { fields: { account: address } },
+};
+
+/**
+ * The hex of a key or value. An operation from the chain has both forms, and an edit of one must
+ * not lose against the other.
+ * @type {(operation: any, name: string) => string}
+ */
+function bytesOf(operation, name) {
+  const [plain, digits] = [operation[name], operation[`${name}_hex`]];
+  if (digits == null) return toHex(plain, name);
+  const given = hex(plainHex(unicode(`${name}_hex`, digits)), undefined, `${name}_hex`);
+  if (plain == null || toHex(plain, name) === given) return given;
+  // Nodes show a key that is not UTF-8 with replacement characters.
+  if (name === 'key' && plain === new TextDecoder('utf-8', { ignoreBOM: true }).decode(toBytes(given))) return given;
+  throw malformed(`${name} and ${name}_hex differ`, 'remove the one that you did not change');
+}
+
+/** @type {(operation: any, note: Parameters<Check>[2]) => Operation} */
+function checkOperation(operation, note) {
+  const help = `give an object whose kind is one of: ${Object.keys(KINDS).join(', ')}`;
+  if (typeOf(operation) !== 'an object') throw malformed(`an operation must be an object, not ${typeOf(operation)}`, help);
+  const { kind } = operation;
+  if (typeof kind !== 'string') throw malformed(`kind must be a text, not ${typeOf(kind)}`, help);
+  if (!Object.hasOwn(KINDS, kind)) throw malformed(`there is no kind ${quoted(kind)} to send`, help);
+  const { fields, bytes = [] } = KINDS[kind];
+  checkFields(kind, operation, ['kind', ...Object.keys(fields), ...bytes.flatMap((name) => [name, `${name}_hex`])]);
+  return Object.fromEntries([
+    ['kind', kind],
+    ...Object.entries(fields).map(([name, check]) => [name, check(name, operation[name], note)]),
+    ...bytes.map((name) => [`${name}_hex`, bytesOf(operation, name)]),
+  ]);
+}
+
+/**
+ * Names the operation in its error, as nodes do.
+ * @type {(error: TintypeError, index: number, count: number) => TintypeError}
+ */
+export function inOperation({ code, message, help }, index, count) {
+  return new TintypeError(code, count > 1 ? `operation ${index + 1} of ${count}: ${message}` : message, help, { failed_operation: index });
+}
+
+/** @type {(given: unknown) => { operations: Operation[], bare: Bare[] }} */
+export function checkOperations(given) {
+  const all = Array.isArray(given) ? given : [given];
+  /** @type {Bare[]} */
+  const bare = [];
+  const operations = Array.from(all, (operation, index) => {
+    try {
+      return checkOperation(operation, (hex, isAddress, what) => bare.push({ hex, isAddress, what, index }));
+    } catch (error) {
+      throw error instanceof TintypeError ? inOperation(error, index, all.length) : error;
+    }
+  });
+  return { operations, bare };
+}

@@ -1,0 +1,75 @@
+// Tells a node that is only behind from a chain that went back, as after `tintype testnet load`.
+
+import { TintypeError } from './error.js';
+import { request } from './http.js';
+
+/**
+ * @typedef {{ height: number, hash: string, time: number, chain?: string }} Position a block that
+ *   was seen, and the id of its chain
+ */
+
+/** The codes of a node that does not keep a block, which says nothing about its hash. */
+const NOT_KEPT = /^(pruned|not_found|not_followed)$/;
+
+/** The newest block of a node. @type {(node: string, signal?: AbortSignal) => Promise<Position>} */
+export async function headOf(node, signal) {
+  const { chain_id, height, block_hash, block_time } = await request(node, '/v1/status', undefined, signal);
+  if (!Number.isInteger(height)) throw new TintypeError('bad_answer', `the status of ${node} has no height`, 'ask another node');
+  return { chain: chain_id, height, hash: block_hash, time: block_time };
+}
+
+/**
+ * The block of a node at a height.
+ * @type {(node: string, height: number, signal?: AbortSignal) => Promise<Position>}
+ */
+export async function positionAt(node, height, signal) {
+  const { header, certificate } = await request(node, `/v1/light/${height}`, undefined, signal);
+  return { chain: header.chain, height, hash: certificate.block, time: header.time };
+}
+
+/** @type {(node: string, height: number, needed: number) => TintypeError} */
+export function behind(node, height, needed) {
+  const message = `${node || 'the node'} answers for height ${height}, and height ${needed} is needed`;
+  return new TintypeError('behind', message, 'try again soon, or ask another node', { height, min_height: needed });
+}
+
+/**
+ * Whether a node's newest block proves that `seen` is not in its chain. The times of blocks rise
+ * with their heights, so a node that is only behind has an earlier one.
+ * @type {(seen: Position, head: Position) => boolean}
+ */
+export function contradicts(seen, head) {
+  if (seen.chain && head.chain !== seen.chain) return true;
+  if (!seen.hash) return false;
+  return head.height === seen.height ? head.hash !== seen.hash : head.height < seen.height && head.time > seen.time;
+}
+
+/**
+ * Returns the newest block of a node whose chain has `seen`. Otherwise it throws `chain_went_back`,
+ * or `behind` if this is not known yet.
+ * @type {(node: string, seen: Position | undefined, signal?: AbortSignal) => Promise<Position>}
+ */
+export async function headAfter(node, seen, signal) {
+  const head = await headOf(node, signal);
+  if (!seen) return head;
+  if (contradicts(seen, head)) throw wentBack(seen, head);
+  if (!seen.hash || head.height === seen.height) return head;
+  if (head.height < seen.height) throw behind(node, head.height, seen.height);
+  const there = await positionAt(node, seen.height, signal).catch((error) => {
+    if (!NOT_KEPT.test(error.code)) throw error;
+    return seen;
+  });
+  if (there.hash !== seen.hash) throw wentBack(seen, head);
+  return head;
+}
+
+/** @type {(seen: Position, head: Position) => TintypeError} */
+function wentBack(seen, { chain, height }) {
+  const why = seen.chain && chain !== seen.chain ? 'has another chain' : 'does not have that block';
+  return new TintypeError(
+    'chain_went_back',
+    `the chain went back: block ${seen.height} was seen, but the node ${why} and is at height ${height}`,
+    'discard what you derived from the events, and start again: with `from: 1` for all blocks, or without `from` for new ones',
+    { seen_height: seen.height, height, chain },
+  );
+}

@@ -1,0 +1,23 @@
+export type HistoryQuery = {
+    before?: string | null;
+    limit?: number;
+    past?: boolean | null;
+};
+/** The hex of an address, or its first digits. @type {(address: string) => string} */
+export declare function addressOrPrefix(address: string): string;
+/** @type {(what: string, text: string, pattern: RegExp) => string} */
+export declare const digitsOf: (what: string, text: string, pattern: RegExp) => string;
+/**
+ * The path of a space or record, or null if no URL can name it.
+ * @type {(space: string, key?: string | Uint8Array) => string | null}
+ */
+export declare const pathOf: (space: string, key?: string | Uint8Array) => string | null;
+/**
+ * Checks the subject of a history, and says how to read a page of it.
+ * @type {(of: any) => { subject: object, read: (node: string, page: HistoryQuery) => Promise<any>
+ *   }}
+ */
+export declare function historyOf(of: any): {
+    subject: object;
+    read: (node: string, page: HistoryQuery) => Promise<any>;
+};
