@@ -3,13 +3,14 @@
 // The first view needs only a part of the files. The others are loaded right after it, and not when somebody wants them: the node may be
 // gone by then.
 
+import * as forms from '/client/identity.js';
 import { measure } from './drawings/drawing.js';
 import { h, render } from './lib/element.js';
 import { Names } from './lib/names.js';
 import { link, parse } from './lib/routes.js';
 import { headline } from './network/headline.js';
 import { Samples } from './network/samples.js';
-import { failure, notFound, otherChain } from './views/messages.js';
+import { failure, notFound, otherChain, wentBack } from './views/messages.js';
 import { now } from './views/now.js';
 import { heading } from './views/parts.js';
 
@@ -33,7 +34,7 @@ export class Page {
   #named;
   #samples = new Samples();
   /** The names that the nodes gave themselves. They count until the chain is open. */
-  #firstNames = new Names();
+  #firstNames = new Names(forms);
   /** The views that are there (`views/index.js`). @type {Record<string, import('./views/index.js').View>} */
   #views = { '': now };
   /** @type {Summary | null} */
@@ -41,6 +42,10 @@ export class Page {
   /** @type {Chain | null} */
   #chain = null;
   #isOpeningChain = false;
+  /** Whether the chain went back since it was opened. Its client remembers blocks that are gone. */
+  #isChainOld = false;
+  /** What the page says about this, until it is dismissed. @type {Summary['reset']} */
+  #reset = null;
   /** Whether a part of this page could not be loaded. Its node may be gone. */
   #isIncomplete = false;
 
@@ -97,11 +102,13 @@ export class Page {
 
   /** Shows the news of the network. @type {(summary: Summary) => void} */
   update(summary) {
-    const before = this.#network;
+    const hasGoneBack = this.#network !== null && this.#network.reset?.count !== summary.reset?.count;
+    const before = hasGoneBack ? null : this.#network;
     // Lists do not move while somebody points at them. After a tap, a phone would point at them for ever.
     const canPoint = matchMedia('(hover: hover)').matches;
     const isHeld = before && this.#main.querySelector(canPoint ? '.live:hover, .live:focus-within' : '.live:focus-within');
     this.#network = isHeld ? { ...summary, transactions: before.transactions, blocks: before.blocks, isHeld: true } : summary;
+    if (hasGoneBack) this.#forget(summary.reset);
     if (this.#chain) {
       this.#chain.client.nodes = summary.urls;
       this.#samples.refresh(this.#chain.client);
@@ -117,13 +124,30 @@ export class Page {
     if (isOld && at === undefined && this.#views[page]?.isLive?.(this.#loaded.data)) this.#reload();
   }
 
-  /** Loads the rest of the page, and opens the chain. Does so again if the node has begun another one. */
+  /** Drops all that was loaded before the chain went back. @param {Summary['reset']} reset */
+  #forget(reset) {
+    this.#reset = reset;
+    this.#isChainOld = true;
+    this.#samples = new Samples();
+    this.#firstNames = new Names(forms);
+    this.#locals.clear();
+    this.#loaded = {};
+    // With a new context, no load that is on its way counts.
+    this.open();
+  }
+
+  /**
+   * Loads the rest of the page, and opens the chain. Does so again if it went back, or if the node
+   * has begun another one.
+   */
   async #openChain() {
-    if (this.#isOpeningChain || !this.#network?.chain || this.#chain?.id === this.#network.chain.id) return;
+    if (this.#isOpeningChain || !this.#network?.chain || (this.#chain?.id === this.#network.chain.id && !this.#isChainOld)) return;
     this.#isOpeningChain = true;
+    const resets = this.#network.reset?.count;
     try {
       const [{ views }, { Chain }] = await Promise.all([import('./views/index.js'), import('./lib/chain.js')]);
       this.#chain = await Chain.open(this.#network.urls, this.#named);
+      this.#isChainOld = resets !== this.#network.reset?.count;
       this.#views = views;
       await this.open();
       this.#isIncomplete = false;
@@ -137,7 +161,7 @@ export class Page {
   /** @type {(context: any) => Promise<Loaded>} */
   async #load(context) {
     const view = this.#views[context.route.page];
-    if (!view?.load || !this.#chain || !this.#network) return {};
+    if (!view?.load || !this.#chain || this.#isChainOld || !this.#network) return {};
     this.#loadedAt = { height: this.#network.height, waiting: waitingIn(this.#network), time: Infinity };
     const result = view.load(this.#complete(context)).then(
       (data) => ({ data }),
@@ -169,8 +193,18 @@ export class Page {
     if (!this.#network?.isKnown) return;
     this.#drawnAt = Date.now();
     this.#complete(this.context);
-    render(this.#main, [this.#alarm(), this.#content()]);
-    if (measure(this.#main)) render(this.#main, [this.#alarm(), this.#content()]);
+    const draw = () => render(this.#main, [this.#notice(), this.#alarm(), this.#content()]);
+    draw();
+    if (measure(this.#main)) draw();
+  }
+
+  /** @type {() => Content} */
+  #notice() {
+    const dismiss = () => {
+      this.#reset = null;
+      this.#draw();
+    };
+    return this.#reset && this.#chain?.trust !== 'other' && wentBack(this.#reset, dismiss);
   }
 
   /** What is wrong with the whole chain. The first page has it as its title. @type {() => Content} */

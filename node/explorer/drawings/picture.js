@@ -36,13 +36,13 @@ export function caption({ parts, missing, in_flight }) {
   return h('p', { class: `caption ${nodes > CONNECTED_MAX_PHONE ? 'wide-only' : ''}` }, text);
 }
 
-/** @type {(picture: Picture, nodes: any[]) => Content} */
-export function drawPicture(picture, nodes) {
+/** @type {(picture: Picture, nodes: any[], names: Names) => Content} */
+export function drawPicture(picture, nodes, names) {
   const { parts, missing, in_flight: flights } = picture;
   const unit = unitOf(picture);
   const all = [...parts, ...missing.map((node) => ({ node, waiting: null }))].map((part) => {
     const node = nodes.find(({ address }) => address === part.node);
-    return { ...part, name: node?.name ?? part.node.slice(0, 8), number: node?.number, isValidator: true };
+    return { ...part, name: node?.name ?? names.of(part.node), number: node?.number, isValidator: true };
   });
   all.sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
   const label = all.map(({ name, waiting }) => `${waiting ?? 'an unknown number of'} waiting at ${name}`).join(', ');

@@ -7,6 +7,7 @@
 import { Client } from '/client/client.js';
 import { hasCryptography } from '/client/hash.js';
 import { invalid } from '/client/error.js';
+import * as forms from '/client/identity.js';
 import { LightClient, trustBlock, trustGenesis } from '/client/light.js';
 import { open, parseJson, request } from '/client/http.js';
 import { Names } from './names.js';
@@ -36,7 +37,7 @@ export class Chain {
     this.trust = trust;
     this.id = id;
     this.genesis = genesis;
-    this.names = new Names();
+    this.names = new Names(forms);
     this.names.add([...genesis.accounts, ...genesis.validators]);
     this.#light = light;
   }
@@ -63,7 +64,7 @@ export class Chain {
     if (named && trust === 'verified') remember(id);
     const chain = new Chain(new Client(nodes, { trust: text }), trust, id, genesis, new LightClient(start));
     // The genesis has only the keys of the validators, and not their addresses.
-    chain.names.add(start.validators.map((one) => ({ ...one, name: chain.names.of(one.public_key) })));
+    chain.names.add(start.validators.map((one) => ({ ...one, name: chain.names.ofKey(one.public_key) })));
     return chain;
   }
 

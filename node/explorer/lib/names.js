@@ -5,12 +5,21 @@
 import { short } from './text.js';
 
 /** @typedef {{ name: string | null, address?: string | null, public_key?: string | null }} Named */
+/** @typedef {Record<'formatAddress' | 'formatPublicKey', (hex: string) => string>} Forms */
 
 export class Names {
   /** The names by address and public key. @type {Map<string, string>} */
   #names = new Map();
   /** Who has a name. @type {Map<string, Named>} */
   #owners = new Map();
+
+  /**
+   * @param {Forms} [forms] the client's functions, which only a browser can import by their path.
+   *   Without them, hex stays hex
+   */
+  constructor(forms = { formatAddress: String, formatPublicKey: String }) {
+    this.forms = forms;
+  }
 
   /** Adds names. Those that come first count. @param {Named[]} all */
   add(all) {
@@ -25,9 +34,14 @@ export class Names {
     }
   }
 
-  /** The name of an address or public key, or its first digits. @type {(id: string) => string} */
-  of(id) {
-    return this.#names.get(id) ?? short(id);
+  /** The name of an address, or its beginning. @type {(address: string) => string} */
+  of(address) {
+    return this.#names.get(address) ?? short(this.forms.formatAddress(address));
+  }
+
+  /** The name of a public key, or its beginning. @type {(publicKey: string) => string} */
+  ofKey(publicKey) {
+    return this.#names.get(publicKey) ?? short(this.forms.formatPublicKey(publicKey));
   }
 
   /** @type {(id: string) => boolean} */

@@ -41,7 +41,7 @@ export const foreign = (text) => h('bdi', null, text);
 
 /** An account. With `at`, the link leads to its state at this height. @type {(address: string, names: Names, at?: number) => Content} */
 export const account = (address, names, at) =>
-  h('a', { href: atHeight(link('account', address), at), title: address }, foreign(names.of(address)));
+  h('a', { href: atHeight(link('account', address), at), title: names.forms.formatAddress(address) }, foreign(names.of(address)));
 
 /** @type {(name: string, at?: number) => Content} */
 export const space = (name, at) => h('a', { href: atHeight(link('space', name), at) }, foreign(shortened(name, 40)));
@@ -81,7 +81,7 @@ const OPERATIONS = {
   ],
   delete: (operation) => ['deleted', 'delete', ' ', record(operation.space, operation.key, operation.key_hex)],
   approve_validator: ({ public_key, power }, names) => {
-    const who = h('a', { href: link('nodes'), title: public_key }, foreign(names.of(public_key)));
+    const who = h('a', { href: link('nodes'), title: names.forms.formatPublicKey(public_key) }, foreign(names.ofKey(public_key)));
     return power === 0
       ? ['approved', 'approve', ' that ', who, ' leaves the validators']
       : ['approved', 'approve', ' ', who, ' as a validator', power === 1 ? '' : ` with power ${count(power)}`];

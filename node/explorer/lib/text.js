@@ -21,8 +21,11 @@ export const counted = (number, what) => `${count(number)} ${what}${number === 1
 export const asSentence = (message) =>
   message ? `${message[0].toUpperCase()}${message.slice(1)}${/[.?!]$/.test(message) ? '' : '.'}` : '';
 
-/** The first digits of a hash. @type {(hash: string) => string} */
-export const short = (hash) => hash.slice(0, 8);
+/**
+ * The first digits of a hash, or the first characters after the prefix of an address or key.
+ * @type {(hash: string) => string}
+ */
+export const short = (hash) => /^(tt(pub)?1)?.{0,8}/.exec(hash)?.[0] ?? '';
 
 /** A longer text ends with three dots. @type {(text: string, length: number) => string} */
 export const shortened = (text, length) => (text.length > length ? `${text.slice(0, length).trimEnd()}…` : text);

@@ -4,8 +4,9 @@
 
 import { Client } from '/client/client.js';
 import { hasCryptography } from '/client/hash.js';
+import { formatAddress } from '/client/identity.js';
 import { LightClient, trustGenesis } from '/client/light.js';
-import { shortened } from '../lib/text.js';
+import { short, shortened } from '../lib/text.js';
 import { isReport } from './network.js';
 
 /** Blocks before the newest one that are read at the start. Under load they are large. */
@@ -24,6 +25,12 @@ const WAITING_MAX = 16;
 const FIRST_MS = 30;
 /** Longer values are cut off. The page of the transaction shows them in full. */
 const VALUE_LENGTH_MAX = 200;
+
+/**
+ * Calls a validator without a name by its address.
+ * @type {(validator: import('./network.js').Validator) => import('./network.js').Validator}
+ */
+export const named = (validator) => ({ ...validator, name: validator.name ?? short(formatAddress(validator.address)) });
 
 export class BlockReader {
   #network;
@@ -67,7 +74,11 @@ export class BlockReader {
       this.#connection = new AbortController();
       try {
         this.#from ||= await this.#firstHeight();
-        for await (const event of this.#stream.events({ from: this.#from, signal: this.#connection.signal })) {
+        const { blocks, chain } = this.#network;
+        const after = blocks.last && { ...blocks.last, chain: chain?.id };
+        for await (const event of this.#stream.events({ from: this.#from, after, signal: this.#connection.signal })) {
+          // Events of the old chain may have been on their way.
+          if (blocks !== this.#network.blocks) break;
           if (event.event === 'snapshot') this.#network.roots.addHeights([event.height]);
           if (event.event !== 'block') continue;
           this.#from = event.height + 1;
@@ -77,7 +88,14 @@ export class BlockReader {
           this.#openAll();
           this.#changed();
         }
-      } catch {
+      } catch (/** @type {any} */ { code, details }) {
+        // The watcher decides about another chain id, because only one node may have it.
+        if (code === 'chain_went_back' && details.chain === this.#network.chain?.id) {
+          this.#network.wentBack(false, details.seen_height);
+          this.startAgain();
+          this.#changed();
+          continue;
+        }
         // The node does not have these blocks any more, or the chain began anew.
         this.#from = 0;
         await this.#repeater.pause(RETRY_MS);
@@ -98,7 +116,7 @@ export class BlockReader {
     if (this.#stream.nodes[0] !== this.#network.urls[0] && this.#network.hasFailed(this.#stream.nodes[0])) this.#connection.abort();
   }
 
-  /** The node has begun a new chain. */
+  /** The chain went back, or the node has begun a new one. */
   startAgain() {
     this.#light = null;
     this.#waiting = [];
@@ -142,9 +160,12 @@ export class BlockReader {
 
   /** @type {(block: any) => Promise<void>} */
   async #open({ height, transactions, transaction_ids }) {
+    const { reset } = this.#network;
+    const isGone = () => reset !== this.#network.reset;
     const answer = await this.#client.get(
       transactions === 0 || transactions > LOADED ? `/v1/light/${height}` : `/v1/blocks/${height}?details=true`,
     );
+    if (isGone()) return;
     const { header, certificate, transactions_detail: details } = answer;
     const signers = certificate.signatures.map(({ validator }) => validator);
     this.#network.certificates.add({ height, round: certificate.round, proposer: header.proposer, signers, arrived: Date.now() });
@@ -157,6 +178,7 @@ export class BlockReader {
       );
     else if (transactions > 0) {
       const one = await this.#client.get(`/v1/transactions/${transaction_ids[0]}`);
+      if (isGone()) return;
       if (one.operations) this.#network.contains([shorten({ ...one, outcome: one.code ?? 'applied' })]);
     }
     await this.#verify(header, certificate);
@@ -175,7 +197,8 @@ export class BlockReader {
     }
     const light = this.#light;
     const verified = await light.verify(header, certificate, (height) => this.#client.get(`/v1/light/${height}`));
-    this.#network.validators = light.newest.validators.map((one) => ({ ...one, name: this.#names.get(one.public_key) ?? null }));
+    if (light !== this.#light) return;
+    this.#network.validators = light.newest.validators.map((one) => named({ ...one, name: this.#names.get(one.public_key) ?? null }));
     // The newest blocks are opened first.
     const height = Math.max(verified.height, this.#network.verified?.height ?? 0);
     this.#network.verified = { height, chain: verified.chain };
@@ -185,11 +208,11 @@ export class BlockReader {
 
 /** Cuts off long values, because each tab gets a copy of them. @type {(transaction: any) => any} */
 function shorten({ id, height, index, sender, operations, outcome }) {
-  const short = operations.map((operation) => {
+  const cut = operations.map((operation) => {
     const { value, value_hex = '' } = operation;
     return value === undefined
       ? operation
       : { ...operation, value: value && shortened(value, VALUE_LENGTH_MAX), value_hex: value_hex.slice(0, 2 * VALUE_LENGTH_MAX) };
   });
-  return { id, height, index, sender, operations: short, outcome };
+  return { id, height, index, sender, operations: cut, outcome };
 }

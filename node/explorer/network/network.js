@@ -13,6 +13,8 @@ import { Roots } from './roots.js';
  * @typedef {{ name: string, url: string, public_key: string | null, address: string | null, isConnected: boolean | null }} Listed
  * @typedef {Listed & { isNew: boolean, status: any, failed: number | null, isSlow: boolean, behind: number, votesSince: number | null }} Endpoint
  * @typedef {{ name: string | null, address: string, public_key: string, power: number }} Validator
+ * @typedef {{ count: number, from: number, isNewChain: boolean }} Reset the last of `count` times
+ *   that the chain went back from a height
  * @typedef {ReturnType<Network['summary']> & { isHeld?: boolean }} Summary `isHeld` means that the lists do not move
  */
 
@@ -52,6 +54,8 @@ export class Network {
   #readable = { since: 0, blocks: [], certificate: null };
   /** Why an answer is not verified. @type {string | null} */
   problem = null;
+  /** @type {Reset | null} */
+  reset = null;
 
   /** When the first summary was made. */
   #start = 0;
@@ -99,7 +103,7 @@ export class Network {
       // A testnet can begin a new chain at the same address. But if the old one goes on, another program has taken the address of a dead node.
       const goesOn = this.endpoints.some((other) => other !== endpoint && other.status && other.failed === null);
       if (goesOn || endpoint !== this.endpoints[0]) return this.failed(url, false, now);
-      this.#forget();
+      this.wentBack(true);
     }
     const behind = Math.max(this.height - status.height, 0);
     const votesSince = status.voting && !status.sync ? (endpoint.votesSince ?? now) : null;
@@ -113,8 +117,18 @@ export class Network {
     this.chain ??= { id: status.chain_id, name: status.chain_name };
   }
 
-  #forget() {
-    this.chain = null;
+  /**
+   * Forgets all that was read from blocks which the nodes do not have any more.
+   * @param {boolean} isNewChain
+   */
+  wentBack(isNewChain, from = this.height) {
+    this.reset = { count: (this.reset?.count ?? 0) + 1, from, isNewChain };
+    if (isNewChain) this.chain = null;
+    // A node that is down would keep its old height.
+    for (const endpoint of this.endpoints) endpoint.status &&= { ...endpoint.status, height: 0 };
+    this.pending = [];
+    this.problem = null;
+    this.#readable = { since: 0, blocks: [], certificate: null };
     this.validators = [];
     this.blocks = new Blocks();
     this.certificates = new Certificates();
@@ -174,7 +188,7 @@ export class Network {
     return {
       now,
       // Otherwise the page would say less than the node has written into it.
-      isKnown: (this.blocks.last && total > 0 && this.roots.hasHistory) || now > this.#start + START_MAX_MS,
+      isKnown: (this.blocks.last && total > 0 && this.roots.hasHistory) || now > this.#start + START_MAX_MS || this.reset !== null,
       chain: this.chain,
       height: this.height,
       nodes,
@@ -192,6 +206,7 @@ export class Network {
       agreement: this.roots.compare(nodes),
       verified: this.verified,
       problem: this.problem,
+      reset: this.reset,
     };
   }
 }

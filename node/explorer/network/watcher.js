@@ -5,7 +5,7 @@
 
 import { Client } from '/client/client.js';
 import { open, parseJson } from '/client/http.js';
-import { BlockReader } from './block-reader.js';
+import { BlockReader, named } from './block-reader.js';
 import { Network } from './network.js';
 import { Repeater } from './repeater.js';
 import { readRoots } from './root-reader.js';
@@ -69,7 +69,7 @@ export class Watcher {
   /** Reads the nodes of a testnet. Also reads the validators, until they are known from verified blocks. */
   async #readNodes() {
     const { validators } = await this.#client.get('/v1/validators');
-    if (!this.#network.verified) this.#network.validators = validators;
+    if (!this.#network.verified) this.#network.validators = validators.map(named);
     const { nodes } = await this.#client.get('/v1/network');
     const known = nodes.map(({ name, http, public_key = null, address = null, connected = null }) => {
       return { name: `${name}`, url: new URL(http).origin, public_key, address, isConnected: connected };

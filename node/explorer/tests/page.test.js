@@ -34,7 +34,7 @@ test('a payment appears as a sentence, has a page, and can be found', async (t) 
     ['diary/monday', 'diary / monday'],
     ['bob', 'bob'],
     [bob, 'bob'],
-    [unnamed.slice(0, 8), unnamed.slice(0, 8)],
+    [unnamed.slice(0, 8), 'tt1crl7uygq'],
   ]) {
     await page.keyboard.press('/');
     await page.keyboard.type(query);

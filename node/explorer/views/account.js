@@ -1,5 +1,6 @@
 // An account: its balance, and what it sent and received.
 
+import { formatAddress, formatPublicKey } from '/client/identity.js';
 import { h } from '../lib/element.js';
 import { link, text } from '../lib/routes.js';
 import { count } from '../lib/text.js';
@@ -20,14 +21,17 @@ export const account = {
   },
 
   show(context, { found, past, waiting }) {
-    const { chain, names, route } = context;
+    const { chain, names, network, route } = context;
     const { address, balance, nonce, entries, deposit } = found;
+    const key = network.nodes.find((node) => node.address === address)?.public_key;
     const about = facts([
       ['balance', count(balance)],
       ['transactions made', count(nonce)],
       ['spaces and records', count(entries)],
       ['deposit', deposit > 0 ? count(deposit) : null],
-      ['address', hash(address)],
+      ['address', hash(formatAddress(address))],
+      ['address in hex', hash(address)],
+      ['public key', key ? hash(formatPublicKey(key)) : null],
     ]);
     return [
       heading(names.of(address), source(link('account', address), route.at, found, chain)),

@@ -2,7 +2,7 @@
 
 import { h } from '../lib/element.js';
 import { link } from '../lib/routes.js';
-import { asSentence } from '../lib/text.js';
+import { asSentence, count } from '../lib/text.js';
 import { command, hash, heading, proof } from './parts.js';
 
 /** @type {() => Content} */
@@ -32,6 +32,18 @@ export function failure({ code, message, help, details }, chain) {
     code === 'not_found' && chain && proof(isProven, chain),
   );
 }
+
+/** @type {(reset: import('../network/network.js').Reset, dismiss: () => void) => Content} */
+export const wentBack = ({ from, isNewChain }, dismiss) =>
+  h(
+    'p',
+    { class: 'notice', role: 'status' },
+    h('strong', null, isNewChain ? 'A new chain has begun.' : 'The chain went back.'),
+    ` This page had seen block ${count(from)}, which the nodes do not have any more, as after `,
+    command(isNewChain ? 'tintype testnet --fresh' : 'tintype testnet load'),
+    '. It has read everything again. ',
+    h('button', { onclick: dismiss }, 'Dismiss'),
+  );
 
 /** @type {(chain: Chain, named: string | undefined) => Content} */
 export const otherChain = (chain, named) => [

@@ -1,9 +1,12 @@
-// Finds pages by a height, a hash, an address, a name, a space or a key.
+// Finds pages by a height, a hash, an address, a public key, a name, a space or a key.
 
+import { hash as sha256, hasCryptography, Tag } from '/client/hash.js';
+import { plainHex } from '/client/hex.js';
+import { formatAddress, formatPublicKey, parseAddress, parsePublicKey } from '/client/identity.js';
 import { h } from '../lib/element.js';
 import { link, text } from '../lib/routes.js';
 import { foreign } from '../lib/sentences.js';
-import { count, short, shortened } from '../lib/text.js';
+import { asSentence, count, short, shortened } from '../lib/text.js';
 import { card, empty, heading, rows as table } from './parts.js';
 
 /** @typedef {{ what: string, name: string, href: string, isPartial?: boolean }} Result `isPartial` means that the name only contains the query */
@@ -14,6 +17,27 @@ const NAMES = 10;
 /** Accounts among which the beginning of an address is looked up. */
 const ACCOUNTS = 1000;
 
+/**
+ * The hex of a query, or the error if it is not of this kind.
+ * @type {(parse: (text: string) => string, query: string) => { hex?: string, error?: any }}
+ */
+function tryTo(parse, query) {
+  try {
+    return { hex: parse(query) };
+  } catch (error) {
+    return { error };
+  }
+}
+
+/**
+ * What is wrong with a query that is meant as a whole address or public key.
+ * @type {(query: string) => string | undefined}
+ */
+function mistakeIn(query) {
+  if (!/^tt(pub)?1\w{40}/i.test(query)) return undefined;
+  return tryTo(/^ttpub/i.test(query) ? parsePublicKey : parseAddress, query).error?.message;
+}
+
 /** @type {(query: string, context: any) => Promise<Result[]>} */
 export async function search(query, { chain, network }) {
   const { client, names } = chain;
@@ -23,21 +47,25 @@ export async function search(query, { chain, network }) {
       if (['unreachable', 'verification_failed'].includes(error.code)) throw error;
       return null;
     });
-  const isHash = /^[0-9a-f]{8,64}$/i.test(query);
+  const digest = plainHex(query);
+  const isHash = /^[0-9a-f]{8,64}$/.test(digest);
+  const [address, key] = [tryTo(parseAddress, query).hex, tryTo(parsePublicKey, query).hex];
+  const isBeginning = !address && (isHash || /^tt1\w{4}/.test(digest));
+  const isKeyOf = ({ public_key }) => public_key && (public_key === key || (digest.length > 9 && formatPublicKey(public_key).startsWith(digest)));
   const digits = query.replace(/[, ]/g, '').replace(/^(block|#)/i, '');
-  const digest = query.toLowerCase();
   const slash = query.indexOf('/');
-  const [inside, key] = [query.slice(0, slash).trim(), query.slice(slash + 1).trim()];
+  const [inside, recordKey] = [query.slice(0, slash).trim(), query.slice(slash + 1).trim()];
   const { spaces } = (await found(client.spaces({ limit: SPACES }))) ?? { spaces: [] };
   const isHeight = /^\d{1,15}$/.test(digits) && Number(digits) > 0 && Number(digits) <= (network?.height ?? 0);
-  const [block, transaction, account, listed, space, record, ...records] = await Promise.all([
+  const [block, transaction, account, holder, listed, space, record, ...records] = await Promise.all([
     isHash && found(client.get(`/v1/blocks/${digest}`)),
     isHash && found(client.get(`/v1/transactions/${digest}`)),
-    isHash && found(client.account(digest)),
-    // Unnamed accounts are shown by the first digits of their address.
-    isHash && digest.length < 64 && found(client.accounts({ limit: ACCOUNTS })),
+    (address || isHash) && found(client.account(address ?? digest)),
+    key && hasCryptography() && found(sha256(Tag.address, key).then((own) => client.account(own))),
+    // Unnamed accounts are shown by the beginning of their address.
+    isBeginning && found(client.accounts({ limit: ACCOUNTS })),
     found(client.space(query)),
-    slash > 0 && found(client.record(inside, key)),
+    slash > 0 && found(client.record(inside, recordKey)),
     ...spaces.map(({ space: name }) => found(client.record(name, query))),
   ]);
   const named = names.find(query).slice(0, NAMES);
@@ -47,11 +75,12 @@ export async function search(query, { chain, network }) {
     block && !isHeight && { what: 'block', name: `${count(block.height)} (${short(block.hash)})`, href: link('block', block.height) },
     transaction?.id && { what: 'transaction', name: short(transaction.id), href: link('transaction', transaction.id) },
     account && { what: 'account', name: names.of(account.address), href: link('account', account.address) },
+    holder && { what: 'account of this public key', name: names.of(holder.address), href: link('account', holder.address) },
     ...(listed ? listed.accounts : [])
-      .filter(({ address }) => address.startsWith(digest))
+      .filter((one) => one.address !== account?.address && (isHash ? one.address : formatAddress(one.address)).startsWith(digest))
       .map(({ address }) => ({ what: 'account', name: names.of(address), href: link('account', address) })),
     ...exact.map(({ name, address }) => ({ what: 'account', name, href: link('account', address) })),
-    network.nodes.some(({ name }) => name === query) && { what: 'node', name: query, href: link('nodes') },
+    ...network.nodes.filter((node) => node.name === query || isKeyOf(node)).map(({ name }) => ({ what: 'node', name, href: link('nodes') })),
     space && { what: 'space', name: query, href: link('space', query) },
     ...[record, ...records].map(
       (one) => one && { what: 'record', name: `${one.space} / ${one.key}`, href: link('record', one.space, one.key) },
@@ -79,12 +108,14 @@ export const results = {
     const rows = found.map(({ what, name, href }) =>
       h('tr', { key: href }, h('td', { class: 'soft kind' }, what), h('td', { class: 'what' }, h('a', { href }, foreign(name)))),
     );
+    const query = text(route.names[0]);
+    const mistake = found.length === 0 && mistakeIn(query);
     return [
-      heading(found.length > 0 ? 'Found' : 'Nothing was found', ['for “', foreign(shortened(text(route.names[0]), 80)), '”']),
+      heading(found.length > 0 ? 'Found' : 'Nothing was found', ['for “', foreign(shortened(query, 80)), '”'], mistake && asSentence(mistake)),
       found.length > 0
         ? card('list', 'Results', null, table('Results', rows))
         : empty(
-            'One can search for the height or hash of a block, the id of a transaction, an address, the name of an account or space, and a key: ',
+            'One can search for the height or hash of a block, the id of a transaction, an address, a public key, the name of an account or space, and a key: ',
             h('code', null, 'notes/hello'),
             '.',
           ),

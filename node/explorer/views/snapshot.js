@@ -59,7 +59,7 @@ export const snapshot = {
           'two-thirds',
           'What was waiting where',
           legend(picture),
-          drawPicture(picture, context.network.nodes),
+          drawPicture(picture, context.network.nodes, context.names),
           caption(picture),
         ),
       h('div', { class: 'column third' }, sums(money, chain.genesis, picture?.waiting ?? [], waited), details(height, kept, heights)),
