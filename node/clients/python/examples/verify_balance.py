@@ -14,7 +14,7 @@ from tintype import Genesis, NotVerifiedError, ProofChecker
 def main(genesis_file: str, answer_file: str, address: str) -> None:
     checker = ProofChecker(Genesis.load(genesis_file))
     try:
-        account = checker.account(json.loads(Path(answer_file).read_text()), address)
+        account = checker.account(json.loads(Path(answer_file).read_bytes()), address)
     except NotVerifiedError as error:
         sys.exit(f"do not believe this: {error}")
     print(f"{address} had {account.balance} at height {account.height}: proven")

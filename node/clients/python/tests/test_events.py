@@ -64,6 +64,10 @@ class Handler(BaseHTTPRequestHandler):
     def do_GET(self) -> None:
         node = self.server
         assert isinstance(node, FakeNode)
+        if self.path == "/v1/status":
+            return self.answer(200, json.dumps({"chain_id": "cc" * 32, "height": LAST_HEIGHT}).encode())
+        if self.path.startswith("/v1/light/"):
+            return self.answer(410, json.dumps({"error": {"code": "pruned"}}).encode())
         query = parse_qs(urlsplit(self.path).query)
         node.requests.append(query)
         first = int(query["from"][0])

@@ -3,10 +3,11 @@ a node."""
 
 from .answers import Account, Block, BlockEvent, Record, Space, Status, TransactionDetail, TransactionStatus
 from .client import Client
-from .errors import Error, NotVerifiedError, RefusedError, UnreachableError
+from .errors import Error, InputError, NotVerifiedError, RefusedError, UndecidedError, UnreachableError
+from .forms import format_address, format_public_key, parse_address, parse_public_key
 from .genesis import Genesis
 from .history import History
-from .keys import SecretKey
+from .keys import SecretKey, address_of
 from .light import Checkpoint
 from .proof_checker import ProofChecker
 from .sender import Sender
@@ -41,6 +42,7 @@ __all__ = [
     "Error",
     "Genesis",
     "History",
+    "InputError",
     "NotVerifiedError",
     "Operation",
     "Parameters",
@@ -58,5 +60,11 @@ __all__ = [
     "TransactionDetail",
     "TransactionStatus",
     "Transfer",
+    "UndecidedError",
     "UnreachableError",
+    "address_of",
+    "format_address",
+    "format_public_key",
+    "parse_address",
+    "parse_public_key",
 ]

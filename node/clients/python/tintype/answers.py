@@ -176,6 +176,8 @@ class TransactionStatus:
     transaction: Transaction | None
     """The transaction itself, if the node has it."""
     verified: bool
+    failed_operation: U32 | None = None
+    """The position of the operation that failed, from 0, if the node knows it. Not proven."""
 
     def __post_init__(self) -> None:
         if self.transaction is not None and self.transaction.id != self.id:

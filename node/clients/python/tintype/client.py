@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Iterator
 from dataclasses import replace
-from functools import partial
+from functools import lru_cache, partial
 from typing import TypeVar
 
 from .answers import (
@@ -20,24 +19,26 @@ from .answers import (
     TransactionStatus,
 )
 from .blocks import LightBlock
-from .errors import Error, NotVerifiedError, UnreachableError, error_from
+from .codec import U64, Address
+from .errors import Error, InputError, NotVerifiedError, RefusedError, UnreachableError, error_from
 from .events import follow_blocks
+from .floor import HeightFloor
 from .genesis import Genesis
 from .history import History
+from .inputs import checked, checked_hash, checked_height, checked_key
 from .light import Checkpoint
+from .marks import BehindError, BlockMark, read_head, read_light_block
 from .node import Node, api_path
-from .proof_checker import Document, Page, ProofChecker, read_unproven
+from .proof_checker import HASH_DIGITS_MIN, Document, Page, ProofChecker, read_unproven
 from .transactions import Parameters
 
 T = TypeVar("T")
 L = TypeVar("L", Account, Space, Record)
+Segments = tuple[str | bytes, ...]
 
 PAGE_ITEMS = 1000
 # Each transaction may need a request for its block.
 PAGE_TRANSACTIONS = 20
-# How long to wait until a node reaches a height that this client has already seen. Normally this takes milliseconds.
-CATCH_UP_SECONDS = 2.0
-CATCH_UP_POLL_SECONDS = 0.02
 
 
 class Client:
@@ -45,19 +46,22 @@ class Client:
 
     If a node does not answer, or its answer cannot be verified, the next one is asked, and later requests begin with
     that one. Answers about the latest state never go back in time, also when another node gives them.
+    They include what was sent through this client, and have at least the height `min_height`. If no
+    node gets there in time, the error is `behind`.
 
     With `trust`, every answer is verified with its proof. One that is not proven raises `NotVerifiedError`. What does
     not exist raises `RefusedError` with the code `not_found`, which is proven, too.
     """
 
-    def __init__(self, *urls: str, trust: Genesis | Checkpoint | None = None) -> None:
-        """`urls` are those of nodes of one chain, such as `http://127.0.0.1:26001`."""
+    def __init__(self, *urls: str, trust: Genesis | Checkpoint | None = None, min_height: int | None = None) -> None:
+        """`urls` are those of nodes of one chain, such as `localhost:26001`."""
         if not urls:
-            raise ValueError("give the URL of at least one node")
+            raise InputError("malformed", "give the URL of at least one node")
         self.nodes = [Node(url) for url in urls]
         self.checker = ProofChecker(trust, self._light_block)
+        self._min_height = checked_height(min_height, "min_height") or 0
+        self._floor = HeightFloor(self.checker)
         self._first = 0
-        self._height_seen = 0
         self._last_block: Block | None = None
 
     def status(self) -> Status:
@@ -71,75 +75,106 @@ class Client:
             return trust.chain_id
         return self.status().chain_id if trust is None else self.block().header.chain
 
-    def account(self, address: str, *, height: int | None = None) -> Account:
-        return self._read(lambda answer: self.checker.account(answer, address), "accounts", address, height=height)
+    def account(self, address: str, *, height: int | None = None, min_height: int | None = None) -> Account:
+        address = checked(Address, address, "the address")
+        return self._read(partial(self.checker.account, address=address), ("accounts", address), height, min_height)
 
-    def space(self, name: str, *, height: int | None = None) -> Space:
-        return self._read(lambda answer: self.checker.space(answer, name), "spaces", name, height=height)
+    def space(self, name: str, *, height: int | None = None, min_height: int | None = None) -> Space:
+        return self._read(partial(self.checker.space, name=name), self._space_path(name), height, min_height)
 
-    def record(self, space: str, key: bytes, *, height: int | None = None) -> Record:
-        return self._read(
-            lambda answer: self.checker.record(answer, space, key), "spaces", space, "records", key, height=height
-        )
+    def record(self, space: str, key: bytes, *, height: int | None = None, min_height: int | None = None) -> Record:
+        key = checked_key(key)
+        if not key:
+            raise self._never_exists("record with an empty key")
+        segments = (*self._space_path(space), "records", key)
+        return self._read(partial(self.checker.record, space=space, key=key), segments, height, min_height)
 
-    def accounts(self, *, height: int | None = None) -> Iterator[Account]:
+    def accounts(self, *, height: int | None = None, min_height: int | None = None) -> Iterator[Account]:
         """All accounts at one height, in the order of the hashes of their addresses."""
-        return self._list(self.checker.accounts, "accounts", height=height)
+        return self._list(self.checker.accounts, ("accounts",), height, min_height)
 
-    def spaces(self, *, height: int | None = None) -> Iterator[Space]:
+    def spaces(self, *, height: int | None = None, min_height: int | None = None) -> Iterator[Space]:
         """All spaces at one height, in the order of the hashes of their names."""
-        return self._list(self.checker.spaces, "spaces", height=height)
+        return self._list(self.checker.spaces, ("spaces",), height, min_height)
 
-    def records(self, space: str, *, height: int | None = None) -> Iterator[Record]:
+    def records(self, space: str, *, height: int | None = None, min_height: int | None = None) -> Iterator[Record]:
         """All records of a space at one height, in the order of the hashes of their keys."""
-        return self._list(partial(self.checker.records, space=space), "spaces", space, "records", height=height)
+        segments = (*self._space_path(space), "records")
+        return self._list(partial(self.checker.records, space=space), segments, height, min_height)
 
-    def parameters(self, *, height: int | None = None) -> Parameters:
-        return self._read(self.checker.parameters, "parameters", height=height)
+    def parameters(self, *, height: int | None = None, min_height: int | None = None) -> Parameters:
+        return self._read(self.checker.parameters, ("parameters",), height, min_height)
 
-    def block(self, name: int | str = "latest", *, details: bool = False) -> Block:
+    def block(self, name: int | str = "latest", *, details: bool = False, min_height: int | None = None) -> Block:
         """The block with this height, or with this hash or first digits of a hash. With `details`, also has the
         transactions."""
+        name = checked_hash(name, "the block") if isinstance(name, str) else checked(U64, name, "the height")
         path = api_path("blocks", name, details="true" if details else None)
-        return self.ask(lambda node: self.checker.block(node.get(path), name))
 
-    def transaction(self, id: str) -> TransactionStatus:
+        def read(node: Node, floor: int) -> Block:
+            if isinstance(name, str) and len(name) >= HASH_DIGITS_MIN:
+                _check_reached(node, floor)
+            block = self.checker.block(node.get(path), name)
+            if name == "latest":
+                if block.height < floor:
+                    raise BehindError.at(node, block.height, floor)
+                self._floor.rise(block.height, BlockMark.of(block.header))
+            return block
+
+        return self._ask_current(read, min_height)
+
+    def transaction(self, id: str, *, min_height: int | None = None) -> TransactionStatus:
         """What happened to a transaction. This is verified only if it is in a block."""
+        id = checked_hash(id, "the id")
 
-        def read(node: Node) -> TransactionStatus:
+        def read(node: Node, floor: int) -> TransactionStatus:
+            _check_reached(node, floor)
             status = read_unproven(TransactionStatus, node.get(api_path("transactions", id)))
-            if not (status.id or "").startswith(id.lower()):
+            if not (status.id or "").startswith(id):
                 raise NotVerifiedError(
                     "verification_failed", f"{node.url} answered about another transaction", "ask another node"
                 )
             return self.confirm(status)
 
-        return self.ask(read)
+        return self._ask_current(read, min_height)
 
     def confirm(self, status: TransactionStatus) -> TransactionStatus:
         """Verifies that a transaction is in its block, if the client has `trust`."""
         if status.height is None or self.checker.trust is None:
             return status
-        return self.checker.transaction(status, self._block_at(status.height))
+        # The last block is kept, because a sender has many transactions in one block.
+        block = self._last_block
+        if block is None or block.hash != status.block_hash:
+            block = self._last_block = self.block(status.height)
+        return self.checker.transaction(status, block)
 
     def history(
-        self, *, account: str | None = None, space: str | None = None, key: bytes | None = None, past: bool = False
+        self,
+        *,
+        account: str | None = None,
+        space: str | None = None,
+        key: bytes | None = None,
+        past: bool = False,
+        min_height: int | None = None,
     ) -> History:
         """The transactions of an account, or those that changed a space or one of its records, newest first.
 
-        `from_height` and `to_height` of the result say in which blocks its nodes have looked. Each transaction is verified with its block. Only those before a `Checkpoint` cannot be, and have `verified=False`. That
-        no transaction is missing is the word of a node. `past` adds the chains that this one continues.
+        `from_height` and `to_height` of the result say in which blocks its nodes have looked. Each
+        transaction is verified with its block. Only those before a `Checkpoint` cannot be, and have
+        `verified=False`. That no transaction is missing is the word of a node. `past` adds the
+        chains that this one continues.
         """
+        account, space, key = _checked_subject(account, space, key)
         of: list[str | bytes] = ["accounts", account] if account is not None else ["spaces", space or ""]
         if key is not None:
             of += ["records", key]
         trust = self.checker.trust
 
-        def verify(detail: TransactionDetail) -> TransactionDetail:
+        def verify(detail: TransactionDetail, block_at: Callable[[int], Block]) -> TransactionDetail:
             if trust is None or (isinstance(trust, Checkpoint) and detail.height < trust.height):
                 return detail
-            detail = self.checker.detail(detail, self._block_at(detail.height))
-            if not detail.is_about(account and account.lower(), space, key):
+            detail = self.checker.detail(detail, block_at(detail.height))
+            if not detail.is_about(account, space, key):
                 raise NotVerifiedError(
                     "verification_failed", f"transaction {detail.id} belongs to another history", "ask another node"
                 )
@@ -148,11 +183,15 @@ class Client:
         def read_page(before: str | None) -> HistoryPage:
             path = api_path(*of, "transactions", before=before, limit=PAGE_TRANSACTIONS, past="true" if past else None)
 
-            def read(node: Node) -> HistoryPage:
+            def read(node: Node, floor: int) -> HistoryPage:
                 page = read_unproven(HistoryPage, node.get(path))
-                return replace(page, transactions=tuple(verify(detail) for detail in page.transactions))
+                if page.to_height < floor:
+                    raise BehindError.at(node, page.to_height, floor)
+                # Neighbours in a history are often in one block.
+                block_at = lru_cache(maxsize=1)(self.block)
+                return replace(page, transactions=tuple(verify(detail, block_at) for detail in page.transactions))
 
-            return self.ask(read)
+            return self._ask_current(read, min_height)
 
         return History(read_page)
 
@@ -171,11 +210,16 @@ class Client:
         With `account` or `space`, only blocks with transactions that involve this account, or change this space, and
         only these transactions. `key_prefix` narrows a space to records whose keys begin with it. `details` adds the
         transactions themselves, which filtered events always have.
+
+        The iterator raises `NotVerifiedError` with the code `chain_went_back` if a block that it
+        has passed is not in the chain any more.
         """
-        if start is None:
-            start = self.status().height + 1
+        account, space, key_prefix = _checked_subject(account, space, key_prefix)
         query = {"account": account, "space": space, "key": key_prefix, "details": "true" if details else None}
-        return follow_blocks(self.nodes, start, query)
+        if start is not None:
+            return follow_blocks(self.nodes, checked(U64, start, "`start`"), query)
+        head = self._ask_current(_head_from)
+        return follow_blocks(self.nodes, head.height + 1, query, head)
 
     def ask(self, request: Callable[[Node], T]) -> T:
         """Returns the answer of the first node that has one."""
@@ -190,21 +234,27 @@ class Client:
                 if "verified" in error.details:
                     raise  # This is an answer: there is no such entry.
                 error.details["node"] = node.url
-                if problem is None or isinstance(problem, UnreachableError):
+                if problem is None or _weight(error) > _weight(problem):
                     problem = error
         assert problem is not None
         raise problem
 
     def advance_to(self, height: int) -> None:
         """From now on, answers about the latest state have at least this height."""
-        self._height_seen = max(self._height_seen, height)
+        self._floor.rise(checked(U64, height, "the height"))
 
-    def _list(self, check: Callable[..., Page[L]], *segments: str, height: int | None) -> Iterator[L]:
+    def _ask_current(self, request: Callable[[Node, int], T], min_height: int | None = None) -> T:
+        lowest = max(self._min_height, checked_height(min_height, "min_height") or 0)
+        return self._floor.wait_for(self.ask, request, lowest)
+
+    def _list(
+        self, check: Callable[..., Page[L]], segments: Segments, height: int | None, min_height: int | None
+    ) -> Iterator[L]:
         """All items of a list. The first page determines the height of the others."""
         after: str | None = None
         while True:
             items, next_after = self._read(
-                partial(check, after=after), *segments, height=height, after=after, limit=PAGE_ITEMS
+                partial(check, after=after), segments, height, min_height, after=after, limit=PAGE_ITEMS
             )
             yield from items
             if next_after is None:
@@ -212,43 +262,80 @@ class Client:
             after, height = next_after, items[0].height
 
     def _read(
-        self, check: Callable[[Document], T], *segments: str | bytes, height: int | None, **query: str | int | None
+        self,
+        check: Callable[[Document], T],
+        segments: Segments,
+        height: int | None,
+        min_height: int | None,
+        **query: str | int | None,
     ) -> T:
         """Reads from the state of a height, or from the latest one."""
+        height = checked_height(height, "height")
+        if height is not None and height < (checked_height(min_height, "min_height") or 0):
+            raise InputError("malformed", "`height` is below `min_height`", "give only one of them")
         path = api_path(*segments, height=height, proof="true", **query)
 
-        def read(node: Node) -> T:
-            deadline = time.monotonic() + CATCH_UP_SECONDS
-            while True:
-                status, document = node.request(path)
-                if not isinstance(document, dict):
-                    raise error_from(document, status)
-                found = self.checker.source(document, status).height
-                if found == height or (height is None and found >= self._height_seen):
-                    break
-                if height is not None:
-                    raise NotVerifiedError(
-                        "verification_failed",
-                        f"{node.url} answered for another height than requested",
-                        "ask another node",
-                    )
-                if time.monotonic() > deadline:
-                    raise UnreachableError(
-                        "behind", f"{node.url} is behind: it is at height {found}", "ask another node"
-                    )
-                time.sleep(CATCH_UP_POLL_SECONDS)
-            answer = check(document)
-            self.advance_to(found)
+        def read(node: Node, floor: int) -> T:
+            status, document = node.request(path)
+            if not isinstance(document, dict):
+                raise error_from(document, status)
+            state = self.checker.source(document, status)
+            if height is None and state.height < floor:
+                raise BehindError.at(node, state.height, floor)
+            if height is not None and state.height != height:
+                raise NotVerifiedError(
+                    "verification_failed", f"{node.url} answered for another height than requested", "ask another node"
+                )
+            mark = BlockMark.of(state.header) if state.header and state.certificate else None
+            try:
+                answer = check(document)
+            except RefusedError:
+                # That there is no such entry is an answer, too.
+                self._floor.rise(state.height, mark)
+                raise
+            self._floor.rise(state.height, mark)
             return answer
 
-        return self.ask(read)
+        return self._ask_current(read, min_height)
 
-    def _block_at(self, height: int) -> Block:
-        """A verified block. The last one is kept, because neighbours in a list are often in one block."""
-        block = self._last_block
-        if block is None or block.height != height:
-            block = self._last_block = self.block(height)
-        return block
+    def _space_path(self, name: str) -> Segments:
+        if not checked(str, name, "the space"):
+            raise self._never_exists("space with an empty name")
+        return ("spaces", name)
+
+    def _never_exists(self, what: str) -> RefusedError:
+        """For a name that the ledger forbids, and that has no path in the API."""
+        details = {"verified": self.checker.trust is not None}
+        return RefusedError("not_found", f"there is no {what}", "names and keys have at least one byte", details)
 
     def _light_block(self, height: int) -> LightBlock:
-        return self.ask(lambda node: read_unproven(LightBlock, node.get(api_path("light", height))))
+        return self.ask(lambda node: read_light_block(node, height))
+
+
+def _head_from(node: Node, floor: int) -> BlockMark:
+    """The node's newest block. Raises `BehindError` if it is below `floor`."""
+    head = read_head(node)
+    if head.height < floor:
+        raise BehindError.at(node, head.height, floor)
+    return head
+
+
+def _check_reached(node: Node, floor: int) -> None:
+    """Comes before a request whose answer may be `pending` or `not_found`, which have no height."""
+    if floor > 0:
+        _head_from(node, floor)
+
+
+def _weight(error: Error) -> int:
+    """How much an error tells the caller. Of several nodes' errors, the heaviest is raised."""
+    return 1 if isinstance(error, BehindError) else 0 if isinstance(error, UnreachableError) else 2
+
+
+def _checked_subject(
+    account: str | None, space: str | None, key: bytes | None
+) -> tuple[str | None, str | None, bytes | None]:
+    return (
+        None if account is None else checked(Address, account, "the account"),
+        None if space is None else checked(str, space, "the space"),
+        None if key is None else checked_key(key),
+    )

@@ -7,6 +7,7 @@ A format is a frozen dataclass. The types of its fields say how they are encoded
 | `U16`, `U32`, `U64` | an integer with 2, 4 or 8 bytes, big-endian |
 | `bool` | 1 byte |
 | `Hash`, `Signature`, `IdPrefix` | 32, 64 or 16 bytes. In Python and in JSON they are lower-case hex |
+| `Address`, `PublicKey` | like `Hash`. `from_json` also reads their other forms |
 | `Bytes32` | 32 bytes, also in Python |
 | `bytes`, `str` | the length as `U64`, then the bytes |
 | `tuple[T, ...]` | the number of items as `U64`, then the items |
@@ -28,12 +29,16 @@ import types
 import typing
 from typing import Annotated, Any, ClassVar, TypeVar
 
+from .forms import ADDRESS_PREFIX, PUBLIC_KEY_PREFIX, parse
+
 T = TypeVar("T")
 
 U16 = Annotated[int, 2]
 U32 = Annotated[int, 4]
 U64 = Annotated[int, 8]
 Hash = Annotated[str, 32]
+Address = Annotated[str, 32, ADDRESS_PREFIX]
+PublicKey = Annotated[str, 32, PUBLIC_KEY_PREFIX]
 Signature = Annotated[str, 64]
 IdPrefix = Annotated[str, 16]
 Bytes32 = Annotated[bytes, 32]
@@ -184,6 +189,17 @@ class _Fixed(_Format):
         return text if self.is_text else bytes.fromhex(text)
 
 
+class _Identity(_Fixed):
+    """An address or a public key, as its bech32m prefix says."""
+
+    def __init__(self, size: int, prefix: str) -> None:
+        super().__init__(size, is_text=True)
+        self.prefix = prefix
+
+    def load(self, document: Any) -> str:
+        return parse(document, self.prefix, "the value")
+
+
 class _Bytes(_Format):
     def write(self, value: Any, out: bytearray) -> None:
         out += len(value).to_bytes(8, "big") + value
@@ -275,7 +291,7 @@ class _Struct(_Format):
             try:
                 values.append(item.load(document.get(name)))
             except ValueError as error:
-                raise ValueError(f"{name}: {error}") from None
+                raise ValueError(f"{name}: {getattr(error, 'message', error)}") from None
         return self.kind(*values)
 
 
@@ -309,7 +325,9 @@ def _make_format(kind: Any) -> _Format:
         return {bool: _Bool, bytes: _Bytes, str: _Text}[kind]()
     origin, parts = typing.get_origin(kind), typing.get_args(kind)
     if origin is Annotated:
-        base, size = parts
+        base, size, *prefix = parts
+        if prefix:
+            return _Identity(size, *prefix)
         return _Int(size) if base is int else _Fixed(size, is_text=base is str)
     if origin is tuple:
         return _List(_format(parts[0]))

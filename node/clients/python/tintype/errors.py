@@ -20,8 +20,26 @@ class Error(Exception):
         self.help = help
         self.details = dict(details or {})
 
+    @property
+    def id(self) -> str | None:
+        """The id of the transaction that this is about, if it was signed."""
+        return self.details.get("id")
+
+    @property
+    def failed_operation(self) -> int | None:
+        """The position of the operation that failed, from 0, if the node knows it."""
+        return self.details.get("failed_operation")
+
     def __str__(self) -> str:
         return f"{self.message} ({self.code}): {self.help}" if self.help else f"{self.message} ({self.code})"
+
+
+class InputError(Error, ValueError, TypeError):
+    """An argument or a file is wrong. Nothing was signed or sent."""
+
+
+class UndecidedError(Error):
+    """The transaction may be committed, now or later. Sending a new one could apply it twice."""
 
 
 class RefusedError(Error):
@@ -36,13 +54,17 @@ class NotVerifiedError(Error):
     """The answer is proven wrong, or cannot be verified."""
 
 
+def bad_answer(status: int, message: str, help: str) -> Error:
+    """The error for an answer that no node gives. With 5xx, a proxy could not reach the node."""
+    return (UnreachableError if status >= 500 else Error)("bad_answer", message, help)
+
+
 def error_from(document: object, status: int) -> Error:
     """The error in an answer with this HTTP status."""
     error = document.get("error") if isinstance(document, Mapping) else None
     if not isinstance(error, Mapping):
-        return Error(
-            "bad_answer", f"the node returned the HTTP status {status} without an error", "it may run another version"
-        )
+        message = f"the node returned the HTTP status {status} without an error"
+        return bad_answer(status, message, "it may run another version")
     kind = UnreachableError if status == 503 else Error if status >= 500 else RefusedError
     code, message, help = (str(error.get(field, "")) for field in ("code", "message", "help"))
     return kind(code, message, help)

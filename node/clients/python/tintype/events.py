@@ -9,7 +9,8 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
 from .answers import BlockEvent
-from .errors import Error, UnreachableError
+from .errors import Error, NotVerifiedError, UnreachableError
+from .marks import BehindError, BlockMark, read_head, read_mark
 from .node import Node, api_path
 from .proof_checker import read_unproven
 
@@ -20,42 +21,96 @@ RECONNECT_SECONDS = 60.0
 RECONNECT_PAUSE_SECONDS = 0.2
 
 
-def follow_blocks(nodes: Sequence[Node], height: int, query: dict[str, str | bytes | None]) -> Iterator[BlockEvent]:
+def follow_blocks(
+    nodes: Sequence[Node], height: int, query: dict[str, str | bytes | None], last: BlockMark | None = None
+) -> Iterator[BlockEvent]:
     """The blocks from `height` on, each one once and in order. With a filter in `query`, only those with a matching
-    transaction.
+    transaction. `last` is the block before them, if it is known.
 
-    Raises an error if no node can continue the stream.
+    Raises an error if no node can continue the stream, or if the chain went back.
     """
-    is_complete = query.get("account") is None and query.get("space") is None
-    # The last error of each node since one of them showed that it is alive.
-    errors: dict[Node, Error] = {}
-    alive_at = time.monotonic()
+    follower = _Follower(height, query, last)
     for turn, node in enumerate(itertools.cycle(nodes), start=1):
         try:
-            path = api_path("events", **{"from": height}, **query)
-            for document in read_events(node.lines(path, SILENCE_SECONDS_MAX)):
-                errors.clear()
-                alive_at = time.monotonic()
-                if document is not None and document.get("event") == "nothing":
-                    height = max(height, document["height"] + 1)
-                if document is not None and document.get("event") == "block":
-                    event = read_unproven(BlockEvent, document)
-                    if event.height > height and is_complete:
-                        raise Error("gap", f"{node.url} left out block {height}", "ask another node")
-                    if event.height >= height:
-                        height = event.height + 1
-                        yield event
-            raise UnreachableError("unreachable", f"{node.url} ended the stream", "ask another node")
+            yield from follower.stream(node)
         except Error as error:
-            if error.code == "bad_request":
+            if error.code in ("bad_request", "chain_went_back"):
                 raise
-            errors[node] = error
+            follower.errors[node] = error
         if turn % len(nodes) == 0:
+            errors = follower.errors.values()
             # A node that does not answer now may have the blocks that others have deleted.
-            is_pruned = all(error.code == "pruned" for error in errors.values())
-            if len(errors) == len(nodes) and (is_pruned or time.monotonic() > alive_at + RECONNECT_SECONDS):
-                raise min(errors.values(), key=lambda error: isinstance(error, UnreachableError))
+            is_pruned = all(error.code == "pruned" for error in errors)
+            if len(errors) == len(nodes) and (is_pruned or time.monotonic() > follower.alive_at + RECONNECT_SECONDS):
+                raise min(errors, key=lambda error: isinstance(error, UnreachableError))
             time.sleep(RECONNECT_PAUSE_SECONDS)
+
+
+class _Follower:
+    """The place of a stream in the chain, which stays when its node changes."""
+
+    def __init__(self, height: int, query: dict[str, str | bytes | None], last: BlockMark | None) -> None:
+        self._next_height = height
+        self._query = query
+        self._last = last
+        # The heights of the nodes that were behind. One that rises is worth waiting for.
+        self._behind: dict[Node, int] = {}
+        # The last error of each node since one of them showed that it is alive.
+        self.errors: dict[Node, Error] = {}
+        self.alive_at = time.monotonic()
+
+    def stream(self, node: Node) -> Iterator[BlockEvent]:
+        """The next blocks from one node. Always ends with an error."""
+        is_complete = self._query.get("account") is None and self._query.get("space") is None
+        last = self._check(node)
+        path = api_path("events", **{"from": self._next_height}, **self._query)
+        for count, document in enumerate(read_events(node.lines(path, SILENCE_SECONDS_MAX))):
+            if count == 0:
+                # The node may have been replaced between the check and the request.
+                last = self._check(node)
+            self.errors.clear()
+            self.alive_at = time.monotonic()
+            if document is None:
+                continue
+            if document.get("event") == "nothing" and document["height"] >= self._next_height:
+                # This event has no hash, and the skipped blocks can be undone like any others.
+                self._last = read_mark(node, read_head(node), document["height"])
+                self._next_height = document["height"] + 1
+            if document.get("event") == "block":
+                event = read_unproven(BlockEvent, document)
+                if event.height > self._next_height and is_complete:
+                    raise Error("gap", f"{node.url} left out block {self._next_height}", "ask another node")
+                if event.height >= self._next_height:
+                    self._last = BlockMark(last.chain_id, event.height, event.hash, event.time)
+                    self._next_height = event.height + 1
+                    yield event
+        raise UnreachableError("unreachable", f"{node.url} ended the stream", "ask another node")
+
+    def _check(self, node: Node) -> BlockMark:
+        """Returns the last block that was seen. Raises an error unless the node has it, too."""
+        head, last = read_head(node), self._last
+        if last is None:
+            self._last = read_mark(node, head, max(self._next_height - 1, 0))
+            return self._last
+        if last.is_undone_by(read_mark(node, head, last.height)):
+            raise _went_back(node, last, head)
+        if head.height < last.height:
+            if head.height > self._behind.get(node, head.height):
+                self.alive_at = time.monotonic()
+            self._behind[node] = head.height
+            raise BehindError.at(node, head.height, last.height)
+        return last
+
+
+def _went_back(node: Node, last: BlockMark, head: BlockMark) -> Error:
+    what = "has other blocks" if head.chain_id == last.chain_id else "has another chain"
+    message = (
+        f"the chain went back: the stream was at height {last.height}, but {node.url} {what} "
+        f"and is at height {head.height}"
+    )
+    help = "discard what you derived from the events, and start again: `events(start=1)`, or `events()` for new blocks"
+    details = {"seen_height": last.height, "height": head.height, "node": node.url}
+    return NotVerifiedError("chain_went_back", message, help, details)
 
 
 def read_events(lines: Iterable[str]) -> Iterator[dict[str, Any] | None]:

@@ -6,10 +6,9 @@ import json
 import os
 from dataclasses import dataclass
 from functools import cached_property
-from pathlib import Path
 
 from .blocks import Validator, check_validators, explain_unsupported
-from .codec import U32, U64, Hash, encode, from_json, tagged_hash
+from .codec import U32, U64, Address, Hash, PublicKey, encode, from_json, tagged_hash
 from .entries import (
     PARAMETERS,
     VALIDATORS,
@@ -23,26 +22,29 @@ from .entries import (
     record_key,
     space_key,
 )
-from .errors import Error
-from .keys import address_of
+from .errors import Error, InputError
+from .files import decode_text, read_file
+from .keys import ADDRESS, PUBLIC_KEY, address_of
 from .transactions import Parameters
 from .tree import Entry, fold, summary_of
 
 GENESIS_TAG, GENERATED_TAG = 0x10, 0x1A
 GENERATED_SPACE = "generated"
+# Nodes have the same limit.
+FILE_BYTES_MAX = 64 << 20
 
 
 @dataclass(frozen=True)
 class GenesisValidator:
     name: str
-    public_key: Hash
+    public_key: PublicKey
     power: U64
 
 
 @dataclass(frozen=True)
 class GenesisAccount:
     name: str
-    address: Hash
+    address: Address
     balance: U64
 
 
@@ -71,7 +73,7 @@ class Predecessor:
     height: U64
     block: Hash
     state_root: Hash
-    impersonator: Hash | None
+    impersonator: Address | None
     """The account that may act as any other one, on a fork for tests."""
 
 
@@ -101,21 +103,44 @@ class Genesis:
     def __init__(self, text: str | bytes) -> None:
         """Reads the text of a genesis file."""
         try:
-            document = json.loads(text)
-            # The genesis of another version may have other fields.
-            match document:
-                case {"protocol_version": int(version)} if explanation := explain_unsupported(version):
-                    raise Error("malformed", *explanation, {"protocol": version})
-            self._content = from_json(_Content, document)
-            additions = from_json(_Additions, document)
-            self._generated, self.continues = additions.generated, additions.continues
-            self.validators = self._validators()
-        except ValueError as error:
-            raise Error("malformed", f"not a valid genesis: {error}", "use the chain's genesis.json") from None
+            self._read(text)
+            return
+        except (ValueError, RecursionError) as error:
+            problem = str(error)
+        # An error of `json` keeps the text, which may be a key file. So it is not chained.
+        raise InputError("malformed", f"not a valid genesis: {problem}", "use the chain's genesis.json")
+
+    def _read(self, content: str | bytes) -> None:
+        if not isinstance(content, str | bytes | bytearray):
+            raise ValueError(f"expected its text, not {type(content).__name__}; `Genesis.load` reads a file")
+        if (text := decode_text(content)) is None:
+            raise ValueError("it is not text")
+        document = json.loads(text)
+        if not isinstance(document, dict):
+            raise ValueError("it is not a JSON object")
+        # The genesis of another version may have other fields.
+        match document:
+            case {"protocol_version": int(version)} if explanation := explain_unsupported(version):
+                raise Error("malformed", *explanation, {"protocol": version})
+        self._content = from_json(_Content, document)
+        additions = from_json(_Additions, document)
+        self._generated, self.continues = additions.generated, additions.continues
+        self.validators = self._validators()
 
     @classmethod
     def load(cls, path: str | os.PathLike[str]) -> Genesis:
-        return cls(Path(path).read_bytes())
+        return cls(read_file(path, FILE_BYTES_MAX, "malformed"))
+
+    def role_of(self, digits: str) -> str | None:
+        """Whether lower-case hex is an address or a public key in this genesis, or the chain id."""
+        return self._roles.get(digits)
+
+    @cached_property
+    def _roles(self) -> dict[str, str]:
+        roles = {owner.address: ADDRESS for owner in self.validators}
+        roles |= {account.address: ADDRESS for account in self.accounts}
+        roles |= {validator.public_key: PUBLIC_KEY for validator in self.validators}
+        return roles | {self.chain_id: "the chain id"}
 
     @property
     def time(self) -> int:

@@ -3,25 +3,41 @@
 from __future__ import annotations
 
 import os
-from pathlib import Path
+from weakref import WeakValueDictionary
 
 from cryptography.exceptions import InvalidSignature
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey, Ed25519PublicKey
 
 from . import zip215
-from .codec import check_hex, tagged_hash
+from .codec import tagged_hash
+from .errors import InputError
+from .files import read_file
+from .forms import format_address, format_public_key, parse_public_key
+from .key_formats import KEY_ERROR, KEY_FILE_BYTES_MAX, read_seed
 
 ADDRESS_TAG = 0x11
+
+# What 64 hex digits can be, in the words of an error.
+ADDRESS, PUBLIC_KEY, SEED = "an address", "a public key", "the seed of a secret key"
+
+# The keys that this program holds, by the hex of each of their parts. It is weak, so that a key
+# which the program drops is gone.
+_held: WeakValueDictionary[str, SecretKey] = WeakValueDictionary()
 
 
 class SecretKey:
     """A key that signs transactions. Whoever has it controls the account at its address."""
 
     def __init__(self, seed: str) -> None:
-        """Imports a key from its seed, which is 64 hex digits."""
-        self._key = Ed25519PrivateKey.from_private_bytes(bytes.fromhex(check_hex(seed, 32)))
+        """Imports a key from its seed, which is 64 hex digits, or from the text of a key file."""
+        if not isinstance(seed, str):
+            message = f"the seed must be str, not {type(seed).__name__}"
+            raise InputError(KEY_ERROR, message, "give 64 hex digits, or use `SecretKey.load` for a file")
+        self._key = Ed25519PrivateKey.from_private_bytes(read_seed(seed, "the text"))
         self.public_key: str = self._key.public_key().public_bytes_raw().hex()
         self.address: str = address_of(self.public_key)
+        for digits in (self.address, self.public_key, self.seed):
+            _held.setdefault(digits, self)
 
     @classmethod
     def create(cls) -> SecretKey:
@@ -30,8 +46,19 @@ class SecretKey:
 
     @classmethod
     def load(cls, path: str | os.PathLike[str]) -> SecretKey:
-        """Reads a key file, such as `testnet/keys/alice`."""
-        return cls(Path(path).read_text().strip())
+        """Reads a key file, such as `testnet/keys/alice`, the document of `tintype keys export
+        --json`, or an Ed25519 key of OpenSSL or ssh-keygen. Raises `OSError` or `InputError`."""
+        return cls(read_seed(read_file(path, KEY_FILE_BYTES_MAX, KEY_ERROR), str(path)).hex())
+
+    @property
+    def address_bech32(self) -> str:
+        """The address as `tt1...`, the form to show to people."""
+        return format_address(self.address)
+
+    @property
+    def public_key_bech32(self) -> str:
+        """The public key as `ttpub1...`, the form to show to people."""
+        return format_public_key(self.public_key)
 
     @property
     def seed(self) -> str:
@@ -42,13 +69,26 @@ class SecretKey:
         """Signs `content`. The tag says what it is, so that a signature for one purpose is not valid for another."""
         return self._key.sign(_signed_message(tag, content)).hex()
 
+    def role_of(self, digits: str) -> str | None:
+        """Which part of this key, or of another in this program, lower-case hex is."""
+        return self._parts().get(digits) or role_in_this_program(digits)
+
+    def _parts(self) -> dict[str, str]:
+        return {self.address: ADDRESS, self.public_key: PUBLIC_KEY, self.seed: SEED}
+
     def __repr__(self) -> str:
         return f"SecretKey(of {self.address})"
 
 
+def role_in_this_program(digits: str) -> str | None:
+    """Which part of a key that the program holds these lower-case hex digits are, if any."""
+    key = _held.get(digits)
+    return None if key is None else key._parts()[digits]
+
+
 def address_of(public_key: str) -> str:
     """The address of the account that a key controls."""
-    return tagged_hash(ADDRESS_TAG, bytes.fromhex(public_key)).hex()
+    return tagged_hash(ADDRESS_TAG, bytes.fromhex(parse_public_key(public_key))).hex()
 
 
 def verify(public_key: str, tag: int, content: bytes, signature: str) -> bool:

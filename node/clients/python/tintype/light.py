@@ -21,7 +21,8 @@ from .blocks import (
     total_power,
     validators_hash,
 )
-from .codec import check_hex
+from .errors import InputError
+from .forms import hex_of_32_bytes
 from .genesis import Genesis, Predecessor
 
 # How far a header may be ahead of the local clock.
@@ -60,10 +61,11 @@ class Checkpoint:
 
     @classmethod
     def parse(cls, text: str) -> Checkpoint:
-        height, _, hash = text.partition(":")
-        if not height.isdecimal():
-            raise ValueError("expected HEIGHT:HASH, where HASH is the block's hash (64 hex digits)")
-        return cls(int(height), check_hex(hash, 32))
+        height, _, hash = text.strip().partition(":")
+        digits = hex_of_32_bytes(hash)
+        if not height.isdecimal() or digits is None:
+            raise InputError("malformed", "expected HEIGHT:HASH, where HASH is the block's hash (64 hex digits)")
+        return cls(int(height), digits)
 
 
 @dataclass(frozen=True)

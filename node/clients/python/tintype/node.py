@@ -4,27 +4,51 @@ from __future__ import annotations
 
 import http.client
 import json
+import re
 import time
 from collections.abc import Iterator
+from contextlib import suppress
 from typing import Any
-from urllib.parse import quote, urlencode, urlsplit
+from urllib.parse import SplitResult, quote, urlencode, urlsplit
 
-from .errors import Error, UnreachableError, error_from
+from .errors import InputError, UnreachableError, bad_answer, error_from
 
 CONNECT_SECONDS = 2.0
 REQUEST_SECONDS = 10.0
 # The largest answer is a block with many transactions.
 ANSWER_BYTES_MAX = 64 << 20
 IDLE_CONNECTIONS_MAX = 16
+# The ends of the addresses that people copy from a browser.
+_PAGE = re.compile(r"(/explorer)?/index\.html$|/openapi\.json$|/v1/status$")
 
 
 def api_path(*segments: str | bytes | int, **query: str | bytes | int | None) -> str:
     """The path of a request. Parameters that are `None` are left out."""
-    path = "/v1/" + "/".join(
-        quote(segment if isinstance(segment, bytes) else str(segment), safe="") for segment in segments
-    )
+    path = "/v1/" + "/".join(map(_escaped, segments))
     given = {name: value for name, value in query.items() if value is not None}
     return f"{path}?{urlencode(given)}" if given else path
+
+
+def _escaped(segment: str | bytes | int) -> str:
+    text = quote(segment if isinstance(segment, bytes) else str(segment), safe="")
+    # A proxy would take these for steps in the path.
+    return text.replace(".", "%2E") if text in (".", "..") else text
+
+
+def parse_url(text: str) -> SplitResult:
+    """The base of a node's API, from its URL, that of its explorer, or `HOST:PORT`."""
+    with suppress(ValueError):
+        if isinstance(text, str):
+            has_scheme = "://" in re.split("[?#]", text)[0]
+            parts = urlsplit(text.strip() if has_scheme else f"http://{text.strip()}")
+            # These raise `ValueError` for a wrong port, and for a name that no host can have.
+            port, host = parts.port, (parts.hostname or "").encode("idna")
+            if parts.scheme in ("http", "https") and re.fullmatch(rb"[!-~]+", host) and (has_scheme or port):
+                path = quote(_PAGE.sub("", parts.path.rstrip("/")), safe="/%:@!$&'()*+,;=")
+                # A user and a password are never sent, and must not appear in errors.
+                return SplitResult(parts.scheme, parts.netloc.rpartition("@")[2], path, "", "")
+    help = "give each node as one str, such as http://127.0.0.1:26001 or localhost:26001"
+    raise InputError("malformed", "this is not the address of a node", help)
 
 
 class Node:
@@ -32,11 +56,8 @@ class Node:
 
     def __init__(self, url: str) -> None:
         self._idle: list[http.client.HTTPConnection] = []
-        parts = urlsplit(url)
-        if parts.scheme not in ("http", "https") or not parts.hostname:
-            raise ValueError(f"{url!r} is not the URL of a node, such as http://127.0.0.1:26001")
-        self.url = url.rstrip("/")
-        self._parts = parts
+        self._parts = parse_url(url)
+        self.url = self._parts.geturl()
 
     def __del__(self) -> None:
         for connection in self._idle:
@@ -79,7 +100,7 @@ class Node:
             self._idle.append(connection)
         else:
             connection.close()
-        return response.status, self._decoded(content)
+        return response.status, self._decoded(content, response.status)
 
     def lines(self, path: str, seconds: float) -> Iterator[str]:
         """The lines of an answer that does not end by itself. Raises `UnreachableError` after so many seconds without a
@@ -88,7 +109,7 @@ class Node:
         try:
             response = self._send(connection, path, None, seconds)
             if response.status != 200:
-                raise error_from(self._decoded(response.read(ANSWER_BYTES_MAX)), response.status)
+                raise error_from(self._decoded(response.read(ANSWER_BYTES_MAX), response.status), response.status)
             for line in response:
                 yield line.decode(errors="replace").rstrip("\r\n")
         except (OSError, http.client.HTTPException) as error:
@@ -118,13 +139,12 @@ class Node:
         connection.request(method, self._parts.path.rstrip("/") + path, body, headers)
         return connection.getresponse()
 
-    def _decoded(self, content: bytes | bytearray) -> Any:
+    def _decoded(self, content: bytes | bytearray, status: int) -> Any:
         try:
             return json.loads(content)
         except (ValueError, RecursionError):
-            raise Error(
-                "bad_answer", f"{self.url} did not answer with JSON", "check that this is the URL of a node"
-            ) from None
+            message = f"{self.url} did not answer with JSON (HTTP status {status})"
+            raise bad_answer(status, message, "check that this is the URL of a running node") from None
 
     def _unreachable(self, error: Exception) -> UnreachableError:
         reason = str(error) or type(error).__name__

@@ -34,7 +34,7 @@ from .blocks import (
     transactions_root,
     validators_hash,
 )
-from .codec import decode, from_json
+from .codec import Address, decode, from_json
 from .entries import (
     ACCOUNT,
     PARAMETERS,
@@ -54,6 +54,7 @@ from .entries import (
 )
 from .errors import Error, NotVerifiedError, RefusedError, error_from
 from .genesis import Genesis
+from .inputs import checked, checked_key, wrong_type
 from .light import Checkpoint, Past, TrustedHeader, Unproven, UnsupportedProtocol, check_protocol, follow
 from .transactions import Parameters, Transaction
 from .tree import Entry, verify_proof, verify_range
@@ -83,6 +84,9 @@ class ProofChecker:
     def __init__(self, trust: Genesis | Checkpoint | None, fetch: Callable[[int], LightBlock] | None = None) -> None:
         """`fetch` returns the light block of a height. It is needed once the validators have changed. Without it, a
         checkpoint verifies only answers of its own height."""
+        if not isinstance(trust, Genesis | Checkpoint | None):
+            help = "use `Genesis.load(path)` or `Checkpoint.parse(text)`"
+            raise wrong_type("`trust`", "Genesis or Checkpoint", trust, help)
         self.trust = trust
         self._fetch = fetch
         # Verified headers: the one that trust starts from, and the newest one.
@@ -92,6 +96,21 @@ class ProofChecker:
             self._trusted = (TrustedHeader.from_genesis(trust),)
             if trust.continues:
                 self._past = Past(trust.continues, self._light_block)
+
+    @property
+    def newest(self) -> TrustedHeader | None:
+        """The newest header that was verified, if it is after the one that trust starts from."""
+        trusted = self._trusted
+        return trusted[-1] if len(trusted) > 1 else None
+
+    def forget(self) -> None:
+        """Forgets the verified headers. After a chain went back, they contradict its new blocks."""
+        self._trusted = self._trusted[:1]
+
+    def header(self, block: LightBlock) -> None:
+        """Raises `NotVerifiedError` unless the header belongs to the trusted chain."""
+        with _checks():
+            self._verify_header(block.header, block.certificate)
 
     def source(self, document: Document, status: int = 404) -> StateProof:
         """What proves an answer, or that something does not exist. If `document` is another error, raises it. `status`
@@ -107,16 +126,19 @@ class ProofChecker:
             return from_json(StateProof, state)
 
     def account(self, document: Document, address: str) -> Account:
+        address = checked(Address, address, "the address")
         with _checks():
             entry, source = self._entry(document, account_key(address))
             return _account(entry, from_json(UnprovenAccount, document), source)
 
     def space(self, document: Document, name: str) -> Space:
+        name = checked(str, name, "the space")
         with _checks():
             entry, source = self._entry(document, space_key(name))
             return _space(entry, from_json(UnprovenSpace, document), source)
 
     def record(self, document: Document, space: str, key: bytes) -> Record:
+        space, key = checked(str, space, "the space"), checked_key(key)
         with _checks():
             return _record(*self._entry(document, record_key(space, key)))
 

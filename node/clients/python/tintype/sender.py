@@ -9,7 +9,9 @@ hands out the nonces, and a thread repeats these steps until every transaction i
    is in a block, or was refused. The node recognises those that it already has, so this request both sends and asks.
 3. Wait until the last of them is in a block. Then all before it are decided, too.
 
-If the node does not answer or makes no progress, the next node gets the same bytes.
+If the node does not answer or makes no progress, the next node gets the same bytes. Only a node's
+well-formed verdict on this very transaction counts as an answer: after a proxy's error page, for
+example, the transaction may be committed.
 
 # Why nothing is sent twice
 - Only one transaction with each nonce can be in a block. So signing again with the *same* nonce is always safe. This
@@ -31,6 +33,7 @@ the nodes. One honest node among those that answer is enough to contradict a fal
 from __future__ import annotations
 
 import concurrent.futures
+import math
 import secrets
 import threading
 import time
@@ -41,11 +44,13 @@ from dataclasses import dataclass, field
 from .answers import TransactionStatus
 from .client import Client
 from .codec import encode_as
-from .errors import Error, RefusedError, UnreachableError, error_from
+from .errors import Error, InputError, RefusedError, UndecidedError, UnreachableError, error_from
+from .genesis import Genesis
+from .inputs import checked_secret_key, wrong_type
 from .keys import SecretKey
 from .node import Node, api_path
-from .proof_checker import read_unproven
-from .transactions import Operation, Transaction, Transfer
+from .proof_checker import Document, read_unproven
+from .transactions import Operation, Transaction, Transfer, checked_operations
 
 Future = concurrent.futures.Future[TransactionStatus]
 
@@ -81,6 +86,15 @@ class _Submission:
     error: Error | None = None
     """Why the operations are invalid. Then the last version does nothing but use the nonce."""
 
+    def undecided(self, code: str, reason: str, help: str) -> UndecidedError:
+        """The error for a caller who stops waiting, with the id to look up."""
+        ids = [version.id for version in list(self.versions) if version.operations == self.operations]
+        if not ids:
+            return UndecidedError(
+                code, f"the transaction is not signed yet, and may still be committed: {reason}", help
+            )
+        return UndecidedError(code, f"transaction {ids[-1]} may be committed: {reason}", help, {"id": ids[-1]})
+
 
 class Sender:
     """Sends transactions of one account. Many threads can share it, but use only one sender for each account in a
@@ -89,8 +103,10 @@ class Sender:
     def __init__(self, client: Client, key: SecretKey, on_signed: Callable[[Transaction], None] | None = None) -> None:
         """`on_signed` is called before a transaction is sent. A program that may crash can store `transaction.encoded`
         there, and pass the transaction to `resume` when it starts again."""
+        if not isinstance(client, Client):
+            raise wrong_type("the client", "Client", client)
         self._client = client
-        self._key = key
+        self._key = checked_secret_key(key)
         self._on_signed = on_signed
         self._lock = threading.Lock()
         # The lock protects these.
@@ -110,25 +126,31 @@ class Sender:
     def send(self, *operations: Operation, timeout: float = 60.0) -> TransactionStatus:
         """Sends a transaction and waits until it is in a block. Applies either all operations or none.
 
-        Raises `RefusedError` if it failed. Raises `Error` with the code `timeout` if it is still undecided after
-        `timeout` seconds.
+        Raises `InputError` before it signs a wrong value, and `RefusedError` if the transaction
+        failed. Raises `UndecidedError` with the code `timeout` after `timeout` seconds.
         """
-        submission = self._enqueue(_Submission(operations))
+        if timeout is not None and (isinstance(timeout, bool) or not isinstance(timeout, int | float)):
+            raise wrong_type("`timeout`", "a number of seconds", timeout)
+        if timeout is not None and math.isnan(timeout):
+            raise InputError("malformed", "`timeout` is not a number")
+        submission = self._enqueue(self._checked(operations))
         try:
-            return submission.future.result(timeout)
+            return submission.future.result(None if timeout is None else min(timeout, threading.TIMEOUT_MAX))
         except concurrent.futures.TimeoutError:
-            details = {"id": submission.versions[-1].id} if submission.versions else {}
-            help = "do not send another one instead: the sender goes on until it is decided"
-            raise Error(
-                "timeout", f"the transaction is undecided after {timeout:g} s", help, details
-            ) from self._problem
+            help = "do not send a new one: the sender goes on until this one is decided"
+            raise submission.undecided("timeout", f"it is undecided after {timeout:g} s", help) from self._problem
 
     def submit(self, *operations: Operation) -> Future:
         """Like `send`, but returns at once. The future can be cancelled until the transaction is signed."""
-        return self._enqueue(_Submission(operations)).future
+        return self._enqueue(self._checked(operations)).future
 
     def resume(self, transaction: Transaction) -> Future:
         """Sends a transaction that an earlier run of the program has signed, unless it is already in a block."""
+        if not isinstance(transaction, Transaction):
+            raise wrong_type("the transaction", "Transaction", transaction, "use `Transaction.decode(stored)`")
+        if transaction.public_key != self._key.public_key:
+            # If it expired, this sender would sign its operations with the wrong key.
+            raise InputError("malformed", "another key has signed this transaction", "use a sender with that key")
         return self._enqueue(_Submission(transaction.operations, versions=[transaction])).future
 
     def stop(self) -> None:
@@ -137,8 +159,16 @@ class Sender:
         with self._lock:
             self._is_stopping = self._thread is not None
 
+    def _checked(self, operations: tuple[Operation, ...]) -> _Submission:
+        """Wrong operations raise an error here, and not in the thread."""
+        trust = self._client.checker.trust
+
+        def role_of(digits: str) -> str | None:
+            return self._key.role_of(digits) or (trust.role_of(digits) if isinstance(trust, Genesis) else None)
+
+        return _Submission(checked_operations(operations, role_of))
+
     def _enqueue(self, submission: _Submission) -> _Submission:
-        # Operations that cannot be encoded raise an error here, and not in the thread.
         if len(encode_as(tuple[Operation, ...], submission.operations)) > TRANSACTION_BYTES_MAX:
             # Nodes would refuse the whole request, with all other transactions in it.
             raise RefusedError("too_large", "a transaction has at most 1 MiB", "split it into smaller transactions")
@@ -152,6 +182,8 @@ class Sender:
     def _run(self) -> None:
         """Works until everything is decided."""
         is_started = False
+        # Nothing is undecided, and the chain may have gone back since the last transaction.
+        self._next_nonce = self._height = 0
         try:
             while self._has_work():
                 try:
@@ -178,7 +210,7 @@ class Sender:
             for submission in given_up:
                 future = submission.future
                 if not future.done() and (future.running() or future.set_running_or_notify_cancel()):
-                    future.set_exception(error)
+                    future.set_exception(_given_up(submission, error))
 
     def _has_work(self) -> bool:
         with self._lock:
@@ -208,7 +240,12 @@ class Sender:
                 continue
             self._undecided.append(submission)
             if not submission.versions:
-                self._sign(submission, self._next_nonce)
+                try:
+                    self._sign(submission, self._next_nonce)
+                except Error as error:
+                    # It is from `on_signed`. The loop would take it for the problem of a node.
+                    self._undecided.pop().future.set_exception(error)
+                    continue
             self._next_nonce = max(self._next_nonce, submission.versions[-1].nonce + 1)
         self._undecided.sort(key=lambda submission: submission.versions[-1].nonce)
 
@@ -216,7 +253,7 @@ class Sender:
         """Adds a version with this nonce."""
         operations = submission.operations if submission.error is None else (Transfer(self._key.address, 0),)
         last_valid = self._height + VALID_BLOCKS_MIN + secrets.randbelow(VALID_BLOCKS_SPREAD)
-        transaction = Transaction.sign(self._key, self._chain, nonce, last_valid, operations)
+        transaction = Transaction._sign_checked(self._key, self._chain, nonce, last_valid, operations)
         if self._on_signed is not None:
             self._on_signed(transaction)
         submission.versions.append(transaction)
@@ -232,21 +269,22 @@ class Sender:
         self._fill_gap(statuses[0])
         last_waiting: _Submission | None = None
         for submission, status in zip(self._undecided, statuses):
-            if self._apply(submission, status):
+            if self._apply(node, submission, status):
                 last_waiting = submission
         if last_waiting is not None:
-            path = api_path("transactions", last_waiting.versions[-1].id, wait=WAIT_SECONDS)
-            status = read_unproven(TransactionStatus, node.get(path, WAIT_SECONDS + SUBMIT_SECONDS))
-            has_progress = not self._apply(last_waiting, status)
+            awaited = last_waiting.versions[-1]
+            path = api_path("transactions", awaited.id, wait=WAIT_SECONDS)
+            status = _verdict(node, node.get(path, WAIT_SECONDS + SUBMIT_SECONDS), awaited)
+            has_progress = not self._apply(node, last_waiting, status)
         else:
             has_progress = any(submission.future.done() for submission in self._undecided)
         if not has_progress:
             raise Error("no_progress", f"{node.url} made no progress")
 
-    def _apply(self, submission: _Submission, status: TransactionStatus) -> bool:
+    def _apply(self, node: Node, submission: _Submission, status: TransactionStatus) -> bool:
         """Does what a node's answer demands. Returns whether the transaction waits on this node."""
         if status.height is not None:
-            self._settle(submission, status)
+            self._settle(node, submission, status)
         elif status.status == "pending" or status.code == "nonce_taken":
             return True
         elif status.code == "stale_nonce":
@@ -255,21 +293,21 @@ class Sender:
             self._read_account()
             self._sign(submission, submission.versions[-1].nonce)
         elif status.code in INVALID and submission.error is None:
+            details = {"id": submission.versions[-1].id, "failed_operation": status.failed_operation}
             submission.error = RefusedError(
-                status.code or "", f"the transaction is invalid: {status.message}", status.help or ""
+                status.code or "", f"the transaction is invalid: {status.message}", status.help or "", details
             )
             self._sign(submission, submission.versions[-1].nonce)
         return False
 
-    def _settle(self, submission: _Submission, status: TransactionStatus) -> None:
+    def _settle(self, node: Node, submission: _Submission, status: TransactionStatus) -> None:
         """One of the versions is in a block."""
         operations = {version.id: version.operations for version in submission.versions}.get(status.id or "")
         if operations is None:
             raise Error("bad_answer", "the node answered about another transaction")
         status = self._client.confirm(status)
-        height = status.height or 0
-        self._client.advance_to(height)
-        self._height = max(self._height, height)
+        self._client._floor.rise_to_commit(status, self._chain, node)
+        self._height = max(self._height, status.height or 0)
         if submission.error is not None and operations != submission.operations:
             submission.future.set_exception(submission.error)
         elif status.status == "committed":
@@ -291,7 +329,7 @@ class Sender:
             answered += all(status.code in ("stale_nonce", "not_found") for status in statuses)
             for status in statuses:
                 if status.height is not None:
-                    return self._settle(submission, status)
+                    return self._settle(node, submission, status)
                 if status.status == "pending" or status.code in ("nonce_taken", "expired", "future_nonce"):
                     return  # For this node, the nonce is unused.
                 is_certain |= status.code == "stale_nonce"
@@ -334,4 +372,30 @@ def submit(node: Node, transactions: list[Transaction]) -> list[TransactionStatu
     status, answers = node.request(api_path("transactions"), encode_as(tuple[bytes, ...], encoded), SUBMIT_SECONDS)
     if status >= 300 or not isinstance(answers, list) or len(answers) != len(encoded):
         raise error_from(answers, status)
-    return [read_unproven(TransactionStatus, answer) for answer in answers]
+    return [_verdict(node, answer, transaction) for answer, transaction in zip(answers, transactions)]
+
+
+def _verdict(node: Node, answer: Document, transaction: Transaction) -> TransactionStatus:
+    """Reads what a node says about a transaction. Raises `Error` if it says anything else."""
+    status = read_unproven(TransactionStatus, answer)
+    # A node knows no id of bytes that it cannot decode.
+    is_undecoded = status.id is None and status.height is None and status.code in INVALID
+    is_well_formed = {
+        "committed": status.height is not None and status.code is None,
+        "failed": status.code is not None,
+        "pending": status.height is None,
+        "unknown": status.height is None,
+    }.get(status.status, False)
+    if not is_well_formed or not (status.id == transaction.id or is_undecoded):
+        raise Error("bad_answer", f"{node.url} gave no verdict on transaction {transaction.id}")
+    return status
+
+
+def _given_up(submission: _Submission, cause: Exception) -> Exception:
+    """The error for a submission whose sender has ended. What is signed may be in a block."""
+    if not submission.versions:
+        return cause
+    code, reason = (cause.code, cause.message) if isinstance(cause, Error) else ("stopped", "the sender has failed")
+    error = submission.undecided(code, reason, "do not send a new one: look this one up, or resume it")
+    error.__cause__ = cause
+    return error

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 
 from .blocks import MIGRATED_PROTOCOL, PROTOCOL_VERSION
-from .codec import U32, U64, Choice, Hash, IdPrefix, Signature, decode, encode, tagged_hash
+from .codec import U32, U64, Address, Choice, Hash, IdPrefix, PublicKey, Signature, decode, encode, tagged_hash
+from .inputs import Roles, checked, checked_secret_key, only_seeds, wrong_type
 from .keys import SecretKey, address_of, verify
 
 SIGNED_TAG = 0x12
@@ -39,7 +41,7 @@ class Proposal(Choice):
 class ChangeValidator(Proposal):
     """Adds a validator or changes its power. Power 0 removes it."""
 
-    public_key: Hash
+    public_key: PublicKey
     power: U64
 
 
@@ -56,7 +58,7 @@ class Operation(Choice):
 class Transfer(Operation):
     """Transfers an amount. The receiver's account is created if it does not exist."""
 
-    to: Hash
+    to: Address
     amount: U64
 
 
@@ -65,7 +67,7 @@ class CreateSpace(Operation):
     """Creates a space for records. The sender becomes its owner, and the accounts in `writers` may write, too."""
 
     space: str
-    writers: tuple[Hash, ...] = ()
+    writers: tuple[Address, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -73,7 +75,7 @@ class SetWriters(Operation):
     """Replaces the writers of a space. Only its owner may do this."""
 
     space: str
-    writers: tuple[Hash, ...]
+    writers: tuple[Address, ...]
 
 
 @dataclass(frozen=True)
@@ -128,7 +130,24 @@ class TakeSnapshot(Operation):
 class ActAs(Operation):
     """Applies the operations after this one as another account. Only possible on a fork that was made for this."""
 
-    account: Hash
+    account: Address
+
+
+def checked_operations(operations: object, roles: Roles) -> tuple[Operation, ...]:
+    """Copies of the operations as they will be signed. Raises `InputError` if one has a value of
+    another type or range than its field, or hex that `roles` knows to be something else."""
+    if not isinstance(operations, Sequence) or isinstance(operations, str | bytes):
+        raise wrong_type("the operations", "a tuple or a list", operations, "write a single one as `(operation,)`")
+    copies = []
+    for at, operation in enumerate(operations, start=1):
+        name = f"operation {at} of {len(operations)}" if len(operations) > 1 else "the operation"
+        match operation:
+            case Approve(ChangeValidator(power=0)):
+                # A validator that was added by mistake must be removable.
+                copies.append(checked(Operation, operation, name, only_seeds))
+            case _:
+                copies.append(checked(Operation, operation, name, roles))
+    return tuple(copies)
 
 
 @dataclass(frozen=True)
@@ -148,6 +167,15 @@ class Transaction:
 
     @classmethod
     def sign(
+        cls, key: SecretKey, chain: str, nonce: int, last_valid: int, operations: tuple[Operation, ...]
+    ) -> Transaction:
+        """Raises `InputError` instead of signing a value that cannot have been meant."""
+        key, chain = checked_secret_key(key), checked(Hash, chain, "the chain id")
+        nonce, last_valid = checked(U64, nonce, "the nonce"), checked(U64, last_valid, "`last_valid`")
+        return cls._sign_checked(key, chain, nonce, last_valid, checked_operations(operations, key.role_of))
+
+    @classmethod
+    def _sign_checked(
         cls, key: SecretKey, chain: str, nonce: int, last_valid: int, operations: tuple[Operation, ...]
     ) -> Transaction:
         unsigned = cls(chain, key.public_key, nonce, last_valid, operations, "00" * SIGNATURE_BYTES)

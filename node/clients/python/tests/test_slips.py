@@ -1,0 +1,223 @@
+"""Unclear answers, nodes that are behind and a chain that goes back, on a testnet of one node."""
+
+from __future__ import annotations
+
+import concurrent.futures
+import json
+import threading
+import unittest
+from unittest import mock
+
+from tests.proxy import Proxy
+from tests.testnet import Testnet
+from tintype import (
+    Client,
+    CreateSpace,
+    Error,
+    InputError,
+    NotVerifiedError,
+    Put,
+    RefusedError,
+    SecretKey,
+    Sender,
+    Transfer,
+    UndecidedError,
+    UnreachableError,
+    floor,
+)
+from tintype.node import Node, api_path
+
+BAD_GATEWAY = 502, b"<html>Bad Gateway</html>"
+
+
+def with_fields(answer, **fields):
+    """The answer with other fields in its document, or in each one of its list."""
+    document = json.loads(answer[1])
+    changed = [one | fields for one in document] if isinstance(document, list) else document | fields
+    return answer[0], json.dumps(changed).encode()
+
+
+class SlipsTest(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.testnet = Testnet("--validators", "1")
+        cls.addClassCleanup(cls.testnet.stop)
+        cls.url, cls.alice, cls.bob = cls.testnet.urls[0], cls.testnet.key("alice"), cls.testnet.key("bob")
+        cls.pay = Transfer(cls.bob.address_bech32, 1)
+        Sender(cls.testnet.client(), cls.alice).send(CreateSpace("notes"))
+
+    def setUp(self):
+        self.proxy = Proxy(self.url)
+        self.addCleanup(self.proxy.stop)
+
+    def sender(self, client, **options):
+        sender = Sender(client, self.alice, **options)
+        self.addCleanup(sender.stop)
+        return sender
+
+    def balance(self):
+        return self.testnet.client().account(self.bob.address_bech32).balance
+
+    def test_the_node_and_the_program_agree_on_the_forms(self):
+        exported = self.testnet.run("keys", "export", "bob")
+        self.assertEqual(SecretKey(json.dumps(exported)).address, self.bob.address)
+        client = self.testnet.client()
+        sent = self.sender(client).send(self.pay)
+        page = Node(self.url).get(api_path("accounts", self.bob.address_bech32, "transactions"))
+        self.assertEqual(page["transactions"][0]["id"], sent.id)
+        self.assertEqual(next(client.history(account=self.bob.address_bech32)).id, sent.id)
+        self.assertEqual(client.transaction(f"0x{sent.id.upper()}").id, sent.id)
+        self.assertIn(sent.id, next(client.events(start=sent.height, account=self.bob.address_bech32)).transaction_ids)
+
+    def test_keys_that_look_like_paths(self):
+        client = Client(self.proxy.url, trust=self.testnet.genesis)
+        keys = (b"..", b".", b"a/b", b"../x", b"%2E", b"?#", b"transactions")
+        sent = self.sender(client).send(*(Put("notes", key, key) for key in keys))
+        for key in keys:
+            self.assertEqual(client.record("notes", key).value, key)
+            self.assertEqual([one.id for one in client.history(space="notes", key=key)], [sent.id])
+        self.assertRaisesRegex(RefusedError, "empty key.*not_found", client.record, "notes", b"")
+
+    def test_after_an_unclear_answer_the_same_bytes_are_sent_again(self):
+        refusal = {"status": "failed", "height": None}
+        faults = [
+            lambda _: None,
+            lambda _: BAD_GATEWAY,
+            lambda _: (500, b'{"error": {"code": "internal"}}'),
+            lambda _: (302, b""),
+            lambda _: (200, b"[]"),
+            lambda answer: (200, answer[1][:30]),
+            lambda answer: with_fields(answer, id="ab" * 32, code="expired", **refusal),
+            lambda answer: with_fields(answer, id="ab" * 32, code="malformed", **refusal),
+            lambda answer: with_fields(answer, status="pending", height=1),
+        ]
+        before = self.balance()
+        for is_waiting in (False, True):
+            left = list(faults)
+
+            def change(path, answer, left=left, is_waiting=is_waiting):
+                if not left or not path.startswith("/v1/transactions"):
+                    return answer
+                if is_waiting and "wait=" not in path:
+                    return with_fields(answer, status="pending", height=None)
+                return left.pop()(answer)
+
+            self.proxy.change, self.proxy.posted = change, []
+            self.assertEqual(self.sender(Client(self.proxy.url)).send(self.pay).status, "committed")
+            self.assertEqual((left, len(set(self.proxy.posted))), ([], 1))
+        self.assertEqual(self.balance(), before + 2)
+
+    def test_what_stays_unclear_names_its_id(self):
+        posted, signed, before = threading.Event(), [], self.balance()
+
+        def change(path, answer):
+            if path != "/v1/transactions":
+                return answer
+            posted.set()
+            return BAD_GATEWAY
+
+        def time_out(_):
+            self.assertTrue(posted.wait(60))
+            raise concurrent.futures.TimeoutError
+
+        self.proxy.change = change
+        sender = self.sender(Client(self.proxy.url), on_signed=signed.append)
+        # The time is over when the transaction has left, however slow this machine is.
+        with mock.patch("concurrent.futures.Future.result", side_effect=time_out):
+            with self.assertRaises(UndecidedError) as raised:
+                sender.send(self.pay)
+        future = sender.resume(signed[0])
+        sender.stop()
+        for error, code in ((raised.exception, "timeout"), (future.exception(), "stopped")):
+            self.assertEqual((type(error), error.code, error.id), (UndecidedError, code, signed[0].id))
+            self.assertRegex(str(error), f"{error.id} may be committed.*do not send a new one")
+        self.sender(self.testnet.client()).resume(signed[0]).result()
+        self.assertEqual((len(signed), self.balance()), (1, before + 1))
+
+    def test_a_failed_batch_names_its_operation(self):
+        with self.assertRaisesRegex(RefusedError, "operation 2 of 3: ") as raised:
+            self.sender(self.testnet.client()).send(self.pay, Transfer(self.bob.address, 2**60), self.pay)
+        self.assertEqual((raised.exception.code, raised.exception.failed_operation), ("insufficient_balance", 1))
+
+    def test_no_read_is_older_than_a_write(self):
+        for trust in (None, self.testnet.genesis):
+            self.check_reads(trust, SecretKey.create().address, b"trusted" if trust else b"believed")
+
+    def check_reads(self, trust, payee, key):
+        old, sent = {}, self.sender(self.testnet.client()).send(self.pay)
+        reads = [
+            lambda client, **options: client.account(payee, **options),
+            lambda client, **options: client.record("notes", key, **options),
+            lambda client, **options: client.space("notes", **options),
+            lambda client, **options: client.parameters(**options),
+            lambda client, **options: client.block(**options),
+            lambda client, **options: client.transaction(sent.id, **options),
+            lambda client, **options: list(client.accounts(**options)),
+            lambda client, **options: list(client.records("notes", **options)),
+            lambda client, **options: list(client.history(account=payee, **options)),
+        ]
+        # From here on the proxy repeats its first answers, like a node that stands still.
+        self.proxy.change = lambda path, answer: old.setdefault(path, answer)
+        for read in (*reads, Client.status):
+            try:
+                read(Client(self.proxy.url))
+            except RefusedError as error:
+                self.assertEqual(error.code, "not_found")
+        client = Client(self.url, trust=trust)
+        height = self.sender(client).send(Transfer(payee, 1), Put("notes", key, b"")).height
+        current, behind = client.nodes[0], Node(self.proxy.url)
+        for at, read in enumerate(reads):
+            with self.subTest(at=at, trust=trust), mock.patch.object(floor, "CATCH_UP_SECONDS", 0):
+                client.nodes = [behind]
+                for reader, options in [
+                    (client, {}),
+                    (Client(self.proxy.url, trust=trust), {"min_height": height}),
+                    (Client(self.proxy.url, trust=trust, min_height=height), {}),
+                ]:
+                    with self.assertRaises(UnreachableError) as raised:
+                        read(reader, **options)
+                    self.assertEqual(raised.exception.code, "behind")
+            client.nodes = [behind, current, behind]
+            read(client)
+        self.assertRaises(InputError, client.parameters, height=1, min_height=2)
+        # A read waits for a node that catches up.
+        client.nodes, self.proxy.change = [behind], lambda path, answer: old.pop(path, answer)
+        self.assertEqual(client.account(payee).balance, 1)
+
+    def test_with_trust_a_node_cannot_just_say_that_the_chain_went_back(self):
+        client = Client(self.proxy.url, trust=self.testnet.genesis)
+        old = Node(self.url).get(api_path("accounts", self.bob.address, proof="true"))
+        self.sender(client).send(self.pay)
+
+        def change(path, answer):
+            if path == "/v1/status":
+                return with_fields(answer, height=old["height"], block_time=2**62)
+            return (200, json.dumps(old).encode()) if path.startswith("/v1/accounts") else answer
+
+        self.proxy.change = change
+        with mock.patch.object(floor, "CATCH_UP_SECONDS", 0):
+            self.assertRaisesRegex(Error, "behind", client.account, self.bob.address)
+
+    def test_after_a_load_followers_fail_and_clients_go_on(self):
+        before = self.balance()
+        self.testnet.run("testnet", "save", "before")
+        clients = [Client(self.url), self.testnet.client()]
+        senders = [self.sender(client) for client in clients]
+        for sender in senders * 5:
+            height = sender.send(self.pay).height
+        streams = [clients[0].events(start=height), clients[0].events(start=height, account=self.bob.address)]
+        for stream in streams:
+            self.assertEqual(next(stream).height, height)
+        streams.append(clients[1].events(space="silent"))
+
+        self.testnet.run("testnet", "load", "before")
+        with mock.patch.object(floor, "CATCH_UP_SECONDS", 60):
+            self.assertEqual([client.account(self.bob.address).balance for client in clients], [before] * 2)
+        for stream in streams:
+            with self.assertRaisesRegex(NotVerifiedError, "at height .* at height .*start again") as raised:
+                list(stream)
+            self.assertEqual(raised.exception.code, "chain_went_back")
+        nonce = clients[0].account(self.alice.address).nonce
+        for sender in senders:
+            sender.send(self.pay)
+        self.assertEqual((self.balance(), clients[1].account(self.alice.address).nonce), (before + 2, nonce + 2))
