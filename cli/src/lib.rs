@@ -19,7 +19,8 @@ pub mod failure;
 #[cfg(test)]
 mod fake_node;
 pub mod interrupt;
-pub mod names;
+pub mod log_level;
+mod names;
 pub mod node_log;
 pub mod operation_text;
 pub mod output;

@@ -1,7 +1,11 @@
 //! A node's log on standard error. Peers can cause log lines, so the volume is bounded: each call site may write 100 lines at once and then
 //! one every five seconds, and long lines are cut.
 
-use crate::failure::{Failure, Result};
+use crate::{
+    failure::{Failure, Result},
+    log_level,
+};
+use node::config::NodeDir;
 use std::{
     collections::HashMap,
     io::{self, IsTerminal, Write},
@@ -24,11 +28,12 @@ const LINES_PER_SECOND: f64 = 0.2;
 /// The consensus library prints whole sets of votes in one line.
 const LINE_BYTES_MAX: usize = 4 << 10;
 
-/// Starts the log of this process at `level`, such as `info` or `p2p=debug,info`.
+/// Starts the log of this process, at the level that is configured in the node's folder.
 ///
 /// # Errors
 /// `bad_config` if the level is invalid.
-pub fn start(level: &str) -> Result {
+pub fn start(dir: &NodeDir) -> Result {
+    let (level, warning) = log_level::of_node(dir)?;
     // The consensus library logs every vote at the level `info`. Gossipsub warns about each message that a slow peer misses. The network
     // layer counts these itself and writes one line a minute.
     let quiet = "arc_malachitebft_core_consensus=warn,libp2p_gossipsub=error";
@@ -43,6 +48,9 @@ pub fn start(level: &str) -> Result {
     tracing_subscriber::registry()
         .with(lines.with_filter(filter.and(LineLimit::default())))
         .init();
+    if let Some(warning) = warning {
+        tracing::warn!("{warning}");
+    }
     Ok(())
 }
 

@@ -6,7 +6,8 @@
 use crate::past::Past;
 pub use crate::replica::Refusal;
 pub use api_types::{
-    Backfill, ChartSample, Event, Origin, Snapshot, Status, SyncProgress, Upgrade, VotesIncluded,
+    Backfill, ChartSample, Event, FailedSnapshot, Origin, Snapshot, Status, SyncProgress, Upgrade,
+    VotesIncluded,
 };
 use ledger::{
     block::{CertifiedHeader, CommittedBlock},
@@ -218,6 +219,10 @@ pub trait Backend: Send + Sync + 'static {
     }
     /// The snapshots on this node's disk, newest first.
     fn snapshots(&self) -> Vec<Snapshot>;
+    /// The last snapshot, if it could not be written.
+    fn failed_snapshot(&self) -> Option<FailedSnapshot> {
+        None
+    }
     /// The encoded manifest of a snapshot.
     fn manifest(&self, height: Height) -> Result<Vec<u8>, ReadError>;
     /// The encoded chunk of a snapshot.

@@ -1,12 +1,17 @@
-//! `tintype doctor`: checks a testnet or a node for common problems.
+//! `tintype doctor`: checks a testnet or a node for common problems. It changes no file of theirs.
 
 use crate::{
     context::{Context, running_client},
     failure::{Failure, Result},
+    log_level,
     table::table,
-    testnet::{Member, Testnet, create::now, network_config, ports::is_free, process},
+    testnet::{Member, Testnet, copy::copy, create::now, network_config, ports::is_free, process},
 };
-use node::{config::NodeDir, versions};
+use ledger::store::StoreError;
+use node::{
+    config::{Config, NodeDir},
+    versions,
+};
 use rustix::fs::Access;
 use serde::Serialize;
 use serde_json::json;
@@ -30,11 +35,11 @@ struct Check {
     help: String,
 }
 
+/// What a check has found. If it failed, also what to do.
+type Finding = std::result::Result<String, (String, String)>;
+
 impl Check {
-    fn new(
-        what: impl Into<String>,
-        outcome: std::result::Result<String, (String, String)>,
-    ) -> Self {
+    fn new(what: impl Into<String>, outcome: Finding) -> Self {
         let what = what.into();
         match outcome {
             Ok(found) => Self {
@@ -164,7 +169,7 @@ fn node_checks(member: &Member) -> Vec<Check> {
     let key = member
         .dir
         .key()
-        .map(|key| format!("{:.12}", key.public_key()))
+        .map(|key| key.public_key().to_bech32())
         .map_err(describe);
     checks.push(Check::new(format!("{name}: key"), key));
     let genesis = member
@@ -187,8 +192,13 @@ fn node_checks(member: &Member) -> Vec<Check> {
             return checks;
         }
     };
+    checks.push(Check::new(
+        format!("{name}: configuration"),
+        check_config(&config),
+    ));
     if process::running_process(member).is_some() {
-        checks.push(Check::new(format!("{name}: API"), check_api(member)));
+        checks.extend(check_running(member));
+        checks.extend(config.p2p.peers.iter().map(|peer| check_peer(name, peer)));
     } else {
         let ports = network_config::configured_ports(&config);
         for port in ports.into_iter().flat_map(|p| [p.p2p, p.http]) {
@@ -202,39 +212,74 @@ fn node_checks(member: &Member) -> Vec<Check> {
             checks.push(Check::new(format!("{name}: port {port}"), outcome));
         }
     }
-    if process::running_process(member).is_some() {
-        checks.extend(config.p2p.peers.iter().map(|peer| check_peer(name, peer)));
-    }
     checks
 }
 
-fn check_formats(member: &Member) -> std::result::Result<String, (String, String)> {
-    let checked = versions::check_files(&member.dir).and_then(|_| {
-        match process::running_process(member) {
-            // The node has locked its indexes.
-            Some(_) => Ok(()),
-            None => versions::check_indexes(&member.dir),
-        }
-    });
-    match checked {
-        Ok(()) => Ok("supported".into()),
-        Err(e) => Err((
-            e.to_string(),
-            "run the program that last used this folder".into(),
-        )),
-    }
+fn check_config(config: &Config) -> Finding {
+    log_level::filter(&config.log_level).map_err(|e| (e.message, e.help.into_owned()))?;
+    Ok([vec!["valid".to_owned()], config.warnings()]
+        .concat()
+        .join("; "))
 }
 
-fn check_api(member: &Member) -> std::result::Result<String, (String, String)> {
-    let status = running_client(member).map(|client| client.status(DIAL_TIMEOUT));
-    match status {
-        Some(Ok(status)) => Ok(format!("height {}, {} peers", status.height, status.peers)),
-        Some(Err(failure)) => Err((failure.message, failure.help.into_owned())),
-        None => Err((
-            "stopped during the check".into(),
-            format!("start it with `tintype testnet start {}`", member.name),
-        )),
+fn check_formats(member: &Member) -> Finding {
+    versions::check_files(&member.dir).map_err(|error| unsupported(&error))?;
+    // A running node has checked its indexes itself.
+    if process::running_process(member).is_none() {
+        check_indexes(&member.dir)?;
     }
+    Ok("supported".into())
+}
+
+fn unsupported(error: &StoreError) -> (String, String) {
+    (
+        error.to_string(),
+        "run the program that last used this folder".into(),
+    )
+}
+
+/// Checks copies, because reading the version of an index rewrites its files.
+fn check_indexes(dir: &NodeDir) -> std::result::Result<(), (String, String)> {
+    let not_copied = |error: std::io::Error| {
+        let found = format!("cannot copy the indexes to check them: {error}");
+        (
+            found,
+            "set TMPDIR to a folder with room for them".to_owned(),
+        )
+    };
+    let scratch = tempfile::tempdir().map_err(not_copied)?;
+    let copies = NodeDir::new(scratch.path());
+    copy(&dir.index(), &copies.index()).map_err(not_copied)?;
+    copy(&dir.history(), &copies.history()).map_err(not_copied)?;
+    versions::check_indexes(&copies).map_err(|mut error| {
+        if let StoreError::NewerIndex { path, .. } = &mut error {
+            *path = dir.path().join(path.file_name().unwrap_or_default());
+        }
+        unsupported(&error)
+    })
+}
+
+/// Asks a running node for its status. Each of its problems is a failed check.
+fn check_running(member: &Member) -> Vec<Check> {
+    let check = |what: &str, finding| Check::new(format!("{}: {what}", member.name), finding);
+    let status = match running_client(member).map(|client| client.status(DIAL_TIMEOUT)) {
+        Some(Ok(status)) => status,
+        Some(Err(e)) => return vec![check("API", Err((e.message, e.help.into_owned())))],
+        None => {
+            let help = format!("start it with `tintype testnet start {}`", member.name);
+            return vec![check("API", Err(("stopped during the check".into(), help)))];
+        }
+    };
+    let found = format!("height {}, {} peers", status.height, status.peers);
+    let mut checks = vec![check("API", Ok(found))];
+    let problems: Vec<String> = status.alarm.into_iter().chain(status.problems).collect();
+    if problems.is_empty() {
+        checks.push(check("problems", Ok("none".into())));
+    }
+    let help = format!("see the log of {}", member.name);
+    let failed = |problem| check("problems", Err((problem, help.clone())));
+    checks.extend(problems.into_iter().map(failed));
+    checks
 }
 
 fn check_peer(name: &str, peer: &str) -> Check {

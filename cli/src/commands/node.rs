@@ -81,7 +81,7 @@ pub fn run(context: &Context, args: &NodeArgs) -> Result {
 
 /// Runs the node. Returns after SIGTERM or SIGINT.
 fn run_node(dir: &NodeDir, args: &NodeArgs) -> Result {
-    node_log::start(&dir.config()?.log_level)?;
+    node_log::start(dir)?;
     if args.from_backup {
         ::node::runtime::set_wal_aside(dir)?;
     }

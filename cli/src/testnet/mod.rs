@@ -13,7 +13,7 @@
 //! The folders alone determine which nodes exist. Whether a node is running follows from its `run.json` and the kernel's process table. The
 //! testnet's folder is locked while nodes are added, or while their ports and peers are changed.
 
-mod copy;
+pub mod copy;
 pub mod create;
 pub mod launch;
 pub mod lock;

@@ -22,7 +22,7 @@ pub use lists::{Accounts, ListedAccount, ListedSpace, SpaceSummary, Spaces};
 pub use network::{ChartSample, Charts, Network, NetworkNode};
 pub use operations::{History, Operation, RecordKey, TransactionContent, TransactionDetail};
 pub use pictures::{NodePart, Picture, PictureList, PictureTransactions};
-pub use snapshots::{Snapshot, SnapshotDetail, Snapshots};
+pub use snapshots::{FailedSnapshot, Snapshot, SnapshotDetail, SnapshotList, Snapshots};
 pub use state_entries::{EntryChange, decode_entry, entry_name};
 pub use states::{StateParts, StateRange};
 pub use sync::{Backfill, Origin, SyncProgress};

@@ -35,6 +35,33 @@ pub struct Snapshots {
     pub snapshots: Vec<Snapshot>,
 }
 
+/// The whole answer of `/v1/snapshots`. [`Snapshots`] reads only its list.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(as = Snapshots, description = "All snapshots on the node's disk.")]
+#[non_exhaustive]
+pub struct SnapshotList {
+    /// The snapshots, newest first.
+    pub snapshots: Vec<Snapshot>,
+    /// The node's last snapshot, if it could not be written.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failed: Option<FailedSnapshot>,
+}
+
+impl SnapshotList {
+    pub const fn new(snapshots: Vec<Snapshot>, failed: Option<FailedSnapshot>) -> Self {
+        Self { snapshots, failed }
+    }
+}
+
+/// A snapshot that a node could not write.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct FailedSnapshot {
+    #[schema(value_type = u64)]
+    pub height: Height,
+    /// The error, for people.
+    pub cause: String,
+}
+
 /// A snapshot with its manifest.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct SnapshotDetail {

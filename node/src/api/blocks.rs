@@ -12,7 +12,7 @@ use axum::{Json, extract::State};
 use ledger::{block::CommittedBlock, state::legacy::transaction_id, units::Height};
 
 #[utoipa::path(get, path = types::paths::BLOCK, tag = "chain", summary = "Show a block",
-    params(("name" = String, Path, description = "A height, 8 or more hex digits of a hash, or `latest`", pattern = "^([0-9]+|latest|[0-9a-fA-F]{8,64})$"), DetailsQuery),
+    params(("name" = String, Path, description = "A height, 8 or more hex digits of a hash, or `latest`", pattern = "^([0-9]+|latest|(0[xX])?[0-9a-fA-F]{8,64})$"), DetailsQuery),
     responses(
         (status = 200, description = "The block", body = types::Block),
         (status = "4XX", description = "The request is invalid, nothing was found, or the node no longer keeps it", body = types::ErrorDocument),
@@ -106,7 +106,7 @@ fn named<T>(name: &str, find: impl Fn(&BlockName) -> Result<T, ReadError>) -> Re
 }
 
 #[utoipa::path(get, path = types::paths::LIGHT, tag = "chain", summary = "Show what a light client needs of a block",
-    params(("name" = String, Path, description = "A height, 8 or more hex digits of a hash, or `latest`", pattern = "^([0-9]+|latest|[0-9a-fA-F]{8,64})$")),
+    params(("name" = String, Path, description = "A height, 8 or more hex digits of a hash, or `latest`", pattern = "^([0-9]+|latest|(0[xX])?[0-9a-fA-F]{8,64})$")),
     responses(
         (status = 200, description = "What a light client needs to verify the block's header", body = types::LightBlock),
         (status = "4XX", description = "The request is invalid, nothing was found, or the node no longer keeps it", body = types::ErrorDocument),

@@ -176,8 +176,9 @@ fn check_count(count: usize) -> Result<(), ApiError> {
 fn decode_text(text: &str) -> DecodeResult {
     let malformed = |why: &str| TransactionError::Malformed(why.to_owned());
     let text = text.trim();
-    let bytes = if text.bytes().all(|b| b.is_ascii_hexdigit()) {
-        hex::decode(text).map_err(|_| malformed("an odd number of hex digits"))?
+    let digits = ledger::text::without_hex_prefix(text);
+    let bytes = if digits.bytes().all(|b| b.is_ascii_hexdigit()) {
+        hex::decode(digits).map_err(|_| malformed("an odd number of hex digits"))?
     } else {
         let standard = text.replace('-', "+").replace('_', "/");
         let decoded = BASE64.decode(standard);

@@ -5,7 +5,7 @@ use axum::{
     extract::{FromRequestParts, RawPathParams},
     http::{Uri, request::Parts},
 };
-use ledger::{hash::Address, state::tree::Place, units::Height};
+use ledger::{hash::Address, state::tree::Place, text::without_hex_prefix, units::Height};
 use percent_encoding::percent_decode_str;
 use serde::{Deserialize, de::DeserializeOwned};
 use utoipa::IntoParams;
@@ -25,7 +25,7 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequestParts<S> for Query<T> {
         let help = "see /openapi.json for the parameters of this path";
         axum::extract::Query::try_from_uri(&parts.uri)
             .map(|axum::extract::Query(query)| Self(query))
-            .map_err(|e| ApiError::bad_request(e.body_text(), help))
+            .map_err(|e| ApiError::bad_request(without_secrets(&e.body_text()), help))
     }
 }
 
@@ -74,7 +74,7 @@ pub(super) struct PageQuery {
     #[param(required = false)]
     pub proof: bool,
     /// Only records after this place: `next_after` of the previous page.
-    #[param(value_type = Option<String>, pattern = "^[0-9a-fA-F]{64}$")]
+    #[param(value_type = Option<String>, pattern = "^(0[xX])?[0-9a-fA-F]{64}$")]
     pub after: Option<Place>,
     /// Most records on the page, by default 100. A page may have fewer although more records follow.
     #[param(minimum = 1, maximum = 1000)]
@@ -102,7 +102,7 @@ pub(super) struct HistoryQuery {
 #[into_params(parameter_in = Query)]
 pub(super) struct BodiesQuery {
     /// Only transactions with a higher id: the last one of the previous page.
-    #[param(value_type = Option<String>, pattern = "^[0-9a-f]{64}$")]
+    #[param(value_type = Option<String>, pattern = "^(0[xX])?[0-9a-fA-F]{64}$")]
     pub after: Option<ledger::hash::TxId>,
 }
 
@@ -112,7 +112,7 @@ pub(super) struct BodiesQuery {
 #[into_params(parameter_in = Query)]
 pub(super) struct PendingQuery {
     /// Only transactions that this account sends or receives, among the newest 1,000.
-    #[param(value_type = Option<String>, pattern = "^[0-9a-fA-F]{64}$")]
+    #[param(value_type = Option<String>, pattern = "^((0[xX])?[0-9a-fA-F]{64}|[tT]{2}1[0-9a-zA-Z]{58})$")]
     pub account: Option<Address>,
     /// Most transactions in the list, by default 20.
     #[param(minimum = 1, maximum = 100)]
@@ -128,7 +128,7 @@ pub(super) struct EventsQuery {
     #[param(value_type = Option<u64>)]
     pub from: Option<Height>,
     /// Only blocks with transactions that this account sent or received.
-    #[param(value_type = Option<String>, pattern = "^[0-9a-fA-F]{64}$")]
+    #[param(value_type = Option<String>, pattern = "^((0[xX])?[0-9a-fA-F]{64}|[tT]{2}1[0-9a-zA-Z]{58})$")]
     pub account: Option<Address>,
     /// Only blocks with transactions that changed something in this space.
     #[param(min_length = 1, max_length = 64)]
@@ -169,7 +169,7 @@ pub(super) struct SubmitQuery {
 #[into_params(parameter_in = Query)]
 pub(super) struct PrefixQuery {
     /// The prefix, zero after the first `bits` bits. Default: the whole state.
-    #[param(value_type = Option<String>, pattern = "^[0-9a-fA-F]{64}$")]
+    #[param(value_type = Option<String>, pattern = "^(0[xX])?[0-9a-fA-F]{64}$")]
     pub prefix: Option<Place>,
     /// Length of the prefix in bits.
     #[serde(default)]
@@ -183,10 +183,10 @@ pub(super) struct PrefixQuery {
 #[into_params(parameter_in = Query)]
 pub(super) struct RangeQuery {
     /// The range begins with this place.
-    #[param(value_type = String, pattern = "^[0-9a-fA-F]{64}$")]
+    #[param(value_type = String, pattern = "^(0[xX])?[0-9a-fA-F]{64}$")]
     pub from: Place,
     /// The range ends with this place, which belongs to it.
-    #[param(value_type = String, pattern = "^[0-9a-fA-F]{64}$")]
+    #[param(value_type = String, pattern = "^(0[xX])?[0-9a-fA-F]{64}$")]
     pub to: Place,
 }
 
@@ -215,9 +215,10 @@ pub(super) fn height(text: &str) -> Result<Height, ApiError> {
 
 /// Checks that a text is a hash or a prefix of one, and converts it to lower case.
 pub(super) fn hex_prefix(text: &str) -> Result<String, ApiError> {
-    let fits = (PREFIX_DIGITS_MIN..=HASH_DIGITS).contains(&text.len());
-    if fits && text.bytes().all(|b| b.is_ascii_hexdigit()) {
-        return Ok(text.to_ascii_lowercase());
+    let digits = without_hex_prefix(text);
+    let fits = (PREFIX_DIGITS_MIN..=HASH_DIGITS).contains(&digits.len());
+    if fits && digits.bytes().all(|b| b.is_ascii_hexdigit()) {
+        return Ok(digits.to_ascii_lowercase());
     }
     Err(ApiError::bad_request(
         format!("{:?} is not a hash or hash prefix", shortened(text)),
@@ -231,11 +232,27 @@ pub(super) fn segment(uri: &Uri, index: usize) -> Vec<u8> {
     percent_decode_str(segment.unwrap_or_default()).collect()
 }
 
-/// Cuts text from a request to a length that fits into an error message.
+/// Cuts text from a request to a length that fits into an error message, and hides secrets.
 pub(super) fn shortened(text: &str) -> String {
     const CHARACTERS_MAX: usize = 80;
+    let text = without_secrets(text);
     match text.char_indices().nth(CHARACTERS_MAX) {
         Some((end, _)) => format!("{}...", text.get(..end).unwrap_or_default()),
-        None => text.to_owned(),
+        None => text,
     }
+}
+
+/// Cuts long runs of hex digits short. Such a run may be a token or a secret key in the wrong place.
+fn without_secrets(text: &str) -> String {
+    const SECRET_DIGITS_MIN: usize = 32;
+    let hide = |part: &str| {
+        let rest = part.trim_start_matches(|c: char| c.is_ascii_hexdigit());
+        match part.len() - rest.len() >= SECRET_DIGITS_MIN {
+            true => format!("{part:.4}...{rest}"),
+            false => part.to_owned(),
+        }
+    };
+    text.split_inclusive(|c: char| !c.is_ascii_hexdigit())
+        .map(hide)
+        .collect()
 }

@@ -6,12 +6,12 @@ use super::{
     error::{ApiError, ApiResult},
     extract::{self, HistoryQuery, Path, Query, shortened},
     past,
-    query::{record_key, space_name},
+    query::{self, record_key, space_name},
     types::{self, TransactionDetail},
 };
 use crate::handle::{Backend, BlockName, Position};
 use axum::{Json, extract::State, http::Uri};
-use ledger::{hash::Address, state::entries::Key};
+use ledger::state::entries::Key;
 
 /// Transactions on a page by default.
 const TRANSACTIONS_DEFAULT: u64 = 20;
@@ -19,7 +19,7 @@ const TRANSACTIONS_DEFAULT: u64 = 20;
 const TRANSACTIONS_MAX: u64 = 100;
 
 #[utoipa::path(get, path = types::paths::ACCOUNT_HISTORY, tag = "transactions", summary = "Show what an account sent and received",
-    params(("address" = String, Path, description = "The address", pattern = "^[0-9a-fA-F]{8,64}$"), HistoryQuery),
+    params(("address" = String, Path, description = "The address, as for the account itself", pattern = "^((0[xX])?[0-9a-fA-F]{8,64}|[tT]{2}1[0-9a-zA-Z]{58})$"), HistoryQuery),
     responses(
         (status = 200, description = "The transactions that the account sent, and the transfers that it received", body = types::History),
         (status = "4XX", description = "The request is invalid, or the node keeps no history", body = types::ErrorDocument),
@@ -29,8 +29,7 @@ pub(super) async fn account(
     Path(address): Path,
     Query(page): Query<HistoryQuery>,
 ) -> ApiResult<types::History> {
-    let wrong = |_| ApiError::bad_request("invalid address", "give 64 hex digits");
-    let address: Address = address.to_ascii_lowercase().parse().map_err(wrong)?;
+    let address = query::address(api.node.genesis(), &address)?;
     history(&api, Key::Account(address), page).await
 }
 

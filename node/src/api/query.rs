@@ -3,7 +3,7 @@
 use super::{
     Api,
     error::{ApiError, ApiResult},
-    extract::{self, HASH_DIGITS, Path, Query, StateQuery, shortened},
+    extract::{self, Path, Query, StateQuery, shortened},
     types::{self, StateProof},
 };
 use crate::handle::{Backend, BlockName, ReadError};
@@ -17,6 +17,7 @@ use ledger::{
         StateView,
         entries::{self, Key},
     },
+    text::{self, IdentityError},
     units::Height,
 };
 
@@ -109,7 +110,7 @@ pub(super) fn found_or_error<T>(
 }
 
 #[utoipa::path(get, path = types::paths::ACCOUNT, tag = "state", summary = "Show an account",
-    params(("address" = String, Path, description = "The address. For an account or validator of the genesis, its first 8 or more digits are enough", pattern = "^[0-9a-fA-F]{8,64}$"), StateQuery),
+    params(("address" = String, Path, description = "The address, as `tt1...` or in hex. For an account or validator of the genesis, its first 8 or more digits are enough", pattern = "^((0[xX])?[0-9a-fA-F]{8,64}|[tT]{2}1[0-9a-zA-Z]{58})$"), StateQuery),
     responses(
         (status = 200, description = "The account", body = types::Account),
         (status = "4XX", description = "The request is invalid, nothing was found, or the node no longer keeps it", body = types::ErrorDocument),
@@ -119,14 +120,13 @@ pub(super) async fn account(
     Path(name): Path,
     Query(at): Query<StateQuery>,
 ) -> ApiResult<types::Account> {
-    let name = extract::hex_prefix(&name)?;
     api.read(move |node| {
         let address = address(node.genesis(), &name)?;
         let state = state_at(node, at)?;
         let state_proof = state_proof(node, &state, &Key::Account(address), at)?;
         let account = found_or_error(
             state.entry::<entries::Account>(&address)?,
-            || format!("account {address}"),
+            || format!("account {}", address.to_bech32()),
             "check the address; an account exists once something was transferred to it",
             &state_proof,
             at,
@@ -142,17 +142,21 @@ pub(super) async fn account(
     .await
 }
 
-/// Finds an address by its hex digits. A prefix is looked up in the genesis only, because the state cannot be searched by prefix.
-fn address(genesis: &Genesis, digits: &str) -> Result<Address, ApiError> {
-    if digits.len() == HASH_DIGITS {
-        let wrong = |_| ApiError::bad_request("invalid address", "give 64 hex digits");
-        return digits.parse().map_err(wrong);
-    }
+/// Reads an address in any form. A prefix of its hex digits is looked up in the genesis only, because the state cannot be searched by prefix.
+pub(super) fn address(genesis: &Genesis, name: &str) -> Result<Address, ApiError> {
+    let wrong = |why: IdentityError| {
+        let help = "give an address as tt1... or as 64 hex digits";
+        ApiError::bad_request(format!("invalid address: {why}"), help)
+    };
+    let digits = match text::parse_address(name) {
+        Ok(bytes) => return Ok(Address(bytes)),
+        Err(why) => extract::hex_prefix(name).map_err(|_| wrong(why))?,
+    };
     let accounts = genesis.accounts.iter().map(|a| a.address);
     let validators = genesis.validators.iter().map(|v| v.public_key.address());
     let mut matches: Vec<Address> = accounts
         .chain(validators)
-        .filter(|address| address.to_string().starts_with(digits))
+        .filter(|address| address.to_string().starts_with(&digits))
         .collect();
     matches.sort_unstable();
     matches.dedup();
@@ -162,7 +166,7 @@ fn address(genesis: &Genesis, digits: &str) -> Result<Address, ApiError> {
             format!("no account of the genesis starts with {digits}"),
             "give all 64 digits of the address",
         )),
-        _ => Err(ReadError::Ambiguous(digits.to_owned()).into()),
+        _ => Err(ReadError::Ambiguous(digits).into()),
     }
 }
 

@@ -16,15 +16,15 @@ use axum::{
 use ledger::hash::Hash;
 
 #[utoipa::path(get, path = types::paths::SNAPSHOTS, tag = "snapshots", summary = "List the snapshots on the node's disk", responses(
-    (status = 200, description = "All snapshots on this node, newest first", body = types::Snapshots),
+    (status = 200, description = "All snapshots on this node, newest first", body = types::SnapshotList),
 ))]
 pub(super) async fn list(
     State(api): State<Api>,
     Query(NoQuery {}): Query<NoQuery>,
-) -> ApiResult<types::Snapshots> {
+) -> ApiResult<types::SnapshotList> {
     api.read(|node| {
-        let snapshots = node.snapshots();
-        Ok(Json(types::Snapshots { snapshots }))
+        let list = types::SnapshotList::new(node.snapshots(), node.failed_snapshot());
+        Ok(Json(list))
     })
     .await
 }
@@ -59,7 +59,7 @@ pub(super) async fn show(
 #[utoipa::path(get, path = types::paths::CHUNK, tag = "snapshots", summary = "Download a chunk of a snapshot",
     params(
         ("height" = u64, Path, description = "Height of the snapshot"),
-        ("id" = String, Path, description = "Hash of the chunk, from the manifest", pattern = "^[0-9a-fA-F]{64}$"),
+        ("id" = String, Path, description = "Hash of the chunk, from the manifest", pattern = "^(0[xX])?[0-9a-fA-F]{64}$"),
     ),
     responses(
         (status = 200, description = "The encoded chunk: see docs/formats-snapshot.md", body = types::Bytes,
@@ -88,6 +88,7 @@ pub(super) async fn chunk(
     (status = 200, description = "A snapshot of the latest state was taken", body = types::Snapshot),
     (status = 401, description = "The token is missing or wrong", body = types::ErrorDocument),
     (status = 403, description = "This node has no token", body = types::ErrorDocument),
+    (status = 500, description = "The snapshot cannot be written", body = types::ErrorDocument),
     (status = 503, description = "Another snapshot is being taken", body = types::ErrorDocument),
 ))]
 pub(super) async fn take(State(api): State<Api>, headers: HeaderMap) -> ApiResult<types::Snapshot> {

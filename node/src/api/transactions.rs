@@ -229,7 +229,7 @@ async fn submit_all(
 }
 
 #[utoipa::path(get, path = types::paths::TRANSACTION, tag = "transactions", summary = "Look up a transaction, or wait until it is in a block",
-    params(("id" = String, Path, description = "The id of the transaction, or its first 8 or more digits", pattern = "^[0-9a-fA-F]{8,64}$"), WaitQuery),
+    params(("id" = String, Path, description = "The id of the transaction, or its first 8 or more digits", pattern = "^(0[xX])?[0-9a-fA-F]{8,64}$"), WaitQuery),
     responses(
         (status = 200, description = "The status of the transaction", body = TransactionAnswer),
         (status = "4XX", description = "The request is invalid, or the transaction is unknown", body = types::ErrorDocument),

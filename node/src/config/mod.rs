@@ -29,6 +29,8 @@ pub use testnet_nodes::{TestnetNodes, write_testnet_nodes};
 pub const SPACES_MAX: usize = 1_000;
 /// Longest entry of `sync.spaces`, in bytes. No space has so long a name, but releases accept it.
 const FOLLOWED_NAME_BYTES_MAX: usize = 256;
+/// A smaller limit for the size of snapshots was probably meant in another unit.
+const PLAUSIBLE_BYTES_MIN: u64 = 1_000;
 /// Longest name of a node, in bytes.
 pub const NODE_NAME_BYTES_MAX: usize = 64;
 
@@ -38,7 +40,7 @@ pub const NODE_NAME_BYTES_MAX: usize = 64;
 pub struct Config {
     /// The node's name, for people. It does not identify the node.
     pub name: String,
-    /// Log filter: `error`, `warn`, `info`, `debug`, `trace`, or a filter like `info,p2p=debug`.
+    /// Log filter: `off`, `error`, `warn`, `info`, `debug`, `trace`, or a filter like `info,p2p=debug`.
     #[serde(default = "default_log_level")]
     pub log_level: String,
     /// Whether to index the transactions of each account, space and record, for `tintype query history`.
@@ -230,6 +232,18 @@ impl Config {
                 "snapshots.keep is {keep}, but the chain keeps only {PICTURES_MAX} pictures: older \
                  snapshots are kept without their waiting transactions"
             ));
+        }
+        if let Some(bytes) = self
+            .snapshots
+            .bytes_max
+            .filter(|max| *max < PLAUSIBLE_BYTES_MIN)
+        {
+            warnings.push(format!(
+                "snapshots.bytes_max is {bytes}, and its unit is bytes: only the newest snapshot is kept"
+            ));
+        }
+        if self.p2p.listen.is_empty() {
+            warnings.push("p2p.listen is empty: no other node can connect to this one".into());
         }
         for name in &self.sync.spaces {
             if name.len() > SPACE_NAME_BYTES_MAX {

@@ -184,3 +184,14 @@ fn a_killed_process_ends_with_its_last_thread() {
     };
     assert!(!has_ended(2) && has_ended(1));
 }
+
+#[test]
+fn settings_that_switch_something_off_get_a_warning() {
+    let mut config = Config::named("node");
+    assert_eq!(config.warnings(), [""; 0]);
+    config.snapshots.bytes_max = Some(10);
+    config.p2p.listen.clear();
+    let warnings = config.warnings();
+    assert!(warnings[0].contains("its unit is bytes"), "{warnings:?}");
+    assert!(warnings[1].contains("p2p.listen is empty"), "{warnings:?}");
+}

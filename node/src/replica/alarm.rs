@@ -127,12 +127,14 @@ impl fmt::Display for Alarm {
                 other_root,
             } => write!(
                 f,
-                "node {peer:.8} reports state root {other_root:.8} at height {height}, but this node has {own_root:.8}"
+                "node {} reports state root {other_root:.8} at height {height}, but this node has {own_root:.8}",
+                peer.to_bech32()
             ),
             Self::Equivocation { validator, height } => write!(
                 f,
-                "validator {validator:.8} signed two conflicting messages at height {height}. Either its key is used on two machines, or it \
-                 attacks the chain. The evidence is in the folder `evidence`. If the key is used on two machines, its operator must stop one of them"
+                "validator {} signed two conflicting messages at height {height}. Either its key is used on two machines, or it \
+                 attacks the chain. The evidence is in the folder `evidence`. If the key is used on two machines, its operator must stop one of them",
+                validator.to_bech32()
             ),
             Self::VotesMissing { certificates, .. } => write!(
                 f,

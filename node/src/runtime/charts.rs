@@ -1,6 +1,11 @@
 //! Figures of the last hour, for charts. They survive a restart.
 
-use super::{chain_view::ChainView, lock, transactions::TransactionTracker};
+use super::{
+    chain_view::ChainView,
+    jobs::{Job, Jobs},
+    lock,
+    transactions::TransactionTracker,
+};
 use crate::handle::{CHART_INTERVAL, ChartSample, Handle};
 use ledger::store::disk::write_atomic;
 use std::{collections::VecDeque, convert::Infallible, path::PathBuf, sync::Mutex};
@@ -31,14 +36,12 @@ impl Charts {
         }
     }
 
-    /// Writes the samples to the file. An error is logged and otherwise ignored.
-    pub fn save(&self) {
+    /// Writes the samples to the file.
+    pub fn save(&self, jobs: &Jobs) {
         let saved = serde_json::to_vec(&self.samples())
             .map_err(|error| error.to_string())
             .and_then(|text| write_atomic(&self.file, &text).map_err(|error| error.to_string()));
-        if let Err(error) = saved {
-            tracing::warn!(error, "cannot save the figures of the last hour");
-        }
+        jobs.report(Job::StoreCharts, saved);
     }
 
     /// Takes samples until the task is aborted.
@@ -47,6 +50,7 @@ impl Charts {
         node: &Handle,
         chain: &ChainView,
         transactions: &TransactionTracker,
+        jobs: &Jobs,
     ) -> Infallible {
         let mut before = chain.transactions_total();
         for number in 1_usize.. {
@@ -65,7 +69,7 @@ impl Charts {
             before = total;
             self.add(sample);
             if number.is_multiple_of(SAVE_AFTER) {
-                self.save();
+                self.save(jobs);
             }
         }
         std::future::pending().await
@@ -116,9 +120,12 @@ mod tests {
         assert_eq!(charts.samples(), []);
         charts.add(sample(now - 2 * 3_600_000));
         charts.add(sample(now));
-        charts.save();
+        charts.save(&Jobs::default());
         assert_eq!(Charts::open(file.clone()).samples(), [sample(now)]);
         std::fs::write(&file, "damaged").unwrap();
-        assert_eq!(Charts::open(file).samples(), []);
+        assert_eq!(Charts::open(file.clone()).samples(), []);
+        let jobs = Jobs::default();
+        Charts::open(file.join("below a file")).save(&jobs);
+        assert_eq!(jobs.problems().len(), 1);
     }
 }

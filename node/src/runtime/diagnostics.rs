@@ -1,6 +1,7 @@
 //! What this node has observed while connecting to the chain. Explains to the operator why the node cannot follow it.
 
 use super::lock;
+use ledger::{hash::BlockHash, units::Height};
 use std::{
     sync::{
         Mutex,
@@ -9,7 +10,18 @@ use std::{
     time::{Duration, Instant},
 };
 
+/// A peer has proven that the chain has left this node's history.
+#[derive(Clone, Copy, Debug)]
+pub struct WentBack {
+    /// This node's last block, and its height.
+    pub block: BlockHash,
+    pub from: Height,
+    /// The height of the peer's block.
+    pub to: Height,
+}
+
 pub struct Diagnostics {
+    went_back: Mutex<Option<WentBack>>,
     started: Instant,
     had_peer: AtomicBool,
     met_other_chain: AtomicBool,
@@ -26,6 +38,7 @@ impl Diagnostics {
     pub fn since(started: Instant) -> Self {
         Self {
             started,
+            went_back: Mutex::default(),
             had_peer: AtomicBool::new(false),
             met_other_chain: AtomicBool::new(false),
             no_snapshot: Mutex::default(),
@@ -52,6 +65,20 @@ impl Diagnostics {
 
     pub fn set_met_other_chain(&self) {
         self.met_other_chain.store(true, Ordering::Relaxed);
+    }
+
+    pub fn went_back(&self) -> Option<WentBack> {
+        *lock(&self.went_back)
+    }
+
+    /// Keeps the first proof, so that the problem's text does not change with every block.
+    pub fn set_went_back(&self, proof: WentBack) {
+        lock(&self.went_back).get_or_insert(proof);
+    }
+
+    /// Forgets that the chain went back, if the node has got another last block since.
+    pub fn record_own_head(&self, block: BlockHash) {
+        lock(&self.went_back).take_if(|proof| proof.block != block);
     }
 
     pub fn no_snapshot(&self) -> Option<String> {

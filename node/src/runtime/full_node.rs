@@ -10,8 +10,8 @@ use super::{
 };
 use crate::{
     handle::{
-        Backend, Backfill, BlockName, BoxFuture, ChartSample, Event, HistoryPage, Position,
-        ReadError, Refusal, Snapshot, Status, TransactionStatus, Upgrade,
+        Backend, Backfill, BlockName, BoxFuture, ChartSample, Event, FailedSnapshot, HistoryPage,
+        Position, ReadError, Refusal, Snapshot, Status, TransactionStatus, Upgrade,
     },
     past::Past,
     replica::Answers,
@@ -142,9 +142,8 @@ impl Backend for FullNode {
             && !cut_off
             && stalled.is_none()
             && alarm.is_none()
+            && self.context.diagnostics.went_back().is_none()
             && self.health.alarms.needs_upgrade().is_none();
-        let mut problems = self.health.problems();
-        problems.extend(self.context.snapshots.problem().map(str::to_owned));
         Status {
             name: self.context.id.name.clone(),
             public_key: self.context.id.public_key,
@@ -176,7 +175,7 @@ impl Backend for FullNode {
             disputed: chain.disputed().as_ref().map(State::height),
             round: self.context.replica.round(),
             stands_still_seconds: stalled.map(|since| since.as_secs()),
-            problems,
+            problems: self.health.problems(),
             votes_included: self.health.votes_included(),
             ready,
             spaces: Vec::new(),
@@ -349,6 +348,10 @@ impl Backend for FullNode {
 
     fn snapshots(&self) -> Vec<Snapshot> {
         self.context.snapshots.list()
+    }
+
+    fn failed_snapshot(&self) -> Option<FailedSnapshot> {
+        self.context.snapshots.failed()
     }
 
     fn manifest(&self, height: Height) -> Result<Vec<u8>, ReadError> {

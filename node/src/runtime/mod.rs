@@ -15,6 +15,7 @@ mod error;
 mod full_node;
 mod health;
 mod identity;
+mod jobs;
 mod lock;
 mod metrics;
 mod network;

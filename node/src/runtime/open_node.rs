@@ -5,6 +5,7 @@ use super::{
     alarms::Alarms,
     chain_view::{ChainView, ChainViewInit, validator_sets::peers_of},
     identity::Identity,
+    jobs::{Job, Jobs},
     recovery::{FolderState, RecoveredNode},
     replica_thread::{
         self, EffectHandler, Owners, ReplicaHandle, ReplicaRequest, ReplicaThread,
@@ -61,6 +62,7 @@ pub struct Node {
     key: SecretKey,
     pub owners: Owners,
     pub upgrades: Arc<Upgrades>,
+    pub jobs: Jobs,
     pub past: Option<Arc<Past>>,
     journal: DiskJournal,
     requests: Receiver<ReplicaRequest>,
@@ -81,7 +83,7 @@ pub struct OpenNode {
 impl Node {
     /// Creates the owners of a recovered node's state.
     pub fn open(recovered: RecoveredNode, network: &Network) -> Result<OpenNode, NodeError> {
-        let (dir, mut config) = (recovered.dir, recovered.config);
+        let (dir, mut config, jobs) = (recovered.dir, recovered.config, recovered.jobs);
         // Such a chain can only be joined by a snapshot, and this mode asks for every block.
         let continues = recovered.genesis.continues.is_some();
         config.sync.backfill |= continues && config.sync.mode == SyncMode::Blocks;
@@ -95,10 +97,9 @@ impl Node {
             config.snapshots,
             recovered.last_snapshot,
             events.clone(),
+            &jobs,
         )
-        .map_err(NodeError::os(
-            "cannot start the thread that writes snapshots",
-        ))?;
+        .map_err(NodeError::os("cannot start the snapshots' thread"))?;
         let init = ChainViewInit {
             blocks: recovered.blocks,
             index: recovered.index,
@@ -109,26 +110,27 @@ impl Node {
             idle: Duration::from_millis(config.timing.idle_block_interval_ms),
         };
         let (transactions, accepted_writer) =
-            TransactionTracker::open(&dir.accepted(), init.index.clone())?;
-        let chain = ChainView::new(&id.genesis, &dir.validators(), init)?;
+            TransactionTracker::open(&dir.accepted(), init.index.clone(), &jobs)?;
+        let chain = ChainView::new(&id.genesis, &dir.validators(), init, &jobs)?;
         // These are preferred until there is a state, which may have other validators.
         network.prefer(peers_of([chain.genesis_validators()]));
         let owners = Owners {
             replica,
             chain: Arc::new(chain),
             transactions,
-            pictured: Arc::new(PicturedBodies::open(dir.pictured(), &id.chain_id)),
+            pictured: Arc::new(PicturedBodies::open(dir.pictured(), &id.chain_id, &jobs)),
             snapshots,
             alarms: Arc::new(Alarms::new(&id.public_key, &id.genesis, events.clone())),
-            evidence: Arc::new(EvidenceFolder::new(&dir.evidence())),
+            evidence: Arc::new(EvidenceFolder::new(&dir.evidence(), &jobs)),
             vote_inclusion: Arc::new(VoteInclusion::new(public_key.address())),
             network: network.clone(),
             events,
         };
-        let software = config.software.clone();
-        let upgrades = Upgrades::new(software, id.chain_id, dir.approvals(), recovered.approvals);
+        let (software, approvals) = (config.software.clone(), recovered.approvals);
+        let upgrades = Upgrades::new(software, id.chain_id, dir.approvals(), approvals, &jobs);
         let node = Self {
-            past: open_past(&dir, &id),
+            past: open_past(&dir, &id, &jobs),
+            jobs,
             dir,
             config,
             id: Arc::new(id),
@@ -138,14 +140,12 @@ impl Node {
             journal: recovered.journal,
             requests,
         };
+        let writers = [accepted_writer, snapshot_writer].into_iter();
         Ok(OpenNode {
             node,
             folder_state: recovered.folder,
             lock: recovered.lock,
-            folder_threads: [accepted_writer, snapshot_writer]
-                .into_iter()
-                .chain(recovered.state_loader)
-                .collect(),
+            folder_threads: writers.chain(recovered.state_loader).collect(),
         })
     }
 
@@ -295,15 +295,14 @@ impl Node {
 }
 
 /// A node can run without the past, so damage to it does not prevent the start.
-fn open_past(dir: &NodeDir, id: &Identity) -> Option<Arc<Past>> {
+fn open_past(dir: &NodeDir, id: &Identity, jobs: &Jobs) -> Option<Arc<Past>> {
     let checked = Past::open(&dir.past()).and_then(|past| match past {
         Some(past) if past.first_block()?.header.chain != id.chain_id => {
             Err(std::io::Error::other("it belongs to another chain"))
         }
         past => Ok(past),
     });
-    let log = |error: &_| tracing::error!(%error, "cannot read the folder `past`: copy it from another node");
-    checked.inspect_err(log).ok()?.map(Arc::new)
+    jobs.record(Job::ReadPast, checked).ok()?.map(Arc::new)
 }
 
 type ReplicaResult = Result<(), replica::ConsensusError>;

@@ -7,6 +7,7 @@ use super::{
     full_node::FullNode,
     health::Health,
     identity::Identity,
+    jobs::{Job, Jobs},
     network::{self, GossipThreads, PeerService, peer_heads::PeerHeads},
     open_node::{ExitReason, FolderThreads, Node, OpenNode},
     recovery::RecoveredNode,
@@ -22,6 +23,7 @@ use crate::{
 use ledger::{keys::SecretKey, light::Checkpoint, state::State, store::DirLock, units::Height};
 use p2p::Network;
 use std::{
+    convert::Infallible,
     net::SocketAddr,
     sync::{Arc, mpsc},
     time::Duration,
@@ -51,6 +53,7 @@ pub async fn serve(
         folder_threads,
     } = Node::open(recovered, &network)?;
     let owners = &node.owners;
+    let jobs = node.jobs.clone();
     let (transactions, pictured) = (owners.transactions.clone(), owners.pictured.clone());
     let context = Arc::new(create_sync_context(&node, banned_peers));
     let health = Health::new(&context, &owners.alarms, &owners.vote_inclusion);
@@ -62,16 +65,14 @@ pub async fn serve(
     announce(&node.dir, http, &network, &node.id)?;
 
     let (replica_starts, until_running) = mpsc::channel();
-    let gossip = GossipThreads::start(&peers, until_running)
-        .map_err(NodeError::os("cannot start the gossip threads"))?;
-    let network_task = tokio::spawn(network::serve(peers, gossip, network_events));
     let (stop_sender, stopping) = watch::channel(false);
+    let network_task = serve_peers(peers, network_events, until_running, stopping.clone())?;
     let stop_sender = Arc::new(stop_sender);
     let stop_task = tokio::spawn(forward_stop(stop, Arc::clone(&stop_sender)));
     let api_config = create_api_config(&node)?;
     let until_stop = wait_for_stop(stopping.clone());
-    let watch_task = start_watch(health, &charts, &backend, owners);
-    let api_task = tokio::spawn(api::serve(backend, listener, api_config, until_stop));
+    let watch_task = start_watch(health, &charts, &backend, owners, &jobs);
+    let api_task = jobs.spawn_task("api", api::serve(backend, listener, api_config, until_stop));
     let trust_task = spawn_trust_check(node.config.sync.trust, &context, &stop_sender);
     let ended = match &spaces {
         Some(spaces) => {
@@ -87,7 +88,7 @@ pub async fn serve(
     stop_sender.send_replace(true);
     stop_task.abort();
     watch_task.abort();
-    charts.save();
+    charts.save(&jobs);
     trust_task.abort();
     network.stop().await;
     network_task.abort();
@@ -101,16 +102,36 @@ pub async fn serve(
     Ok((ended?, folder_threads, lock))
 }
 
+/// Starts the task that handles the network's events. Only a node that stops expects them to end.
+fn serve_peers(
+    peers: Arc<PeerService>,
+    events: tokio::sync::mpsc::Receiver<p2p::Event>,
+    until_running: mpsc::Receiver<Infallible>,
+    stopping: watch::Receiver<bool>,
+) -> Result<JoinHandle<()>, NodeError> {
+    let gossip = GossipThreads::start(&peers, until_running)
+        .map_err(NodeError::os("cannot start the gossip threads"))?;
+    let (jobs, results) = (peers.jobs.clone(), peers.jobs.clone());
+    Ok(jobs.spawn_task("network", async move {
+        network::serve(peers, gossip, events).await;
+        if stopping.has_changed().is_ok() && !*stopping.borrow() {
+            results.fails(Job::Thread("network"), "the network's task has ended");
+        }
+    }))
+}
+
 /// Checks the node's health and takes samples for charts until the task is aborted.
 fn start_watch(
     health: Arc<Health>,
     charts: &Arc<Charts>,
     node: &Handle,
     owners: &Owners,
+    jobs: &Jobs,
 ) -> JoinHandle<()> {
     let (charts, node, owners) = (Arc::clone(charts), node.clone(), owners.clone());
-    tokio::spawn(async move {
-        let samples = charts.watch(&node, &owners.chain, &owners.transactions);
+    let results = jobs.clone();
+    jobs.spawn_task("health", async move {
+        let samples = charts.watch(&node, &owners.chain, &owners.transactions, &results);
         tokio::join!(health.watch(), samples);
     })
 }
@@ -154,6 +175,7 @@ fn create_sync_context(node: &Node, banned_peers: BannedPeers) -> SyncContext {
         snapshots: Arc::clone(&owners.snapshots),
         status: Arc::new(SyncStatus::new(owners.events.clone())),
         diagnostics: Arc::new(Diagnostics::new()),
+        jobs: node.jobs.clone(),
         banned_peers,
     }
 }
@@ -227,6 +249,7 @@ fn create_peer_service(node: &Node, context: &SyncContext, backend: &Handle) -> 
         upgrades: Arc::clone(&node.upgrades),
         heads: Arc::clone(&context.heads),
         diagnostics: Arc::clone(&context.diagnostics),
+        jobs: node.jobs.clone(),
         backend: Arc::clone(backend),
     }
 }

@@ -18,6 +18,7 @@ mod http;
 mod joining;
 mod net;
 mod peers;
+mod problems;
 mod serving;
 mod slow_disk;
 mod snapshots;

@@ -25,6 +25,7 @@ mod net;
 mod newer;
 mod old_settings;
 mod pictures;
+mod problems;
 mod program;
 mod refusals;
 mod restored;

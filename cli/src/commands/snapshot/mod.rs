@@ -6,6 +6,7 @@ mod diff;
 mod export;
 mod fork;
 mod source;
+mod take;
 mod trust;
 
 use crate::{
@@ -39,14 +40,12 @@ use snapshot::{
     chunk::ChunkId,
     manifest::{ManifestError, UntrustedManifest},
 };
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use take::{TAKE_TIMEOUT, wait_for_snapshot};
 pub use trust::TrustArgs;
 
-const TAKE_TIMEOUT: Duration = Duration::from_secs(300);
 /// How long the chain may take to commit the request for a snapshot.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
-/// How often to ask whether the snapshot is there.
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Help on S3 URLs, shown below the commands that accept them.
 pub const S3_HELP: &str = "\
@@ -166,21 +165,9 @@ fn take_on_all_nodes(context: &Context, from: &str) -> Result {
         _ => error,
     })?;
     let requested_at = answer.height.unwrap_or_default();
-    let deadline = Instant::now() + TAKE_TIMEOUT;
-    loop {
-        let list: api::Snapshots = client.get(paths::SNAPSHOTS)?;
-        let mut taken = list.snapshots.iter().filter(|s| s.height >= requested_at);
-        if let Some(taken) = taken.next_back() {
-            context.out.result(taken, || text(taken));
-            return Ok(());
-        }
-        if Instant::now() > deadline {
-            let message = format!("{} has not taken the snapshot yet", client.name());
-            return Err(Failure::failed("timeout", message)
-                .help("see `tintype snapshot list`, and `tintype testnet status` for problems"));
-        }
-        std::thread::sleep(POLL_INTERVAL);
-    }
+    let taken = wait_for_snapshot(context, &client, requested_at)?;
+    context.out.result(&taken, || text(&taken));
+    Ok(())
 }
 
 /// Runs the commands that only need a node.

@@ -4,6 +4,7 @@ mod bad;
 mod bounds;
 mod explorer;
 mod fake;
+mod forms;
 mod history;
 mod origins;
 mod pictures;

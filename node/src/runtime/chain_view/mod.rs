@@ -15,7 +15,7 @@ pub mod validator_sets;
 
 pub use attestations::Difference;
 
-use super::{NodeError, alarms::Alarms, lock};
+use super::{NodeError, alarms::Alarms, jobs::Jobs, lock};
 use crate::{
     handle::{HistoryPage, Position, ReadError},
     replica::{Alarm, Committed, Start},
@@ -92,17 +92,18 @@ impl ChainView {
         genesis: &Genesis,
         validators_dir: &Path,
         init: ChainViewInit,
+        jobs: &Jobs,
     ) -> Result<Self, NodeError> {
         let validators = genesis.validator_set();
         let validators = validators.map_err(|error| NodeError::Genesis(error.to_string()))?;
-        let state_dropper = StateDropper::start().map_err(NodeError::os(
+        let state_dropper = StateDropper::start(jobs).map_err(NodeError::os(
             "cannot start the thread that drops old states",
         ))?;
         Ok(Self {
             blocks: init.blocks,
             index: init.index,
             history: init.history,
-            validator_sets: ValidatorSetStore::new(validators_dir, validators),
+            validator_sets: ValidatorSetStore::new(validators_dir, validators, jobs),
             recent: Mutex::new(RecentStates::new(init.state, init.head)),
             failed_operations: Mutex::new(init.failed_operations),
             attestations: Mutex::default(),

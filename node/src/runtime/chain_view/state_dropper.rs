@@ -1,7 +1,7 @@
 //! Drops old states on a background thread. Freeing a large tree takes milliseconds, and the replica must not wait for it.
 
 use super::recent_states::OldStates;
-use crate::runtime::background;
+use crate::runtime::{background, jobs::Jobs};
 use std::sync::mpsc::{SyncSender, sync_channel};
 
 /// Old states that may wait to be dropped. If there are more, the caller drops them itself.
@@ -11,14 +11,12 @@ const WAITING_MAX: usize = 16;
 pub struct StateDropper(SyncSender<OldStates>);
 
 impl StateDropper {
-    pub fn start() -> std::io::Result<Self> {
+    pub fn start(jobs: &Jobs) -> std::io::Result<Self> {
         let (sender, old) = sync_channel::<OldStates>(WAITING_MAX);
-        std::thread::Builder::new()
-            .name("state-dropper".into())
-            .spawn(move || {
-                background::leave_thread_pool();
-                old.into_iter().for_each(drop);
-            })?;
+        jobs.spawn("state-dropper", move || {
+            background::leave_thread_pool();
+            old.into_iter().for_each(drop);
+        })?;
         Ok(Self(sender))
     }
 

@@ -5,7 +5,10 @@
 //! canonical encoding, and its name is the hash that headers carry, so damage is detected when the file is read. Validator sets change
 //! only with the validators' approval, so their number needs no bound. A node that started from a snapshot has the sets from there on.
 
-use crate::runtime::lock;
+use crate::runtime::{
+    jobs::{Job, Jobs},
+    lock,
+};
 use ledger::{
     codec,
     hash::ValidatorSetHash,
@@ -38,16 +41,18 @@ pub fn peers_of<'a>(sets: impl IntoIterator<Item = &'a ValidatorSet>) -> Vec<Pee
 pub struct ValidatorSetStore {
     dir: PathBuf,
     genesis: ValidatorSet,
+    jobs: Jobs,
     /// The sets of the last recorded state. Most states have the same.
     recorded: Mutex<Option<ValidatorSets>>,
 }
 
 impl ValidatorSetStore {
     /// Opens the store at `dir`. The folder is created when the first set is stored. The genesis's set needs no file.
-    pub fn new(dir: &Path, genesis: ValidatorSet) -> Self {
+    pub fn new(dir: &Path, genesis: ValidatorSet, jobs: &Jobs) -> Self {
         Self {
             dir: dir.to_owned(),
             genesis,
+            jobs: jobs.clone(),
             recorded: Mutex::default(),
         }
     }
@@ -56,17 +61,20 @@ impl ValidatorSetStore {
         &self.genesis
     }
 
-    /// Stores the validator sets of a state. If they have changed, returns the validators as peers. An error is logged and otherwise
-    /// ignored.
+    /// Stores the validator sets of a state. If they have changed, returns the validators as peers. After an error, the next call
+    /// tries again.
     pub fn record(&self, state: &State) -> Option<Vec<Peer>> {
         let sets = state.validators();
         let mut recorded = lock(&self.recorded);
         if recorded.as_ref() == Some(sets) {
             return None;
         }
-        match self.keep(sets) {
-            Ok(()) => *recorded = Some(sets.clone()),
-            Err(error) => tracing::error!(%error, "cannot store a validator set"),
+        if self
+            .jobs
+            .record(Job::StoreValidators, self.keep(sets))
+            .is_ok()
+        {
+            *recorded = Some(sets.clone());
         }
         Some(peers_of([&sets.current, &sets.next, &sets.after_next]))
     }
@@ -113,11 +121,24 @@ pub mod tests {
     }
 
     #[test]
+    fn a_set_that_cannot_be_stored_is_a_problem_until_it_is() {
+        let keep = tempfile::tempdir().unwrap();
+        let (dir, jobs) = (keep.path().join("validators"), Jobs::default());
+        let store = ValidatorSetStore::new(&dir, state(1).validators().current.clone(), &jobs);
+        std::fs::write(&dir, "").unwrap();
+        store.record(&state(2));
+        assert_eq!(jobs.problems().len(), 1);
+        std::fs::remove_file(&dir).unwrap();
+        store.record(&state(2));
+        assert_eq!(jobs.problems(), [""; 0]);
+    }
+
+    #[test]
     fn sets_survive_a_restart_and_are_checked_when_they_are_read() {
         let keep = tempfile::tempdir().unwrap();
         let dir = keep.path().join("validators");
         let set = |seed| state(seed).validators().current.clone();
-        let open = || ValidatorSetStore::new(&dir, set(1));
+        let open = || ValidatorSetStore::new(&dir, set(1), &Jobs::default());
         let validator_sets = open();
         validator_sets.record(&state(1));
         assert!(!dir.exists(), "the genesis needs no file");

@@ -6,8 +6,8 @@ mod stalled;
 mod tests;
 
 use super::{
-    alarms::Alarms, lock, network::peer_heads::PeerHistory, replica_thread::now, sync::SyncContext,
-    vote_inclusion::VoteInclusion,
+    alarms::Alarms, diagnostics::WentBack, lock, network::peer_heads::PeerHistory,
+    replica_thread::now, sync::SyncContext, vote_inclusion::VoteInclusion,
 };
 use crate::{
     handle::VotesIncluded,
@@ -123,6 +123,13 @@ impl Health {
             diagnostics,
             ..
         } = &*self.context;
+        if let Some(WentBack { from, to, .. }) = diagnostics.went_back() {
+            return Some(format!(
+                "the chain went back: a peer has a block of height {to} that is newer than this node's of height \
+                 {from}, as after `tintype testnet load`. This node's data is not the chain's any more: \
+                 replace it with a new node"
+            ));
+        }
         let own = id.public_key.address();
         if chain.next_validators().iter().all(|v| v.address == own) {
             let no_snapshot = diagnostics.no_snapshot();
@@ -174,7 +181,8 @@ impl Health {
             .chain(stalled);
         let not_voting = self.not_voting_alarm().map(|alarm| alarm.to_string());
         let problems = problems.chain(votes_missing).chain(not_voting);
-        problems.chain(self.alarms.own_equivocation()).collect()
+        let problems = problems.chain(self.alarms.own_equivocation());
+        problems.chain(self.context.jobs.problems()).collect()
     }
 
     fn votes_missing(&self) -> Option<Alarm> {

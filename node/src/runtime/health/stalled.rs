@@ -18,7 +18,7 @@ pub fn text<'a>(waiting: &WaitingFor, name: impl Fn(&Address) -> Option<&'a str>
     } = waiting;
     let one = |validator: &Address| match name(validator) {
         Some(name) => name.to_owned(),
-        None => format!("{validator:.8}"),
+        None => validator.to_bech32(),
     };
     let mut names = missing
         .iter()
@@ -75,7 +75,7 @@ mod tests {
         );
         let many = text(&waiting(ConsensusStep::Precommits, 200), name);
         assert!(
-            many.contains("02020202") && many.contains("and 192 more"),
+            many.contains(&Address([2; 32]).to_bech32()) && many.contains("and 192 more"),
             "{many}"
         );
     }

@@ -77,10 +77,16 @@ async fn node() -> Node {
     };
     let (sender, events) = broadcast::channel(64);
     let written = folder.path().join("written.json");
-    let snapshots = recovered.snapshots;
-    let (snapshots, _) =
-        SnapshotService::start(snapshots, written, Default::default(), None, sender.clone())
-            .unwrap();
+    let (snapshots, jobs) = (recovered.snapshots, recovered.jobs);
+    let (snapshots, _) = SnapshotService::start(
+        snapshots,
+        written,
+        Default::default(),
+        None,
+        sender.clone(),
+        &jobs,
+    )
+    .unwrap();
     let init = ChainViewInit {
         history: None,
         blocks: recovered.blocks,
@@ -90,7 +96,7 @@ async fn node() -> Node {
         failed_operations: recovered.failed_operations,
         idle: Duration::ZERO,
     };
-    let chain = ChainView::new(&genesis, &dir.validators(), init).unwrap();
+    let chain = ChainView::new(&genesis, &dir.validators(), init, &jobs).unwrap();
     let (replica, _) = ReplicaHandle::new();
     replica.set_running();
     let alarms = Alarms::new(&key.public_key(), &genesis, sender.clone());
@@ -103,13 +109,14 @@ async fn node() -> Node {
         snapshots,
         status: Arc::new(SyncStatus::new(sender)),
         diagnostics: Arc::new(Diagnostics::since(Instant::now() - Duration::from_secs(60))),
+        jobs: jobs.clone(),
         banned_peers: BannedPeers::default(),
     };
     let inclusion = VoteInclusion::new(key.public_key().address());
     Node {
         _folder: folder,
         health: Health::new(&Arc::new(context), &Arc::new(alarms), &Arc::new(inclusion)),
-        evidence: EvidenceFolder::new(&dir.evidence()),
+        evidence: EvidenceFolder::new(&dir.evidence(), &jobs),
         events,
         peer,
         _networks: [(own, own_events), other],

@@ -60,7 +60,7 @@ pub fn receive(service: &PeerService, peer: Peer, approvals: &[Payload]) {
             Err(Refusal::Upgrade(why)) => {
                 tracing::debug!(%peer, %why, "an approval does not count")
             }
-            Err(why) => return tracing::error!(%why, "cannot store the approval of an upgrade"),
+            Err(why) => return tracing::debug!(%peer, %why, "an approval was not stored"),
         }
     }
 }

@@ -2,6 +2,7 @@
 //! block.
 
 mod approvals;
+mod branches;
 mod budget;
 mod envelopes;
 mod gossip;
@@ -14,8 +15,15 @@ mod requests;
 pub use gossip::GossipThreads;
 pub use peer_service::PeerService;
 
-use crate::replica::{Alarm, Input};
-use ledger::{block::CertifiedHeader, codec};
+use crate::{
+    replica::{Alarm, Input},
+    runtime::diagnostics::WentBack,
+};
+use branches::{Branch, branch_of};
+use ledger::{
+    block::{CertifiedHeader, Header},
+    codec,
+};
 use p2p::{Event, Fault, Payload, Peer, Request, Response};
 use peer_heads::check_head;
 use request_limiter::RequestLimiter;
@@ -146,6 +154,12 @@ async fn ask_head(service: Arc<PeerService>, peer: Peer) {
     let proven = head
         .as_ref()
         .is_none_or(|head| check_head(&service.chain, &service.id.chain_id, head));
+    if let Some(head) = head.as_ref().filter(|_| proven)
+        && compare_heads(&service, &head.header) == Branch::Abandoned
+    {
+        // Its height would make this node believe that it is behind.
+        return service.heads.remove(&peer);
+    }
     if proven {
         service.chain.record_certified(height);
         // Blocks of a newer protocol may not even decode, but their headers do.
@@ -166,6 +180,22 @@ async fn ask_head(service: Arc<PeerService>, peer: Peer) {
         block,
         proven,
     });
+}
+
+/// Compares a peer's proven header with this node's last one, and records if the chain went back.
+fn compare_heads(service: &PeerService, theirs: &Header) -> Branch {
+    let Some(own) = service.backend.head() else {
+        return Branch::Same;
+    };
+    let (block, branch) = (own.certificate.block, branch_of(theirs, &own.header));
+    service.diagnostics.record_own_head(block);
+    if branch == Branch::Newer {
+        let (from, to) = (own.header.height, theirs.height);
+        service
+            .diagnostics
+            .set_went_back(WentBack { block, from, to });
+    }
+    branch
 }
 
 /// Stores evidence of double signing that a peer sent. If a key is used on two machines, often only one of them notices it.

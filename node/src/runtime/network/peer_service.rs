@@ -8,6 +8,7 @@ use crate::{
         chain_view::ChainView,
         diagnostics::Diagnostics,
         identity::Identity,
+        jobs::Jobs,
         replica_thread::{ReplicaHandle, evidence::EvidenceFolder},
         snapshots::SnapshotService,
         transactions::pictured::PicturedBodies,
@@ -28,6 +29,7 @@ pub struct PeerService {
     pub alarms: Arc<Alarms>,
     pub upgrades: Arc<Upgrades>,
     pub heads: Arc<PeerHeads>,
+    pub jobs: Jobs,
     pub diagnostics: Arc<Diagnostics>,
     /// Answers the questions that clients of the HTTP interface may ask, too.
     pub backend: Handle,

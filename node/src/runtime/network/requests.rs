@@ -1,7 +1,7 @@
 //! Answers peers' requests.
 
 use super::{PeerService, approvals, request_limiter::RequestPermit};
-use crate::handle::BlockName;
+use crate::{handle::BlockName, runtime::jobs::Job};
 use ::snapshot::{chunk::ChunkId, manifest::ManifestId};
 use ledger::{
     codec,
@@ -35,10 +35,7 @@ pub async fn answer(
         }
         Request::Blocks { from, max } => {
             let service = Arc::clone(service);
-            let read = move || match blocks(&service, from, max) {
-                Ok(response) => reply.send(response),
-                Err(error) => tracing::error!(%error, "cannot read blocks for a peer"),
-            };
+            let read = move || send_blocks(&service, from, max, reply);
             // Send the answer on the blocking thread too, since encoding megabytes takes time.
             let _ = tokio::task::spawn_blocking(read).await;
         }
@@ -84,6 +81,13 @@ pub async fn answer(
                 tokio::task::spawn_blocking(move || approvals::receive(&service, peer, &all)).await;
             reply.send(Response::Approvals);
         }
+    }
+}
+
+fn send_blocks(service: &PeerService, from: Height, max: u32, reply: Reply) {
+    let read = blocks(service, from, max);
+    if let Ok(response) = service.jobs.record(Job::ReadBlocks, read) {
+        reply.send(response);
     }
 }
 

@@ -19,6 +19,7 @@ pub mod wal;
 use super::{
     NodeError,
     chain_view::{failed_operations::FailedOperations, history::History, index::TransactionIndex},
+    jobs::Jobs,
     replica_thread::journal::DiskJournal,
     upgrades,
 };
@@ -83,6 +84,7 @@ pub struct RecoveredNode {
     pub journal: DiskJournal,
     pub blocks: LogReader,
     pub lock: DirLock,
+    pub jobs: Jobs,
 }
 
 /// Opens a node's folder and replays its block log.
@@ -100,7 +102,8 @@ pub fn recover(dir: NodeDir) -> Result<RecoveredNode, NodeError> {
     let history = history.transpose()?;
     let approvals = upgrades::file::read(&dir.approvals(), &genesis.chain_id())?;
     let snapshots = Store::open_supported(&snapshots)?;
-    let (log, rebuilt, index) = replay_log(&dir, index, &snapshots, &genesis)?;
+    let jobs = Jobs::default();
+    let (log, rebuilt, index) = replay_log(&dir, index, &snapshots, &genesis, &jobs)?;
     let target = snapshots.read_sync_target()?;
     let height = rebuilt.height();
     if target.is_some_and(|target| target.height_claimed() <= height) {
@@ -124,7 +127,7 @@ pub fn recover(dir: NodeDir) -> Result<RecoveredNode, NodeError> {
         records,
     } = read_wal(&dir.wal(), height)?;
     let blocks = log.reader();
-    let open_history = |folder| History::open(folder, blocks.clone());
+    let open_history = |folder| History::open(folder, blocks.clone(), &jobs);
     let history = history.map(open_history).transpose()?;
     let journal = DiskJournal::new(wal, dir.wal(), log);
     Ok(RecoveredNode {
@@ -150,6 +153,7 @@ pub fn recover(dir: NodeDir) -> Result<RecoveredNode, NodeError> {
         journal,
         blocks,
         lock,
+        jobs,
     })
 }
 
@@ -166,12 +170,13 @@ fn replay_log(
     index: IndexFolder,
     snapshots: &Store,
     genesis: &Genesis,
+    jobs: &Jobs,
 ) -> Result<(Log, Rebuilt, TransactionIndex), NodeError> {
     let attempt = |index: IndexFolder| {
         let mut log = open_log(&dir.ledger())?;
         let rebuilt = rebuild(&mut log, snapshots, genesis)?;
         // Indexes all blocks that the index lacks, also those below the snapshot.
-        let index = TransactionIndex::open(index, log.reader())?;
+        let index = TransactionIndex::open(index, log.reader(), jobs)?;
         Ok((log, rebuilt, index))
     };
     match attempt(index) {

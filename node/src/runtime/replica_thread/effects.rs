@@ -132,7 +132,7 @@ impl EffectHandler {
                 owners.evidence.store(&evidence);
             }
             Effect::Fault { peer, what } => {
-                tracing::warn!(%peer, what, "a peer has broken the protocol");
+                tracing::warn!(peer = %peer.to_bech32(), what, "a peer has broken the protocol");
                 if let Some(peer) = Peer::from_public_key(&peer) {
                     owners.network.penalize(peer, Fault::Forged);
                 }

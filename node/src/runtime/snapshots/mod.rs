@@ -13,10 +13,14 @@ mod leases;
 mod old_states;
 mod serving;
 
-use super::{background, lock};
+use super::{
+    background,
+    jobs::{Job, Jobs},
+    lock,
+};
 use crate::{
     config::Snapshots as Limits,
-    handle::{Event, ReadError, Snapshot},
+    handle::{Event, FailedSnapshot, ReadError, Snapshot},
 };
 use ::snapshot::{
     chunk::ChunkId,
@@ -58,7 +62,10 @@ pub struct SnapshotService {
     limits: Limits,
     /// The last snapshot that was written, loaded or fetched, in memory. The next one reuses its unchanged chunks.
     loaded: Mutex<Option<LoadedSnapshot>>,
-    jobs: SyncSender<Job>,
+    orders: SyncSender<Order>,
+    jobs: Jobs,
+    /// The last snapshot, if it could not be written.
+    failed: Mutex<Option<FailedSnapshot>>,
     /// The bytes that each snapshot added to the disk, for information only. This cannot be calculated from the chunks once older
     /// snapshots are gone.
     written: Mutex<BTreeMap<Hash, u64>>,
@@ -72,7 +79,7 @@ pub struct SnapshotService {
     taken_total: AtomicU64,
     /// The longest time that a snapshot has delayed the replica's thread, in microseconds.
     pause_us_max: AtomicU64,
-    /// Whether damaged or missing files were found since the start.
+    /// Whether damaged or missing files were found since a snapshot was last written.
     is_damaged: AtomicBool,
 }
 
@@ -108,7 +115,7 @@ enum Holder {
 }
 
 /// A state to be written, and where to send the result.
-struct Job {
+struct Order {
     state: State,
     certified: CertifiedHeader,
     answer: Option<oneshot::Sender<Result<Snapshot, String>>>,
@@ -126,18 +133,21 @@ impl SnapshotService {
         limits: Limits,
         loaded: Option<LoadedSnapshot>,
         events: broadcast::Sender<Event>,
+        jobs: &Jobs,
     ) -> std::io::Result<(Arc<Self>, JoinHandle<()>)> {
         // If the file is missing or unreadable, only the sizes are unknown.
         let written = std::fs::read(&written_file)
             .ok()
             .and_then(|bytes| serde_json::from_slice(&bytes).ok())
             .unwrap_or_default();
-        let (jobs, queue) = sync_channel(1);
+        let (orders, queue) = sync_channel(1);
         let snapshots = Arc::new(Self {
             store,
             limits,
             loaded: Mutex::new(loaded),
-            jobs,
+            orders,
+            jobs: jobs.clone(),
+            failed: Mutex::default(),
             written: Mutex::new(written),
             written_file,
             leases: Mutex::default(),
@@ -152,9 +162,7 @@ impl SnapshotService {
         // Before anything is offered or fetched: `keep` may be smaller now, and an interrupted sync or write may have left chunks.
         snapshots.retain();
         let weak = Arc::downgrade(&snapshots);
-        let writer = std::thread::Builder::new()
-            .name("snapshots".into())
-            .spawn(move || run_writer(&weak, &queue))?;
+        let writer = jobs.spawn("snapshots", move || run_writer(&weak, &queue))?;
         Ok((snapshots, writer))
     }
 
@@ -192,8 +200,8 @@ impl SnapshotService {
         let height = state.height();
         let answer = None;
         if self
-            .jobs
-            .try_send(Job {
+            .orders
+            .try_send(Order {
                 state,
                 certified,
                 answer,
@@ -201,7 +209,8 @@ impl SnapshotService {
             .is_err()
         {
             self.skipped_total.fetch_add(1, Ordering::Relaxed);
-            tracing::warn!(%height, "skipped a snapshot: the disk is still writing earlier ones");
+            let cause = format!("at height {height} it was still writing earlier ones");
+            self.jobs.fails(Job::KeepUpWithSnapshots, cause);
         }
     }
 
@@ -212,13 +221,13 @@ impl SnapshotService {
         certified: CertifiedHeader,
     ) -> Result<Snapshot, ReadError> {
         let (answer, taken) = oneshot::channel();
-        let job = Job {
+        let order = Order {
             state,
             certified,
             answer: Some(answer),
         };
         let stopping = || ReadError::NotReady("it is stopping".into());
-        self.jobs.try_send(job).map_err(|error| match error {
+        self.orders.try_send(order).map_err(|error| match error {
             TrySendError::Full(_) => ReadError::Busy("it is writing other snapshots".into()),
             TrySendError::Disconnected(_) => stopping(),
         })?;
@@ -246,6 +255,11 @@ impl SnapshotService {
     pub fn list(&self) -> Vec<Snapshot> {
         let manifests = self.store.manifests();
         manifests.iter().map(|m| self.info(m)).collect()
+    }
+
+    /// The last snapshot, if it could not be written.
+    pub fn failed(&self) -> Option<FailedSnapshot> {
+        lock(&self.failed).clone()
     }
 
     pub fn newest(&self) -> Option<Snapshot> {
@@ -278,6 +292,7 @@ impl SnapshotService {
             manifest: Arc::clone(&manifest),
             tree: state.tree().clone(),
         });
+        self.is_damaged.store(false, Ordering::Relaxed);
         self.record_size(&manifest, report.new_bytes);
         self.retain();
         let info = self.info(&manifest);
@@ -299,9 +314,10 @@ impl SnapshotService {
             written.retain(|id, _| kept.contains(id));
             serde_json::to_vec(&*written).unwrap_or_default()
         };
-        if let Err(error) = write_atomic(&self.written_file, &bytes) {
-            tracing::warn!(%error, "cannot store the size of a snapshot");
-        }
+        self.jobs.report(
+            Job::StoreSnapshotSizes,
+            write_atomic(&self.written_file, &bytes),
+        );
     }
 
     /// How many of the newest snapshots are within the limits. Equal chunks of two snapshots count once.
@@ -325,12 +341,12 @@ impl SnapshotService {
 
     fn retain(&self) {
         let leased = self.leases().leased(Instant::now());
-        match self.store.retain(self.kept_count(), &leased) {
-            Ok(removed) if removed == RemovalReport::default() => {}
-            Ok(RemovalReport { manifests, chunks }) => {
-                tracing::debug!(manifests, chunks, "removed old snapshots");
-            }
-            Err(error) => tracing::error!(%error, "cannot remove old snapshots"),
+        let removed = self.store.retain(self.kept_count(), &leased);
+        if let Ok(removed) = self.jobs.record(Job::RemoveSnapshots, removed)
+            && removed != RemovalReport::default()
+        {
+            let RemovalReport { manifests, chunks } = removed;
+            tracing::debug!(manifests, chunks, "removed old snapshots");
         }
     }
 
@@ -339,6 +355,10 @@ impl SnapshotService {
     fn verify_a_chunk(&self, round: &mut Vec<ChunkId>) {
         let manifests = self.store.manifests();
         if round.is_empty() {
+            // The damage is gone once a new snapshot has replaced those that were set aside.
+            if !self.is_damaged.load(Ordering::Relaxed) {
+                self.jobs.works(Job::VerifySnapshots);
+            }
             let mut seen = BTreeSet::new();
             let all = manifests.iter().flat_map(|manifest| manifest.chunk_ids());
             round.extend(all.filter(|id| seen.insert(*id)));
@@ -358,19 +378,32 @@ impl SnapshotService {
         }
     }
 
-    /// Logs damage that was found on disk.
+    /// Reports damage that was found on disk.
     fn report_damage(&self) {
         for what in self.store.take_damage_reports() {
             self.is_damaged.store(true, Ordering::Relaxed);
-            tracing::error!(what, "the snapshots on disk are damaged");
+            self.jobs.fails(Job::VerifySnapshots, what);
         }
     }
 
-    /// A sentence about damage on disk, if any was found since the start.
-    pub fn problem(&self) -> Option<&'static str> {
-        self.is_damaged.load(Ordering::Relaxed).then_some(
-            "files of this node's snapshots were damaged or missing, so it set the affected snapshots aside (see the log); check the disk",
-        )
+    /// Writes a snapshot, and tells everybody who waits for it how that ended.
+    fn write_and_report(&self, order: Order) {
+        let height = order.state.height();
+        let written = self.write(&order.state, order.certified);
+        let written = written.map_err(|error| error.to_string());
+        self.report_damage();
+        self.jobs.works(Job::KeepUpWithSnapshots);
+        self.jobs.report(Job::WriteSnapshots, written.as_ref());
+        let cause = written.as_ref().err().cloned();
+        *lock(&self.failed) = cause.map(|cause| FailedSnapshot { height, cause });
+        match &written {
+            Ok(info) => drop(self.events.send(Event::Snapshot(info.clone()))),
+            // This may free the room that the next one needs.
+            Err(_) => self.retain(),
+        }
+        if let Some(answer) = order.answer {
+            let _ = answer.send(written);
+        }
     }
 
     fn written(&self) -> MutexGuard<'_, BTreeMap<Hash, u64>> {
@@ -383,7 +416,7 @@ impl SnapshotService {
 }
 
 /// Takes the snapshots that are requested, and removes old ones.
-fn run_writer(snapshots: &std::sync::Weak<SnapshotService>, jobs: &Receiver<Job>) {
+fn run_writer(snapshots: &std::sync::Weak<SnapshotService>, orders: &Receiver<Order>) {
     // What only the last snapshot needed is freed on this thread when the next one is complete.
     background::leave_thread_pool();
     background::lower_priority(NICENESS);
@@ -393,7 +426,7 @@ fn run_writer(snapshots: &std::sync::Weak<SnapshotService>, jobs: &Receiver<Job>
         let lease = snapshots
             .upgrade()
             .and_then(|snapshots| snapshots.leases().time_to_next_expiry(Instant::now()));
-        let job = jobs.recv_timeout(lease.unwrap_or(VERIFY_INTERVAL).min(VERIFY_INTERVAL));
+        let order = orders.recv_timeout(lease.unwrap_or(VERIFY_INTERVAL).min(VERIFY_INTERVAL));
         let Some(snapshots) = snapshots.upgrade() else {
             return;
         };
@@ -401,27 +434,14 @@ fn run_writer(snapshots: &std::sync::Weak<SnapshotService>, jobs: &Receiver<Job>
             snapshots.verify_a_chunk(&mut round);
             verified_at = Instant::now();
         }
-        let job = match job {
-            Ok(job) => job,
+        let order = match order {
+            Ok(order) => order,
             Err(RecvTimeoutError::Timeout) => {
                 snapshots.retain();
                 continue;
             }
             Err(RecvTimeoutError::Disconnected) => return,
         };
-        let written = snapshots.write(&job.state, job.certified);
-        snapshots.report_damage();
-        match &written {
-            Ok(info) => {
-                let _ = snapshots.events.send(Event::Snapshot(info.clone()));
-            }
-            Err(error) => {
-                let height = job.state.height();
-                tracing::error!(%height, %error, "cannot take a snapshot");
-            }
-        }
-        if let Some(answer) = job.answer {
-            let _ = answer.send(written.map_err(|e| e.to_string()));
-        }
+        snapshots.write_and_report(order);
     }
 }

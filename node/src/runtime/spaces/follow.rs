@@ -6,6 +6,7 @@ use crate::{
     handle::Event,
     runtime::{
         NodeError,
+        jobs::Job,
         network::peer_heads::PeerHistory,
         snapshots::snapshot_info,
         sync::{
@@ -145,6 +146,7 @@ fn load_from_disk(
         tracing::info!(height = %manifest.height(), entries = tree.totals().entries, "loaded the spaces from disk");
         let manifest = Arc::clone(&manifest);
         spaces.add(LoadedSnapshot { manifest, tree })?;
+        report_missing(context, spaces);
     }
     Ok(Some(manifest))
 }
@@ -160,14 +162,8 @@ fn store_and_publish(
     let manifest = Arc::clone(&snapshot.manifest);
     context.snapshots.put_partial(&manifest, &spaces.scope)?;
     spaces.add(snapshot)?;
+    report_missing(context, spaces);
     let view = spaces.view(None).ok();
-    let is_first = spaces.recent().len() == 1;
-    for name in spaces.names().iter().filter(|_| is_first) {
-        let space = view.as_ref().map(|view| view.entry::<Space>(name));
-        if let Some(Ok(None)) = space {
-            tracing::warn!(name, height = %manifest.height(), "this space does not exist yet");
-        }
-    }
     let sets = view.and_then(|view| view.entry::<ValidatorSets>(&()).ok()?);
     if sets.is_some_and(|sets| sets.next.get(&context.id.public_key.address()).is_some()) {
         tracing::warn!(
@@ -177,4 +173,14 @@ fn store_and_publish(
     let info = snapshot_info(&manifest, bytes);
     let _ = events.send(Event::Snapshot(info));
     Ok(())
+}
+
+/// Reports a space that the newest snapshot lacks. With a misspelt name, the node would look fine.
+fn report_missing(context: &SyncContext, spaces: &Spaces) {
+    let Ok(view) = spaces.view(None) else { return };
+    let is_missing = |name: &&String| matches!(view.entry::<Space>(name), Ok(None));
+    match spaces.names().iter().find(is_missing) {
+        Some(name) => context.jobs.fails(Job::FollowSpaces, format!("{name:?}")),
+        None => context.jobs.works(Job::FollowSpaces),
+    }
 }

@@ -84,6 +84,7 @@ impl Backend for SpacesNode {
             votes_included: None,
             ready: newest.is_some()
                 && peers > 0
+                && self.context.diagnostics.went_back().is_none()
                 && !self.spaces.last_fetch_failed()
                 && self.health.alarms.needs_upgrade().is_none(),
             spaces: self.spaces.names().to_vec(),

@@ -4,7 +4,7 @@ use super::{BannedPeers, SyncStatus};
 use crate::{
     handle::SyncProgress,
     runtime::{
-        chain_view::ChainView, diagnostics::Diagnostics, identity::Identity,
+        chain_view::ChainView, diagnostics::Diagnostics, identity::Identity, jobs::Jobs,
         network::peer_heads::PeerHeads, replica_thread::ReplicaHandle, snapshots::SnapshotService,
     },
 };
@@ -23,6 +23,7 @@ pub struct SyncContext {
     pub snapshots: Arc<SnapshotService>,
     pub status: Arc<SyncStatus>,
     pub diagnostics: Arc<Diagnostics>,
+    pub jobs: Jobs,
     pub banned_peers: BannedPeers,
 }
 

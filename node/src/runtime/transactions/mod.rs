@@ -13,7 +13,11 @@ mod waiters;
 use crate::{
     handle::{Refusal, TransactionStatus},
     replica::mempool::MempoolChange,
-    runtime::{chain_view::index::TransactionIndex, lock},
+    runtime::{
+        chain_view::index::TransactionIndex,
+        jobs::{Job, Jobs},
+        lock,
+    },
 };
 use accepted_file::{Accepted, AcceptedFile, SYNC_AFTER, StoredRecords};
 use dropped::DroppedTransactions;
@@ -45,6 +49,7 @@ pub struct TransactionTracker {
     file: Mutex<Option<AcceptedFile>>,
     /// Wakes the thread that syncs the file.
     written: SyncSender<()>,
+    jobs: Jobs,
 }
 
 #[derive(Default)]
@@ -71,6 +76,7 @@ impl TransactionTracker {
     pub fn open(
         path: &Path,
         index: TransactionIndex,
+        jobs: &Jobs,
     ) -> Result<(Arc<Self>, JoinHandle<()>), StoreError> {
         let (file, stored) = AcceptedFile::open(path)?;
         let (written, to_sync) = sync_channel(1);
@@ -85,11 +91,13 @@ impl TransactionTracker {
             path: path.to_owned(),
             file: Mutex::new(Some(file)),
             written,
+            jobs: jobs.clone(),
         });
         let weak = Arc::downgrade(&tracker);
-        let thread = std::thread::Builder::new().name("accepted".into());
         let sync = move || sync_if_running(&weak);
-        let spawned = thread.spawn(move || sync_after_writes(&to_sync, std::thread::sleep, sync));
+        let spawned = jobs.spawn("accepted", move || {
+            sync_after_writes(&to_sync, std::thread::sleep, sync)
+        });
         let thread = spawned.map_err(|source| StoreError::Io {
             doing: "start a thread for",
             path: path.to_owned(),
@@ -239,7 +247,8 @@ impl TransactionTracker {
         let file = file.as_mut().ok_or("the node is stopping")?;
         let new = lock(&self.tracked).mark_for_file(height, accepted_transactions);
         if file.has_failed() || file.append(&new).is_err() {
-            self.rewrite(file).map_err(|error| error.to_string())?;
+            let rewritten = self.jobs.record(Job::StoreAccepted, self.rewrite(file));
+            rewritten.map_err(|error| error.to_string())?;
         }
         // If the channel is full, the thread has not yet seen the last write.
         let _ = self.written.try_send(());
@@ -345,12 +354,7 @@ fn sync_if_running(tracker: &Weak<TransactionTracker>) -> ControlFlow<()> {
     let Some(tracker) = tracker.upgrade() else {
         return ControlFlow::Break(());
     };
-    if let Err(error) = tracker.sync() {
-        tracing::error!(
-            error,
-            "cannot make accepted transactions durable: a power failure would lose them"
-        );
-    }
+    tracker.jobs.report(Job::StoreAccepted, tracker.sync());
     ControlFlow::Continue(())
 }
 

@@ -4,7 +4,12 @@
 //! a restart forgets what other nodes had accepted. A transaction leaves this store only after its
 //! block is readable, so whoever reads here first and then the blocks misses none.
 
-use crate::{replica::Committed, runtime::lock, versions::PICTURED_FORMAT};
+use crate::{
+    replica::Committed,
+    runtime::jobs::{Job, Jobs},
+    runtime::lock,
+    versions::PICTURED_FORMAT,
+};
 use ledger::{
     hash::{ChainId, TxId},
     picture::TxIdPrefix,
@@ -20,6 +25,7 @@ use std::{
     ops::RangeInclusive,
     path::{Path, PathBuf},
     sync::{Arc, Mutex},
+    time::{Duration, Instant},
 };
 
 /// Three full mempools. Beyond this, the transactions of the oldest pictures go.
@@ -28,6 +34,8 @@ const BYTES_MAX: u64 = 192 << 20;
 const FETCHED_BYTES_MAX: u64 = 128 << 20;
 /// The most pages of reports that wait for their transactions to be fetched.
 const REPORTS_MAX: usize = 256;
+/// The pause after a failed write. The file can be large, so a full disk is not tried all the time.
+const RETRY_AFTER: Duration = Duration::from_secs(10);
 
 /// The heights of the first and the last picture that list a transaction, and the transaction.
 pub type PicturedBody = (RangeInclusive<Height>, VerifiedTransaction);
@@ -38,6 +46,7 @@ pub struct PicturedBodies {
     /// Locked while the file is written.
     file: Mutex<PathBuf>,
     kept: Mutex<KeptBodies>,
+    jobs: Jobs,
 }
 
 #[derive(Default)]
@@ -45,6 +54,8 @@ struct KeptBodies {
     bodies: BTreeMap<TxId, PicturedBody>,
     bytes: u64,
     is_unsaved: bool,
+    /// When the file could not be written, if that was the last attempt.
+    failed_at: Option<Instant>,
     /// What waited here at the last snapshot height.
     own: Arc<HashSet<TxIdPrefix>>,
     reports: Vec<CommittedReport>,
@@ -79,16 +90,17 @@ impl KeptBodies {
 }
 
 impl PicturedBodies {
-    pub fn open(path: PathBuf, chain: &ChainId) -> Self {
+    pub fn open(path: PathBuf, chain: &ChainId, jobs: &Jobs) -> Self {
         let (mut kept, (bodies, read)) = (KeptBodies::default(), read_pictured(&path, chain));
         if let Err(error) = read {
-            tracing::error!(%error, "cannot read the file `pictured`: exports of earlier snapshots may be incomplete");
+            jobs.fails(Job::StorePictured, format!("reading it failed: {error}"));
         }
         bodies.into_iter().for_each(|body| kept.insert(body));
         kept.is_unsaved = false;
         Self {
             file: Mutex::new(path),
             kept: Mutex::new(kept),
+            jobs: jobs.clone(),
         }
     }
 
@@ -164,7 +176,8 @@ impl PicturedBodies {
         let path = lock(&self.file);
         let bodies: Vec<PicturedBody> = {
             let mut kept = lock(&self.kept);
-            if !kept.is_unsaved {
+            let is_retry_due = kept.failed_at.is_some_and(|at| at.elapsed() >= RETRY_AFTER);
+            if !kept.is_unsaved && !is_retry_due {
                 return;
             }
             kept.forget_before(oldest);
@@ -178,9 +191,8 @@ impl PicturedBodies {
                 .iter()
                 .try_for_each(|(heights, t)| frames::write(file, &(heights, t.signed())).map(drop))
         });
-        if let Err(error) = written {
-            tracing::error!(%error, "cannot write the file `pictured`; the next picture tries again");
-        }
+        lock(&self.kept).failed_at = written.is_err().then(Instant::now);
+        self.jobs.report(Job::StorePictured, written);
     }
 }
 

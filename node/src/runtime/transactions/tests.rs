@@ -37,7 +37,7 @@ fn folder_with_blocks(chain: &Chain, first: u64) -> (TempDir, TransactionIndex) 
     let dir = NodeDir::new(folder.path());
     chain.write(&dir, first);
     let (log, _) = LogReader::open(&dir.ledger()).unwrap();
-    let index = TransactionIndex::open(&dir.index(), log).unwrap();
+    let index = TransactionIndex::open(&dir.index(), log, &Default::default()).unwrap();
     (folder, index)
 }
 
@@ -61,7 +61,7 @@ fn found(path: &Path) -> Vec<(Height, TxId)> {
 fn accepted_transactions_are_in_the_file_at_once_and_survive_an_incomplete_record() {
     let (folder, index) = folder_with_blocks(&Chain::new(1), 1);
     let path = folder.path().join("accepted");
-    let (tracker, _) = TransactionTracker::open(&path, index.clone()).unwrap();
+    let (tracker, _) = TransactionTracker::open(&path, index.clone(), &Default::default()).unwrap();
     let [a, b] = [transfer(0), transfer(1)];
     accept(&tracker, std::slice::from_ref(&a));
     accept(&tracker, &[a.clone(), b.clone()]);
@@ -74,7 +74,7 @@ fn accepted_transactions_are_in_the_file_at_once_and_survive_an_incomplete_recor
         std::fs::write(&path, &whole[..whole.len() - torn]).unwrap();
         assert_eq!(found(&path), both[..1]);
     }
-    let (again, _) = TransactionTracker::open(&path, index).unwrap();
+    let (again, _) = TransactionTracker::open(&path, index, &Default::default()).unwrap();
     accept(&again, std::slice::from_ref(&b));
     assert_eq!(
         found(&path),
@@ -87,7 +87,7 @@ fn accepted_transactions_are_in_the_file_at_once_and_survive_an_incomplete_recor
 fn a_rewritten_file_has_no_settled_transactions_and_lacks_none_after_a_failure() {
     let (folder, index) = folder_with_blocks(&Chain::new(1), 1);
     let path = folder.path().join("accepted");
-    let (tracker, _) = TransactionTracker::open(&path, index).unwrap();
+    let (tracker, _) = TransactionTracker::open(&path, index, &Default::default()).unwrap();
     let [a, b, c] = [transfer(0), transfer(1), transfer(2)];
     accept(&tracker, &[a.clone(), b.clone()]);
     tracker.record_committed([a.id()].iter());
@@ -110,7 +110,8 @@ fn a_closed_file_has_what_the_next_run_needs() {
     let transactions = [transfer(0), transfer(1)];
     let [committed, pending] = transactions.each_ref().map(VerifiedTransaction::id);
     let run = |end: &dyn Fn(&TransactionTracker)| {
-        let (tracker, _) = TransactionTracker::open(&path, index.clone()).unwrap();
+        let (tracker, _) =
+            TransactionTracker::open(&path, index.clone(), &Default::default()).unwrap();
         end(&tracker);
         tracker.close();
         found(&path).len()
@@ -139,7 +140,7 @@ fn a_closed_file_has_what_the_next_run_needs() {
 fn the_thread_that_syncs_the_file_releases_the_index_before_it_ends() {
     let (folder, index) = folder_with_blocks(&Chain::new(1), 1);
     let path = folder.path().join("accepted");
-    let (tracker, thread) = TransactionTracker::open(&path, index).unwrap();
+    let (tracker, thread) = TransactionTracker::open(&path, index, &Default::default()).unwrap();
     accept(&tracker, &[transfer(0)]);
     let users = Arc::downgrade(&tracker);
     drop(tracker);
@@ -150,7 +151,9 @@ fn the_thread_that_syncs_the_file_releases_the_index_before_it_ends() {
 #[test]
 fn the_last_change_of_a_transaction_counts() {
     let (folder, index) = folder_with_blocks(&Chain::new(1), 1);
-    let (tracker, _) = TransactionTracker::open(&folder.path().join("accepted"), index).unwrap();
+    let (tracker, _) =
+        TransactionTracker::open(&folder.path().join("accepted"), index, &Default::default())
+            .unwrap();
     let id = transfer(0).id();
     let dropped = || MempoolChange::Dropped {
         id,
@@ -189,7 +192,8 @@ fn a_transaction_that_was_sent_again_has_its_first_status() {
     for (first, expected) in [(1, stale()), (3, Refusal::NonceUsedElsewhere { nonce })] {
         let (folder, index) = folder_with_blocks(&chain, first);
         let (tracker, _) =
-            TransactionTracker::open(&folder.path().join("accepted"), index).unwrap();
+            TransactionTracker::open(&folder.path().join("accepted"), index, &Default::default())
+                .unwrap();
         let again = tracker.status_of_refused(&committed, stale());
         assert!(
             matches!(again, TransactionStatus::Committed(_)),
@@ -221,4 +225,20 @@ fn a_power_failure_loses_at_most_a_tenth_of_a_second() {
     });
     let lost = clock.get() - missed_at.get().unwrap();
     assert!(lost <= Duration::from_millis(100), "{lost:?}");
+}
+
+#[test]
+fn a_file_that_cannot_be_written_is_a_problem_until_it_is_durable_again() {
+    let (folder, index) = folder_with_blocks(&Chain::new(1), 1);
+    let (path, jobs) = (folder.path().join("accepted"), Jobs::default());
+    let (tracker, _) = TransactionTracker::open(&path, index, &jobs).unwrap();
+    std::fs::remove_file(&path).unwrap();
+    std::fs::create_dir(&path).unwrap();
+    lock(&tracker.file).as_mut().unwrap().set_failed();
+    tracker.store(Height(7), &[transfer(0)]).unwrap_err();
+    assert_eq!(jobs.problems().len(), 1);
+    std::fs::remove_dir(&path).unwrap();
+    accept(&tracker, &[transfer(0)]);
+    assert!(sync_if_running(&Arc::downgrade(&tracker)).is_continue());
+    assert_eq!(jobs.problems(), [""; 0]);
 }

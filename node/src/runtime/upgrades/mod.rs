@@ -6,7 +6,10 @@
 pub mod file;
 
 use super::lock;
-use crate::handle::Refusal;
+use crate::{
+    handle::Refusal,
+    runtime::jobs::{Job, Jobs},
+};
 use api_types::{Upgrade, UpgradeApproval, UpgradeValidator};
 use ledger::{
     genesis::Genesis,
@@ -31,11 +34,18 @@ pub struct Upgrades {
     pool: Mutex<ApprovalPool>,
     /// Held while the file is written, so that readers of the pool never wait for the disk.
     writing: Mutex<()>,
+    jobs: Jobs,
 }
 
 impl Upgrades {
     /// `pool` is what [`file::read`] has found at `path`.
-    pub fn new(software: Software, chain: ChainId, path: PathBuf, pool: ApprovalPool) -> Self {
+    pub fn new(
+        software: Software,
+        chain: ChainId,
+        path: PathBuf,
+        pool: ApprovalPool,
+        jobs: &Jobs,
+    ) -> Self {
         Self {
             software,
             added: Notify::new(),
@@ -43,6 +53,7 @@ impl Upgrades {
             path,
             pool: Mutex::new(pool),
             writing: Mutex::default(),
+            jobs: jobs.clone(),
         }
     }
 
@@ -76,11 +87,14 @@ impl Upgrades {
             .check(&approval.claim().transaction)?
             .version;
         let approval = approval.verify(&self.chain)?;
-        let validator = approval.sender();
+        let validator = approval.sender().to_bech32();
         let _writing = lock(&self.writing);
         let mut pool = self.valid_after(state);
         if pool.insert(approval) {
-            file::write(&self.path, &pool).map_err(|error| Refusal::NotReady(error.to_string()))?;
+            let written = self
+                .jobs
+                .record(Job::StoreApprovals, file::write(&self.path, &pool));
+            written.map_err(|error| Refusal::NotReady(error.to_string()))?;
             *lock(&self.pool) = pool;
             tracing::info!(%validator, version, "a validator has approved an upgrade");
             self.added.notify_one();

@@ -11,9 +11,9 @@ use std::{
     path::{Path, PathBuf},
 };
 
-type Contents = BTreeMap<PathBuf, Vec<u8>>;
+pub type Contents = BTreeMap<PathBuf, Vec<u8>>;
 
-fn contents(dir: &Path) -> Contents {
+pub fn contents(dir: &Path) -> Contents {
     let mut all = Contents::new();
     for entry in fs::read_dir(dir).unwrap() {
         let path = entry.unwrap().path();

@@ -16,7 +16,11 @@
 use super::index::log_follower::LogFollower;
 use crate::{
     handle::{HistoryPage, Position, ReadError},
-    runtime::{NodeError, background, lock},
+    runtime::{
+        NodeError, background,
+        jobs::{Job, Jobs},
+        lock,
+    },
 };
 use ledger::{
     block::CommittedBlock,
@@ -82,7 +86,11 @@ impl UpdateSignals {
 
 impl History {
     /// Opens the index in a folder, and updates it in the background.
-    pub fn open(dir: impl Into<IndexFolder>, log: LogReader) -> Result<Self, NodeError> {
+    pub fn open(
+        dir: impl Into<IndexFolder>,
+        log: LogReader,
+        jobs: &Jobs,
+    ) -> Result<Self, NodeError> {
         let (mut disk, mut state) = Index::open(dir)?;
         let signals = Arc::new(UpdateSignals::default());
         let belongs = match state.up_to {
@@ -95,10 +103,10 @@ impl History {
         }
         let thread = {
             let (disk, log, signals) = (disk.clone(), log.clone(), Arc::clone(&signals));
-            let update = move || update_in_background(&disk, &log, &signals, state.is_checked);
-            std::thread::Builder::new()
-                .name("history".into())
-                .spawn(update)
+            let results = jobs.clone();
+            let update =
+                move || update_in_background(&disk, &log, &signals, state.is_checked, &results);
+            jobs.spawn("history", update)
                 .map_err(NodeError::os("cannot start the history's thread"))?
         };
         Ok(Self {
@@ -270,12 +278,21 @@ fn follower<'a>(
     }
 }
 
-fn update_in_background(disk: &Index, log: &LogReader, signals: &UpdateSignals, is_checked: bool) {
+fn update_in_background(
+    disk: &Index,
+    log: &LogReader,
+    signals: &UpdateSignals,
+    is_checked: bool,
+    jobs: &Jobs,
+) {
     background::lower_priority(NICENESS);
     let checked = if is_checked { Ok(()) } else { disk.check() };
     let updated = checked.map_err(NodeError::from);
     if let Err(error) = updated.and_then(|()| update_until_stopped(disk, log, signals)) {
-        tracing::error!(%error, "the history index has failed and is no longer used; the next start rebuilds it");
+        jobs.fails(
+            Job::WriteHistory,
+            format!("{error}; the next start rebuilds it"),
+        );
         signals.failed.store(true, Ordering::Relaxed);
         if let Err(error) = disk.mark_damaged() {
             tracing::error!(%error, "cannot mark the history index as damaged: delete its folder before the next start");

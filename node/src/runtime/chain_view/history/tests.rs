@@ -63,7 +63,7 @@ fn a_history_is_complete_wherever_its_blocks_are() {
     assert!(expected(&chain, &receiver).len() > 3, "some were received");
     let open = || {
         let (log, _) = LogReader::open(&dir.ledger()).unwrap();
-        History::open(&dir.history(), log).unwrap()
+        History::open(&dir.history(), log, &Default::default()).unwrap()
     };
     let check = |history: &History| {
         for limit in [1, 7, 1000] {
@@ -90,7 +90,7 @@ fn an_index_of_another_chain_is_replaced() {
     let [longer, dir] = [&folders[0], &folders[1]].map(|folder| NodeDir::new(folder.path()));
     let open = |dir: &NodeDir| {
         let (log, _) = LogReader::open(&dir.ledger()).unwrap();
-        History::open(&dir.history(), log).unwrap()
+        History::open(&dir.history(), log, &Default::default()).unwrap()
     };
     Chain::new(BLOCKS + 5).write(&longer, 1);
     open(&longer).wait_until_indexed();

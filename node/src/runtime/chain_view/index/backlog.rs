@@ -1,6 +1,10 @@
 //! Final blocks that are not yet in the index on disk, and the thread that writes them there.
 
-use crate::runtime::{background, chain_view::index::IndexedBlock};
+use crate::runtime::{
+    background,
+    chain_view::index::IndexedBlock,
+    jobs::{Job, Jobs},
+};
 use ledger::store::{Index, StoreError};
 use std::{
     collections::VecDeque,
@@ -137,11 +141,16 @@ pub struct Worker {
 
 impl Worker {
     /// `is_checked`: whether the index on disk is known to be complete.
-    pub fn start(backlog: Arc<Backlog>, disk: Index, is_checked: bool) -> std::io::Result<Self> {
-        let shared = Arc::clone(&backlog);
-        let thread = std::thread::Builder::new()
-            .name("index".into())
-            .spawn(move || write_in_background(&shared, &disk, is_checked))?;
+    pub fn start(
+        backlog: Arc<Backlog>,
+        disk: Index,
+        is_checked: bool,
+        jobs: &Jobs,
+    ) -> std::io::Result<Self> {
+        let (shared, results) = (Arc::clone(&backlog), jobs.clone());
+        let thread = jobs.spawn("index", move || {
+            write_in_background(&shared, &disk, is_checked, &results)
+        })?;
         Ok(Self {
             backlog,
             thread: Some(thread),
@@ -160,11 +169,14 @@ impl Drop for Worker {
     }
 }
 
-fn write_in_background(backlog: &Backlog, disk: &Index, is_checked: bool) {
+fn write_in_background(backlog: &Backlog, disk: &Index, is_checked: bool, jobs: &Jobs) {
     background::lower_priority(NICENESS);
     let checked = if is_checked { Ok(()) } else { disk.check() };
     if let Err(error) = checked.and_then(|()| write_batches(backlog, disk)) {
-        tracing::error!(%error, "the transaction index has failed and is no longer used; the next start rebuilds it");
+        jobs.fails(
+            Job::WriteIndex,
+            format!("{error}; the next start rebuilds it"),
+        );
         if let Err(error) = disk.mark_damaged() {
             tracing::error!(%error, "cannot mark the index as damaged: delete its folder before the next start");
         }

@@ -27,6 +27,7 @@ use crate::handle::{Inclusion, ReadError};
 use crate::runtime::{
     NodeError,
     chain_view::index::backlog::{Backlog, Worker},
+    jobs::{Job, Jobs},
     lock,
 };
 use ledger::{
@@ -126,13 +127,18 @@ pub struct TransactionIndex {
     log: LogReader,
     /// The hashes and state roots of blocks that were recently asked for.
     roots: Arc<Mutex<HashMap<Height, (BlockHash, StateRoot)>>>,
+    jobs: Jobs,
     /// The thread ends when the last clone is dropped.
     _worker: Arc<Worker>,
 }
 
 impl TransactionIndex {
     /// Opens the index in a folder and brings it up to date with the log.
-    pub fn open(dir: impl Into<IndexFolder>, log: LogReader) -> Result<Self, NodeError> {
+    pub fn open(
+        dir: impl Into<IndexFolder>,
+        log: LogReader,
+        jobs: &Jobs,
+    ) -> Result<Self, NodeError> {
         let (mut disk, mut state) = Index::open(dir)?;
         let never = AtomicBool::new(false);
         let update = |disk: &Index, up_to| follower(disk, &log, &never).update(up_to);
@@ -145,13 +151,14 @@ impl TransactionIndex {
             follower(&disk, &log, &never).add_later_blocks()?;
         }
         let backlog = Arc::new(Backlog::default());
-        let worker = Worker::start(Arc::clone(&backlog), disk.clone(), state.is_checked)
+        let worker = Worker::start(Arc::clone(&backlog), disk.clone(), state.is_checked, jobs)
             .map_err(NodeError::os("cannot start the index's thread"))?;
         Ok(Self {
             backlog,
             disk,
             log,
             roots: Arc::default(),
+            jobs: jobs.clone(),
             _worker: Arc::new(worker),
         })
     }
@@ -196,7 +203,7 @@ impl TransactionIndex {
         match entries {
             Ok(entries) => self.disk.prepend_blocks(&entries),
             Err(error) => {
-                tracing::error!(error, "cannot index blocks from before this node's history");
+                self.jobs.fails(Job::IndexOlderBlocks, error);
                 Ok(())
             }
         }
@@ -212,7 +219,10 @@ impl TransactionIndex {
         let (place, block, state_root) = match recent {
             Some(found) => found,
             None => {
-                let place = ok_or_log(self.disk.transaction(&hash))??;
+                let place = self
+                    .jobs
+                    .record(Job::ReadIndex, self.disk.transaction(&hash))
+                    .ok()??;
                 let (block_hash, root) = self.hash_and_root(place.height)?;
                 (place, block_hash, root)
             }
@@ -304,7 +314,10 @@ impl TransactionIndex {
         if let Some(known) = lock(&self.roots).get(&height) {
             return Some(*known);
         }
-        let record = ok_or_log(self.log.read(height))??;
+        let record = self
+            .jobs
+            .record(Job::ReadBlocks, self.log.read(height))
+            .ok()??;
         let header = CommittedBlock::logged_header(&record.payload).ok()?;
         let found = (header.hash(), header.state_root);
         let mut roots = lock(&self.roots);
@@ -331,13 +344,4 @@ impl<T> From<PrefixMatch<T>> for MatchingHash {
             PrefixMatch::Many => Self::Many,
         }
     }
-}
-
-/// The disk's answer, if there is one. An error is logged.
-fn ok_or_log<T>(answer: Result<T, StoreError>) -> Option<T> {
-    answer
-        .inspect_err(
-            |error| tracing::error!(%error, "cannot look up a transaction or block on disk"),
-        )
-        .ok()
 }

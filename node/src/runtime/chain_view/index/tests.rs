@@ -46,7 +46,7 @@ impl Folder {
 
     fn open(&self) -> TransactionIndex {
         let (log, _) = LogReader::open(&self.dir.ledger()).unwrap();
-        TransactionIndex::open(&self.dir.index(), log).unwrap()
+        TransactionIndex::open(&self.dir.index(), log, &Default::default()).unwrap()
     }
 
     /// The expected answer for every transaction up to a height.
@@ -124,7 +124,8 @@ fn blocks_that_the_worker_has_written_are_found_on_disk() {
     fs::rename(first.dir.index(), folder.dir.index()).unwrap();
     let index = {
         let short = LogReader::open(&first.dir.ledger()).unwrap().0;
-        let mut index = TransactionIndex::open(&folder.dir.index(), short).unwrap();
+        let mut index =
+            TransactionIndex::open(&folder.dir.index(), short, &Default::default()).unwrap();
         index.log = log;
         index
     };
@@ -204,7 +205,8 @@ fn later_part() -> (Folder, Vec<BlockRecord>) {
 fn blocks_that_are_fetched_later_are_found_at_once() {
     let (folder, earlier) = later_part();
     let (log, _) = Log::open(&folder.dir.ledger()).unwrap();
-    let index = TransactionIndex::open(&folder.dir.index(), log.reader()).unwrap();
+    let index =
+        TransactionIndex::open(&folder.dir.index(), log.reader(), &Default::default()).unwrap();
     assert_eq!(index.begins_at(), Some(Height(8)));
     let mut prepender = log.prepender();
     for part in [&earlier[3..], &earlier[..3]] {

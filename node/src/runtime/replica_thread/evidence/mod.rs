@@ -6,7 +6,12 @@ use crate::replica::{
     Alarm,
     evidence::{Equivocation, InvalidEvidence},
 };
-use crate::runtime::{alarms::Alarms, chain_view::ChainView, lock};
+use crate::runtime::{
+    alarms::Alarms,
+    chain_view::ChainView,
+    jobs::{Job, Jobs},
+    lock,
+};
 use ledger::hash::{Address, ChainId};
 use ledger::store::{
     StoreError,
@@ -31,6 +36,7 @@ pub struct EvidenceFolder {
     /// Held while evidence is stored. Several peers often show the same evidence at the same time.
     storing: Mutex<()>,
     contents: Mutex<FolderContents>,
+    jobs: Jobs,
 }
 
 #[derive(Default)]
@@ -62,7 +68,7 @@ impl KnownEvidence {
 
 impl EvidenceFolder {
     /// Opens the folder at `dir`. It is created when the first evidence is stored.
-    pub fn new(dir: &Path) -> Self {
+    pub fn new(dir: &Path, jobs: &Jobs) -> Self {
         let mut contents = FolderContents::default();
         for entry in std::fs::read_dir(dir).into_iter().flatten().flatten() {
             let name = entry.file_name().to_string_lossy().into_owned();
@@ -78,6 +84,7 @@ impl EvidenceFolder {
             dir: dir.to_owned(),
             storing: Mutex::default(),
             contents: Mutex::new(contents),
+            jobs: jobs.clone(),
         }
     }
 
@@ -103,8 +110,8 @@ impl EvidenceFolder {
         }
     }
 
-    /// Keeps evidence for peers if it is new, and writes it to a file if there is room for one. Returns whether it is new. An error is
-    /// only logged.
+    /// Keeps evidence for peers if it is new, and writes it to a file if there is room for one. Returns whether it is new. After an error it
+    /// stays new.
     pub fn store(&self, evidence: &Equivocation) -> bool {
         let _storing = lock(&self.storing);
         if !self.is_new(evidence) {
@@ -113,15 +120,11 @@ impl EvidenceFolder {
         let (height, validator) = (evidence.height, evidence.validator);
         let has_room = self.known(evidence).has_room();
         if has_room {
-            match self.write(evidence) {
-                Ok(path) => {
-                    tracing::error!(%height, %validator, file = %path.display(), "a validator has signed conflicting messages");
-                }
-                Err(error) => {
-                    tracing::error!(%height, %validator, %error, "cannot store evidence");
-                    return false;
-                }
-            }
+            let Ok(path) = self.jobs.record(Job::StoreEvidence, self.write(evidence)) else {
+                return false;
+            };
+            let (validator, file) = (validator.to_bech32(), path.display());
+            tracing::error!(%height, %validator, %file, "a validator has signed conflicting messages");
         }
         let mut contents = lock(&self.contents);
         let known = contents.validators.entry(validator.to_string());

@@ -53,7 +53,7 @@ fn read(dir: &Path) -> Vec<Equivocation> {
 fn evidence_is_stored_once_and_can_be_verified() {
     let keep = tempfile::tempdir().unwrap();
     let dir = keep.path().join("evidence");
-    let folder = EvidenceFolder::new(&dir);
+    let folder = EvidenceFolder::new(&dir, &Default::default());
     folder.store(&equivocation(7, 0));
     folder.store(&equivocation(7, 1));
     folder.store(&equivocation(9, 0));
@@ -65,11 +65,11 @@ fn evidence_is_stored_once_and_can_be_verified() {
 #[test]
 fn a_validator_that_double_signs_all_the_time_leaves_room_for_others() {
     let keep = tempfile::tempdir().unwrap();
-    let mut folder = EvidenceFolder::new(keep.path());
+    let mut folder = EvidenceFolder::new(keep.path(), &Default::default());
     for height in 1..=100 {
         folder.store(&equivocation(height, 0));
         if height == 5 {
-            folder = EvidenceFolder::new(keep.path());
+            folder = EvidenceFolder::new(keep.path(), &Default::default());
         }
     }
     assert_eq!(read(keep.path()).len(), FILES_PER_VALIDATOR_MAX);
@@ -81,7 +81,7 @@ fn a_validator_that_double_signs_all_the_time_leaves_room_for_others() {
 #[test]
 fn peers_are_shown_later_evidence_although_there_is_no_room_for_its_file() {
     let keep = tempfile::tempdir().unwrap();
-    let mut folder = EvidenceFolder::new(keep.path());
+    let mut folder = EvidenceFolder::new(keep.path(), &Default::default());
     for height in 1..=FILES_PER_VALIDATOR_MAX as u64 {
         assert!(folder.store(&equivocation(height, 0)));
     }
@@ -91,14 +91,14 @@ fn peers_are_shown_later_evidence_although_there_is_no_room_for_its_file() {
         assert!(!folder.store(&equivocation(50, 0)), "it is older");
         let shown = serde_json::from_slice(&folder.newest().unwrap());
         assert_eq!(shown.ok(), Some(equivocation(100, 0)));
-        folder = EvidenceFolder::new(keep.path());
+        folder = EvidenceFolder::new(keep.path(), &Default::default());
     }
 }
 
 #[test]
 fn a_validator_that_double_signs_all_the_time_does_not_hide_another_one() {
     let keep = tempfile::tempdir().unwrap();
-    let folder = EvidenceFolder::new(keep.path());
+    let folder = EvidenceFolder::new(keep.path(), &Default::default());
     let shown = || serde_json::from_slice(&folder.newest().unwrap()).ok();
     for height in 1..=100 {
         folder.store(&equivocation(height, 0));
@@ -107,4 +107,21 @@ fn a_validator_that_double_signs_all_the_time_does_not_hide_another_one() {
     folder.store(&equivocation_of(2, 7, 0));
     folder.store(&equivocation(101, 0));
     assert_eq!(shown(), Some(equivocation_of(2, 7, 0)));
+}
+
+#[test]
+fn evidence_that_cannot_be_stored_is_a_problem_until_it_is() {
+    let keep = tempfile::tempdir().unwrap();
+    let (dir, jobs) = (keep.path().join("evidence"), Jobs::default());
+    std::fs::write(&dir, "").unwrap();
+    let folder = EvidenceFolder::new(&dir, &jobs);
+    assert_eq!(
+        (folder.store(&equivocation(7, 0)), jobs.problems().len()),
+        (false, 1)
+    );
+    std::fs::remove_file(&dir).unwrap();
+    assert_eq!(
+        (folder.store(&equivocation(7, 0)), jobs.problems().len()),
+        (true, 0)
+    );
 }

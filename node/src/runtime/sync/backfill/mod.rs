@@ -15,7 +15,7 @@ mod tests;
 mod plan;
 
 use super::SyncContext;
-use crate::runtime::background;
+use crate::runtime::{background, jobs::Job};
 use ledger::{
     block::CommittedBlock,
     store::{Prepender, StoreError},
@@ -49,20 +49,17 @@ pub fn start(
     prepender: Prepender,
     stopping: watch::Receiver<bool>,
 ) -> std::io::Result<JoinHandle<()>> {
+    let (jobs, results) = (context.jobs.clone(), context.jobs.clone());
     let backfill = Backfill {
         context,
         prepender,
         stopping,
         tokio: Tokio::current(),
     };
-    std::thread::Builder::new()
-        .name("backfill".into())
-        .spawn(move || {
-            background::lower_priority(NICENESS);
-            if let Err(error) = backfill.run() {
-                tracing::error!(%error, "cannot fetch more blocks from before this node's history; restart the node to try again");
-            }
-        })
+    jobs.spawn("backfill", move || {
+        background::lower_priority(NICENESS);
+        results.report(Job::Backfill, backfill.run());
+    })
 }
 
 struct Backfill {
@@ -173,7 +170,7 @@ impl Backfill {
         self.prepender.prepend(&segment)?;
         // The index can be rebuilt from the log, so an error here only affects queries.
         if let Err(error) = self.context.chain.index_earlier(&segment) {
-            tracing::error!(%error, "cannot index older transactions: they cannot be found by id until the node is restarted");
+            self.context.jobs.fails(Job::IndexOlderBlocks, error);
         }
         if let Some(first) = segment.first() {
             let (earliest, blocks) = (first.height, segment.len());
