@@ -1,6 +1,6 @@
 //! Prefixes of hashes, as people type them.
 
-use crate::hash::Hash;
+use crate::{hash::Hash, text::without_hex_prefix};
 
 /// The fewest hex digits that a prefix may have.
 pub const PREFIX_DIGITS_MIN: usize = 8;
@@ -21,6 +21,7 @@ impl std::str::FromStr for HashPrefix {
     type Err = InvalidPrefix;
 
     fn from_str(text: &str) -> Result<Self, InvalidPrefix> {
+        let text = without_hex_prefix(text);
         let digits = text.len();
         if !(PREFIX_DIGITS_MIN..=64).contains(&digits) {
             return Err(InvalidPrefix);

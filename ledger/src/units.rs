@@ -11,7 +11,7 @@ macro_rules! unit {
             Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
         )]
         #[serde(transparent)]
-        pub struct $name(pub u64);
+        pub struct $name(#[serde(deserialize_with = "crate::text::deserialize_number")] pub u64);
 
         impl std::str::FromStr for $name {
             type Err = std::num::ParseIntError;

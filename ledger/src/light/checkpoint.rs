@@ -1,6 +1,6 @@
 //! A trusted block, as users write it.
 
-use crate::{hash::BlockHash, units::Height};
+use crate::{hash::BlockHash, text::parse_number, units::Height};
 use serde::{Deserialize, Serialize};
 
 /// A block that a trusted source has named by height and hash. Written as `HEIGHT:HASH`.
@@ -21,7 +21,7 @@ impl std::str::FromStr for Checkpoint {
     fn from_str(text: &str) -> Result<Self, ParseCheckpointError> {
         let (height, hash) = text.split_once(':').ok_or(ParseCheckpointError)?;
         Ok(Self {
-            height: height.parse().map_err(|_| ParseCheckpointError)?,
+            height: Height(parse_number(height).map_err(|_| ParseCheckpointError)?),
             hash: hash.parse().map_err(|_| ParseCheckpointError)?,
         })
     }

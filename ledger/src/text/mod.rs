@@ -16,6 +16,7 @@
 //! ```
 
 use bech32::{Bech32m, Hrp, primitives::decode::CheckedHrpstring};
+use serde::{Deserialize, Deserializer, de};
 use std::fmt;
 
 const ADDRESS_PREFIX: &str = "tt";
@@ -27,7 +28,7 @@ const BECH32_CHARS_MIN: usize = 40;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum IdentityError {
-    #[error("its checksum is wrong: a character is mistyped or missing")]
+    #[error("its checksum is wrong: a character is mistyped, missing, or in another case")]
     Checksum,
     #[error("it is a public key, not an address")]
     IsPublicKey,
@@ -49,7 +50,7 @@ pub enum Identity {
 impl Identity {
     /// Reads bech32m or hex, in upper or lower case.
     pub fn parse(text: &str) -> Result<Self, IdentityError> {
-        let text = text.trim().to_ascii_lowercase();
+        let (typed, text) = (text.trim(), text.trim().to_ascii_lowercase());
         let mut bytes = [0; 32];
         if hex::decode_to_slice(without_hex_prefix(&text), &mut bytes).is_ok() {
             return Ok(Self::Bare(bytes));
@@ -62,7 +63,7 @@ impl Identity {
             return Err(IdentityError::Malformed);
         }
         let checked =
-            CheckedHrpstring::new::<Bech32m>(&text).map_err(|_| IdentityError::Checksum)?;
+            CheckedHrpstring::new::<Bech32m>(typed).map_err(|_| IdentityError::Checksum)?;
         let bytes = checked.byte_iter().collect::<Vec<u8>>().try_into();
         match bytes {
             // Encoding again finds padding bits that are set.
@@ -152,6 +153,35 @@ pub fn parse_number(text: &str) -> Result<u64, NumberError> {
     }
     let digits = unsigned.replace([',', '_'], "");
     digits.parse().map_err(|_| NumberError::TooLarge)
+}
+
+/// Also reads a number from a JSON string, since JavaScript has no other exact form above 2^53.
+pub(crate) fn deserialize_number<'de, D: Deserializer<'de>>(from: D) -> Result<u64, D::Error> {
+    struct Number;
+    impl de::Visitor<'_> for Number {
+        type Value = u64;
+
+        fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+            f.write_str("a whole number from 0 to 2^64 - 1")
+        }
+
+        fn visit_u64<E: de::Error>(self, number: u64) -> Result<u64, E> {
+            Ok(number)
+        }
+
+        fn visit_i64<E: de::Error>(self, number: i64) -> Result<u64, E> {
+            self.visit_str(&number.to_string())
+        }
+
+        fn visit_str<E: de::Error>(self, text: &str) -> Result<u64, E> {
+            parse_number(text).map_err(|why| E::custom(format_args!("invalid number: {why}")))
+        }
+    }
+
+    match from.is_human_readable() {
+        true => from.deserialize_any(Number),
+        false => u64::deserialize(from),
+    }
 }
 
 #[cfg(test)]

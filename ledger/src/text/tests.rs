@@ -1,7 +1,7 @@
 //! The forms that are read, and those that are refused.
 
 use super::*;
-use crate::test_chain::key;
+use crate::{test_chain::key, units::Amount};
 
 #[test]
 fn every_form_of_an_address_or_key_gives_the_same_bytes() {
@@ -34,7 +34,10 @@ fn one_is_not_taken_for_the_other() {
 fn any_changed_or_missing_character_is_noticed() {
     let text = key(1).address().to_bech32();
     for at in "tt1".len()..text.len() {
-        let others = ('0'..='9').chain('a'..='z').map(String::from);
+        let others = ('0'..='9')
+            .chain('a'..='z')
+            .chain('A'..='Z')
+            .map(String::from);
         for other in others.chain([String::new()]) {
             let mut typed = text.clone();
             typed.replace_range(at..=at, &other);
@@ -73,5 +76,23 @@ fn numbers_may_be_grouped_but_never_guessed() {
         for text in texts {
             assert_eq!(parse_number(text), Err(why), "{text}");
         }
+    }
+}
+
+#[test]
+fn a_json_number_may_be_a_string_but_no_fraction() {
+    let read = |json| serde_json::from_str::<Amount>(json).ok();
+    for json in ["9007199254740993", r#""9007199254740993""#] {
+        assert_eq!(read(json), Some(Amount(9_007_199_254_740_993)));
+    }
+    for json in [
+        "1.5",
+        "-1",
+        r#""""#,
+        r#""1,5""#,
+        "null",
+        "18446744073709551616",
+    ] {
+        assert_eq!(read(json), None, "{json}");
     }
 }
