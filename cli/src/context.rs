@@ -5,7 +5,7 @@ use crate::{
     output::Output,
     testnet::{Member, Testnet, not_running, process},
 };
-use client::{Client, Readiness};
+use client::{Client, Readiness, is_node_address};
 use node::config::NodeDir;
 use std::{path::PathBuf, time::Duration};
 
@@ -63,7 +63,7 @@ impl Context {
     /// # Errors
     /// `not_found` if there is no such node, exit code 5 if it is not running.
     pub fn client_for(&self, node: &str) -> Result<Client> {
-        if is_url(node) {
+        if is_node_address(node) {
             return Ok(Client::new(node, node));
         }
         let member = self.testnet()?.member(node)?;
@@ -137,10 +137,6 @@ pub fn best_client(clients: Vec<Client>) -> Option<Client> {
 pub fn running_client(member: &Member) -> Option<Client> {
     process::running_process(member)
         .map(|info| Client::new(&member.name, &info.http).with_token(member.dir.token()))
-}
-
-fn is_url(text: &str) -> bool {
-    text.starts_with("http://") || text.starts_with("https://")
 }
 
 #[cfg(test)]

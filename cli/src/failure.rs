@@ -1,5 +1,6 @@
 //! The error of a command: an exit code, a stable error code, a message, and help on how to fix it.
 
+use crate::secrets::concealed;
 use client::ErrorKind;
 use ledger::store::StoreError;
 use serde_json::{Map, Value, json};
@@ -80,7 +81,14 @@ impl Failure {
             "disk_full" => "free some disk space",
             _ => "",
         };
-        Self::failed(code, format!("{what} {}: {error}", path.display())).help(help)
+        let path = match error.kind() {
+            // A secret may have been typed in the place of its file.
+            io::ErrorKind::NotFound if path.components().count() == 1 => {
+                concealed(&path.to_string_lossy())
+            }
+            _ => path.display().to_string(),
+        };
+        Self::failed(code, format!("{what} {path}: {error}")).help(help)
     }
 
     #[must_use]

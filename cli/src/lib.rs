@@ -18,6 +18,7 @@ pub mod differences;
 pub mod failure;
 #[cfg(test)]
 mod fake_node;
+pub mod input;
 pub mod interrupt;
 pub mod log_level;
 mod names;
@@ -27,6 +28,7 @@ pub mod output;
 pub mod parallel_requests;
 pub mod proofs;
 pub mod recovery;
+mod secrets;
 pub mod sender;
 pub mod table;
 pub mod testnet;
@@ -34,7 +36,7 @@ pub mod transaction_text;
 mod version;
 
 use args::Cli;
-use clap::{CommandFactory, Parser, error::ErrorKind};
+use clap::{CommandFactory, error::ErrorKind};
 use failure::{Exit, Failure};
 use output::Output;
 use std::process::ExitCode;
@@ -42,7 +44,7 @@ use std::process::ExitCode;
 /// Runs the program with the arguments of this process.
 pub fn main() -> ExitCode {
     let arguments: Vec<std::ffi::OsString> = std::env::args_os().collect();
-    let cli = match Cli::try_parse_from(&arguments) {
+    let cli = match Cli::read(&arguments) {
         Ok(cli) => cli,
         Err(error) => return print_parse_result(&error, arguments.iter().any(|a| a == "--json")),
     };
@@ -67,7 +69,10 @@ pub fn main() -> ExitCode {
 /// Prints the help or version text, or the usage error, that clap returned instead of a parsed command.
 fn print_parse_result(error: &clap::Error, json: bool) -> ExitCode {
     let out = Output::new(json);
-    let text = error.render().to_string();
+    let text = match error.use_stderr() {
+        true => secrets::without_passwords(&secrets::concealed(&error.render().to_string())),
+        false => error.render().to_string(),
+    };
     match error.kind() {
         ErrorKind::DisplayVersion => {
             out.result(&version::document(), || text.clone());
@@ -116,7 +121,7 @@ mod tests {
 
     #[test]
     fn a_usage_failure_names_the_missing_argument_and_shows_the_usage() {
-        let error = Cli::try_parse_from(["tintype", "tx", "transfer", "alice", "bob"]);
+        let error = Cli::read(["tintype", "tx", "transfer", "alice", "bob"]);
         let failure = usage_failure(&error.unwrap_err().render().to_string());
         assert!(failure.message.contains("<AMOUNT>"), "{failure}");
         assert!(

@@ -33,10 +33,7 @@ pub fn describe(operation: &Operation, names: &Names) -> String {
     if let Some(version) = approved_protocol(operation) {
         return format!("approve protocol {version}");
     }
-    let name = |address: &Address| {
-        let name = names.name_of(address);
-        name.unwrap_or_else(|| address.to_string())
-    };
+    let name = |address: &Address| names.show(address);
     let list = |addresses: &[Address]| match addresses {
         [] => "only the owner".to_owned(),
         _ => addresses.iter().map(name).collect::<Vec<_>>().join(", "),
@@ -65,7 +62,8 @@ pub fn describe(operation: &Operation, names: &Names) -> String {
         }
         Operation::Delete { space, key, .. } => format!("delete {space}/{}", record_key(key)),
         Operation::ApproveValidator { public_key, power } => {
-            let who = name(&public_key.address());
+            let who = names.name_of(&public_key.address());
+            let who = who.unwrap_or_else(|| public_key.to_bech32());
             match power.0 {
                 0 => format!("approve removing the validator {who}"),
                 power => format!("approve {who} as a validator with power {power}"),

@@ -1,7 +1,7 @@
 //! Printing. Results go to standard output, as text or as one JSON document. Messages for people go to standard error. It is no error if
 //! the reader of standard output goes away, as in `| head`.
 
-use crate::{failure::Failure, table::visible};
+use crate::{failure::Failure, secrets::without_passwords, table::visible};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use serde::Serialize;
 use std::{
@@ -104,6 +104,20 @@ impl Output {
         let _ = writeln!(io::stderr().lock(), "{text}");
     }
 
+    /// Asks a person at a terminal. Without one, or with `--json`, the answer is yes.
+    pub fn confirm(self, question: &str) -> bool {
+        if !self.has_progress() || !io::stdin().is_terminal() {
+            return true;
+        }
+        let _ = write!(io::stderr().lock(), "{question} [y/N] ");
+        let answer = io::stdin()
+            .lines()
+            .next()
+            .and_then(Result::ok)
+            .unwrap_or_default();
+        matches!(answer.trim().to_ascii_lowercase().as_str(), "y" | "yes")
+    }
+
     /// Prints why the process ends on a signal: the document with `--json`, otherwise one line.
     pub fn interrupted(self, failure: &Failure) {
         if self.json {
@@ -124,6 +138,10 @@ impl Output {
         if failure.code.is_empty() {
             return;
         }
+        let failure = &Failure {
+            message: without_passwords(&failure.message),
+            ..failure.clone()
+        };
         if self.json {
             self.document(&failure.document());
             return;

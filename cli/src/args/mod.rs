@@ -1,8 +1,10 @@
 //! The command line: the global options. The commands and their options are in `commands`.
 
+mod numbers;
+
 use crate::{commands::Command, context::Context, output::Output};
-use clap::Parser;
-use std::path::PathBuf;
+use clap::{CommandFactory, FromArgMatches, Parser};
+use std::{ffi::OsString, path::PathBuf};
 
 /// Help heading of the options that every command accepts.
 const GLOBAL_OPTIONS: &str = "Global options";
@@ -50,6 +52,15 @@ pub struct Cli {
 }
 
 impl Cli {
+    /// Parses a command line, with the program's name first.
+    pub fn read(
+        words: impl IntoIterator<Item = impl Into<OsString> + Clone>,
+    ) -> Result<Self, clap::Error> {
+        let mut command = numbers::with_grouped_digits(Self::command());
+        let matches = command.try_get_matches_from_mut(words)?;
+        Self::from_arg_matches(&matches).map_err(|error| error.format(&mut command))
+    }
+
     pub fn context(&self) -> Context {
         Context {
             out: Output::new(self.json),

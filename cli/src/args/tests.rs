@@ -28,7 +28,7 @@ fn every_command_has_examples_that_parse() {
         all.extend(shown);
     }
     for line in all {
-        Cli::try_parse_from(
+        Cli::read(
             line.replace("PUBLIC_KEY", &"ab".repeat(32))
                 .split_whitespace(),
         )
@@ -40,7 +40,7 @@ fn every_command_has_examples_that_parse() {
 #[test]
 fn options_without_effect_are_rejected() {
     let line = "tintype testnet add --base-port 43000";
-    assert!(Cli::try_parse_from(line.split(' ')).is_err());
+    assert!(Cli::read(line.split(' ')).is_err());
 }
 
 #[test]
@@ -69,6 +69,31 @@ fn documented_command_lines_parse() {
         "node --dir x --until-lock-freed y",
     ] {
         let words = std::iter::once("tintype").chain(line.split(' '));
-        Cli::try_parse_from(words).unwrap_or_else(|e| panic!("{line}: {e}"));
+        Cli::read(words).unwrap_or_else(|e| panic!("{line}: {e}"));
+    }
+}
+
+#[test]
+fn numbers_may_be_grouped_and_keep_their_ranges() {
+    let read = |line: &str| match Cli::read(line.split(' ')) {
+        Ok(cli) => format!("{:?}", cli.command),
+        Err(error) => error.to_string(),
+    };
+    for (line, part) in [
+        ("tintype tx transfer a b 1,000,005", "amount: 1000005"),
+        ("tintype testnet --entries 1_000", "entries: Some(1000)"),
+        (
+            "tintype tx put s -1 -3.5",
+            r#"key: "-1", value: Some("-3.5")"#,
+        ),
+        ("tintype tx put s k 1,000", r#"value: Some("1,000")"#),
+        ("tintype tx transfer a b 1,5", "a comma may only"),
+        ("tintype tx transfer a b -5", "cannot be negative"),
+        (
+            "tintype tx transfer a b 5 --timeout 100,000",
+            "not in 1..=86400",
+        ),
+    ] {
+        assert!(read(line).contains(part), "{line}: {}", read(line));
     }
 }

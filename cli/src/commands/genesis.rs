@@ -1,22 +1,37 @@
 //! `tintype genesis`: creates a chain's genesis file from the keys of several nodes.
 
-use super::init::NodeIdentity;
+use super::{init::NodeIdentity, review::confirm_hex};
 use crate::{
     context::Context,
     failure::{Failure, Result},
-    names::Names,
+    input,
+    names::{
+        Names,
+        typed::{TypedIdentities, is_address, is_public_key, is_secret},
+    },
+    secrets::concealed,
     table::fields,
     testnet::create::now,
 };
 use clap::Args;
 use ledger::{
     genesis::{Generated, Genesis, GenesisAccount, GenesisValidator, PROTOCOL_VERSION, Parameters},
+    hash::Address,
+    keys::{PublicKey, SecretKey},
     store::disk::write_atomic,
+    text::parse_number,
     units::{Amount, Power},
 };
-use node::config::NodeDir;
+use node::config::{NodeDir, is_stdin};
 use serde_json::json;
-use std::path::{Path, PathBuf};
+use std::{
+    collections::BTreeMap,
+    fmt::Display,
+    path::{Path, PathBuf},
+};
+
+/// Far more than `init --json` prints.
+const IDENTITY_BYTES_MAX: u64 = 64 << 10;
 
 /// `tintype genesis`.
 #[derive(Debug, Args)]
@@ -42,20 +57,25 @@ pub struct GenesisArgs {
     /// Output file; the genesis is also copied to the given node folders
     #[arg(long, default_value = "genesis.json", value_name = "FILE")]
     pub out: PathBuf,
+    /// Don't ask before using a key or an address in hex, which has no checksum
+    #[arg(long, short)]
+    pub yes: bool,
 }
 
 pub fn run(context: &Context, args: &GenesisArgs) -> Result {
+    let names = Names::of(&context.dir);
+    let mut typed = TypedIdentities::new(&names);
     let validators: Vec<GenesisValidator> = args
         .validators
         .iter()
-        .map(|text| validator(text))
+        .map(|text| validator(text, &mut typed))
         .collect::<Result<_>>()?;
-    let names = Names::of(&context.dir);
     let accounts: Vec<GenesisAccount> = args
         .accounts
         .iter()
-        .map(|text| account(text, &names))
+        .map(|text| account(text, &mut typed))
         .collect::<Result<_>>()?;
+    refuse_mixed_up(&validators, &accounts)?;
     let mut parameters = Parameters::default();
     if let Some(interval) = args.snapshot_interval {
         parameters.snapshot_interval = interval;
@@ -81,6 +101,11 @@ pub fn run(context: &Context, args: &GenesisArgs) -> Result {
         let message = format!("{} already exists", file.display());
         return Err(Failure::failed("exists", message)
             .help("a genesis cannot be changed; to start a new chain, move the old file away"));
+    }
+    let keys = genesis.validators.iter().map(|v| &v.public_key.0);
+    let mut all = keys.chain(genesis.accounts.iter().map(|a| &a.address.0));
+    if !args.yes && all.any(|bytes| typed.is_unchecked(bytes)) {
+        confirm_hex(context)?;
     }
     for file in &files {
         write_atomic(file, genesis.to_json().as_bytes())?;
@@ -108,60 +133,104 @@ pub fn run(context: &Context, args: &GenesisArgs) -> Result {
     Ok(())
 }
 
-fn validator(text: &str) -> Result<GenesisValidator> {
-    let power = Power(1);
+fn validator(text: &str, typed: &mut TypedIdentities<'_>) -> Result<GenesisValidator> {
     let path = Path::new(text);
-    if path.is_dir() {
+    let (name, public_key) = if path.is_dir() {
         let dir = NodeDir::new(path);
-        let (name, public_key) = (dir.config()?.name, dir.key()?.public_key());
-        return Ok(GenesisValidator {
-            name,
-            public_key,
-            power,
-        });
-    }
-    if path.is_file() {
-        let bytes = std::fs::read(path).map_err(|e| Failure::io("cannot read", path, &e))?;
-        let identity: NodeIdentity = serde_json::from_slice(&bytes).map_err(|e| {
-            Failure::usage(format!(
-                "{text} is not the output of `tintype init --json`: {e}"
-            ))
-        })?;
-        let (name, public_key) = (identity.name, identity.public_key);
-        return Ok(GenesisValidator {
-            name,
-            public_key,
-            power,
-        });
-    }
-    let pair = text.split_once('=');
-    let parsed = pair.and_then(|(name, key)| Some((name.to_owned(), key.parse().ok()?)));
-    match parsed {
-        Some((name, public_key)) => Ok(GenesisValidator {
-            name,
-            public_key,
-            power,
-        }),
-        None => Err(Failure::usage(format!(
-            "invalid validator {text:?}: expected a node folder, a file or NAME=PUBLIC_KEY"
-        ))),
+        (dir.config()?.name, dir.key()?.public_key())
+    } else if path.exists() || is_stdin(path) {
+        let identity = read_identity(path)?;
+        (identity.name, identity.public_key)
+    } else if let Some((name, key)) = text.split_once('=') {
+        let key = typed
+            .validator_key(key)
+            .map_err(|failure| about(name, failure))?;
+        // The node's folder is often at hand, under the same name.
+        if let Ok(own) = NodeDir::new(name).key() {
+            refuse_other_form(name, &own, key)?;
+        }
+        (name.to_owned(), key)
+    } else {
+        return Err(Failure::usage(format!(
+            "invalid validator {:?}: expected a node folder, a file or NAME=PUBLIC_KEY",
+            concealed(text)
+        )));
+    };
+    Ok(GenesisValidator {
+        name,
+        public_key,
+        power: Power(1),
+    })
+}
+
+fn refuse_other_form(name: &str, own: &SecretKey, given: PublicKey) -> Result {
+    match given.0 {
+        bytes if bytes == own.seed() => Err(about(name, is_secret(name))),
+        bytes if bytes == own.address().0 => Err(about(name, is_address(name))),
+        _ => Ok(()),
     }
 }
 
-fn account(text: &str, names: &Names) -> Result<GenesisAccount> {
+fn read_identity(path: &Path) -> Result<NodeIdentity> {
+    let wrong = |why: &dyn Display| {
+        Failure::usage(format!(
+            "{} is not the output of `tintype init --json`: {why}",
+            path.display()
+        ))
+    };
+    let text = input::text(path, IDENTITY_BYTES_MAX)?;
+    let identity: NodeIdentity = serde_json::from_str(&text).map_err(|e| wrong(&e))?;
+    match identity.public_key.address() == identity.address {
+        true => Ok(identity),
+        false => Err(wrong(&"its address does not belong to its public key")),
+    }
+}
+
+fn account(text: &str, typed: &mut TypedIdentities<'_>) -> Result<GenesisAccount> {
     let parts: Vec<&str> = text.split('=').collect();
     let [name, address, balance] = parts.as_slice() else {
         return Err(Failure::usage(format!(
-            "invalid account {text:?}: expected NAME=ADDRESS=BALANCE"
+            "invalid account {:?}: expected NAME=ADDRESS=BALANCE",
+            concealed(text)
         )));
     };
-    let balance = balance
-        .parse::<Amount>()
-        .map_err(|_| Failure::usage(format!("invalid balance {balance:?}")))?;
-    let (name, address) = ((*name).to_owned(), names.address(address)?);
+    let balance = parse_number(balance).map_err(|why| {
+        Failure::usage(format!("invalid balance {:?}: {why}", concealed(balance)))
+    })?;
     Ok(GenesisAccount {
-        name,
-        address,
-        balance,
+        name: (*name).to_owned(),
+        address: typed.address(address)?,
+        balance: Amount(balance),
     })
+}
+
+/// Refuses an entry that is the address, the public key or the secret of another entry.
+fn refuse_mixed_up(validators: &[GenesisValidator], accounts: &[GenesisAccount]) -> Result {
+    let owners = validators
+        .iter()
+        .map(|v| (v.public_key.address(), v.name.as_str()));
+    let owners: BTreeMap<Address, &str> = owners
+        .chain(accounts.iter().map(|a| (a.address, a.name.as_str())))
+        .collect();
+    for account in accounts {
+        let key = PublicKey(account.address.0);
+        if let Some(owner) = owners.get(&key.address()) {
+            return Err(about(&account.name, is_public_key(owner, key)));
+        }
+    }
+    for validator in validators {
+        if let Some(owner) = owners.get(&Address(validator.public_key.0)) {
+            return Err(about(&validator.name, is_address(owner)));
+        }
+    }
+    let keys = validators.iter().map(|v| v.public_key.0);
+    let mut all = keys.chain(accounts.iter().map(|a| a.address.0));
+    let owner = all.find_map(|bytes| owners.get(&SecretKey::from_seed(bytes).address()));
+    owner.map_or(Ok(()), |owner| Err(is_secret(owner)))
+}
+
+/// A fault in an entry is one of the command line.
+fn about(name: &str, failure: Failure) -> Failure {
+    let message = format!("{}: {failure}", concealed(name));
+    Failure::usage(message).help(failure.help)
 }

@@ -93,8 +93,8 @@ pub fn run(context: &Context, args: &InitArgs) -> Result {
         );
         fields(&[
             ("name", identity.name.clone()),
-            ("address", identity.address.to_string()),
-            ("public key", identity.public_key.to_string()),
+            ("address", identity.address.to_bech32()),
+            ("public key", identity.public_key.to_bech32()),
             ("peer id", identity.peer_id.clone()),
             ("next", next),
         ])

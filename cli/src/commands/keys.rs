@@ -3,22 +3,19 @@
 use crate::{
     context::Context,
     failure::{Failure, Result},
-    names::{Names, find_by_prefix},
+    names::{Names, is_ambiguous_name},
+    secrets::concealed,
     table::{fields, table},
-    testnet::looks_like_address,
 };
 use clap::Subcommand;
 use ledger::{
     hash::Address,
     keys::{PublicKey, SecretKey},
 };
-use node::config::{parse_key, random_key, read_key, write_key};
+use node::config::{import_key, is_stdin, random_key, read_key, write_key};
 use serde::Serialize;
 use serde_json::json;
-use std::{
-    io::Read,
-    path::{Path, PathBuf},
-};
+use std::path::{Path, PathBuf};
 
 /// `tintype keys ...`
 #[derive(Debug, Subcommand)]
@@ -39,7 +36,7 @@ pub enum KeysCommand {
     Import {
         /// Name of the imported key
         name: String,
-        /// File with the seed as 64 hex digits; `-` reads standard input
+        /// File from `keys export`, or an Ed25519 key from OpenSSL or ssh-keygen; `-` reads standard input
         file: PathBuf,
     },
     /// Print the secret seed of a key, or write it to a file that only you can read
@@ -72,8 +69,8 @@ impl KeyInfo {
     fn text(&self) -> String {
         fields(&[
             ("name", self.name.clone()),
-            ("address", self.address.to_string()),
-            ("public key", self.public_key.to_string()),
+            ("address", self.address.to_bech32()),
+            ("public key", self.public_key.to_bech32()),
         ])
     }
 }
@@ -82,7 +79,7 @@ pub fn run(context: &Context, command: &KeysCommand) -> Result {
     let names = Names::of(&context.dir);
     match command {
         KeysCommand::Add { name } => store(context, &names, name, &random_key()),
-        KeysCommand::Import { name, file } => store(context, &names, name, &read_seed(file)?),
+        KeysCommand::Import { name, file } => store(context, &names, name, &import(&names, file)?),
         KeysCommand::List => list(context, &names),
         KeysCommand::Show { name } => {
             let info = find(&names, name)?;
@@ -95,9 +92,18 @@ pub fn run(context: &Context, command: &KeysCommand) -> Result {
 
 fn store(context: &Context, names: &Names, name: &str, key: &SecretKey) -> Result {
     let file = names.key_file(name)?;
-    if looks_like_address(name) {
-        let message = format!("invalid key name {name}: it looks like an address");
+    if is_ambiguous_name(name) {
+        let message = format!(
+            "invalid key name {}: it looks like an address",
+            concealed(name)
+        );
         return Err(Failure::usage(message).help("choose a name that is not a hexadecimal number"));
+    }
+    if let Some(other) = names.lookalike(name)? {
+        let message = format!(
+            "{name} differs from {other} only in case, so one would get what is meant for the other"
+        );
+        return Err(Failure::failed("exists", message).help("choose another name"));
     }
     if names.is_node(name) {
         let message = format!("a node of this testnet is already named {name}");
@@ -133,8 +139,8 @@ fn list(context: &Context, names: &Names) -> Result {
             .map(|k| {
                 vec![
                     k.name.clone(),
-                    k.address.to_string(),
-                    k.public_key.to_string(),
+                    k.address.to_bech32(),
+                    k.public_key.to_bech32(),
                 ]
             })
             .collect();
@@ -144,45 +150,37 @@ fn list(context: &Context, names: &Names) -> Result {
 }
 
 fn find(names: &Names, text: &str) -> Result<KeyInfo> {
-    let keys = all(names)?;
-    let hex: Vec<(String, usize)> = keys
-        .iter()
-        .enumerate()
-        .map(|(index, key)| (key.address.to_string(), index))
-        .collect();
-    let by_name = keys.iter().position(|key| key.name == text);
-    match by_name
-        .or(find_by_prefix(text, &hex)?)
-        .and_then(|index| keys.get(index))
-    {
-        Some(key) => Ok(key.clone()),
-        None => Ok(KeyInfo::of(text, &names.secret(text)?)),
-    }
+    let by_prefix = || names.secret(&names.address(text).ok()?.to_bech32()).ok();
+    let key = names
+        .secret(text)
+        .or_else(|failure| by_prefix().ok_or(failure))?;
+    let is_named = names.is_node(text) || names.key_file(text).is_ok_and(|file| file.is_file());
+    let name = names.name_of(&key.address()).filter(|_| !is_named);
+    Ok(KeyInfo::of(name.as_deref().unwrap_or(text), &key))
 }
 
-fn read_seed(file: &Path) -> Result<SecretKey> {
-    let mut text = String::new();
-    let read = if file == Path::new("-") {
-        std::io::stdin().take(1024).read_to_string(&mut text)
-    } else {
-        std::fs::File::open(file).and_then(|f| f.take(1024).read_to_string(&mut text))
-    };
-    read.map_err(|e| Failure::io("cannot read", file, &e))?;
-    parse_key(&text).ok_or_else(|| {
-        let message = format!(
-            "{} is not a key file: expected 64 hex digits",
-            file.display()
-        );
-        Failure::failed("key_malformed", message)
-            .help("`tintype keys export NAME FILE` creates a key file")
-    })
+/// Reads a key. A public key or an address looks like a seed, and anybody could sign with it.
+fn import(names: &Names, file: &Path) -> Result<SecretKey> {
+    let key = import_key(file)?;
+    let readings = [PublicKey(key.seed()).address(), Address(key.seed())];
+    match readings.iter().find_map(|address| names.name_of(address)) {
+        Some(name) => {
+            let message = format!(
+                "{} has the public key or the address of {name}, not a secret key",
+                file.display()
+            );
+            Err(Failure::failed("key_malformed", message)
+                .help("`tintype keys export NAME FILE` creates a key file"))
+        }
+        None => Ok(key),
+    }
 }
 
 fn export(context: &Context, names: &Names, name: &str, file: Option<&Path>) -> Result {
     let key = names.secret(name)?;
     let info = KeyInfo::of(name, &key);
     let (address, public_key) = (info.address, info.public_key);
-    if let Some(file) = file {
+    if let Some(file) = file.filter(|file| !is_stdin(file)) {
         write_key(file, &key)?;
         let file = file.display().to_string();
         let document =

@@ -17,6 +17,7 @@ pub mod parameter;
 pub mod picture;
 pub mod query;
 pub mod restore;
+pub mod review;
 pub mod snapshot;
 pub mod testnet;
 pub mod tx;

@@ -3,7 +3,7 @@
 //! Validators approve a complete set of parameters. So the proposal is the set in force with one value changed. The set in force comes from
 //! a verified answer: nobody should sign parameters that a single node made up.
 
-use super::approvals::approve_by_all;
+use super::approvals::{approve_by_all, deadline_of, get_before, until};
 use crate::proofs::proof_checker;
 use crate::{
     api::ChainParameters,
@@ -20,8 +20,6 @@ use ledger::{
 };
 use std::time::{Duration, Instant};
 
-/// How long an approved change may take to reach the node that is asked.
-const IN_FORCE_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Approves the change with the key `approver`, or with every local validator key if that is `None`.
@@ -37,6 +35,7 @@ pub fn run(
 ) -> Result {
     // Finds typing errors before any request is sent.
     with_value(&Parameters::default(), name, value)?;
+    let deadline = deadline_of(options);
     let client = context.client()?;
     let before = in_force(context, &client)?;
     let wanted = with_value(&before, name, value)?;
@@ -51,11 +50,11 @@ pub fn run(
         proposal: Proposal::Parameters(wanted),
     };
     let answer = match approver {
-        Some(key) => sender(&client, context)?.send(key, &[operation], options)?,
+        Some(key) => sender(&client, context)?.send(key, &[operation], until(options, deadline))?,
         None => {
-            let answer = approve_by_all(context, &client, &operation, options)?;
+            let answer = approve_by_all(context, &client, &operation, until(options, deadline))?;
             if options.wait.is_some() {
-                wait_until_in_force(&client, &wanted)?;
+                wait_until_in_force(&client, &wanted, deadline)?;
             }
             answer
         }
@@ -87,12 +86,14 @@ fn with_value(parameters: &Parameters, name: &str, value: u64) -> Result<Paramet
         .map_err(|_| Failure::usage(format!("{value} is too large for {name}")))
 }
 
-fn wait_until_in_force(client: &Client, wanted: &Parameters) -> Result {
-    let deadline = Instant::now() + IN_FORCE_TIMEOUT;
-    while Instant::now() < deadline {
-        let answer: ChainParameters = client.get(paths::PARAMETERS)?;
+fn wait_until_in_force(client: &Client, wanted: &Parameters, deadline: Instant) -> Result {
+    loop {
+        let answer: ChainParameters = get_before(client, paths::PARAMETERS, deadline)?;
         if answer.parameters == *wanted {
             return Ok(());
+        }
+        if Instant::now() >= deadline {
+            break;
         }
         std::thread::sleep(POLL_INTERVAL);
     }

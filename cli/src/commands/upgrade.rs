@@ -4,7 +4,7 @@ use crate::{
     api::{Upgrade, UpgradeValidator},
     context::Context,
     failure::{Exit, Failure, Result},
-    names::Names,
+    names::{Names, short_address},
 };
 use client::{Client, paths};
 use std::time::Duration;
@@ -64,7 +64,7 @@ pub fn name(validator: &UpgradeValidator) -> String {
     validator
         .name
         .clone()
-        .unwrap_or_else(|| format!("{:.12}", validator.address))
+        .unwrap_or_else(|| short_address(&validator.address))
 }
 
 pub fn has_approved(validator: &UpgradeValidator, version: u32) -> bool {

@@ -2,17 +2,20 @@
 //!
 //! Each validator approves with its own transaction, see [`super::approvals`]. An approved change takes effect two blocks later.
 
-use super::approvals::{approve_by_all, validators};
+use super::{
+    approvals::{approve_by_all, deadline_of, get_before, until},
+    review::{Consent, Review},
+};
 use crate::{
-    api::Validator,
+    api::{Validator, Validators},
     context::Context,
     failure::{Exit, Failure, Result},
-    names::Names,
+    names::{Names, typed::TypedIdentities},
     sender::{Options, sender},
     transaction_text::text,
 };
 use clap::Subcommand;
-use client::Client;
+use client::{Client, paths};
 use ledger::{
     keys::{PublicKey, SecretKey},
     transaction::{Operation, Proposal},
@@ -20,8 +23,6 @@ use ledger::{
 };
 use std::time::{Duration, Instant};
 
-/// How long an approved change may take to take effect: normally two blocks.
-const IN_FORCE_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 #[derive(Clone, Debug, Subcommand)]
@@ -36,7 +37,7 @@ pub enum ValidatorCommand {
     },
     /// Remove a validator
     Remove {
-        /// Name of a node, or a public key
+        /// Name of a node, or its public key or address
         validator: String,
     },
 }
@@ -49,13 +50,25 @@ pub struct PowerChange {
 }
 
 impl PowerChange {
+    /// `set` has the validators in force.
+    ///
     /// # Errors
     /// `not_found` for an unknown name, `not_a_node` for a client key.
-    pub fn of(names: &Names, command: &ValidatorCommand) -> Result<Self> {
+    fn of(
+        typed: &mut TypedIdentities<'_>,
+        command: &ValidatorCommand,
+        set: &[Validator],
+    ) -> Result<Self> {
         let (public_key, power) = match command {
-            ValidatorCommand::Add { validator, power } => (names.validator_key(validator)?, *power),
+            ValidatorCommand::Add { validator, power } => (typed.validator_key(validator)?, *power),
             // Any key can be removed, even one that should never have been a validator.
-            ValidatorCommand::Remove { validator } => (names.public_key(validator)?, 0),
+            ValidatorCommand::Remove { validator } => {
+                let address = typed.names.address(validator).ok();
+                match set.iter().find(|v| Some(v.address) == address) {
+                    Some(found) => (found.public_key, 0),
+                    None => (typed.names.public_key(validator)?, 0),
+                }
+            }
         };
         let power = Power(power);
         Ok(Self { public_key, power })
@@ -82,27 +95,44 @@ pub fn run(
     context: &Context,
     command: &ValidatorCommand,
     approver: Option<&SecretKey>,
-    options: Options,
+    (options, consent): (Options, Consent),
 ) -> Result {
-    let change = PowerChange::of(&Names::of(&context.dir), command)?;
+    let (deadline, names) = (deadline_of(options), Names::of(&context.dir));
+    let mut typed = TypedIdentities::new(&names);
+    if let ValidatorCommand::Add { validator, .. } = command {
+        // Finds typing errors before any request is sent.
+        typed.validator_key(validator)?;
+    }
     let client = context.client()?;
-    if change.is_in_force(&validators(&client, None)?.validators) {
+    let set = get_before::<Validators>(&client, paths::VALIDATORS, deadline)?.validators;
+    let change = PowerChange::of(&mut typed, command, &set)?;
+    if change.is_in_force(&set) {
+        let key = change.public_key;
+        let who = names
+            .name_of(&key.address())
+            .unwrap_or_else(|| key.to_bech32());
         let message = match change.power {
-            Power(0) => format!("{} is not a validator", change.public_key),
-            power => format!(
-                "{} is already a validator with power {power}",
-                change.public_key
-            ),
+            Power(0) => format!("{who} is not a validator"),
+            power => format!("{who} is already a validator with power {power}"),
         };
         return Err(Failure::new(Exit::Refused, "nothing_to_change", message)
             .help("list the validators with `tintype query validators`"));
     }
+    let review = Review {
+        context,
+        client: &client,
+        typed: &typed,
+        consent,
+        deadline,
+    };
+    let deadline = deadline + review.run(&[change.operation()])?.thinking;
+    let options = until(options, deadline);
     let answer = match approver {
         Some(key) => sender(&client, context)?.send(key, &[change.operation()], options)?,
         None => {
             let answer = approve_by_all(context, &client, &change.operation(), options)?;
             if options.wait.is_some() {
-                wait_until_in_force(&[&client], change)?;
+                wait_until_in_force(&[&client], change, deadline)?;
             }
             answer
         }
@@ -112,14 +142,14 @@ pub fn run(
 }
 
 /// Waits until an approved change has taken effect on each of these nodes. One may be a block behind the others.
-pub fn wait_until_in_force(nodes: &[&Client], change: PowerChange) -> Result {
-    let deadline = Instant::now() + IN_FORCE_TIMEOUT;
+pub fn wait_until_in_force(nodes: &[&Client], change: PowerChange, deadline: Instant) -> Result {
     let mut nodes = nodes.iter().copied().peekable();
-    while let Some(node) = nodes.peek()
-        && Instant::now() < deadline
-    {
-        if change.is_in_force(&validators(node, None)?.validators) {
+    while let Some(node) = nodes.peek() {
+        let set: Validators = get_before(node, paths::VALIDATORS, deadline)?;
+        if change.is_in_force(&set.validators) {
             nodes.next();
+        } else if Instant::now() >= deadline {
+            break;
         } else {
             std::thread::sleep(POLL_INTERVAL);
         }
@@ -167,7 +197,12 @@ mod tests {
             })
         };
         let (first, second) = (node(&Arc::default(), 0), node(&requests, 2));
-        wait_until_in_force(&[&first, &second], change).unwrap();
+        wait_until_in_force(
+            &[&first, &second],
+            change,
+            Instant::now() + Duration::from_secs(60),
+        )
+        .unwrap();
         assert_eq!(requests.load(Ordering::Relaxed), 3);
     }
 }

@@ -6,7 +6,7 @@ use super::{
     supplement::Supplement,
     trust::{Trust, archive_failure, invalid_snapshot},
 };
-use crate::failure::{Failure, Result};
+use crate::failure::Result;
 use ledger::light::HeaderPath;
 use snapshot::{
     archive::{Archive, UnverifiedArchive, VerifiedBytes},
@@ -33,7 +33,7 @@ impl StoredSnapshot {
                 trust,
             )?));
         }
-        let file = File::open(path).map_err(|error| Failure::io("cannot open", path, &error))?;
+        let file = crate::input::seekable(path)?;
         let archive =
             UnverifiedArchive::open(file).map_err(|error| archive_failure(text, &error))?;
         let headers = archive.headers().clone();

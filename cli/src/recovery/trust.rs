@@ -28,8 +28,8 @@ pub enum Trust {
 
 /// Reads the genesis of any release.
 pub fn read_genesis(path: &Path) -> Result<StoredGenesis> {
-    let bytes = std::fs::read(path).map_err(|error| Failure::io("cannot read", path, &error))?;
-    StoredGenesis::from_json(&bytes).map_err(|error| {
+    let text = crate::input::text(path, crate::input::TEXT_BYTES_MAX)?;
+    StoredGenesis::from_json(text.as_bytes()).map_err(|error| {
         let message = format!("{}: {error}", path.display());
         Failure::failed("genesis_malformed", message)
     })

@@ -24,6 +24,10 @@ pub struct Upgrade {
     pub power_needed: Power,
     /// The validators of the next block.
     pub validators: Vec<UpgradeValidator>,
+    /// The addresses of the answering node and of the nodes that are connected to it.
+    #[serde(default)]
+    #[schema(value_type = Vec<String>)]
+    pub connected: Vec<Address>,
 }
 
 /// What a validator runs, and what it has approved.

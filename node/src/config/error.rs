@@ -38,11 +38,26 @@ pub enum ConfigError {
         /// The permissions of the file.
         mode: u32,
     },
-    #[error("{path} is not a key file: expected 64 hex digits")]
-    KeyMalformed { path: PathBuf },
+    #[error("{path} is not a key file: {why}")]
+    KeyMalformed { path: PathBuf, why: KeyFormatError },
     /// The genesis is invalid.
     #[error("{path}: {source}")]
     Genesis { path: PathBuf, source: GenesisError },
+}
+
+/// Why a file has no usable key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum KeyFormatError {
+    #[error("expected 64 hex digits, or a key from `keys export`, OpenSSL or ssh-keygen")]
+    Unknown,
+    #[error("it has a public key or an address, and no secret key")]
+    Public,
+    #[error("it has a passphrase: remove that from a copy, with `openssl pkey` or `ssh-keygen -p`")]
+    Encrypted,
+    #[error("its key is not an Ed25519 key")]
+    Algorithm,
+    #[error("it is damaged, or its secret does not belong to its public key")]
+    Damaged,
 }
 
 impl ConfigError {

@@ -1,19 +1,125 @@
-//! Reads the files of a node's folder.
+//! Reads the files that people write or name: bounded in size, and as text in the encodings that
+//! editors and shells save. The path `-` is standard input.
 
 use super::ConfigError;
-use std::{fs, io, path::Path};
+use std::{
+    fs::File,
+    io::{self, ErrorKind, Read},
+    os::fd::AsFd,
+    path::Path,
+    sync::atomic::{AtomicBool, Ordering},
+};
 
-/// Largest file that is read here, in bytes. A genesis with very many accounts is the largest.
-const FILE_BYTES_MAX: u64 = 64 << 20;
+/// Largest text file, in bytes. A genesis with very many accounts is the largest.
+pub const TEXT_BYTES_MAX: u64 = 64 << 20;
+
+static IS_STDIN_TAKEN: AtomicBool = AtomicBool::new(false);
+
+pub fn is_stdin(path: &Path) -> bool {
+    path == Path::new("-")
+}
+
+/// Opens a file or standard input. That works once, since a second reader would find it empty.
+pub fn open_input(path: &Path) -> io::Result<File> {
+    if !is_stdin(path) {
+        return File::open(path);
+    }
+    if IS_STDIN_TAKEN.swap(true, Ordering::Relaxed) {
+        return Err(io::Error::other("only one argument can be standard input"));
+    }
+    Ok(io::stdin().as_fd().try_clone_to_owned()?.into())
+}
+
+/// Reads a file unchanged.
+///
+/// # Errors
+/// [`ErrorKind::FileTooLarge`], before anything is read if the size is known.
+pub fn read_bytes(path: &Path, bytes_max: u64) -> io::Result<Vec<u8>> {
+    let (file, mut bytes) = (open_input(path)?, Vec::new());
+    let metadata = file.metadata()?;
+    // A pipe or a device has no size.
+    if metadata.is_file() && metadata.len() > bytes_max
+        || file.take(bytes_max + 1).read_to_end(&mut bytes)? as u64 > bytes_max
+    {
+        let message = format!("it has more than {bytes_max} bytes");
+        return Err(io::Error::new(ErrorKind::FileTooLarge, message));
+    }
+    Ok(bytes)
+}
+
+/// Decodes UTF-8 or UTF-16, with or without a byte order mark.
+///
+/// # Errors
+/// [`ErrorKind::InvalidData`] for any other encoding, because a guess would change the text.
+pub fn decode_text(bytes: Vec<u8>) -> io::Result<String> {
+    let unit: Option<fn([u8; 2]) -> u16> = match bytes.as_slice() {
+        // Without a mark, the first character is ASCII in all formats that are read here.
+        [0xff, 0xfe, ..] | [1..=0x7f, 0, ..] => Some(u16::from_le_bytes),
+        [0xfe, 0xff, ..] | [0, 1..=0x7f, ..] => Some(u16::from_be_bytes),
+        _ => None,
+    };
+    let invalid = |place: &str| {
+        let message = format!("{place} is not text in UTF-8 or UTF-16: save it as UTF-8");
+        io::Error::new(ErrorKind::InvalidData, message)
+    };
+    let text = match (unit, bytes.as_chunks()) {
+        (Some(unit), (pairs, [])) => char::decode_utf16(pairs.iter().copied().map(unit))
+            .collect::<Result<String, _>>()
+            .map_err(|_| invalid("it"))?,
+        (Some(_), _) => return Err(invalid("it")),
+        (None, _) => String::from_utf8(bytes).map_err(|error| {
+            let valid = error
+                .as_bytes()
+                .iter()
+                .take(error.utf8_error().valid_up_to());
+            invalid(&format!(
+                "line {}",
+                1 + valid.filter(|b| **b == b'\n').count()
+            ))
+        })?,
+    };
+    if text.contains('\0') {
+        return Err(invalid("it"));
+    }
+    Ok(match text.starts_with('\u{feff}') {
+        true => text.trim_start_matches('\u{feff}').to_owned(),
+        false => text,
+    })
+}
 
 pub fn read_text(path: &Path) -> Result<String, ConfigError> {
-    let read = || {
-        let file = fs::File::open(path)?;
-        if file.metadata()?.len() > FILE_BYTES_MAX {
-            let message = format!("the file has more than {FILE_BYTES_MAX} bytes");
-            return Err(io::Error::new(io::ErrorKind::FileTooLarge, message));
+    let text = read_bytes(path, TEXT_BYTES_MAX).and_then(decode_text);
+    text.map_err(|e| ConfigError::io(path, e))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn text_is_the_same_in_each_encoding() {
+        let text = "[\"grün 🌍\"]\r\n";
+        for saved in [text.to_owned(), format!("\u{feff}{text}")] {
+            let little = saved.encode_utf16().flat_map(u16::to_le_bytes).collect();
+            let big = saved.encode_utf16().flat_map(u16::to_be_bytes).collect();
+            for bytes in [little, big, saved.into_bytes()] {
+                assert_eq!(decode_text(bytes).unwrap(), text);
+            }
         }
-        io::read_to_string(file)
-    };
-    read().map_err(|e| ConfigError::io(path, e))
+    }
+
+    #[test]
+    fn other_encodings_are_refused() {
+        let latin = decode_text(b"[\n\"gr\xfcn\"]".to_vec()).unwrap_err();
+        assert!(latin.to_string().contains("line 2"), "{latin}");
+        for bytes in [&b"\xff\xfe\0\0[\0\0\0"[..], b"\xff\xfe[", b"\xff\xfe\0\xd8"] {
+            decode_text(bytes.to_vec()).unwrap_err();
+        }
+    }
+
+    #[test]
+    fn an_endless_file_ends_at_the_limit() {
+        let error = read_bytes(Path::new("/dev/zero"), 100).unwrap_err();
+        assert_eq!(error.kind(), ErrorKind::FileTooLarge);
+    }
 }

@@ -1,6 +1,10 @@
 //! Files with secrets: the node's key (the seed as 64 hex digits) and the API token. Only their owner may read them.
 
-use super::{ConfigError, files::read_text};
+use super::{
+    ConfigError, KeyFormatError,
+    files::{is_stdin, read_bytes, read_text},
+    key_formats::parse_key,
+};
 use ledger::keys::SecretKey;
 use rand_core::RngCore;
 use std::{
@@ -10,39 +14,40 @@ use std::{
     path::Path,
 };
 
+/// Far more than any key with its comments.
+const KEY_BYTES_MAX: u64 = 64 << 10;
+
+/// Reads a key file, whoever else can read it.
+pub fn import_key(path: &Path) -> Result<SecretKey, ConfigError> {
+    let parsed = match read_bytes(path, KEY_BYTES_MAX) {
+        Ok(bytes) => parse_key(&bytes),
+        Err(error) if error.kind() == ErrorKind::FileTooLarge => Err(KeyFormatError::Unknown),
+        Err(error) => return Err(ConfigError::io(path, error)),
+    };
+    parsed.map_err(|why| ConfigError::KeyMalformed {
+        path: path.to_owned(),
+        why,
+    })
+}
+
 /// Reads a key file.
 ///
 /// # Errors
 /// If the file holds no valid key, or if other users can read it. The first is checked first: nobody should change the permissions of a
 /// file that was named by mistake.
 pub fn read_key(path: &Path) -> Result<SecretKey, ConfigError> {
-    let malformed = || ConfigError::KeyMalformed {
-        path: path.to_owned(),
-    };
-    let text = match read_text(path) {
-        Err(ConfigError::Io { source, .. }) if source.kind() == ErrorKind::InvalidData => {
-            return Err(malformed());
-        }
-        text => text?,
-    };
-    let key = parse_key(&text).ok_or_else(malformed)?;
-    let mode = fs::metadata(path)
-        .map_err(|e| ConfigError::io(path, e))?
-        .permissions()
-        .mode()
-        & 0o777;
-    if mode & 0o077 != 0 {
+    let key = import_key(path)?;
+    if is_stdin(path) {
+        return Ok(key);
+    }
+    let metadata = fs::metadata(path).map_err(|e| ConfigError::io(path, e))?;
+    let mode = metadata.permissions().mode() & 0o777;
+    // A pipe, as of `<(command)`, keeps nothing that others could read later.
+    if metadata.is_file() && mode & 0o077 != 0 {
         let path = path.to_owned();
         return Err(ConfigError::KeyExposed { path, mode });
     }
     Ok(key)
-}
-
-/// Parses the seed of a key: 64 hex digits, with optional whitespace around them.
-pub fn parse_key(text: &str) -> Option<SecretKey> {
-    let mut seed = [0; 32];
-    hex::decode_to_slice(text.trim(), &mut seed).ok()?;
-    Some(SecretKey::from_seed(seed))
 }
 
 pub fn random_key() -> SecretKey {

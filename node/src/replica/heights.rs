@@ -24,6 +24,8 @@ use std::{sync::Arc, time::Duration};
 
 /// How often a node that waits for the genesis time reads its clock, which may be corrected.
 const GENESIS_CHECK_MS: u64 = 1_000;
+/// For how many idle blocks a requested snapshot waits for a node that has not reported.
+const REPORT_PAUSES: u64 = 3;
 
 impl Replica {
     /// Handles actions until consensus has no more, and begins the next height when one is finished.
@@ -77,10 +79,10 @@ impl Replica {
     }
 
     /// Whether empty blocks should follow at once, because a requested snapshot waits for them.
-    /// They do not while reports are on their way, which the snapshot could shut out.
+    /// They do not while reports may be on their way, which the snapshot could shut out.
     fn hurries_to_snapshot(&self) -> bool {
         let is_final = |Pictures { newest, .. }| {
-            newest.has_all_reports() || self.state.height() >= newest.closes_after()
+            newest.has_all_reports() || self.state.height() >= newest.height.after(REPORT_PAUSES)
         };
         self.awaits_snapshot
             && self.state.rules().requests_leave_room

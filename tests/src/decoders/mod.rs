@@ -380,7 +380,7 @@ fn config_toml(bytes: &[u8]) -> bool {
 }
 
 fn key_file(bytes: &[u8]) -> bool {
-    str::from_utf8(bytes).is_ok_and(|text| parse_key(text).is_some())
+    parse_key(bytes).is_ok()
 }
 
 fn hex_text(bytes: &[u8]) -> bool {

@@ -29,6 +29,7 @@ mod problems;
 mod program;
 mod refusals;
 mod restored;
+mod slips;
 mod snapshots;
 mod spaces;
 mod twins;

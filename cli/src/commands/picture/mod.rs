@@ -10,9 +10,9 @@ use crate::{
     api,
     context::Context,
     failure::{Failure, Result},
-    names::Names,
+    names::{Names, short_address},
     proofs::trusting_checker,
-    table::{counted, fields, grouped, short, table},
+    table::{counted, fields, grouped, table},
 };
 use clap::{Args, Subcommand};
 use client::{
@@ -194,7 +194,7 @@ fn name(names: &Names, address: &Address) -> String {
 /// A node's name, or the first digits of its address if it has no name here.
 fn short_name(name: &str) -> String {
     match name.parse::<Address>() {
-        Ok(address) => short(&address),
+        Ok(address) => short_address(&address),
         Err(_) => name.to_owned(),
     }
 }

@@ -9,7 +9,14 @@ use crate::{
     testnet::create::create_host,
 };
 use clap::{Args, builder::NonEmptyStringValueParser};
-use ledger::{genesis::GenesisValidator, keys::SecretKey, units::Power};
+use ledger::{
+    genesis::GenesisValidator,
+    hash::Address,
+    keys::{PublicKey, SecretKey},
+    state::State,
+    text::{parse_number, parse_public_key},
+    units::Power,
+};
 use node::config::{Config, NodeDir, read_key};
 use std::{
     net::SocketAddr,
@@ -40,22 +47,42 @@ pub struct HostArgs {
 }
 
 fn parse_validator(text: &str) -> std::result::Result<GenesisValidator, String> {
-    let parse = || {
-        let (name, rest) = text.split_once('=')?;
-        let (key, power) = rest.split_once('=').unwrap_or((rest, "1"));
-        Some(GenesisValidator {
-            name: name.to_owned(),
-            public_key: key.to_ascii_lowercase().parse().ok()?,
-            power: Power(power.parse().ok()?),
-        })
-    };
-    parse().ok_or_else(|| "expected a name, `=`, and a public key of 64 hex digits".into())
+    let (name, rest) = text
+        .split_once('=')
+        .ok_or("expected a name, `=`, and a public key")?;
+    let (key, power) = rest.split_once('=').unwrap_or((rest, "1"));
+    Ok(GenesisValidator {
+        name: name.to_owned(),
+        public_key: PublicKey(parse_public_key(key).map_err(|why| why.to_string())?),
+        power: Power(parse_number(power).map_err(|why| format!("invalid power: {why}"))?),
+    })
+}
+
+/// Refuses a listed key that the old chain knows as an address or as a secret.
+fn refuse_other_forms(validators: &[GenesisValidator], state: &State) -> Result {
+    for GenesisValidator {
+        name, public_key, ..
+    } in validators
+    {
+        let known = [
+            ("an address", Address(public_key.0)),
+            ("a secret key", SecretKey::from_seed(public_key.0).address()),
+        ];
+        if let Some((what, _)) = known.iter().find(|(_, address)| state.has_account(address)) {
+            return Err(Failure::usage(format!(
+                "--validator {name} has {what} of the old network, not a public key"
+            ))
+            .help("use the public key that `tintype init` or `tintype query validators` prints"));
+        }
+    }
+    Ok(())
 }
 
 pub fn run(context: &Context, args: &RestoreArgs, label: &str) -> Result {
     let (host, dir) = (&args.host, NodeDir::new(&context.dir));
     let load = |workspace: Option<&mut Workspace>| -> Result<_> {
         let recovery = args.recover(context, workspace)?;
+        refuse_other_forms(&host.validator, &recovery.state)?;
         let genesis = recovery.shared_genesis(label, host.validator.clone(), Vec::new())?;
         Ok((recovery, genesis))
     };
@@ -106,7 +133,7 @@ impl HostArgs {
             None => Err(Failure::usage(format!(
                 "no --validator has the public key of {}, {}",
                 file.display(),
-                key.public_key()
+                key.public_key().to_bech32()
             ))
             .help("use the key of one of the new validators")),
         }

@@ -41,6 +41,11 @@ pub struct ExportArgs {
 /// # Errors
 /// If the node does not have the snapshot or sends invalid data, or if writing fails. No incomplete snapshot is left under the final name.
 pub fn run(context: &Context, args: &ExportArgs) -> Result {
+    if args.to == "-" {
+        return Err(
+            Failure::usage("an archive cannot be written to standard output").help("name a file"),
+        );
+    }
     let trust = args.trust.resolve(context)?;
     let place = BackupPlace::open(&args.to)?;
     let exporter = Exporter {

@@ -26,7 +26,7 @@ pub enum SnapshotSource {
 impl SnapshotSource {
     /// Opens a height on the current node, a file or an S3 URL.
     pub fn open(context: &Context, text: &str, trust: &Trust) -> Result<Self> {
-        if let Ok(height) = text.parse::<u64>() {
+        if let Ok(height) = ledger::text::parse_number(text) {
             let snapshot = NodeSnapshot::open(
                 context.clients_best_first()?,
                 Height(height),

@@ -4,7 +4,7 @@ use super::fund;
 use crate::{
     api::{self, Origin},
     commands::{
-        approvals::{approve_by_all, validators},
+        approvals::{approve_by_all, deadline_of, validators},
         validator::{PowerChange, wait_until_in_force},
     },
     context::{Context, best_client, running_client},
@@ -313,14 +313,14 @@ fn make_validator(context: &Context, member: &Member, others: &[Client]) -> Resu
     let options = Options {
         nonce: None,
         valid_for: None,
-        wait: Some(Duration::from_secs(30)),
+        wait: Some(Duration::from_secs(60)),
     };
     let change = PowerChange { public_key, power };
     approve_by_all(context, client, &change.operation(), options)?;
     // The new node may be a block behind, and not know yet that it is a validator.
     let new = running_process(member).map(|info| Client::new(&member.name, &info.http));
     let nodes: Vec<&Client> = [client].into_iter().chain(&new).collect();
-    wait_until_in_force(&nodes, change)
+    wait_until_in_force(&nodes, change, deadline_of(options))
 }
 
 #[cfg(test)]

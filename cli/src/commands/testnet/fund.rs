@@ -2,9 +2,10 @@
 
 use crate::{
     api::TransactionAnswer,
+    commands::review::{Consent, Review},
     context::Context,
     failure::{Failure, Result},
-    names::Names,
+    names::{Names, typed::TypedIdentities},
     sender::{Options, sender},
     testnet::create::FAUCET,
     transaction_text::text,
@@ -12,7 +13,7 @@ use crate::{
 use clap::Args;
 use client::Client;
 use ledger::{transaction::Operation, units::Amount};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -23,17 +24,37 @@ pub struct FundArgs {
     pub name: String,
     /// Amount to give
     pub amount: u64,
+    /// Don't ask before creating an account whose address is in hex, which has no checksum
+    #[arg(long, short)]
+    pub yes: bool,
 }
 
 /// # Errors
 /// If the testnet has no faucet, or the transfer fails.
 pub fn run(context: &Context, args: &FundArgs) -> Result {
-    let to = Names::of(&context.dir).address(&args.name)?;
+    let names = Names::of(&context.dir);
+    let mut typed = TypedIdentities::new(&names);
+    let to = typed.address(&args.name)?;
     let client = context.client()?;
     let amount = Amount(args.amount);
-    let transfer = Operation::Transfer { to, amount };
-    let answer = send_as_faucet(context, &client, &[transfer], Some(COMMIT_TIMEOUT))?;
-    context.out.result(&answer, || text(&answer));
+    let transfer = [Operation::Transfer { to, amount }];
+    let consent = Consent {
+        yes: args.yes,
+        force: false,
+    };
+    let deadline = Instant::now() + COMMIT_TIMEOUT;
+    let findings = Review {
+        context,
+        client: &client,
+        typed: &typed,
+        consent,
+        deadline,
+    }
+    .run(&transfer)?;
+    let answer = send_as_faucet(context, &client, &transfer, Some(COMMIT_TIMEOUT))?;
+    context
+        .out
+        .result(&findings.beside(&answer), || text(&answer));
     Ok(())
 }
 

@@ -146,7 +146,7 @@ fn validator_keys(
     match approver {
         Some(key) if is_validator(&key) => Ok(vec![key]),
         Some(key) => {
-            let message = format!("{} is not a validator", key.address());
+            let message = format!("{} is not a validator", key.address().to_bech32());
             Err(Failure::new(Exit::Refused, "not_a_validator", message).help(help))
         }
         None => {

@@ -4,6 +4,7 @@ use crate::{
     api::{Account, Block, ChainParameters, Record, Space, Validators},
     context::Context,
     failure::{Failure, Result},
+    input,
     names::Names,
     table::{fields, grouped},
     testnet::Testnet,
@@ -14,9 +15,7 @@ use ledger::{hash::StateRoot, light::Checkpoint, state::entries::Entry, units::H
 use node::config::read_genesis;
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Map, Value, json};
-use std::{fs, io::Read, path::PathBuf};
-
-const ANSWER_BYTES_MAX: u64 = 64 << 20;
+use std::path::PathBuf;
 
 /// `tintype verify answer`
 #[derive(Debug, Args)]
@@ -54,13 +53,9 @@ pub fn run(context: &Context, args: &AnswerArgs) -> Result {
             failure.help("set --genesis to the chain's genesis.json, --dir to the folder that contains it, or --trust to the answer's block")
         })?),
     };
-    let mut text = Vec::new();
-    let read_failure = |e: std::io::Error| Failure::io("cannot read", &args.file, &e);
-    let file = fs::File::open(&args.file).map_err(read_failure)?;
-    let mut file = file.take(ANSWER_BYTES_MAX);
-    file.read_to_end(&mut text).map_err(read_failure)?;
+    let text = input::text(&args.file, input::TEXT_BYTES_MAX)?;
     let names = Names::of(&context.dir);
-    let report = check(&checker, &names, &text).map_err(|failure| match &*failure.code {
+    let report = check(&checker, &names, text.as_bytes()).map_err(|failure| match &*failure.code {
         "unverified" => failure.help(
             "save the answer with its proof: `tintype query ... --json --proof`, or `?proof=true` in the HTTP API; --trust needs the block of the answer's height",
         ),
@@ -107,7 +102,7 @@ fn check(checker: &ProofChecker<'_>, names: &Names, text: &[u8]) -> Result<Repor
     if has("waited_with") {
         let proof: WaitingProof = read(document)?;
         let (transaction, height) = (proof.transaction, proof.picture.height);
-        let name = |node| names.name_of(node).unwrap_or_else(|| node.to_string());
+        let name = |node| names.show(node);
         let nodes = proof.waited_with.iter().map(name);
         let nodes: Vec<String> = nodes.collect();
         return Ok(Report {

@@ -225,11 +225,7 @@ fn a_node_with_only_a_key_gets_its_missing_files() {
     let key = fs::read(dir.key_file()).unwrap();
     fs::remove_dir_all(dir.path()).unwrap();
     fs::create_dir(dir.path()).unwrap();
-    write_key(
-        &dir.key_file(),
-        &parse_key(&String::from_utf8_lossy(&key)).unwrap(),
-    )
-    .unwrap();
+    write_key(&dir.key_file(), &parse_key(&key).unwrap()).unwrap();
 
     assert!(!ensure(&testnet, &Plan::default()).unwrap());
     let member = testnet.member("node3").unwrap();

@@ -138,6 +138,10 @@ impl Upgrades {
             supports: self.software.chain_protocol,
             power_needed: ValidatorSet::quorum_of(validators.total()),
             validators: validators.iter().map(describe).collect(),
+            connected: std::iter::once(network.local())
+                .chain(peers.iter().map(|info| info.peer))
+                .map(|peer| peer.public_key().address())
+                .collect(),
         }
     }
 }

@@ -1,18 +1,22 @@
 //! Resolves what a user types to keys and addresses.
 //!
-//! A name is looked up as a client key in `TESTNET/keys`, then as a node (its validator key), then as an account of the genesis. 64 hex
-//! digits are an address. 8 or more hex digits are a prefix of a known address.
+//! A name is looked up as a client key in `TESTNET/keys`, then as a node (its validator key), then as an account of the genesis. An
+//! address is [bech32m or hex](ledger::text), or 8 or more of the first characters of a known one.
+
+pub mod typed;
 
 use crate::failure::{Exit, Failure, Result};
-use crate::table::short;
+use crate::secrets::concealed;
 use crate::testnet::{Testnet, create::IMPERSONATOR, looks_like_address};
 use ledger::{
     hash::Address,
+    hash_prefix::PREFIX_DIGITS_MIN,
     keys::{PublicKey, SecretKey},
+    text::{Identity, IdentityError, without_hex_prefix},
 };
-use node::config::{is_name, read_key};
+use node::config::{NodeDir, is_name, read_key};
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     fs,
     path::{Path, PathBuf},
     sync::OnceLock,
@@ -20,6 +24,9 @@ use std::{
 
 /// The key that signs if the user names none.
 pub const DEFAULT_SENDER: &str = "alice";
+
+/// As many characters of an address as tell it from others in a table.
+const SHORT_ADDRESS_CHARS: usize = 14;
 
 /// Who signs a transaction.
 pub struct Signer {
@@ -53,7 +60,7 @@ impl Names {
 
     /// A list of nodes for people: their names, or the first digits of their addresses.
     pub fn list(&self, nodes: &[Address]) -> String {
-        let shown = |node: &Address| self.name_of(node).unwrap_or_else(|| short(node));
+        let shown = |node: &Address| self.name_of(node).unwrap_or_else(|| short_address(node));
         match nodes {
             [] => "none".to_owned(),
             nodes => nodes.iter().map(shown).collect::<Vec<_>>().join(", "),
@@ -66,7 +73,7 @@ impl Names {
     /// If the name is invalid.
     pub fn key_file(&self, name: &str) -> Result<PathBuf> {
         if !is_name(name) {
-            let message = format!("invalid key name {name:?}");
+            let message = format!("invalid key name {:?}", concealed(name));
             return Err(Failure::usage(message).help("use letters, digits, '-', '_' and '.'"));
         }
         Ok(self.testnet.keys_dir().join(name))
@@ -89,7 +96,17 @@ impl Names {
         Ok(names)
     }
 
-    pub fn secret(&self, name: &str) -> Result<SecretKey> {
+    /// The key with this name, address or public key.
+    pub fn secret(&self, text: &str) -> Result<SecretKey> {
+        let owner = |bytes| self.name_of(&PublicKey(bytes).address());
+        let known = match Identity::parse(text) {
+            Ok(Identity::Address(bytes)) => self.name_of(&Address(bytes)),
+            Ok(Identity::PublicKey(bytes)) => owner(bytes),
+            Ok(Identity::Bare(bytes)) => self.name_of(&Address(bytes)).or_else(|| owner(bytes)),
+            Err(why @ IdentityError::Checksum) => return Err(invalid_identity(text, why)),
+            Err(_) => None,
+        };
+        let name = known.as_deref().unwrap_or(text);
         let file = self.key_file(name)?;
         if file.is_file() {
             return Ok(read_key(&file)?);
@@ -99,7 +116,9 @@ impl Names {
             return Ok(read_key(&node)?);
         }
         let known = self.client_keys()?;
-        let help = if known.is_empty() {
+        let help = if let Some(help) = other_case(name, &known) {
+            help
+        } else if known.is_empty() {
             "create a key with `tintype keys add NAME`".into()
         } else {
             format!(
@@ -107,7 +126,7 @@ impl Names {
                 known.join(", ")
             )
         };
-        let dir = self.testnet.keys_dir();
+        let (dir, name) = (self.testnet.keys_dir(), concealed(name));
         Err(Failure::not_found(format!("no key named {name:?} in {}", dir.display())).help(help))
     }
 
@@ -136,66 +155,75 @@ impl Names {
     /// Resolves a name, an address or a prefix of one.
     ///
     /// # Errors
-    /// `not_found`, or `ambiguous_prefix`.
+    /// `not_found`, `ambiguous_prefix`, `invalid_address`, or `secret_key`.
     pub fn address(&self, text: &str) -> Result<Address> {
-        if let Ok(address) = text.to_ascii_lowercase().parse() {
-            return Ok(address);
+        match Identity::parse(text) {
+            Ok(Identity::Address(bytes)) => return Ok(Address(bytes)),
+            Ok(Identity::Bare(bytes)) => {
+                return self
+                    .refuse_secret(&SecretKey::from_seed(bytes))
+                    .map(|()| Address(bytes));
+            }
+            Ok(Identity::PublicKey(bytes)) => {
+                let name = self.name_of(&PublicKey(bytes).address());
+                return Err(typed::is_public_key(
+                    name.as_deref().unwrap_or("somebody"),
+                    PublicKey(bytes),
+                ));
+            }
+            Err(why @ IdentityError::Checksum) => return Err(invalid_identity(text, why)),
+            Err(_) => {}
         }
         let known = self.addresses()?;
-        if let Some((_, address)) = known.iter().find(|(name, _)| *name == text) {
+        if let Some(address) = known.get(text) {
             return Ok(*address);
         }
-        let addresses: Vec<(String, Address)> = known
-            .values()
-            .map(|address| (address.to_string(), *address))
-            .collect();
-        let found = find_by_prefix(text, &addresses)?;
+        let found = find_by_prefix(text, known.values().copied())?;
         if found.is_none() && !self.testnet.dir().exists() {
             Testnet::open(self.testnet.dir())?;
         }
         found.ok_or_else(|| {
-            let names: Vec<&str> = known.keys().map(String::as_str).collect();
-            let help = match names.as_slice() {
-                [] => "use an address of 64 hex digits".into(),
+            let names: Vec<String> = known.into_keys().collect();
+            let help = other_case(text, &names).unwrap_or_else(|| match names.as_slice() {
+                [] => "use a whole address".into(),
                 names => format!(
-                    "use an address of 64 hex digits, or one of these names: {}",
+                    "use a whole address, or one of these names: {}",
                     names.join(", ")
                 ),
-            };
-            Failure::not_found(format!("no account named {text:?}")).help(help)
+            });
+            Failure::not_found(format!("no account named {:?}", concealed(text))).help(help)
         })
     }
 
-    /// Resolves the name of a node or client key, or 64 hex digits, to a public key.
+    /// Resolves the name of a node or client key, or a public key in any form.
     ///
     /// # Errors
-    /// `not_found`.
+    /// `not_found`, or `invalid_address`.
     pub fn public_key(&self, text: &str) -> Result<PublicKey> {
-        if let Ok(key) = text.to_ascii_lowercase().parse() {
-            return Ok(key);
+        match Identity::parse(text) {
+            Ok(Identity::Bare(bytes)) => self
+                .refuse_secret(&SecretKey::from_seed(bytes))
+                .map(|()| PublicKey(bytes)),
+            Ok(Identity::PublicKey(bytes)) => Ok(PublicKey(bytes)),
+            _ => Ok(self.secret(text)?.public_key()),
         }
-        Ok(self.secret(text)?.public_key())
     }
 
-    /// The public key of a future validator: the name of a node, or 64 hex digits.
-    ///
-    /// # Errors
-    /// `not_a_node` for a client key, and for bytes that are no one's public key. No node would vote with them, and a validator that never
-    /// votes can halt the chain. `not_found` for an unknown name.
-    pub fn validator_key(&self, text: &str) -> Result<PublicKey> {
-        let refused = |message: String| {
-            let help =
-                "use the name of a node in this testnet, or a public key printed by `tintype init`";
-            Err(Failure::new(Exit::Refused, "not_a_node", message).help(help))
-        };
-        if !self.is_node(text) && self.key_file(text).is_ok_and(|file| file.is_file()) {
-            return refused(format!("{text} is the key of a client, not of a node"));
-        }
-        let key = self.public_key(text)?;
-        if !key.can_be_owned() {
-            return refused(format!("{key} is not a valid public key"));
-        }
-        Ok(key)
+    /// Fails if `key`, which was found where no secret belongs, is one of the known keys.
+    pub fn refuse_secret(&self, key: &SecretKey) -> Result {
+        self.name_of(&key.address())
+            .map_or(Ok(()), |name| Err(typed::is_secret(&name)))
+    }
+
+    /// The name of an address, or else the address.
+    pub fn show(&self, address: &Address) -> String {
+        self.name_of(address).unwrap_or_else(|| address.to_bech32())
+    }
+
+    /// A known name that differs from `name` only in upper and lower case.
+    pub fn lookalike(&self, name: &str) -> Result<Option<String>> {
+        let mut known = self.addresses()?.into_keys();
+        Ok(known.find(|other| other != name && other.eq_ignore_ascii_case(name)))
     }
 
     /// The name of an address, if it has one in this testnet.
@@ -220,6 +248,10 @@ impl Names {
                     .map(|v| (v.name, v.public_key.address())),
             );
         }
+        let single = NodeDir::new(self.testnet.dir());
+        if let (Ok(config), Ok(key)) = (single.config(), single.key()) {
+            known.entry(config.name).or_insert(key.address());
+        }
         if self.testnet.dir().is_dir() {
             for member in self.testnet.members()? {
                 known.extend(
@@ -239,83 +271,60 @@ impl Names {
     }
 }
 
-/// Finds the item whose hex form starts with `text`. `None` if there is none, or if `text` is not a hex prefix of at least 8 digits.
+/// The first characters of an address, for a table. A known address is found by them.
+pub fn short_address(address: &Address) -> String {
+    format!("{:.SHORT_ADDRESS_CHARS$}", address.to_bech32())
+}
+
+/// Whether a name could be taken for an address, a public key, or the first characters of one.
+pub fn is_ambiguous_name(name: &str) -> bool {
+    looks_like_address(without_hex_prefix(name))
+        || Identity::parse(name) != Err(IdentityError::Malformed)
+}
+
+/// The error for a text that was meant as an address or a public key.
+pub fn invalid_identity(text: &str, why: IdentityError) -> Failure {
+    Failure::new(
+        Exit::Usage,
+        "invalid_address",
+        format!("cannot use {}: {why}", concealed(text)),
+    )
+    .help("copy it again; `tintype keys show NAME` prints an address and its public key")
+}
+
+/// Advice if a known name differs from `name` only in case.
+fn other_case(name: &str, known: &[String]) -> Option<String> {
+    let similar = known
+        .iter()
+        .find(|other| other.eq_ignore_ascii_case(name))?;
+    Some(format!(
+        "upper and lower case differ in names: did you mean {similar}?"
+    ))
+}
+
+/// Finds the address that starts with `text` in either form. `None` if there is none, or if `text` is too short.
 ///
 /// # Errors
 /// `ambiguous_prefix` if there are several.
-pub fn find_by_prefix<T: Copy>(text: &str, items: &[(String, T)]) -> Result<Option<T>> {
-    let prefix = text.to_ascii_lowercase();
-    if !looks_like_address(text) {
+fn find_by_prefix(
+    text: &str,
+    addresses: impl IntoIterator<Item = Address>,
+) -> Result<Option<Address>> {
+    let prefix = without_hex_prefix(text).to_ascii_lowercase();
+    if prefix.trim_start_matches("tt1").len() < PREFIX_DIGITS_MIN {
         return Ok(None);
     }
-    let mut matching = items.iter().filter(|(hex, _)| hex.starts_with(&prefix));
-    match (matching.next(), matching.next()) {
-        (Some(_), Some(_)) => {
-            let message = format!("the prefix {text} is ambiguous");
-            Err(Failure::new(Exit::Refused, "ambiguous_prefix", message).help("use more digits"))
-        }
-        (first, _) => Ok(first.map(|(_, item)| *item)),
+    let starts =
+        |a: &Address| a.to_string().starts_with(&prefix) || a.to_bech32().starts_with(&prefix);
+    let matching: BTreeSet<Address> = addresses.into_iter().filter(starts).collect();
+    if matching.len() > 1 {
+        let message = format!("the prefix {text} is ambiguous");
+        return Err(
+            Failure::new(Exit::Refused, "ambiguous_prefix", message).help("use more digits")
+        );
     }
+    Ok(matching.first().copied())
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use node::config::{random_key, write_key};
-
-    #[test]
-    fn a_prefix_matches_one_item_or_none() {
-        let things = [("aabbccdd11".to_owned(), 1), ("aabbccdd22".to_owned(), 2)];
-        assert_eq!(find_by_prefix("aabbccdd1", &things).unwrap(), Some(1));
-        assert_eq!(find_by_prefix("AABBCCDD22", &things).unwrap(), Some(2));
-        assert_eq!(find_by_prefix("ffffffff", &things).unwrap(), None);
-        assert_eq!(
-            find_by_prefix("aabbccd", &things).unwrap(),
-            None,
-            "too short"
-        );
-        assert_eq!(
-            find_by_prefix("aabbccdd", &things).unwrap_err().code,
-            "ambiguous_prefix"
-        );
-    }
-
-    #[test]
-    fn an_account_is_found_by_name_address_or_prefix() {
-        let folder = tempfile::tempdir().unwrap();
-        let names = Names::of(folder.path());
-        fs::create_dir(folder.path().join("keys")).unwrap();
-        let key = random_key();
-        write_key(&names.key_file("erin").unwrap(), &key).unwrap();
-        let full = key.address().to_string();
-        for text in ["erin", &full, full.get(..10).unwrap()] {
-            assert_eq!(names.address(text).unwrap(), key.address(), "{text}");
-        }
-        assert_eq!(names.name_of(&key.address()).as_deref(), Some("erin"));
-        assert_eq!(names.address("mallory").unwrap_err().code, "not_found");
-        assert_eq!(names.secret("mallory").unwrap_err().exit as u8, 3);
-        assert_eq!(names.secret("../erin").unwrap_err().exit as u8, 2);
-        let nowhere = Names::of(&folder.path().join("none"));
-        assert_eq!(nowhere.address("alice").unwrap_err().code, "no_testnet");
-        assert_eq!(nowhere.address(&full).unwrap(), key.address());
-    }
-
-    #[test]
-    fn client_keys_are_rejected_as_validators() {
-        let folder = tempfile::tempdir().unwrap();
-        let names = Names::of(folder.path());
-        let (client, node) = (random_key(), random_key());
-        fs::create_dir(folder.path().join("keys")).unwrap();
-        write_key(&names.key_file("erin").unwrap(), &client).unwrap();
-        fs::create_dir(folder.path().join("node4")).unwrap();
-        write_key(&names.testnet.node_dir("node4").key_file(), &node).unwrap();
-        assert_eq!(names.validator_key("node4").unwrap(), node.public_key());
-        let hex = client.public_key().to_string();
-        assert_eq!(names.validator_key(&hex).unwrap(), client.public_key());
-        for nobody in ["erin", &"0".repeat(64)] {
-            let refused = names.validator_key(nobody).unwrap_err();
-            assert_eq!((refused.exit as u8, &*refused.code), (3, "not_a_node"));
-        }
-        assert_eq!(names.validator_key("node9").unwrap_err().code, "not_found");
-    }
-}
+mod tests;

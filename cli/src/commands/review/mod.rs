@@ -1,0 +1,199 @@
+//! Compares operations with the chain before they are signed: which accounts they create, whether
+//! bare hex is something else, and whether the chain would stop.
+//!
+//! The node's answers are not verified. A node that lies can only keep a slip from being noticed.
+
+mod quorum;
+
+use crate::{
+    api,
+    commands::approvals::get_before,
+    context::Context,
+    failure::{Exit, Failure, Result},
+    names::typed::{TypedIdentities, is_address, is_public_key, is_secret},
+};
+use client::{Client, paths};
+use ledger::{
+    hash::{Address, Hash},
+    keys::{PublicKey, SecretKey},
+    transaction::{Operation, Proposal},
+};
+use serde::Serialize;
+use std::time::{Duration, Instant};
+
+/// What the user has allowed beforehand.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Consent {
+    /// To use hex that nothing confirms, without a question.
+    pub yes: bool,
+    /// To change the validators although the chain may stop.
+    pub force: bool,
+}
+
+pub struct Review<'a> {
+    pub context: &'a Context,
+    pub client: &'a Client,
+    pub typed: &'a TypedIdentities<'a>,
+    pub consent: Consent,
+    pub deadline: Instant,
+}
+
+/// What a review found that does not forbid the operations.
+#[derive(Debug, Default)]
+pub struct Findings {
+    pub new_accounts: Vec<Address>,
+    /// How long the user took to answer. It does not count towards a timeout.
+    pub thinking: Duration,
+    /// Whether a new account or validator was typed as bare hex.
+    has_unchecked: bool,
+}
+
+impl Findings {
+    /// A JSON document with the further field `new_accounts`.
+    pub fn beside<T: Serialize>(&self, answer: T) -> impl Serialize {
+        #[derive(Serialize)]
+        struct Document<'a, T> {
+            #[serde(flatten)]
+            answer: T,
+            new_accounts: &'a [Address],
+        }
+        Document {
+            answer,
+            new_accounts: &self.new_accounts,
+        }
+    }
+}
+
+impl Review<'_> {
+    /// Says which accounts the operations create, and asks a person at a terminal about bare hex.
+    pub fn run(&self, operations: &[Operation]) -> Result<Findings> {
+        let mut findings = self.inspect(operations)?;
+        for address in &findings.new_accounts {
+            let name = self
+                .typed
+                .names
+                .name_of(address)
+                .map(|name| format!(" ({name})"));
+            let (address, name) = (address.to_bech32(), name.unwrap_or_default());
+            self.context
+                .out
+                .note(&format!("this creates the account {address}{name}"));
+        }
+        if findings.has_unchecked && !self.consent.yes {
+            let asked_at = Instant::now();
+            confirm_hex(self.context)?;
+            findings.thinking = asked_at.elapsed();
+        }
+        Ok(findings)
+    }
+
+    fn inspect(&self, operations: &[Operation]) -> Result<Findings> {
+        let (mut findings, mut changes) = (Findings::default(), Vec::new());
+        for operation in operations {
+            match operation {
+                Operation::Transfer { to, .. } if !findings.new_accounts.contains(to) => {
+                    if self.is_new_address(to)? {
+                        findings.new_accounts.push(*to);
+                        findings.has_unchecked |= self.typed.is_unchecked(&to.0);
+                    }
+                }
+                Operation::CreateSpace { writers, .. } | Operation::SetWriters { writers, .. } => {
+                    for writer in writers.iter().filter(|w| self.typed.is_unchecked(&w.0)) {
+                        findings.has_unchecked |= self.is_new_address(writer)?;
+                    }
+                }
+                Operation::Approve {
+                    proposal: Proposal::Validator { public_key, power },
+                } => {
+                    findings.has_unchecked |= self.is_unconfirmed_key(public_key)?;
+                    changes.push((public_key.address(), *power));
+                }
+                _ => {}
+            }
+        }
+        if !changes.is_empty() && !self.consent.force {
+            quorum::check(self, &changes)?;
+        }
+        Ok(findings)
+    }
+
+    fn is_new_address(&self, address: &Address) -> Result<bool> {
+        if self.typed.is_unchecked(&address.0) {
+            self.refuse_secret(address.0)?;
+            let key = PublicKey(address.0);
+            if self.has_account(&key.address())? {
+                return Err(is_public_key("an account", key));
+            }
+        }
+        if self.has_account(address)? {
+            return Ok(false);
+        }
+        if self.typed.is_unchecked(&address.0) {
+            self.refuse_hash(Hash(address.0))?;
+        }
+        Ok(true)
+    }
+
+    fn is_unconfirmed_key(&self, key: &PublicKey) -> Result<bool> {
+        if !self.typed.is_unchecked(&key.0) {
+            return Ok(false);
+        }
+        self.refuse_secret(key.0)?;
+        if self.has_account(&key.address())? {
+            return Ok(false);
+        }
+        let connected = quorum::connected(self).unwrap_or_default();
+        if self.has_account(&Address(key.0))? || connected.contains(&Address(key.0)) {
+            return Err(is_address("an account or a node"));
+        }
+        self.refuse_hash(Hash(key.0))?;
+        Ok(!connected.contains(&key.address()))
+    }
+
+    /// Must come first, since the other checks send the bytes to the node.
+    fn refuse_secret(&self, bytes: [u8; 32]) -> Result {
+        match self.has_account(&SecretKey::from_seed(bytes).address())? {
+            true => Err(is_secret("an account")),
+            false => Ok(()),
+        }
+    }
+
+    /// Refuses the hashes that commands print beside addresses.
+    fn refuse_hash(&self, hash: Hash) -> Result {
+        let exists = |path: String| self.get::<serde_json::Value>(&path).is_ok();
+        let is_chain = |status: api::Status| status.chain_id.0 == hash.0;
+        let what = if exists(paths::transaction(&hash)) {
+            "the id of a transaction"
+        } else if exists(paths::light(&hash)) {
+            "the hash of a block"
+        } else if self.get(paths::STATUS).is_ok_and(is_chain) {
+            "the id of the chain"
+        } else {
+            return Ok(());
+        };
+        let message = format!("{hash} is {what}, not an address or a public key");
+        Err(Failure::new(Exit::Usage, "invalid_address", message)
+            .help("`tintype keys show NAME` prints both with a checksum"))
+    }
+
+    fn has_account(&self, address: &Address) -> Result<bool> {
+        match self.get::<api::Account>(&paths::account(address)) {
+            Err(failure) if failure.code == "not_found" => Ok(false),
+            found => found.map(|_| true),
+        }
+    }
+
+    fn get<T: serde::de::DeserializeOwned>(&self, path: &str) -> Result<T> {
+        get_before(self.client, path, self.deadline)
+    }
+}
+
+/// Asks a person at a terminal whether to use hex that nothing confirms.
+pub fn confirm_hex(context: &Context) -> Result {
+    let question = "Hex has no checksum, and nothing here confirms it. One wrong digit gives an address or key that nobody has. Continue?";
+    match context.out.confirm(question) {
+        true => Ok(()),
+        false => Err(Failure::failed("cancelled", "nothing was signed")
+            .help("use the form that begins with tt1 or ttpub1, or add --yes")),
+    }
+}

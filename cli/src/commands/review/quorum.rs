@@ -1,0 +1,113 @@
+//! Refuses a change of the validators after which those that run would lack a quorum.
+//!
+//! A local node runs if it answers. Another one runs if it is connected to the node that is asked,
+//! or else if it signs or proposes one of the next blocks.
+
+use super::Review;
+use crate::{
+    api,
+    context::running_client,
+    failure::{Exit, Failure, Result},
+    table::grouped,
+};
+use client::paths;
+use ledger::{hash::Address, units::Power, validators::ValidatorSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::{Duration, Instant},
+};
+
+/// How long a local node may take to answer. It may be paused.
+const PROBE_TIMEOUT: Duration = Duration::from_millis(1500);
+/// How long to watch for signs of life. An idle chain makes a block each second.
+const WATCH_TIMEOUT: Duration = Duration::from_secs(6);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// `changes` are the new voting powers, where 0 removes a validator.
+pub fn check(review: &Review<'_>, changes: &[(Address, Power)]) -> Result {
+    let before: api::Validators = review.get(paths::VALIDATORS)?;
+    let before: BTreeMap<Address, Power> = before
+        .validators
+        .iter()
+        .map(|v| (v.address, v.power))
+        .collect();
+    let mut after = before.clone();
+    after.extend(changes.iter().copied());
+    after.retain(|_, power| power.0 > 0);
+    // The ledger refuses to remove the last validator, and says why.
+    if after == before || after.is_empty() {
+        return Ok(());
+    }
+    let local = local_nodes(review, &after);
+    let deadline = review.deadline.min(Instant::now() + WATCH_TIMEOUT);
+    let (mut running, mut first_height) = (BTreeSet::new(), None);
+    loop {
+        match connected(review) {
+            Some(connected) => running.extend(connected),
+            // Nothing shows whether a node of release 1807688 has a future validator as a peer.
+            None => running.extend(after.keys().filter(|node| !before.contains_key(node))),
+        }
+        let head: api::LightBlock = review.get(&paths::light(&"latest"))?;
+        // The block after the first one seen may have been signed already.
+        if head.height > first_height.get_or_insert(head.height).next() {
+            running.extend(head.certificate.signatures.iter().map(|s| s.validator));
+            running.insert(head.header.proposer);
+        }
+        let runs = |node: &Address| local.get(node).copied().unwrap_or(running.contains(node));
+        let absent: Vec<Address> = after.keys().copied().filter(|node| !runs(node)).collect();
+        let power_of = |is_counted: &dyn Fn(&Address) -> bool| {
+            let counted = after.iter().filter(|(node, _)| is_counted(node));
+            counted.fold(0_u64, |sum, (_, power)| sum.saturating_add(power.0))
+        };
+        let (power, needed) = (
+            power_of(&runs),
+            ValidatorSet::quorum_of(Power(power_of(&|_| true))).0,
+        );
+        if power >= needed {
+            return Ok(());
+        }
+        if absent.iter().all(|node| local.contains_key(node))
+            || Instant::now() + POLL_INTERVAL >= deadline
+        {
+            let message = format!(
+                "this change would stop the chain: the running validators would have voting power {}, and {} is needed; not running: {}",
+                grouped(power),
+                grouped(needed),
+                review.typed.names.list(&absent)
+            );
+            return Err(Failure::new(Exit::Refused, "no_quorum", message)
+                .help("start them first, or add --force if you know that they will vote"));
+        }
+        std::thread::sleep(POLL_INTERVAL);
+    }
+}
+
+/// The node and its peers. `None` if its program does not name them.
+pub fn connected(review: &Review<'_>) -> Option<Vec<Address>> {
+    let upgrade: api::Upgrade = review.get(paths::UPGRADE).ok()?;
+    Some(upgrade.connected).filter(|nodes| !nodes.is_empty())
+}
+
+/// Whether each of the validators with a folder here can vote.
+fn local_nodes(
+    review: &Review<'_>,
+    validators: &BTreeMap<Address, Power>,
+) -> BTreeMap<Address, bool> {
+    // With a URL in `--node`, the folder may only be a copy with the keys.
+    let members = review.context.members().unwrap_or_default();
+    let clients: Vec<_> = members.iter().map(running_client).collect();
+    if clients.iter().all(Option::is_none) {
+        return BTreeMap::new();
+    }
+    let nodes = members.iter().zip(clients).filter_map(|(member, client)| {
+        let address = member.dir.key().ok()?.address();
+        let can_vote = || {
+            let status = client.and_then(|client| client.status(PROBE_TIMEOUT).ok());
+            status.is_some_and(|status| status.spaces.is_empty() && status.alarm.is_none())
+        };
+        validators
+            .contains_key(&address)
+            .then(|| (address, can_vote()))
+    });
+    nodes.collect()
+}

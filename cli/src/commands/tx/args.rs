@@ -1,0 +1,187 @@
+//! The arguments of `tintype tx`.
+
+use crate::{
+    commands::{review::Consent, validator::ValidatorCommand},
+    sender::Options,
+};
+use clap::{Args, Subcommand};
+use ledger::{hash::ChainId, units::Nonce};
+use std::{path::PathBuf, time::Duration};
+
+/// `tintype tx ...`
+#[derive(Debug, Args)]
+pub struct TxArgs {
+    /// Name of the key to sign with [default: alice; for `transfer`, FROM; for approvals, the local validators]
+    #[arg(long, global = true, value_name = "NAME")]
+    pub from: Option<String>,
+    /// Sign with the key in this file
+    #[arg(
+        long = "key",
+        id = "key_file",
+        global = true,
+        value_name = "FILE",
+        conflicts_with = "from"
+    )]
+    pub key: Option<PathBuf>,
+    /// Don't wait for a block. If another machine sends from this account at the same time, only one of the two transactions may be committed
+    #[arg(long, global = true)]
+    pub no_wait: bool,
+    /// Seconds to wait until the transaction is committed
+    #[arg(long, global = true, value_name = "S", default_value_t = 30, value_parser = clap::value_parser!(u64).range(1..=86400))]
+    pub timeout: u64,
+    /// Use this nonce instead of the account's next one, and don't retry with another
+    #[arg(long, global = true, value_name = "N")]
+    pub nonce: Option<u64>,
+    /// Number of blocks for which the transaction stays valid [default: at least 100, randomised so that identical transactions get
+    /// different ids; for `upgrade`, 1,000,000]
+    #[arg(long, global = true, value_name = "BLOCKS")]
+    pub valid_for: Option<u64>,
+    /// Send nothing, and show what the transaction would do
+    #[arg(long, global = true, conflicts_with_all = ["no_wait", "sign_only"])]
+    pub dry_run: bool,
+    /// Send nothing, and print the signed transaction for `tx send`
+    #[arg(long, global = true, conflicts_with = "no_wait")]
+    pub sign_only: bool,
+    /// Last height at which the transaction is valid. With this, --sign-only needs no node
+    #[arg(
+        long,
+        global = true,
+        value_name = "HEIGHT",
+        requires = "nonce",
+        requires = "sign_only",
+        conflicts_with = "valid_for"
+    )]
+    pub last_valid: Option<u64>,
+    /// Chain to sign for with --last-valid [default: that of the genesis in --dir]
+    #[arg(long, global = true, value_name = "ID", requires = "last_valid")]
+    pub chain_id: Option<ChainId>,
+    /// Don't ask before using a new address or key in hex, which has no checksum
+    #[arg(long, short, global = true)]
+    pub yes: bool,
+    /// Change the validators although those that run would lack a quorum, or approve a protocol version that a validator lacks
+    #[arg(long, global = true)]
+    pub force: bool,
+    #[command(subcommand)]
+    pub command: TxCommand,
+}
+
+#[derive(Debug, Subcommand)]
+pub enum TxCommand {
+    /// Transfer an amount to another account
+    Transfer {
+        /// Sender: the name or address of a key
+        #[arg(id = "payer", value_name = "FROM")]
+        from: String,
+        /// Recipient: a name or an address
+        to: String,
+        /// Amount to transfer
+        amount: u64,
+    },
+    /// Write a record in an existing space
+    Put {
+        /// Name of the space
+        space: String,
+        /// Key of the record
+        #[arg(id = "record_key", value_name = "KEY", allow_negative_numbers = true)]
+        key: String,
+        /// Value to write
+        #[arg(required_unless_present = "value_file", allow_negative_numbers = true)]
+        value: Option<String>,
+        /// Write the content of this file, or of standard input if it is `-`
+        #[arg(long, value_name = "FILE", conflicts_with = "value")]
+        value_file: Option<PathBuf>,
+        /// Fail unless the record has this version; 0 means that it must not exist
+        #[arg(long, value_name = "N")]
+        if_version: Option<u64>,
+    },
+    /// Delete a record
+    Delete {
+        /// Name of the space
+        space: String,
+        /// Key of the record
+        #[arg(id = "record_key", value_name = "KEY", allow_negative_numbers = true)]
+        key: String,
+        /// Fail unless the record has this version
+        #[arg(long, value_name = "N")]
+        if_version: Option<u64>,
+    },
+    /// Send several operations in one transaction: either all of them apply or none
+    Batch {
+        /// A JSON list of operations as in `tintype query tx --json`, or `-` for standard input
+        file: PathBuf,
+    },
+    /// Send a transaction that was signed with --sign-only. Sending it again has no further effect
+    Send {
+        /// File with the signed transaction, or `-` for standard input
+        file: PathBuf,
+    },
+    /// Create a space, or change who can write in it
+    #[command(subcommand)]
+    Space(SpaceCommand),
+    /// Add or remove a validator
+    ///
+    /// The change takes effect when validators with more than 2/3 of the voting power have approved it. This command approves it with all
+    /// validator keys in the testnet's folder, or only with the key given by --from or --key.
+    #[command(subcommand)]
+    Validator(ValidatorCommand),
+    /// Change a parameter of the chain
+    ///
+    /// The change takes effect when validators with more than 2/3 of the voting power have approved it. This command approves it with all
+    /// validator keys in the testnet's folder, or only with the key given by --from or --key.
+    Parameter {
+        /// Name of the parameter as in genesis.json, such as snapshot_interval
+        name: String,
+        /// New value
+        value: u64,
+    },
+    /// Approve a newer version of the chain's protocol
+    ///
+    /// First update the client libraries of all apps and the program of every node: older ones cannot verify the new blocks. The new rules
+    /// apply as soon as validators with more than 2/3 of the voting power have approved them, and there is no way back.
+    ///
+    /// This command approves with all validator keys in the folder of the testnet or node, or only with the key given by --from or --key. An
+    /// approval counts for 1,000,000 blocks, or for those of --valid-for. With --force it approves although a validator lacks the version or
+    /// is not connected; such a node stops at the switch.
+    Upgrade {
+        /// Version to approve
+        #[arg(id = "protocol", value_name = "VERSION", default_value_t = ledger::protocol::NEWEST)]
+        version: u32,
+    },
+}
+
+#[derive(Debug, Subcommand)]
+pub enum SpaceCommand {
+    /// Create a space, owned by the sender
+    Create {
+        /// Name of the space
+        space: String,
+        /// Account that can write besides the owner: a name or an address (repeatable)
+        #[arg(long = "writer", value_name = "NAME")]
+        writers: Vec<String>,
+    },
+    /// Replace the writers of a space that you own; without --writer, only you can write
+    Writers {
+        /// Name of the space
+        space: String,
+        /// Account that can write besides the owner (repeatable)
+        #[arg(long = "writer", value_name = "NAME")]
+        writers: Vec<String>,
+    },
+}
+
+impl TxArgs {
+    pub(super) const fn consent(&self) -> Consent {
+        Consent {
+            yes: self.yes || self.dry_run,
+            force: self.force,
+        }
+    }
+
+    pub(super) fn options(&self) -> Options {
+        Options {
+            nonce: self.nonce.map(Nonce),
+            valid_for: self.valid_for,
+            wait: (!self.no_wait).then(|| Duration::from_secs(self.timeout)),
+        }
+    }
+}

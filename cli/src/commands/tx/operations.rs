@@ -1,0 +1,100 @@
+//! Turns the arguments of `tintype tx` into operations.
+
+use super::{
+    args::{SpaceCommand, TxCommand},
+    batch::parse_operations,
+};
+use crate::{
+    failure::Result,
+    input,
+    names::{
+        Names,
+        typed::{TypedIdentities, is_secret},
+    },
+};
+use ledger::{
+    keys::SecretKey,
+    transaction::{Operation, TRANSACTION_BYTES_MAX},
+    units::{Amount, Version},
+};
+use node::config::parse_key;
+
+/// The operations to send. `None` for changes that several validators must approve.
+pub fn of(typed: &mut TypedIdentities<'_>, command: &TxCommand) -> Result<Option<Vec<Operation>>> {
+    if let TxCommand::Batch { file } = command {
+        return parse_operations(&input::text(file, input::TEXT_BYTES_MAX)?, typed).map(Some);
+    }
+    Ok(operation(typed, command)?.map(|operation| vec![operation]))
+}
+
+/// Refuses operations that would publish the signer's key, or another one of this folder.
+pub fn refuse_secrets(operations: &[Operation], signer: &SecretKey, names: &Names) -> Result {
+    let candidates = operations.iter().flat_map(|operation| match operation {
+        Operation::Transfer { to, .. } if to.0 == signer.seed() => vec![signer.clone()],
+        Operation::Put { key, value, .. } => [key, value]
+            .into_iter()
+            .flat_map(|bytes| parse_key(bytes))
+            .collect(),
+        _ => Vec::new(),
+    });
+    for key in candidates {
+        names.refuse_secret(&key)?;
+        if key.address() == signer.address() {
+            return Err(is_secret("the sender"));
+        }
+    }
+    Ok(())
+}
+
+fn operation(typed: &mut TypedIdentities<'_>, command: &TxCommand) -> Result<Option<Operation>> {
+    let mut addresses = |list: &[String]| {
+        list.iter()
+            .map(|name| typed.address(name))
+            .collect::<Result<Vec<_>>>()
+    };
+    Ok(Some(match command {
+        TxCommand::Transfer { to, amount, .. } => Operation::Transfer {
+            to: typed.address(to)?,
+            amount: Amount(*amount),
+        },
+        TxCommand::Put {
+            space,
+            key,
+            value,
+            value_file,
+            if_version,
+        } => Operation::Put {
+            space: space.clone(),
+            key: key.clone().into_bytes(),
+            value: match value_file {
+                Some(file) => input::bytes(file, TRANSACTION_BYTES_MAX as u64)?,
+                None => value.clone().unwrap_or_default().into_bytes(),
+            },
+            expected: if_version.map(Version),
+        },
+        TxCommand::Delete {
+            space,
+            key,
+            if_version,
+        } => Operation::Delete {
+            space: space.clone(),
+            key: key.clone().into_bytes(),
+            expected: if_version.map(Version),
+        },
+        TxCommand::Space(SpaceCommand::Create { space, writers }) => Operation::CreateSpace {
+            space: space.clone(),
+            writers: addresses(writers)?,
+        },
+        TxCommand::Space(SpaceCommand::Writers { space, writers }) => Operation::SetWriters {
+            space: space.clone(),
+            writers: addresses(writers)?,
+        },
+        TxCommand::Validator(_)
+        | TxCommand::Parameter { .. }
+        | TxCommand::Upgrade { .. }
+        | TxCommand::Batch { .. }
+        | TxCommand::Send { .. } => {
+            return Ok(None);
+        }
+    }))
+}
