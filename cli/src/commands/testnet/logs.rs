@@ -4,13 +4,14 @@ use crate::{
     context::Context,
     failure::{Failure, Result},
     table::visible,
-    testnet::process::tail,
 };
 use clap::Args;
 use serde_json::json;
 use std::{
-    fs::File,
-    io::{BufRead, BufReader, Seek, SeekFrom},
+    fs::{self, File},
+    io::{self, BufRead, BufReader, Read, Seek, SeekFrom},
+    os::unix::fs::MetadataExt,
+    path::Path,
     time::Duration,
 };
 
@@ -29,14 +30,35 @@ pub struct LogsArgs {
 
 /// How much of the log's end is read at most.
 const TAIL_BYTES: u64 = 4 << 20;
+/// A longer line is shown in parts.
+const LINE_BYTES_MAX: usize = 64 << 10;
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 pub fn run(context: &Context, args: &LogsArgs) -> Result {
     let member = context.testnet()?.member(&args.name)?;
     let path = member.dir.log_file();
-    let failed = |e: std::io::Error| Failure::io("cannot read", &path, &e);
+    let failed = |e: io::Error| Failure::io("cannot read", &path, &e);
     let mut file = File::open(&path).map_err(failed)?;
-    let end = file.metadata().map_err(failed)?.len();
-    let text = tail(&path, TAIL_BYTES).map_err(failed)?;
+    let start = file
+        .metadata()
+        .map_err(failed)?
+        .len()
+        .saturating_sub(TAIL_BYTES);
+    file.seek(SeekFrom::Start(start)).map_err(failed)?;
+    let mut tail = Vec::new();
+    (&file)
+        .take(TAIL_BYTES)
+        .read_to_end(&mut tail)
+        .map_err(failed)?;
+    let unfinished = match args.follow {
+        true => tail.split_off(
+            tail.iter()
+                .rposition(|&b| b == b'\n')
+                .map_or(0, |at| at + 1),
+        ),
+        false => Vec::new(),
+    };
+    let text = String::from_utf8_lossy(&tail);
     let lines: Vec<&str> = text.lines().collect();
     let last = lines
         .get(lines.len().saturating_sub(args.lines)..)
@@ -53,18 +75,37 @@ pub fn run(context: &Context, args: &LogsArgs) -> Result {
     for line in last {
         print_line(context, line);
     }
-    file.seek(SeekFrom::Start(end)).map_err(failed)?;
+    follow(context, &path, file, unfinished).map_err(failed)
+}
+
+/// Prints new lines, beginning with the unfinished `line`. Like `tail -F`, it follows the name.
+fn follow(context: &Context, path: &Path, file: File, mut line: Vec<u8>) -> io::Result<()> {
     let mut reader = BufReader::new(file);
-    let mut line = String::new();
     while !context.out.is_stdout_closed() {
-        if reader.read_line(&mut line).map_err(failed)? == 0 {
-            std::thread::sleep(Duration::from_millis(100));
-        } else if line.ends_with('\n') {
-            print_line(context, line.trim_end());
+        let room = LINE_BYTES_MAX.saturating_sub(line.len()) as u64;
+        let read = reader.by_ref().take(room).read_until(b'\n', &mut line)?;
+        if line.ends_with(b"\n") || line.len() >= LINE_BYTES_MAX {
+            print_line(context, String::from_utf8_lossy(&line).trim_end());
             line.clear();
+        } else if read == 0 && is_replaced(path, &mut reader)? {
+            let note = format!("{} was replaced; following the new log", path.display());
+            context.out.note(&note);
+            reader = BufReader::new(File::open(path)?);
+            line.clear();
+        } else if read == 0 {
+            std::thread::sleep(POLL_INTERVAL);
         }
     }
     Ok(())
+}
+
+/// Whether the log was emptied, or another one has its name, as after `--fresh`.
+fn is_replaced(path: &Path, reader: &mut BufReader<File>) -> io::Result<bool> {
+    let Ok(named) = fs::metadata(path) else {
+        return Ok(false);
+    };
+    Ok(named.ino() != reader.get_ref().metadata()?.ino()
+        || named.len() < reader.stream_position()?)
 }
 
 fn print_line(context: &Context, line: &str) {

@@ -1,16 +1,14 @@
 //! The status table of a testnet, printed once or updated live.
 
-use super::status::{NodeStatus, Poller, State, TestnetStatus};
+mod live;
+
+pub use live::watch;
+
+use super::status::{NodeStatus, State, TestnetStatus};
 use crate::{
-    failure::Result,
     output::Output,
     table::{grouped, or_dash, short, table, visible},
 };
-use std::time::{Duration, Instant};
-
-const REFRESH_INTERVAL: Duration = Duration::from_millis(500);
-/// How often to check whether to stop.
-const STOP_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
 const HEADERS: [&str; 9] = [
     "NODE",
@@ -24,14 +22,18 @@ const HEADERS: [&str; 9] = [
     "AGREEMENT",
 ];
 
-/// Headers for narrow terminals. All columns stay; the height of the agreement is printed below the table.
+/// Headers for narrow terminals. The height of the agreement is printed below the table.
 const NARROW_HEADERS: [&str; 9] = [
     "NODE", "STATE", "HTTP", "PEERS", "HEIGHT", "TXS", "ROOT", "SNAP", "AGREE",
 ];
 
+/// The columns that are left out, in this order, until the table fits.
+const DISPENSABLE: [&str; 5] = ["SNAP", "TXS", "HTTP", "PEERS", "ROOT"];
+/// Names and states are not cut to fewer characters than this.
+const CELL_CHARS_MIN: usize = 7;
+
 fn render(status: &TestnetStatus) -> String {
-    let rows: Vec<Vec<String>> = status.nodes.iter().map(|node| row(node, status)).collect();
-    with_alarms(table(&HEADERS, &rows), status)
+    render_within(status, usize::MAX)
 }
 
 /// Formats the table for the width of the terminal, or in full for a file.
@@ -42,32 +44,82 @@ pub fn render_for(out: Output, status: &TestnetStatus) -> String {
     }
 }
 
-/// Formats the table, with narrow columns if it would exceed the width.
 fn render_within(status: &TestnetStatus, columns: usize) -> String {
-    let wide = render(status);
-    if wide.lines().all(|line| line.chars().count() <= columns) {
-        return wide;
-    }
-    let rows: Vec<Vec<String>> = status.nodes.iter().map(|n| row_narrow(n, status)).collect();
-    let mut text = table(&NARROW_HEADERS, &rows);
-    if let Some(a) = &status.agreement {
-        let verb = if a.agree { "agree" } else { "DISAGREE" };
-        let height = grouped(a.height.0);
-        text.push_str(&format!("{} nodes {verb} at height {height}\n", a.nodes));
-    }
-    with_alarms(text, status)
+    let (table, notes) = parts_within(status, columns);
+    let notes: String = notes.iter().map(|note| format!("{note}\n")).collect();
+    table + &notes
 }
 
-fn with_alarms(mut text: String, status: &TestnetStatus) -> String {
-    for node in &status.nodes {
-        if let Some(alarm) = &node.alarm {
-            text.push_str(&format!("ALARM  {}: {}\n", node.name, visible(alarm)));
-        }
-        for problem in &node.problems {
-            text.push_str(&format!("PROBLEM  {}: {}\n", node.name, visible(problem)));
+/// The table, narrowed to `columns` as far as it can be, and the sentences that belong below it.
+fn parts_within(status: &TestnetStatus, columns: usize) -> (String, Vec<String>) {
+    let rows: Vec<Vec<String>> = status.nodes.iter().map(|node| row(node, status)).collect();
+    let mut text = table(&HEADERS, &rows);
+    let mut notes = Vec::new();
+    if width(&text) > columns {
+        text = narrow_table(status, columns);
+        notes.extend(agreement_line(status));
+    }
+    notes.extend(alarms(status));
+    (text, notes)
+}
+
+fn narrow_table(status: &TestnetStatus, columns: usize) -> String {
+    let mut headers = NARROW_HEADERS.to_vec();
+    let mut rows: Vec<Vec<String>> = status.nodes.iter().map(|n| row_narrow(n, status)).collect();
+    for header in DISPENSABLE {
+        let is_too_wide = width(&table(&headers, &rows)) > columns;
+        if let Some(at) = headers.iter().position(|h| is_too_wide && *h == header) {
+            headers.remove(at);
+            rows.iter_mut().for_each(|row| drop(row.remove(at)));
         }
     }
-    text
+    // The state gives way first, and then the name.
+    for at in [1, 0] {
+        let excess = width(&table(&headers, &rows)).saturating_sub(columns);
+        let widest = rows.iter().map(|row| width(&row[at])).max().unwrap_or(0);
+        let room = widest.saturating_sub(excess).max(CELL_CHARS_MIN);
+        for row in &mut rows {
+            row[at] = cut(&row[at], room);
+        }
+    }
+    table(&headers, &rows)
+}
+
+/// The number of characters in the longest line.
+fn width(text: &str) -> usize {
+    text.lines()
+        .map(|line| line.chars().count())
+        .max()
+        .unwrap_or(0)
+}
+
+fn cut(line: &str, columns: usize) -> String {
+    match width(line) > columns {
+        true => line
+            .chars()
+            .take(columns.saturating_sub(1))
+            .chain(['…'])
+            .collect(),
+        false => line.to_owned(),
+    }
+}
+
+fn agreement_line(status: &TestnetStatus) -> Option<String> {
+    let agreement = status.agreement.as_ref().filter(|a| a.nodes > 1)?;
+    let verb = if agreement.agree { "agree" } else { "DISAGREE" };
+    let (nodes, height) = (agreement.nodes, grouped(agreement.height.0));
+    Some(format!("{nodes} nodes {verb} at height {height}"))
+}
+
+fn alarms(status: &TestnetStatus) -> Vec<String> {
+    let mut lines = Vec::new();
+    for node in &status.nodes {
+        let line =
+            |kind: &str, text: &str| format!("{kind}  {}: {}", visible(&node.name), visible(text));
+        lines.extend(node.alarm.iter().map(|alarm| line("ALARM", alarm)));
+        lines.extend(node.problems.iter().map(|problem| line("PROBLEM", problem)));
+    }
+    lines
 }
 
 fn row(node: &NodeStatus, status: &TestnetStatus) -> Vec<String> {
@@ -168,56 +220,6 @@ fn row_narrow(node: &NodeStatus, status: &TestnetStatus) -> Vec<String> {
         }
     }
     cells
-}
-
-/// Shows the testnet until `is_over` returns true. A terminal is redrawn in place. Otherwise the table is printed when something other than
-/// the height changes, or with `--json` a document when anything changes.
-pub fn watch(
-    out: Output,
-    poller: &mut Poller,
-    footer: &str,
-    mut is_over: impl FnMut() -> bool,
-) -> Result {
-    let mut lines_drawn = 0;
-    let mut last: Option<TestnetStatus> = None;
-    while !is_over() {
-        let status = poller.poll()?;
-        if out.is_live() {
-            let width = out.columns().unwrap_or(usize::MAX);
-            let text = format!("{}{footer}\n", render_within(&status, width));
-            let cut: Vec<String> = text
-                .lines()
-                .map(|line| console::truncate_str(line, width, "…").into_owned())
-                .collect();
-            out.redraw(lines_drawn, &cut.join("\n"));
-            lines_drawn = cut.len();
-        } else if out.is_json() {
-            if last.as_ref() != Some(&status) {
-                out.document(&status);
-            }
-        } else if last.as_ref().map(summary) != Some(summary(&status)) {
-            out.text(&render(&status));
-        }
-        last = Some(status);
-        let next = Instant::now() + REFRESH_INTERVAL;
-        while Instant::now() < next && !is_over() {
-            std::thread::sleep(STOP_CHECK_INTERVAL);
-        }
-    }
-    Ok(())
-}
-
-/// The part of the status that is worth printing again when it changes.
-fn summary(status: &TestnetStatus) -> Vec<(String, State, bool, bool, Option<u64>)> {
-    let agree = status.agreement.as_ref().is_none_or(|a| a.agree);
-    status
-        .nodes
-        .iter()
-        .map(|n| {
-            let snapshot = n.snapshot.map(|s| s.height.0);
-            (n.name.clone(), n.state, agree, n.alarm.is_some(), snapshot)
-        })
-        .collect()
 }
 
 #[cfg(test)]

@@ -81,3 +81,36 @@ fn a_syncing_node_shows_its_progress_and_no_agreement() {
     });
     assert!(render(&status).contains("syncing 25%"));
 }
+
+#[test]
+fn height_and_agreement_stay_at_40_columns() {
+    let mut status = status();
+    status.nodes[0].name = "a-node-with-a-name-that-fills-a-whole-line".into();
+    status.nodes[1].state = State::Unreachable;
+    let text = render_within(&status, 39);
+    assert!(width(&text) <= 39, "{text}");
+    assert!(
+        text.lines().nth(1).unwrap().ends_with("123,456  yes"),
+        "{text}"
+    );
+    assert!(text.contains("2 nodes agree at height 123,456"), "{text}");
+}
+
+#[test]
+fn the_live_view_fits_every_window() {
+    let mut status = status();
+    status.nodes = vec![status.nodes[0].clone(); 30];
+    let problem = format!("cannot write to /{}: the disk is full", "x".repeat(90));
+    status.nodes[29].problems = vec![problem];
+    for columns in [19, 39, 60, 79, 200] {
+        for rows in [1, 2, 9, 23, 60] {
+            let lines = live::screen(&status, "Press Ctrl-C to stop all nodes", columns, rows);
+            let text = lines.join("\n");
+            assert!(width(&text) <= columns && lines.len() <= rows, "{text}");
+            if rows >= 23 {
+                assert!(lines.join(" ").contains("the disk is full"), "{text}");
+                assert!(text.contains("agree"), "{text}");
+            }
+        }
+    }
+}

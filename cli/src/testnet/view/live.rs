@@ -1,0 +1,138 @@
+//! Keeps the status table up to date.
+//!
+//! A redraw moves the cursor up by the lines that it drew last. So no line may be wider than the
+//! terminal, and all must fit on the screen.
+
+use super::{agreement_line, cut, parts_within, render, width};
+use crate::{
+    failure::Result,
+    output::Output,
+    testnet::status::{NodeStatus, Poller, TestnetStatus},
+};
+use std::time::{Duration, Instant};
+
+const REFRESH_INTERVAL: Duration = Duration::from_millis(500);
+/// How often to check whether to stop.
+const STOP_CHECK_INTERVAL: Duration = Duration::from_millis(50);
+
+/// Shows the testnet until `is_over` returns true. A terminal is redrawn in place. Otherwise the
+/// table is printed when something other than the height changes, or with `--json` a document when
+/// anything changes.
+pub fn watch(
+    out: Output,
+    poller: &mut Poller,
+    footer: &str,
+    mut is_over: impl FnMut() -> bool,
+) -> Result {
+    let mut drawn: Vec<String> = Vec::new();
+    let mut last: Option<TestnetStatus> = None;
+    while !is_over() {
+        let status = poller.poll()?;
+        if let Some(columns) = out.columns() {
+            let terminal = console::Term::stdout();
+            // The cursor needs a line, too.
+            let rows = usize::from(terminal.size().0).saturating_sub(1);
+            if drawn.len() > rows || drawn.iter().any(|line| width(line) > columns) {
+                // The window has shrunk, and terminals differ in where they put the old lines.
+                let _ = terminal.clear_screen();
+                drawn.clear();
+            }
+            let lines = screen(&status, footer, columns, rows);
+            out.redraw(drawn.len(), &lines.join("\n"));
+            drawn = lines;
+        } else if out.is_json() {
+            if last.as_ref() != Some(&status) {
+                out.document(&status);
+            }
+        } else if last
+            .as_ref()
+            .is_none_or(|last| summary(last) != summary(&status))
+        {
+            out.text(&render(&status));
+        }
+        last = Some(status);
+        let next = Instant::now() + REFRESH_INTERVAL;
+        while Instant::now() < next && !is_over() {
+            std::thread::sleep(STOP_CHECK_INTERVAL);
+        }
+    }
+    Ok(())
+}
+
+/// The lines of the view. If there are too many, the agreement stays, and the table and the
+/// sentences below it share the rest.
+pub(super) fn screen(
+    status: &TestnetStatus,
+    footer: &str,
+    columns: usize,
+    rows: usize,
+) -> Vec<String> {
+    let (table, mut notes) = parts_within(status, columns);
+    let mut lines: Vec<String> = table.lines().map(|line| cut(line, columns)).collect();
+    notes.push(footer.to_owned());
+    let wrapped = |notes: &[String]| -> Vec<String> {
+        notes.iter().flat_map(|note| wrap(note, columns)).collect()
+    };
+    if lines.len() + wrapped(&notes).len() <= rows {
+        lines.extend(wrapped(&notes));
+        return lines;
+    }
+    notes.pop();
+    if let Some(line) = agreement_line(status).filter(|line| !notes.contains(line)) {
+        notes.insert(0, line);
+    }
+    let (mut below, room) = (wrapped(&notes), rows.saturating_sub(1));
+    below.truncate(room.saturating_sub(lines.len()).max(room.div_ceil(2)));
+    lines.truncate(room - below.len());
+    lines.extend(below);
+    lines.push(cut("… more in a taller window", columns));
+    lines
+}
+
+/// Breaks a sentence at spaces, and within words that are too long.
+fn wrap(text: &str, columns: usize) -> Vec<String> {
+    // Characters beyond ASCII may take two columns.
+    let cells = |c: char| if c.is_ascii() { 1 } else { 2 };
+    let mut lines = Vec::new();
+    let mut rest = text;
+    loop {
+        let mut used = 0;
+        let beyond = rest.char_indices().find(|&(at, c)| {
+            used += cells(c);
+            at > 0 && used > columns
+        });
+        let Some((end, next)) = beyond else {
+            lines.push(rest.to_owned());
+            return lines;
+        };
+        let space = rest[..end].rfind(' ').filter(|&at| at > 0 && next != ' ');
+        let (line, after) = rest.split_at(space.unwrap_or(end));
+        lines.push(line.trim_end().to_owned());
+        rest = after.trim_start();
+        if rest.is_empty() {
+            return lines;
+        }
+    }
+}
+
+/// The part of the status that is worth printing again when it changes. A new pid tells of a
+/// restart between two polls, as with `testnet load`.
+fn summary(status: &TestnetStatus) -> impl PartialEq + use<> {
+    let agree = status.agreement.as_ref().is_none_or(|a| a.agree);
+    let node = |n: &NodeStatus| {
+        let troubles = (
+            n.alarm.is_some(),
+            n.problems.len(),
+            n.stands_still_seconds.is_some(),
+        );
+        (
+            n.name.clone(),
+            n.state,
+            n.pid,
+            n.ready,
+            n.snapshot,
+            troubles,
+        )
+    };
+    (agree, status.nodes.iter().map(node).collect::<Vec<_>>())
+}
