@@ -48,6 +48,8 @@ pub fn main() -> ExitCode {
         Ok(cli) => cli,
         Err(error) => return print_parse_result(&error, arguments.iter().any(|a| a == "--json")),
     };
+    // macOS allows 256 at first, which is too few for a benchmark or a large testnet.
+    node::runtime::allow_many_files();
     let context = cli.context();
     let signals = if cli.command.handles_signals() {
         Ok(())

@@ -2,7 +2,6 @@
 //! the reader of standard output goes away, as in `| head`.
 
 use crate::{failure::Failure, secrets::without_passwords, table::visible};
-use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use serde::Serialize;
 use std::{
     io::{self, IsTerminal, Write},
@@ -89,14 +88,7 @@ impl Output {
 
     /// Whether the reader of standard output has gone away. Endless output should stop then.
     pub fn is_stdout_closed(self) -> bool {
-        let stdout = io::stdout();
-        let mut watched = [PollFd::new(&stdout, PollFlags::empty())];
-        let no_wait = Timespec::default();
-        let polled = poll(&mut watched, Some(&no_wait)).is_ok();
-        polled
-            && watched
-                .iter()
-                .any(|fd| fd.revents().contains(PollFlags::ERR))
+        node::platform::is_reader_gone(&io::stdout())
     }
 
     /// Prints a message on standard error.

@@ -6,6 +6,7 @@ pub mod config;
 mod fair_queue;
 pub mod handle;
 pub mod past;
+pub mod platform;
 pub mod replica;
 pub mod runtime;
 pub mod versions;

@@ -126,14 +126,7 @@ impl StreamMuxer for CloseWithTimeout {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use libp2p::{
-        core::{
-            Endpoint,
-            muxing::StreamMuxerExt,
-            transport::{DialOpts, PortUse},
-        },
-        futures::io::Cursor,
-    };
+    use libp2p::{core::muxing::StreamMuxerExt, futures::io::Cursor};
 
     /// A connection to an unreachable peer: closing it never completes.
     struct UnreachablePeer;
@@ -179,6 +172,10 @@ mod tests {
     #[cfg(target_os = "linux")]
     #[tokio::test]
     async fn the_system_timeout_for_dead_connections_is_set() {
+        use libp2p::core::{
+            Endpoint,
+            transport::{DialOpts, PortUse},
+        };
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0")
             .await
             .expect("binds");

@@ -216,19 +216,9 @@ fn synced_nodes(context: &Context) -> Result<Vec<Client>> {
 
 /// How many signed transactions fit into the free memory.
 fn transactions_max() -> u64 {
-    let text = std::fs::read_to_string("/proc/meminfo").unwrap_or_default();
-    free_bytes(&text).map_or(TRANSACTIONS_DEFAULT, |bytes| {
+    node::platform::free_memory_bytes().map_or(TRANSACTIONS_DEFAULT, |bytes| {
         bytes / MEMORY_DIVISOR / TRANSACTION_BYTES
     })
-}
-
-/// Parses the free memory from the text of `/proc/meminfo`.
-fn free_bytes(meminfo: &str) -> Option<u64> {
-    let line = meminfo
-        .lines()
-        .find_map(|line| line.strip_prefix("MemAvailable:"))?;
-    let kib: u64 = line.trim().strip_suffix("kB")?.trim().parse().ok()?;
-    Some(kib << 10)
 }
 
 /// How many signatures all cores of this machine verify per second, in batches and without other load.
@@ -324,8 +314,5 @@ mod tests {
             PLAN.transactions_per_account(20_000, 1_000_000),
             (10_000, true)
         );
-        let text = "MemTotal:  100 kB\nMemAvailable:     64 kB\n";
-        assert_eq!(free_bytes(text), Some(65_536));
-        assert_eq!(free_bytes("MemTotal: 1 kB"), None);
     }
 }

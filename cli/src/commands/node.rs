@@ -2,17 +2,23 @@
 
 use crate::{
     context::Context,
-    failure::{Failure, Result},
+    failure::{Exit, Failure, Result},
     node_log,
     testnet::lock,
     version,
 };
-use ::node::config::NodeDir;
+use ::node::{
+    config::{NodeDir, ProcessLock},
+    platform,
+};
 use clap::Args;
-use ledger::{light::Checkpoint, units::Height};
-use rustix::process::{Signal, getpid, kill_process, set_parent_process_death_signal};
+use ledger::{light::Checkpoint, store::StoreError, units::Height};
+use rustix::process::{Signal, getpid, kill_process};
 use serde_json::json;
-use std::path::PathBuf;
+use std::{path::PathBuf, time::Duration};
+
+/// How often a node checks that no other folder has taken the place of its own.
+const FOLDER_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
 /// `tintype node`.
 #[derive(Debug, Args)]
@@ -82,6 +88,7 @@ pub fn run(context: &Context, args: &NodeArgs) -> Result {
 /// Runs the node. Returns after SIGTERM or SIGINT.
 fn run_node(dir: &NodeDir, args: &NodeArgs) -> Result {
     node_log::start(dir)?;
+    lock_folder(dir)?;
     if args.from_backup {
         ::node::runtime::set_wal_aside(dir)?;
     }
@@ -122,15 +129,41 @@ pub fn set_blocks_aside(dir: &NodeDir) -> Result {
 /// Stops this process gracefully when the launcher ends for any reason.
 fn end_with_launcher(file: PathBuf) -> Result {
     // A paused process cannot check the lock. So the kernel resumes it when its launcher dies.
-    let _ = set_parent_process_death_signal(Some(Signal::CONT));
+    platform::resume_when_parent_dies();
     let wait = move || {
         if lock::wait_for_release(&file).is_ok() {
             let _ = kill_process(getpid(), Signal::TERM);
         }
     };
+    spawn("launcher-lock", wait)
+}
+
+/// Marks this process as the folder's node until it ends. Ends it if the folder is replaced.
+fn lock_folder(dir: &NodeDir) -> Result {
+    // A folder that a newer program wrote must stay as it is.
+    ::node::versions::check_files(dir)
+        .map_err(|e| Failure::failed("node_failed", e.to_string()))?;
+    let path = dir.path().to_owned();
+    let lock = match ProcessLock::acquire(dir) {
+        Ok(Some(lock)) => Ok(lock),
+        Ok(None) => Err(StoreError::Locked { path }.to_string()),
+        Err(error) => Err(error.to_string()),
+    };
+    let lock = lock.map_err(|message| Failure::failed("node_failed", message))?;
+    spawn("folder-lock", move || {
+        while !lock.is_folder_replaced() {
+            std::thread::sleep(FOLDER_CHECK_INTERVAL);
+        }
+        tracing::error!("stopping: another folder has taken the place of this node's folder");
+        // A graceful stop would write into the other folder. A node survives a crash at any time.
+        std::process::exit(i32::from(Exit::Failed as u8));
+    })
+}
+
+fn spawn(name: &str, work: impl FnOnce() + Send + 'static) -> Result {
     std::thread::Builder::new()
-        .name("launcher-lock".into())
-        .spawn(wait)
+        .name(name.into())
+        .spawn(work)
         .map(|_| ())
         .map_err(|e| Failure::failed("io", format!("cannot start a thread: {e}")))
 }

@@ -1,6 +1,6 @@
 //! Starts nodes, one or all together.
 
-use super::{Member, Testnet, create, lock, network_config, ports, process};
+use super::{Member, Testnet, create, lock, network_config, ports, process, twin};
 use crate::{failure::Result, output::Output};
 use node::{config::RunInfo, versions};
 use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
@@ -42,6 +42,7 @@ pub fn start(
     launcher_lock: Option<&PathBuf>,
     is_interrupted: &dyn Fn() -> bool,
 ) -> Result<(Children, Vec<RunInfo>)> {
+    process::wait_for_killed(members);
     let mut attempts = 1;
     loop {
         match start_once(out, testnet, members, launcher_lock, is_interrupted) {
@@ -101,6 +102,8 @@ fn start_once(
     is_interrupted: &dyn Fn() -> bool,
 ) -> Result<(Children, Vec<RunInfo>)> {
     let _lock = ports::lock_port_selection(OTHER_LAUNCHERS_TIMEOUT);
+    // Otherwise the ports of a running node would be changed.
+    members.iter().try_for_each(process::check_stopped)?;
     assign_ports(out, testnet, members)?;
     let mut children = Children::default();
     let started = members.iter().try_for_each(|member| {
@@ -118,8 +121,12 @@ fn start_once(
     match running {
         Ok(infos) => Ok((children, infos)),
         Err(failure) => {
-            process::stop_all(members, &|| false);
-            // Kills the processes that had not written their `run.json` yet.
+            // A node that another command started meanwhile keeps running.
+            let is_child = |pid: u32| children.children.iter().any(|child| child.id() == pid);
+            let mut own = members.to_vec();
+            own.retain(|member| member.dir.process().is_some_and(|p| is_child(p.pid)));
+            process::stop_all(&own, &|| false);
+            // Kills the processes that had not locked their folders yet.
             for child in &mut children.children {
                 let _ = child.kill();
                 let _ = child.wait();
@@ -132,6 +139,10 @@ fn start_once(
 /// Makes sure that the nodes to start have free ports, and updates the peer lists of all nodes.
 fn assign_ports(out: Output, testnet: &Testnet, members: &[Member]) -> Result {
     let _lock = lock::lock_testnet(testnet)?;
+    if let Some(note) = twin::find(testnet)? {
+        network_config::move_to_free_ports(testnet)?;
+        out.note(&note);
+    }
     let deadline = Instant::now() + OWN_PORTS_TIMEOUT;
     let mut keep_waiting = || {
         std::thread::sleep(OWN_PORTS_POLL);

@@ -8,7 +8,7 @@
 
 use super::Testnet;
 use crate::failure::{Failure, Result};
-use node::config::process_stat;
+use node::{config::is_same_file, platform::Process};
 use rustix::{
     fs::{FlockOperation, flock},
     io::Errno,
@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use std::{
     fs::{File, OpenOptions},
     io::{Seek, Write},
-    path::Path,
+    path::{Path, PathBuf},
     time::{Duration, Instant},
 };
 
@@ -32,11 +32,30 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(20);
 pub struct LauncherLock(#[allow(dead_code, reason = "only held until it is dropped")] File);
 
 /// The process that holds the launcher lock.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Holder {
     pub pid: u32,
     /// The process's start time in kernel ticks, since pids are reused.
     pub started_ticks: u64,
+    /// Where it was started. Release 1807688 does not write this.
+    #[serde(default)]
+    pub dir: Option<PathBuf>,
+}
+
+impl Holder {
+    /// `None` if it has ended, or has not written its id yet.
+    pub fn process(&self) -> Option<Process> {
+        let (pid, started_ticks) = (self.pid, self.started_ticks);
+        Some(Process { pid, started_ticks }).filter(|process| pid != 0 && process.is_alive())
+    }
+
+    /// Whether it runs in another folder. A copy made of hard links shares the lock with that one.
+    fn is_of_original(&self, testnet: &Testnet) -> bool {
+        self.dir.as_deref().is_some_and(|dir| {
+            !is_same_file(dir, testnet.dir())
+                && is_same_file(&Testnet::at(dir).lock_file(), &testnet.lock_file())
+        })
+    }
 }
 
 impl LauncherLock {
@@ -50,9 +69,16 @@ impl LauncherLock {
             Err(Errno::WOULDBLOCK) => return Err(already_running(testnet)),
             Err(e) => return Err(Failure::io("cannot lock", &path, &e.into())),
         }
-        let pid = std::process::id();
-        let started_ticks = process_stat(pid).map_or(0, |stat| stat.started_ticks);
-        let holder = serde_json::to_string(&Holder { pid, started_ticks }).unwrap_or_default();
+        let Process { pid, started_ticks } = Process::with_id(std::process::id());
+        // JSON cannot hold other paths.
+        let dir = testnet.dir().canonicalize().ok();
+        let dir = dir.filter(|dir| dir.to_str().is_some());
+        let holder = serde_json::to_string(&Holder {
+            pid,
+            started_ticks,
+            dir,
+        })
+        .unwrap_or_default();
         let written = file
             .set_len(0)
             .and_then(|()| file.rewind())
@@ -108,11 +134,8 @@ pub fn holder(testnet: &Testnet) -> Result<Option<Holder>> {
     match flock(&open(&path)?, FlockOperation::NonBlockingLockShared) {
         Err(Errno::WOULDBLOCK) => {
             let text = std::fs::read_to_string(&path).unwrap_or_default();
-            let unknown = Holder {
-                pid: 0,
-                started_ticks: 0,
-            };
-            Ok(Some(serde_json::from_str(&text).unwrap_or(unknown)))
+            let holder: Holder = serde_json::from_str(&text).unwrap_or_default();
+            Ok(Some(holder).filter(|holder| !holder.is_of_original(testnet)))
         }
         Ok(()) => Ok(None),
         Err(e) => Err(Failure::io("cannot lock", &path, &e.into())),
@@ -169,8 +192,13 @@ mod tests {
         assert_eq!(failure.code, "already_running");
         let pid = std::process::id();
         assert_eq!(holder(&testnet).unwrap().unwrap().pid, pid);
+        let linked = tempfile::tempdir().unwrap();
+        let linked = Testnet::at(linked.path());
+        std::fs::hard_link(testnet.lock_file(), linked.lock_file()).unwrap();
+        assert_eq!(holder(&linked).unwrap(), None);
         drop(lock);
-        assert_eq!(holder(&testnet).unwrap(), None);
+        // A child that another test is starting has the lock, too, for a moment.
         wait_for_release(&testnet.lock_file()).unwrap();
+        assert_eq!(holder(&testnet).unwrap(), None);
     }
 }

@@ -10,7 +10,7 @@
 //!   .new/          staging folder for a new testnet; its content replaces the above when it is complete
 //! ```
 //!
-//! The folders alone determine which nodes exist. Whether a node is running follows from its `run.json` and the kernel's process table. The
+//! The folders alone determine which nodes exist. Whether a node is running follows from a lock in its folder. The
 //! testnet's folder is locked while nodes are added, or while their ports and peers are changed.
 
 pub mod copy;
@@ -24,6 +24,7 @@ pub mod readiness;
 pub mod roots;
 pub mod saved;
 pub mod status;
+pub mod twin;
 pub mod view;
 
 use crate::{
@@ -43,6 +44,14 @@ const STAGING: &str = ".new";
 pub const ORIGINALS: &str = "protocol-2";
 /// The folder in which commands take turns to send.
 const SENDING: &str = "sending";
+const OWN_FOLDERS: [&str; 5] = ["keys", SENDING, STAGING, ORIGINALS, saved::SAVED];
+/// `genesis.json.new` is left by a crash while the genesis is written.
+const OWN_FILES: [&str; 4] = [
+    "genesis.json",
+    "genesis.json.new",
+    "launcher.lock",
+    REPORT_FILE,
+];
 /// The shortest prefix of an address that a user may type instead of the address.
 const PREFIX_DIGITS_MIN: usize = 8;
 
@@ -226,14 +235,15 @@ fn is_testnet_entry(path: &Path) -> bool {
         return false;
     }
     if path.is_dir() {
-        return matches!(name, "keys" | SENDING | STAGING | ORIGINALS | saved::SAVED)
-            || is_node(path);
+        return OWN_FOLDERS.contains(&name) || is_node(path);
     }
-    // `genesis.json.new` is left by a crash while the genesis is written.
-    matches!(
-        name,
-        "genesis.json" | "genesis.json.new" | "launcher.lock" | REPORT_FILE
-    )
+    OWN_FILES.contains(&name)
+}
+
+/// Whether a testnet needs this name for an entry of its own. File systems of macOS ignore case.
+fn is_reserved(name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    OWN_FOLDERS.contains(&&*name) || OWN_FILES.contains(&&*name)
 }
 
 /// A sort key that orders numbers at the end of names by their value.

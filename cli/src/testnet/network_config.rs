@@ -41,7 +41,7 @@ pub fn configured_ports(config: &Config) -> Option<Ports> {
 }
 
 /// The nodes that have a configuration. A node that lost it gets a new one when it starts.
-fn configured_members(testnet: &Testnet) -> Result<Vec<Member>> {
+pub(super) fn configured_members(testnet: &Testnet) -> Result<Vec<Member>> {
     let mut members = testnet.members()?;
     members.retain(|member| member.dir.config_file().exists());
     Ok(members)
@@ -135,6 +135,27 @@ pub fn update_peers(testnet: &Testnet) -> Result {
         }
     }
     Ok(())
+}
+
+/// A peer that is none of these nodes, with the name of the node that dials it.
+pub(super) fn outside_peer(members: &[Member]) -> Result<Option<(String, String)>> {
+    let id = |member: &Member| Ok(peer_id(&member.dir.key()?.public_key()));
+    let ids = members.iter().map(id).collect::<Result<Vec<String>>>()?;
+    for member in members {
+        let mut peers = member.dir.config()?.p2p.peers.into_iter();
+        if let Some(peer) = peers.find(|peer| !ids.iter().any(|id| peer.ends_with(id))) {
+            return Ok(Some((member.name.clone(), peer)));
+        }
+    }
+    Ok(None)
+}
+
+/// Gives all nodes ports that none of them has. The caller holds the lock on the testnet.
+pub(super) fn move_to_free_ports(testnet: &Testnet) -> Result {
+    let members = configured_members(testnet)?;
+    let pairs = ports::choose(members.len(), &reserved_ports(testnet)?)?;
+    let mut moves = members.iter().zip(pairs);
+    moves.try_for_each(|(member, pair)| set_ports(member, pair))
 }
 
 /// Whether the node's configured ports are free.

@@ -14,7 +14,11 @@ use ledger::{
     units::Height,
 };
 use serde::Serialize;
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::BTreeMap,
+    fs,
+    time::{Duration, SystemTime},
+};
 
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(1500);
 
@@ -144,7 +148,7 @@ impl NodeStatus {
         self.alarm = status.alarm;
         self.disputed = status.disputed;
         self.stands_still_seconds = status.stands_still_seconds;
-        self.problems = status.problems;
+        self.problems.extend(status.problems);
         self.spaces = status.spaces;
     }
 }
@@ -155,13 +159,16 @@ pub struct Poller {
     testnet: Testnet,
     chain: ChainId,
     validators: Vec<String>,
+    genesis_written: Option<SystemTime>,
     clients: BTreeMap<String, Client>,
 }
 
 impl Poller {
     pub fn new(testnet: &Testnet) -> Result<Self> {
+        let genesis_written = genesis_written(testnet);
         let genesis = testnet.genesis()?;
         Ok(Self {
+            genesis_written,
             testnet: testnet.clone(),
             chain: genesis.chain_id(),
             validators: genesis.validators.into_iter().map(|v| v.name).collect(),
@@ -171,6 +178,12 @@ impl Poller {
 
     /// Requests the status of all nodes in parallel.
     pub fn poll(&mut self) -> Result<TestnetStatus> {
+        // `--fresh` replaces the chain, and leaves no genesis for a moment.
+        if genesis_written(&self.testnet) != self.genesis_written
+            && let Ok(replaced) = Self::new(&self.testnet)
+        {
+            *self = replaced;
+        }
         let members = self.testnet.members()?;
         let targets: Vec<(NodeStatus, Option<Client>)> =
             members.iter().map(|member| self.prepare(member)).collect();
@@ -210,11 +223,19 @@ impl Poller {
         };
         let validator = self.validators.contains(&member.name);
         let mut node = NodeStatus::without_details(&member.name, state, validator);
-        let info = member.dir.run_info().filter(|_| state != State::Stopped);
-        let Some(info) = info else {
+        if state == State::Stopped {
+            return (node, None);
+        }
+        node.pid = member.dir.process().map(|process| process.pid);
+        let Some(info) = member.dir.running() else {
             return (node, None);
         };
-        node.pid = Some(info.pid);
+        node.problems.extend(member.dir.started_elsewhere().map(|path| {
+            format!(
+                "its folder was moved from {} while it ran, so it cannot create files: stop it and start it again",
+                path.display()
+            )
+        }));
         node.http = Some(info.http.clone());
         node.p2p = Some(info.p2p);
         if state == State::Paused {
@@ -229,6 +250,10 @@ impl Poller {
         self.clients.insert(member.name.clone(), client.clone());
         (node, Some(client))
     }
+}
+
+fn genesis_written(testnet: &Testnet) -> Option<SystemTime> {
+    fs::metadata(testnet.genesis_file()).ok()?.modified().ok()
 }
 
 /// Compares the state roots at the latest height that all comparable nodes have.
@@ -259,7 +284,8 @@ fn agreement(nodes: &[(NodeStatus, Option<Client>)]) -> Option<Agreement> {
             .filter_map(|t| t.join().ok().flatten())
             .collect()
     });
-    Some(Agreement {
+    // Nodes that stopped since their status do not disagree.
+    (!roots.is_empty()).then(|| Agreement {
         height,
         root: common_root(&roots),
         agree: common_root(&roots).is_some(),

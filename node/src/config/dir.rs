@@ -195,7 +195,7 @@ impl NodeDir {
         read_token(&self.token_file())
     }
 
-    /// What `run.json` says, if the file exists. The process may have ended since: see [`RunInfo::is_alive`].
+    /// What `run.json` says. It may be stale, or a copy: see [`NodeDir::running`].
     pub fn run_info(&self) -> Option<RunInfo> {
         serde_json::from_str(&read_text(&self.run_file()).ok()?).ok()
     }

@@ -9,6 +9,7 @@ mod files;
 mod key_formats;
 mod keys;
 mod origin;
+mod process_lock;
 mod run;
 mod testnet_nodes;
 
@@ -20,7 +21,8 @@ pub use keys::{import_key, random_key, read_key, write_key};
 use ledger::{light::Checkpoint, picture::PICTURES_MAX, transaction::SPACE_NAME_BYTES_MAX};
 use origin::is_host;
 pub use origin::is_origin;
-pub use run::{ProcessStat, RunInfo, process_stat};
+pub use process_lock::{ProcessLock, is_same_file, wait_for_ending_processes};
+pub use run::RunInfo;
 use serde::{Deserialize, Serialize};
 use std::{
     net::{Ipv4Addr, SocketAddr},

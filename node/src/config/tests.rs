@@ -1,6 +1,6 @@
 //! Tests that errors name the file and the place, and that files read back as written.
 
-use super::{run::parse_stat, *};
+use super::*;
 use std::{fs, os::unix::fs::PermissionsExt};
 
 fn parse(text: &str) -> Result<Config, String> {
@@ -119,15 +119,10 @@ fn what_is_written_reads_back() {
     dir.write_config(&config).unwrap();
     assert_eq!(dir.config().unwrap(), config);
 
-    let info = RunInfo::of_this_process("http://127.0.0.1:1".into(), "/ip4".into()).unwrap();
+    let info = RunInfo::of_this_process("http://127.0.0.1:1".into(), "/ip4".into());
     dir.write_run_info(&info).unwrap();
     assert_eq!(dir.run_info(), Some(info.clone()));
     assert!(info.is_alive());
-    let reused = RunInfo {
-        started_ticks: info.started_ticks + 1,
-        ..info
-    };
-    assert!(!reused.is_alive(), "another process with the same pid");
 }
 
 #[test]
@@ -162,27 +157,6 @@ fn a_file_without_a_key_is_not_reported_as_readable_by_others() {
         let is_malformed = matches!(error, ConfigError::KeyMalformed { .. });
         assert!(is_malformed, "{error}");
     }
-}
-
-#[test]
-fn parentheses_in_a_program_name_do_not_break_parsing() {
-    let line = "12 (a) b (c) S 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 4711 20 21";
-    let wanted = ProcessStat {
-        state: 'S',
-        started_ticks: 4711,
-        threads: 17,
-    };
-    assert_eq!(parse_stat(line), Some(wanted));
-    assert_eq!(parse_stat("12 (a) S 1"), None);
-}
-
-#[test]
-fn a_killed_process_ends_with_its_last_thread() {
-    let has_ended = |threads: u64| {
-        let line = format!("12 (a) Z 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 {threads} 0 4711");
-        parse_stat(&line).unwrap().has_ended()
-    };
-    assert!(!has_ended(2) && has_ended(1));
 }
 
 #[test]

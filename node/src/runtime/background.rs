@@ -1,10 +1,6 @@
 //! Settings for threads whose work is less urgent than committing blocks.
 
-/// Raises the niceness of the calling thread by `niceness` (sched(7)), which lowers its priority.
-pub fn lower_priority(niceness: i32) {
-    // On Linux, niceness belongs to the thread. If the call fails, other threads only lose some time.
-    let _ = rustix::process::nice(niceness);
-}
+pub use crate::platform::lower_priority;
 
 /// Makes this thread run its parallel work alone. In the shared thread pool, that work would delay urgent work such as executing a block.
 pub fn leave_thread_pool() {

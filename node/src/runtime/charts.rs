@@ -6,7 +6,10 @@ use super::{
     lock,
     transactions::TransactionTracker,
 };
-use crate::handle::{CHART_INTERVAL, ChartSample, Handle};
+use crate::{
+    handle::{CHART_INTERVAL, ChartSample, Handle},
+    platform,
+};
 use ledger::store::disk::write_atomic;
 use std::{collections::VecDeque, convert::Infallible, path::PathBuf, sync::Mutex};
 
@@ -55,6 +58,7 @@ impl Charts {
         let mut before = chain.transactions_total();
         for number in 1_usize.. {
             tokio::time::sleep(CHART_INTERVAL).await;
+            let memory = tokio::task::spawn_blocking(platform::resident_bytes).await;
             let (status, total) = (node.status(), chain.transactions_total());
             let latency = transactions.take_latency();
             let sample = ChartSample {
@@ -63,7 +67,7 @@ impl Charts {
                 transactions: total.saturating_sub(before),
                 latency_ms: latency.map(|latency| latency.as_secs_f64() * 1e3),
                 mempool: status.mempool,
-                memory_bytes: resident_bytes(),
+                memory_bytes: memory.ok().flatten().unwrap_or_default(),
                 peers: status.peers,
             };
             before = total;
@@ -87,14 +91,6 @@ impl Charts {
     pub fn samples(&self) -> Vec<ChartSample> {
         lock(&self.samples).iter().cloned().collect()
     }
-}
-
-/// The memory that this process uses. 0 on systems without `/proc`.
-fn resident_bytes() -> u64 {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
-    let kib = line.and_then(|line| line.trim().strip_suffix(" kB")?.parse::<u64>().ok());
-    kib.unwrap_or_default() << 10
 }
 
 #[cfg(test)]

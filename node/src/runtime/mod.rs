@@ -82,7 +82,7 @@ pub fn run(dir: &NodeDir, change: impl Fn(&mut Config)) -> Result<(), NodeError>
 
 /// Raises the number of files that this process may open. Many systems begin with 1,024. Idle HTTP connections could use them up, and
 /// then the block log could not open its next file.
-fn allow_many_files() {
+pub fn allow_many_files() {
     use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     let wanted = maximum.map_or(FILES_WANTED, |maximum| maximum.min(FILES_WANTED));

@@ -190,7 +190,7 @@ fn announce(
     let listening = network.listening();
     let p2p_address = listening.first().map(ToString::to_string);
     let p2p_address = p2p_address.unwrap_or_default();
-    let run_info = RunInfo::of_this_process(format!("http://{http}"), p2p_address.clone())?;
+    let run_info = RunInfo::of_this_process(format!("http://{http}"), p2p_address.clone());
     dir.write_run_info(&run_info)?;
     tracing::info!(%http, p2p = p2p_address, chain = %id.chain_id, "running");
     Ok(())

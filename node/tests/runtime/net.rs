@@ -84,6 +84,7 @@ pub struct Net {
 
 impl Net {
     pub fn start(dirs: &[NodeDir], prepare: impl Fn(usize, &mut RecoveredNode)) -> Self {
+        runtime::allow_many_files();
         let (stop, stopping) = watch::channel(false);
         let mut nodes = Vec::new();
         let reopened = Arc::new(AtomicUsize::new(0));

@@ -6,11 +6,15 @@ use super::{
     snapshots::{chain, listed},
 };
 use node::config::NodeDir;
-use rustix::fs::{CWD, FileType, Mode, mknodat};
-use std::fs;
+use std::{fs, path::Path, process::Command};
+
+/// Creates a named pipe. macOS has no `mknodat`.
+pub fn make_pipe(path: &Path) {
+    assert!(Command::new("mkfifo").arg(path).status().unwrap().success());
+}
 
 /// Replaces one of the folders in a node's snapshot store. Returns a function that restores it.
-fn replace(dir: &NodeDir, folder: &str, by: impl Fn(&std::path::Path)) -> impl FnOnce() {
+fn replace(dir: &NodeDir, folder: &str, by: impl Fn(&Path)) -> impl FnOnce() {
     let path = dir.snapshots().join(folder);
     let (away, aside) = (path.with_extension("away"), path.with_extension("aside"));
     fs::rename(&path, &away).unwrap();
@@ -25,6 +29,7 @@ fn replace(dir: &NodeDir, folder: &str, by: impl Fn(&std::path::Path)) -> impl F
 }
 
 /// Whether a thread of this process that writes snapshots has lowered its priority.
+#[cfg(target_os = "linux")]
 fn a_writer_has_lower_priority() -> bool {
     let own = rustix::process::getpriority_process(None).unwrap();
     let tasks = fs::read_dir("/proc/self/task").unwrap();
@@ -45,10 +50,7 @@ fn blocks_go_on_while_the_disk_of_a_snapshot_hangs() {
     // Before the first snapshot is due.
     let back = std::cell::Cell::new(None);
     let net = Net::start(std::slice::from_ref(&dir), |_, _| {
-        let pipe = |path: &std::path::Path| {
-            mknodat(CWD, path, FileType::Fifo, Mode::RUSR | Mode::WUSR, 0).unwrap();
-        };
-        back.set(Some(replace(&dir, "patches", pipe)));
+        back.set(Some(replace(&dir, "patches", make_pipe)));
     });
     // The snapshot at height 10 begins, the one at height 20 waits, and later ones are skipped.
     net.reach(0, 61);
@@ -56,6 +58,7 @@ fn blocks_go_on_while_the_disk_of_a_snapshot_hangs() {
     let skipped = net.metric(0, "snapshots_skipped_total");
     assert!(skipped >= 4, "{skipped}");
     assert_eq!(listed(&net), Vec::<u64>::new());
+    #[cfg(target_os = "linux")]
     assert!(a_writer_has_lower_priority());
 
     back.take().unwrap()();
@@ -70,7 +73,7 @@ fn a_node_continues_when_the_disk_of_its_snapshots_fails() {
     let (_folder, dir) = chain(3);
     let net = Net::start(std::slice::from_ref(&dir), |_, _| {});
     wait_for("a snapshot", || listed(&net).first().map(|_| ()));
-    let no_folder = |path: &std::path::Path| fs::write(path, "").unwrap();
+    let no_folder = |path: &Path| fs::write(path, "").unwrap();
     let back = replace(&dir, "manifests", no_folder);
     // A snapshot may have been in progress.
     let newest = || listed(&net)[0];

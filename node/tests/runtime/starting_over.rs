@@ -3,11 +3,12 @@
 use super::{
     backfill::{newcomer, send},
     net::{Net, wait_for},
+    slow_disk::make_pipe,
     sources::{Chain, Source},
 };
 use ledger::store::DirLock;
 use p2p::Request;
-use rustix::fs::{CWD, FileType, Mode, OFlags, mknodat, open};
+use rustix::fs::{Mode, OFlags, open};
 use std::{
     fs,
     net::{Ipv4Addr, SocketAddr, TcpStream},
@@ -67,7 +68,7 @@ fn a_node_whose_disk_hangs_does_not_open_its_folder_again_and_can_be_stopped() {
     let chunk = chain.manifest(10).chunk_ids().next().unwrap();
     let path = dir.snapshots().join("chunks").join(chunk.to_string());
     fs::remove_file(&path).unwrap();
-    mknodat(CWD, &path, FileType::Fifo, Mode::RUSR | Mode::WUSR, 0).unwrap();
+    make_pipe(&path);
     let url = format!(
         "{}/v1/snapshots/10/chunks/{chunk}",
         dir.run_info().unwrap().http

@@ -27,7 +27,9 @@ pub fn socket_address(node: &Node) -> SocketAddr {
 pub async fn connect(from: [u8; 4], to: SocketAddr) -> TcpStream {
     let socket = TcpSocket::new_v4().expect("a socket");
     let from = SocketAddr::new(IpAddr::from(from), 0);
-    socket.bind(from).expect("binds");
+    socket
+        .bind(from)
+        .expect("binds (macOS needs `sudo ifconfig lo0 alias 127.0.0.N`)");
     socket.connect(to).await.expect("connects")
 }
 

@@ -10,6 +10,7 @@
 mod archives;
 mod backups;
 mod by_hand;
+mod copies;
 mod crashes;
 mod demos;
 mod failover;

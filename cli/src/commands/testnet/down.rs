@@ -5,8 +5,7 @@ use crate::{
     failure::{Failure, Result},
     testnet::{Testnet, lock, process},
 };
-use node::config::process_stat;
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Signal;
 use serde_json::json;
 use std::time::{Duration, Instant};
 
@@ -18,18 +17,12 @@ pub fn run(context: &Context) -> Result {
     let members = testnet.members()?;
     let running: Vec<String> = members
         .iter()
-        .filter(|member| process::running_process(member).is_some())
+        .filter(|member| member.dir.process().is_some())
         .map(|member| member.name.clone())
         .collect();
     stop_launcher(&testnet)?;
     process::stop_all(&testnet.members()?, &|| false);
-    if let Some(member) = members
-        .iter()
-        .find(|m| process::running_process(m).is_some())
-    {
-        let message = format!("cannot stop {}", member.name);
-        return Err(Failure::failed("still_running", message));
-    }
+    process::check_ended(&members)?;
     let dir = testnet.dir().display().to_string();
     context
         .out
@@ -47,21 +40,17 @@ fn stop_launcher(testnet: &Testnet) -> Result {
     let Some(holder) = lock::holder(testnet)? else {
         return Ok(());
     };
-    let is_same_process =
-        process_stat(holder.pid).is_some_and(|s| s.started_ticks == holder.started_ticks);
-    let pid = i32::try_from(holder.pid)
-        .ok()
-        .and_then(Pid::from_raw)
-        .filter(|_| is_same_process);
-    let Some(pid) = pid else { return Ok(()) };
-    kill_process(pid, Signal::TERM).map_err(|e| {
+    let Some(launcher) = holder.process() else {
+        return Ok(());
+    };
+    launcher.signal(Signal::TERM).map_err(|e| {
         Failure::failed(
             "io",
             format!("cannot signal the launcher (process {}): {e}", holder.pid),
         )
     })?;
     let deadline = Instant::now() + LAUNCHER_TIMEOUT;
-    while lock::holder(testnet)? == Some(holder) && Instant::now() < deadline {
+    while lock::holder(testnet)?.as_ref() == Some(&holder) && Instant::now() < deadline {
         std::thread::sleep(Duration::from_millis(50));
     }
     Ok(())

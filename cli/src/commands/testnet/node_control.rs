@@ -17,7 +17,7 @@ pub struct NameArgs {
 }
 
 fn print_state(context: &Context, member: &Member, state: &str) {
-    let pid = process::running_process(member).map(|info| info.pid);
+    let pid = member.dir.process().map(|process| process.pid);
     let document = json!({"name": member.name, "state": state, "pid": pid});
     context
         .out
@@ -36,6 +36,7 @@ pub(super) fn stop(context: &Context, args: &NameArgs) -> Result {
     if process::stop_all(std::slice::from_ref(&member), &|| false).is_empty() {
         return Err(not_running(&member.name));
     }
+    process::check_ended(std::slice::from_ref(&member))?;
     print_state(context, &member, "stopped");
     Ok(())
 }
@@ -43,10 +44,6 @@ pub(super) fn stop(context: &Context, args: &NameArgs) -> Result {
 pub(super) fn start(context: &Context, args: &NameArgs) -> Result {
     let testnet = context.testnet()?;
     let member = testnet.member(&args.name)?;
-    if process::running_process(&member).is_some() {
-        let message = format!("{} is already running", member.name);
-        return Err(Failure::failed("already_running", message));
-    }
     launch::start_one(context.out, &testnet, &member)?;
     print_state(context, &member, "running");
     Ok(())
@@ -82,8 +79,14 @@ fn send_signal(
 ) -> Result {
     let member = context.testnet()?.member(&args.name)?;
     process::signal(&member, signal)?;
-    let deadline = Instant::now() + Duration::from_secs(5);
-    while process::process_state(&member) != wanted && Instant::now() < deadline {
+    let deadline = Instant::now() + Duration::from_secs(30);
+    while process::process_state(&member) != wanted {
+        if Instant::now() > deadline {
+            let message = format!("{} got the signal, but is not {state}", member.name);
+            return Err(
+                Failure::failed("timeout", message).help("check it with `tintype testnet status`")
+            );
+        }
         std::thread::sleep(Duration::from_millis(10));
     }
     print_state(context, &member, state);

@@ -33,6 +33,7 @@ pub fn run(context: &Context, args: &ResyncArgs) -> Result {
     launch::check_versions(std::slice::from_ref(&member))?;
     let others = other_nodes(context, &testnet, &member.name)?;
     process::stop_all(std::slice::from_ref(&member), &|| false);
+    process::wait_for_killed(std::slice::from_ref(&member));
     set_blocks_aside(&member.dir)?;
     launch::start_one(context.out, &testnet, &member)?;
     let limit = Duration::from_secs(args.timeout);

@@ -9,7 +9,7 @@ use crate::{
     table::{short, table},
     testnet::{
         Member, Testnet, launch, lock,
-        process::{running_process, stop_all},
+        process::{check_ended, stop_all, wait_for_killed},
         readiness::{is_ready, wait_until_ready},
         saved::{self, SavedTestnet},
     },
@@ -18,7 +18,7 @@ use clap::Args;
 use client::{Client, paths};
 use ledger::units::Height;
 use serde_json::{Value, json};
-use std::{fs::File, time::Duration};
+use std::{fs::File, io::Write, time::Duration};
 
 /// A loaded copy may execute this many blocks before its nodes can answer.
 const BLOCKS_EXECUTED_MAX: u64 = 20;
@@ -71,6 +71,7 @@ pub(super) fn load(context: &Context, args: &SavedArgs) -> Result {
         failure.help("the nodes now have different states; create a new testnet with --fresh")
     })?;
     report_if_interrupted(&args.name, "was loaded");
+    note_in_logs(&stopped.members, &saved);
     stopped.add_running(&saved.running);
     stopped.start(context, &testnet)?;
     print(context, "back at", &saved);
@@ -105,6 +106,17 @@ fn take_snapshots(testnet: &Testnet) -> Result {
         }
     });
     Ok(())
+}
+
+/// Logs do not go back. This line tells their readers why heights repeat.
+fn note_in_logs(members: &[Member], saved: &SavedTestnet) {
+    let (name, height) = (&saved.name, saved.height);
+    let line = format!("testnet load: the chain went back to {name:?}, at height {height}\n");
+    for member in members {
+        let log = File::options().append(true).open(member.dir.log_file());
+        // The nodes must start again in any case.
+        let _ = log.and_then(|mut log| log.write_all(line.as_bytes()));
+    }
 }
 
 /// If Ctrl-C ends the command from now on, it says what has been done.
@@ -143,7 +155,7 @@ impl StoppedNodes {
     fn stop(context: &Context, testnet: &Testnet, was_running: bool) -> Result<Self> {
         let lock = lock::lock_testnet(testnet)?;
         let members = testnet.members()?;
-        let is_running = |member: &&Member| running_process(member).is_some();
+        let is_running = |member: &&Member| member.dir.process().is_some();
         let running: Vec<Member> = members.iter().filter(is_running).cloned().collect();
         if let Err(refused) = check_validators(context, &members) {
             if !was_running {
@@ -156,6 +168,8 @@ impl StoppedNodes {
         let ready: Vec<Member> = running.iter().filter(followed_chain).cloned().collect();
         let postponed = interrupt::postpone();
         stop_all(&running, &|| false);
+        wait_for_killed(&members);
+        check_ended(&members)?;
         Ok(Self {
             members,
             running,
@@ -204,7 +218,10 @@ fn check_validators(context: &Context, members: &[Member]) -> Result {
     match set.validators.iter().find(|v| !own.contains(&v.public_key)) {
         None => Ok(()),
         Some(other) => {
-            let message = format!("validator {} is not part of this testnet", other.address);
+            let message = format!(
+                "validator {} is not part of this testnet",
+                other.address.to_bech32()
+            );
             Err(Failure::failed("foreign_validator", message)
                 .help("only a testnet that contains all validators can load a saved state"))
         }

@@ -13,12 +13,12 @@ use crate::{
         lock::LauncherLock,
         network_config, process,
         status::{NodeStatus, Poller, TestnetStatus},
-        view,
+        twin, view,
     },
 };
 use clap::Args;
 use ledger::{genesis::Generated, units::Height};
-use node::config::is_origin;
+use node::{config::is_origin, platform::BROWSER_OPENER};
 use std::{
     process::{Command, Stdio},
     time::{Duration, Instant},
@@ -112,11 +112,8 @@ pub fn run(context: &Context, args: &UpArgs) -> Result {
     launch::check_versions(&members)?;
     launch::restore_missing_files(context.out, &testnet, &members)?;
     network_config::allow_origins(&members, &args.allow_origin)?;
-    if let (Some(base), false) = (args.base_port, is_new)
-        && network_config::move_to_ports(&testnet, &members, base)?
-    {
-        let note = format!("moving the existing nodes to ports from {base} on");
-        context.out.note(&note);
+    if let (Some(base), false) = (args.base_port, is_new) {
+        move_to_ports(context, &testnet, &members, base)?;
     }
     if !context.out.is_json() {
         describe_chain(context, &testnet, is_new)?;
@@ -159,6 +156,17 @@ pub fn run(context: &Context, args: &UpArgs) -> Result {
     result?;
     if by_ctrl_c {
         return Err(Failure::silent(Exit::Interrupted));
+    }
+    Ok(())
+}
+
+fn move_to_ports(context: &Context, testnet: &Testnet, members: &[Member], base: u16) -> Result {
+    // A twin can only be found on the old ports.
+    let twin = twin::find(testnet)?;
+    if network_config::move_to_ports(testnet, members, base)? {
+        twin.inspect(|note| context.out.note(note));
+        let note = format!("moving the existing nodes to ports from {base} on");
+        context.out.note(&note);
     }
     Ok(())
 }
@@ -226,13 +234,14 @@ pub fn show_explorer(context: &Context, testnet: &Testnet, opens: bool) -> Resul
     };
     context.out.note(&format!("see it live: {address}"));
     if opens {
-        let started = Command::new("xdg-open")
+        let started = Command::new(BROWSER_OPENER)
             .arg(&address)
             .stdout(Stdio::null())
             .stderr(Stdio::null())
             .spawn();
         if let Err(error) = started {
-            let message = format!("cannot start xdg-open ({error}): open the address yourself");
+            let message =
+                format!("cannot start {BROWSER_OPENER} ({error}): open the address yourself");
             context.out.note(&message);
         }
     }
@@ -326,20 +335,19 @@ fn first_block(
 /// Handles nodes that are running although no launcher is. If their launcher died, they are about to stop, and this function waits for
 /// them. If they were started with `--detach`, the testnet is already running.
 fn wait_for_orphans(testnet: &Testnet) -> Result {
+    process::wait_for_killed(&testnet.members()?);
     let deadline = Instant::now() + ORPHANS_TIMEOUT;
     loop {
         let members = testnet.members()?;
         let running: Vec<&Member> = members
             .iter()
-            .filter(|m| process::running_process(m).is_some())
+            .filter(|m| m.dir.process().is_some())
             .collect();
         if running.is_empty() {
             return Ok(());
         }
-        let detached = running.iter().any(|m| {
-            process::running_process(m).is_some_and(|info| !process::ends_with_launcher(&info))
-        });
-        if detached {
+        let mut processes = running.iter().filter_map(|m| m.dir.process());
+        if processes.any(process::is_detached) {
             return Err(already_running(testnet, &members, &running));
         }
         if Instant::now() > deadline {

@@ -57,7 +57,7 @@ impl Sources {
     pub(super) fn add_node(&mut self, dir: &NodeDir, options: &RecoveryOptions) -> Result {
         let name = dir.path().display().to_string();
         versions::check_files(dir)?;
-        if dir.run_info().is_some_and(|info| info.is_alive()) {
+        if dir.process().is_some() {
             self.warnings.push(format!(
                 "the node of {name} is still running, so the old chain may go on"
             ));

@@ -1,12 +1,15 @@
 //! Starts, signals and stops the processes of nodes. Each has its own process group.
 //!
-//! Pids are reused, so a pid alone does not identify a process. `run.json` also has the start time, and both must match the kernel's values
-//! before a signal is sent.
+//! Only the process that holds a folder's lock gets a signal, see
+//! [`node::config::NodeDir::process`].
 
 use super::{Member, not_running};
 use crate::failure::{Failure, Result};
-use node::config::RunInfo;
-use rustix::process::{Pid, Signal, kill_process};
+use node::{
+    config::{RunInfo, wait_for_ending_processes},
+    platform::{self, Process},
+};
+use rustix::process::Signal;
 use std::{
     fs::{self, OpenOptions},
     io::{Read, Seek, SeekFrom},
@@ -21,6 +24,8 @@ pub const STOP_TIMEOUT: Duration = Duration::from_secs(15);
 const START_TIMEOUT: Duration = Duration::from_secs(120);
 /// A node creates at least this many generated genesis records per second, even on a small machine shared with other nodes.
 const GENESIS_ENTRIES_PER_S: u64 = 50_000;
+/// How long a killed node may wait for the disk.
+const KILL_TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
 /// With less free space than this, a disk counts as full.
 const DISK_FREE_MIN_BYTES: u64 = 1 << 20;
@@ -33,35 +38,45 @@ pub enum ProcessState {
     Stopped,
 }
 
-/// The node's process, if it is running.
+/// The addresses of the node, if it is running and has bound its ports.
 pub fn running_process(member: &Member) -> Option<RunInfo> {
-    member.dir.run_info().filter(RunInfo::is_alive)
+    member.dir.running()
 }
 
 pub fn process_state(member: &Member) -> ProcessState {
-    match member.dir.run_info().and_then(|info| info.process()) {
+    match member.dir.process().map(Process::state) {
         None => ProcessState::Stopped,
-        Some(stat) if matches!(stat.state, 'T' | 't') => ProcessState::Paused,
+        Some(Some(platform::ProcessState::Paused)) => ProcessState::Paused,
         Some(_) => ProcessState::Running,
     }
 }
 
-/// Whether the process stops when its launcher ends.
-pub fn ends_with_launcher(info: &RunInfo) -> bool {
-    let line = fs::read(format!("/proc/{}/cmdline", info.pid)).unwrap_or_default();
-    line.split(|&byte| byte == 0)
-        .any(|argument| argument == b"--until-lock-freed")
+/// Whether the process runs on after its launcher has ended.
+pub fn is_detached(process: Process) -> bool {
+    let line = platform::command_line(process.pid);
+    // The arguments of a process that is ending are gone.
+    let is_there = |state| state != platform::ProcessState::Ending;
+    !line.contains(" --until-lock-freed ") && process.state().is_some_and(is_there)
+}
+
+/// Waits until nodes that were just killed have released their folders and ports.
+pub fn wait_for_killed(members: &[Member]) {
+    wait_for_ending_processes(members.iter().map(|member| &member.dir));
+}
+
+/// # Errors
+/// `already_running` if the node has a process.
+pub fn check_stopped(member: &Member) -> Result {
+    if member.dir.process().is_none() {
+        return Ok(());
+    }
+    let message = format!("{} is already running", member.name);
+    Err(Failure::failed("already_running", message))
 }
 
 /// Starts a node. With `launcher_lock`, the node stops when the lock on that file is released.
 pub fn spawn(member: &Member, launcher_lock: Option<&Path>) -> Result<Child> {
-    let name = &member.name;
-    if running_process(member).is_some() {
-        return Err(Failure::failed(
-            "already_running",
-            format!("{name} is already running"),
-        ));
-    }
+    check_stopped(member)?;
     let run_file = member.dir.run_file();
     if run_file.exists() {
         fs::remove_file(&run_file).map_err(|e| Failure::io("cannot remove", &run_file, &e))?;
@@ -192,7 +207,7 @@ fn last_message(log: &str) -> Option<String> {
 }
 
 /// The last `bytes` bytes of a file, as text.
-pub fn tail(path: &Path, bytes: u64) -> std::io::Result<String> {
+fn tail(path: &Path, bytes: u64) -> std::io::Result<String> {
     let mut file = fs::File::open(path)?;
     let start = file.metadata()?.len().saturating_sub(bytes);
     file.seek(SeekFrom::Start(start))?;
@@ -201,133 +216,69 @@ pub fn tail(path: &Path, bytes: u64) -> std::io::Result<String> {
     Ok(String::from_utf8_lossy(&content).into_owned())
 }
 
-pub fn signal(member: &Member, signal: Signal) -> Result {
-    let info = running_process(member).ok_or_else(|| not_running(&member.name))?;
-    send(&info, signal).map_err(|e| {
-        let message = format!("cannot signal {} (process {}): {e}", member.name, info.pid);
+pub fn signal(member: &Member, signal: Signal) -> Result<Process> {
+    let name = &member.name;
+    let process = member.dir.process().ok_or_else(|| not_running(name))?;
+    process.signal(signal).map_err(|e| {
+        let message = format!("cannot signal {name} (process {}): {e}", process.pid);
         Failure::failed("io", message)
-    })
-}
-
-fn send(info: &RunInfo, signal: Signal) -> rustix::io::Result<()> {
-    let pid = i32::try_from(info.pid).ok().and_then(Pid::from_raw);
-    match pid {
-        Some(pid) => kill_process(pid, signal),
-        None => Err(rustix::io::Errno::SRCH),
-    }
+    })?;
+    Ok(process)
 }
 
 /// Stops nodes gracefully. Nodes that are still running after [`STOP_TIMEOUT`], or when `kill_now` returns true, are killed. Returns the
 /// names of the nodes that were running.
 pub fn stop_all(members: &[Member], kill_now: &dyn Fn() -> bool) -> Vec<String> {
-    let running: Vec<(&Member, RunInfo)> = members
-        .iter()
-        .filter_map(|m| running_process(m).map(|info| (m, info)))
-        .collect();
-    for (_, info) in &running {
-        // A suspended process handles SIGTERM only after it is resumed.
-        let _ = send(info, Signal::TERM).and_then(|()| send(info, Signal::CONT));
-    }
-    let deadline = Instant::now() + STOP_TIMEOUT;
-    while running.iter().any(|(_, info)| info.is_alive()) {
-        if Instant::now() > deadline || kill_now() {
-            for (_, info) in running.iter().filter(|(_, info)| info.is_alive()) {
-                let _ = send(info, Signal::KILL);
-            }
-            wait_ended(&running, Duration::from_secs(5));
-            break;
+    let (mut names, mut left) = (Vec::new(), Vec::new());
+    for member in members {
+        let Some(process) = member.dir.process() else {
+            continue;
+        };
+        names.push(member.name.clone());
+        if process.signal(Signal::TERM).is_ok() {
+            // A suspended process handles SIGTERM only after it is resumed.
+            let _ = process.signal(Signal::CONT);
+            left.push(process);
         }
-        std::thread::sleep(POLL_INTERVAL);
     }
-    running
-        .iter()
-        .map(|(member, _)| member.name.clone())
-        .collect()
+    wait_ended(&mut left, STOP_TIMEOUT, kill_now);
+    for process in &left {
+        let _ = process.signal(Signal::KILL);
+    }
+    wait_ended(&mut left, KILL_TIMEOUT, &|| false);
+    names
 }
 
 /// Kills a node like `kill -9`, and waits until its process is gone.
 pub fn kill(member: &Member) -> Result {
-    let info = running_process(member).ok_or_else(|| not_running(&member.name))?;
-    signal(member, Signal::KILL)?;
-    wait_ended(&[(member, info)], Duration::from_secs(5));
-    Ok(())
+    let process = signal(member, Signal::KILL)?;
+    wait_ended(&mut vec![process], KILL_TIMEOUT, &|| false);
+    check_ended(std::slice::from_ref(member))
 }
 
-fn wait_ended(processes: &[(&Member, RunInfo)], limit: Duration) {
+/// # Errors
+/// `still_running` if one of these nodes has a process although it was told to stop.
+pub fn check_ended(members: &[Member]) -> Result {
+    match members.iter().find(|m| m.dir.process().is_some()) {
+        Some(member) => Err(Failure::failed(
+            "still_running",
+            format!("cannot stop {}", member.name),
+        )),
+        None => Ok(()),
+    }
+}
+
+/// Removes each process when it ends, so that a later one with its pid is not taken for it.
+fn wait_ended(processes: &mut Vec<Process>, limit: Duration, gives_up: &dyn Fn() -> bool) {
     let deadline = Instant::now() + limit;
-    while processes.iter().any(|(_, info)| info.is_alive()) && Instant::now() < deadline {
+    loop {
+        processes.retain(|process| process.is_alive());
+        if processes.is_empty() || Instant::now() > deadline || gives_up() {
+            return;
+        }
         std::thread::sleep(POLL_INTERVAL);
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::testnet::Testnet;
-    use node::config::process_stat;
-
-    #[test]
-    fn the_last_message_of_a_log_has_all_its_lines() {
-        let panic = "thread 'main' panicked at sled/src/lib.rs:1:2:\nno space left\nnote: run with `RUST_BACKTRACE=1`\n";
-        let error = "INFO up\nerror: the disk is full\nhelp: make room\n";
-        for (log, words) in [
-            (
-                panic,
-                "thread 'main' panicked at sled/src/lib.rs:1:2: | no space left",
-            ),
-            (error, "error: the disk is full | help: make room"),
-            ("a\nb\n\n", "b"),
-        ] {
-            assert_eq!(last_message(log).as_deref(), Some(words));
-        }
-        assert_eq!(last_message("\n"), None);
-    }
-
-    #[test]
-    fn a_reused_pid_is_not_signalled() {
-        let folder = tempfile::tempdir().unwrap();
-        let testnet = Testnet::at(folder.path());
-        let dir = testnet.node_dir("node0");
-        fs::create_dir(dir.path()).unwrap();
-        let member = Member {
-            name: "node0".into(),
-            dir,
-        };
-        assert_eq!(process_state(&member), ProcessState::Stopped);
-
-        let mut child = Command::new("sleep").arg("60").spawn().unwrap();
-        let started_ticks = process_stat(child.id()).unwrap().started_ticks;
-        let info = RunInfo {
-            pid: child.id(),
-            started_ticks: started_ticks + 1,
-            http: String::new(),
-            p2p: String::new(),
-        };
-        member.dir.write_run_info(&info).unwrap();
-        assert_eq!(
-            process_state(&member),
-            ProcessState::Stopped,
-            "the pid belongs to another process"
-        );
-        assert_eq!(kill(&member).unwrap_err().code, "not_running");
-
-        let info = RunInfo {
-            started_ticks,
-            ..info
-        };
-        member.dir.write_run_info(&info).unwrap();
-        assert_eq!(process_state(&member), ProcessState::Running);
-        signal(&member, Signal::STOP).unwrap();
-        let deadline = Instant::now() + Duration::from_secs(5);
-        while process_state(&member) != ProcessState::Paused && Instant::now() < deadline {
-            std::thread::sleep(POLL_INTERVAL);
-        }
-        assert_eq!(process_state(&member), ProcessState::Paused);
-        assert_eq!(
-            stop_all(std::slice::from_ref(&member), &|| false),
-            ["node0"]
-        );
-        assert_eq!(process_state(&member), ProcessState::Stopped);
-        child.wait().unwrap();
-    }
-}
+mod tests;

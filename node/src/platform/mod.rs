@@ -1,0 +1,94 @@
+//! What differs between Linux and macOS.
+//!
+//! | | Linux | portable |
+//! |---|---|---|
+//! | state, arguments and memory of a process | `/proc` | `ps` |
+//! | free memory | `/proc` | unknown |
+//! | priority of background threads | lower | unchanged |
+//! | a paused node whose launcher dies | is resumed, and stops | gets SIGHUP as an orphan |
+//!
+//! With the environment variable [`PORTABLE`], Linux takes the portable path, so that tests run it.
+//! Locks, signals and `File::sync_all` (`F_FULLFSYNC` on macOS) serve both systems as they are.
+
+mod process;
+
+pub use process::{Process, ProcessState, command_line, resident_bytes};
+
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use std::{fs, os::fd::AsFd, sync::LazyLock};
+
+/// If this environment variable is set, nothing is used that only Linux has.
+pub const PORTABLE: &str = "TINTYPE_PORTABLE";
+
+/// The program that opens a URL in the user's browser.
+pub const BROWSER_OPENER: &str = match cfg!(target_os = "macos") {
+    true => "open",
+    false => "xdg-open",
+};
+
+fn uses_linux() -> bool {
+    static USES_LINUX: LazyLock<bool> =
+        LazyLock::new(|| cfg!(target_os = "linux") && std::env::var_os(PORTABLE).is_none());
+    *USES_LINUX
+}
+
+/// Raises the niceness of the calling thread by `niceness` (sched(7)), which lowers its priority.
+pub fn lower_priority(niceness: i32) {
+    // Elsewhere, niceness belongs to the whole process.
+    if uses_linux() {
+        // If the call fails, other threads only lose some time.
+        let _ = rustix::process::nice(niceness);
+    }
+}
+
+/// Asks the kernel to resume this process if it is paused when its parent dies.
+pub fn resume_when_parent_dies() {
+    #[cfg(target_os = "linux")]
+    if uses_linux() {
+        let resume = Some(rustix::process::Signal::CONT);
+        let _ = rustix::process::set_parent_process_death_signal(resume);
+    }
+}
+
+/// The memory that programs can still use, if the system reports it.
+pub fn free_memory_bytes() -> Option<u64> {
+    let text = uses_linux().then(|| fs::read_to_string("/proc/meminfo"))?;
+    bytes_of(&text.ok()?, "MemAvailable:")
+}
+
+/// Reads a line such as `VmRSS:  64 kB` from a file in `/proc`.
+fn bytes_of(text: &str, label: &str) -> Option<u64> {
+    let line = text.lines().find_map(|line| line.strip_prefix(label))?;
+    let kib: u64 = line.trim().strip_suffix("kB")?.trim().parse().ok()?;
+    Some(kib << 10)
+}
+
+/// Whether the reader of a pipe, socket or terminal has gone away.
+pub fn is_reader_gone(output: &impl AsFd) -> bool {
+    // Linux reports a closed pipe as `ERR`. macOS reports `HUP`, and only if an event is asked for.
+    // It cannot poll terminals, and its `NVAL` for them says nothing about the reader.
+    let mut watched = [PollFd::new(output, PollFlags::OUT)];
+    let is_gone = |fd: &PollFd| fd.revents().intersects(PollFlags::ERR | PollFlags::HUP);
+    poll(&mut watched, Some(&Timespec::default())).is_ok() && watched.iter().any(is_gone)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn memory_is_read_in_bytes() {
+        let text = "MemTotal:  100 kB\nMemAvailable:     64 kB\n";
+        assert_eq!(bytes_of(text, "MemAvailable:"), Some(65_536));
+        assert_eq!(bytes_of(text, "VmRSS:"), None);
+    }
+
+    #[test]
+    fn a_reader_that_goes_away_is_noticed() {
+        let (reader, writer) = std::os::unix::net::UnixStream::pair().unwrap();
+        assert!(!is_reader_gone(&writer));
+        // Unlike closing, this also holds for a copy in a child that another test is starting.
+        reader.shutdown(std::net::Shutdown::Both).unwrap();
+        assert!(is_reader_gone(&writer));
+    }
+}
