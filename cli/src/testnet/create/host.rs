@@ -1,6 +1,9 @@
 //! Creates the folder of one node of a restored chain, on a host that has only its own key.
 
-use super::{make_dir, remove_staging, successor::WORKSPACE};
+use super::{
+    staging::{make_dir, remove_staging},
+    successor::WORKSPACE,
+};
 use crate::{
     failure::{Failure, Result},
     recovery::{replay::Recovery, restore_report::RestoreReport, workspace::Workspace},

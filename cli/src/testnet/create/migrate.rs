@@ -9,7 +9,8 @@
 //! | [`INSTALLING`] | the new data moves into place, the genesis last | the rest moves |
 
 use super::{
-    make_dir, now,
+    now,
+    staging::make_dir,
     successor::{WORKSPACE, install},
 };
 use crate::{
@@ -142,7 +143,7 @@ impl Migration {
         recovery.warnings.extend(invalid.iter().map(|v| {
             format!(
                 "the validator {} is left out: nobody can have its key",
-                v.public_key
+                v.public_key.to_bech32()
             )
         }));
         let local = |address| keys.iter().position(|key| key.address() == address);

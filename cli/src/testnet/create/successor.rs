@@ -1,6 +1,11 @@
 //! Creates a testnet that continues another network.
 
-use super::{Plan, create, make_dir, move_into_place, needs_creation, remove_staging};
+use super::{
+    create,
+    existing::needs_creation,
+    plan::Plan,
+    staging::{make_dir, move_into_place, remove_staging},
+};
 use crate::{
     failure::{Failure, Result},
     recovery::{replay::Recovery, workspace::Workspace},

@@ -1,8 +1,10 @@
 //! Tests that a testnet is created completely or not at all, and that existing files are never lost or misinterpreted.
 
-use super::*;
+use super::{plan::VALIDATORS, *};
 use crate::failure::Exit;
-use node::config::{SyncMode, parse_key};
+use ledger::genesis::Generated;
+use node::config::{Config, Sync, SyncMode, parse_key, write_key};
+use std::fs;
 
 #[test]
 fn a_testnet_is_created_once_and_then_resumed() {
@@ -261,4 +263,15 @@ fn a_node_of_another_chain_is_rejected() {
         ensure(&b, &Plan::default()).unwrap_err().code,
         "other_chain"
     );
+}
+
+#[test]
+fn a_node_cannot_have_the_name_of_a_testnet_file_in_any_case() {
+    let folder = tempfile::tempdir().unwrap();
+    let testnet = Testnet::at(folder.path());
+    ensure(&testnet, &Plan::default()).unwrap();
+    for name in ["Keys", "saved", "SENDING", "Launcher.lock"] {
+        let failure = add_node(&testnet, Some(name), Sync::default()).unwrap_err();
+        assert_eq!(failure.exit, Exit::Usage, "{name}");
+    }
 }

@@ -1,0 +1,50 @@
+//! The accounts in the genesis of a new testnet, and their keys.
+
+use crate::{
+    failure::{Failure, Result},
+    testnet::Testnet,
+};
+use ledger::{genesis::GenesisAccount, units::Amount};
+use node::config::{random_key, read_key, write_key};
+use std::fs;
+
+/// The first accounts in the genesis of a new testnet. More are called account5, account6 and so on.
+pub const ACCOUNTS: [&str; 4] = ["alice", "bob", "carol", "dave"];
+/// The initial balance of each account.
+pub const BALANCE: Amount = Amount(1_000_000);
+/// The account that `testnet fund` transfers from.
+pub const FAUCET: &str = "faucet";
+const FAUCET_BALANCE: Amount = Amount(1_000_000_000_000);
+/// The key that may act as any account, on a fork that allows this.
+pub const IMPERSONATOR: &str = "impersonator";
+
+/// The accounts of a new testnet, and its faucet.
+pub(super) fn create_accounts(testnet: &Testnet, count: usize) -> Result<Vec<GenesisAccount>> {
+    let more = (ACCOUNTS.len() + 1..).map(|number| format!("account{number}"));
+    let names = ACCOUNTS.into_iter().map(str::to_owned).chain(more);
+    let accounts = names.take(count).map(|name| (name, BALANCE));
+    let faucet = (FAUCET.to_owned(), FAUCET_BALANCE);
+    accounts
+        .chain([faucet])
+        .map(|(name, balance)| create_account(testnet, &name, balance))
+        .collect()
+}
+
+/// An account of a new testnet. Uses the client key in its folder, or creates one.
+pub(super) fn create_account(
+    testnet: &Testnet,
+    name: &str,
+    balance: Amount,
+) -> Result<GenesisAccount> {
+    let keys = testnet.keys_dir();
+    fs::create_dir_all(&keys).map_err(|e| Failure::io("cannot create the folder", &keys, &e))?;
+    let file = keys.join(name);
+    if !file.exists() {
+        write_key(&file, &random_key())?;
+    }
+    Ok(GenesisAccount {
+        name: name.to_owned(),
+        address: read_key(&file)?.address(),
+        balance,
+    })
+}

@@ -1,0 +1,122 @@
+//! Checks what a folder already contains against the options for a testnet.
+
+use super::{accounts::FAUCET, plan::Plan};
+use crate::{
+    failure::{Failure, Result},
+    testnet::Testnet,
+};
+
+/// Whether a new testnet must be created, or the existing one can be resumed. Changes nothing, so invalid options are rejected before
+/// anything is created or deleted.
+///
+/// # Errors
+/// If the folder contains something else, if the existing testnet does not match the options, or if a port is in use.
+pub fn needs_creation(testnet: &Testnet, plan: &Plan) -> Result<bool> {
+    let dir = testnet.dir().display();
+    let elsewhere = "choose an empty or new folder with --dir or TINTYPE_DIR";
+    if testnet.dir().exists() && !testnet.dir().is_dir() {
+        let message = format!("{dir} is a file, not a folder");
+        return Err(Failure::failed("not_a_testnet", message).help(elsewhere));
+    }
+    plan.parameters()?;
+    let exists = testnet.genesis_file().exists();
+    if exists && !plan.fresh {
+        check_matches_plan(testnet, plan)?;
+        check_same_chain(testnet)?;
+        return Ok(false);
+    }
+    plan.ports()?;
+    if let Some(name) = testnet.foreign_entries()?.first() {
+        let (message, help) = if exists {
+            let message = format!("{dir} also contains {name:?}, which is not part of a testnet");
+            (message, "move it away, or choose another folder with --dir")
+        } else {
+            let message =
+                format!("{dir} is not a testnet: it contains {name:?}, but no genesis.json");
+            (message, elsewhere)
+        };
+        return Err(Failure::failed("not_a_testnet", message).help(help));
+    }
+    // An interrupted creation leaves the staging folder behind.
+    let was_interrupted = testnet.staging().dir().exists();
+    match testnet.members()?.first() {
+        Some(member) if !exists && !plan.fresh && !was_interrupted => {
+            let name = &member.name;
+            let message = format!("{dir} has no genesis.json, but contains the key of {name}");
+            let genesis = member.dir.genesis_file();
+            let help = format!(
+                "copy {} there, or delete the old nodes with --fresh",
+                genesis.display()
+            );
+            Err(Failure::failed("genesis_missing", message).help(help))
+        }
+        _ => Ok(true),
+    }
+}
+
+fn check_matches_plan(testnet: &Testnet, plan: &Plan) -> Result {
+    let genesis = testnet.genesis()?;
+    let other = |actual: String, requested: String| {
+        let dir = testnet.dir().display();
+        let message = format!("the testnet in {dir} has {actual}, not {requested}");
+        Err(Failure::failed("other_testnet", message).help(
+            "remove the option to resume it, replace it with --fresh, or choose another --dir",
+        ))
+    };
+    let validators = genesis.validators.len();
+    match plan.validators {
+        Some(asked) if asked != validators => {
+            return other(format!("{validators} validators"), asked.to_string());
+        }
+        _ => {}
+    }
+    let interval = genesis.parameters.snapshot_interval;
+    match plan.snapshot_interval {
+        Some(asked) if asked != interval => {
+            let actual = format!("a snapshot every {interval} blocks");
+            return other(actual, format!("every {asked}"));
+        }
+        _ => {}
+    }
+    let accounts = genesis.accounts.iter().filter(|a| a.name != FAUCET).count();
+    match plan.accounts {
+        Some(asked) if asked != accounts => {
+            return other(format!("{accounts} accounts"), asked.to_string());
+        }
+        _ => {}
+    }
+    let protocol = genesis.protocol_version;
+    if let Some(asked) = plan.protocol.filter(|asked| *asked != protocol) {
+        return other(
+            format!("a genesis of protocol {protocol}"),
+            asked.to_string(),
+        );
+    }
+    let entries = genesis.generated.map_or(0, |generated| generated.count);
+    match plan.entries {
+        Some(asked) if asked != entries => {
+            other(format!("{entries} generated records"), asked.to_string())
+        }
+        _ => Ok(()),
+    }
+}
+
+fn check_same_chain(testnet: &Testnet) -> Result {
+    let chain = testnet.genesis()?.chain_id();
+    for member in testnet.members()? {
+        if !member.dir.genesis_file().exists() {
+            continue; // a node that lost its data gets a new one, see `restore_missing_files`
+        }
+        let found = member.dir.genesis()?.chain_id();
+        if found != chain {
+            let message = format!(
+                "{} belongs to chain {found:.12}, but the testnet in {} is chain {chain:.12}",
+                member.name,
+                testnet.dir().display()
+            );
+            return Err(Failure::failed("other_chain", message)
+                .help("move the folder of this node away, or create a new testnet with --fresh"));
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,128 @@
+//! Creates the folders of nodes: for a new testnet, for an existing one, or again after a loss.
+
+use crate::{
+    failure::{Failure, Result},
+    testnet::{
+        Member, Testnet, copy::share, is_reserved, lock, looks_like_address, network_config, ports,
+    },
+};
+use ledger::{keys::SecretKey, store::disk::write_atomic};
+use node::config::{Config, Snapshots, Sync, is_name, random_key};
+use std::fs;
+
+/// The most bytes of snapshots that a node of a testnet keeps.
+const SNAPSHOT_BYTES_MAX: u64 = 256 << 20;
+
+/// The configuration of a testnet's node, without ports. It keeps many snapshots, so that one can look at the past.
+pub fn config(name: &str) -> Config {
+    Config {
+        snapshots: Snapshots {
+            keep: 100,
+            bytes_max: Some(SNAPSHOT_BYTES_MAX),
+        },
+        ..Config::named(name)
+    }
+}
+
+/// Creates a node's folder with a key and a configuration, but without ports and genesis.
+pub(super) fn create_node(testnet: &Testnet, config: &Config, key: &SecretKey) -> Result<Member> {
+    let dir = testnet.node_dir(&config.name);
+    fs::create_dir_all(dir.path())
+        .map_err(|e| Failure::io("cannot create the folder", dir.path(), &e))?;
+    // The configuration is written first, since it marks the folder as a node's.
+    dir.write_config(config)?;
+    dir.create_identity_with(key)?;
+    let name = config.name.clone();
+    Ok(Member { name, dir })
+}
+
+/// Recreates the genesis and the configuration of a node that lost them, but still has its key. The write-ahead log is not recreated: if it
+/// is missing, the node knows that it lost its voting history. Returns the names of the created files.
+pub fn restore_missing_files(testnet: &Testnet, member: &Member) -> Result<Vec<&'static str>> {
+    let mut created = Vec::new();
+    if !member.dir.genesis_file().exists() {
+        let genesis = testnet.genesis()?.to_json();
+        write_atomic(&member.dir.genesis_file(), genesis.as_bytes())?;
+        created.push("genesis.json");
+    }
+    if !member.dir.config_file().exists() {
+        let ports = ports::choose(1, &network_config::reserved_ports(testnet)?)?;
+        member.dir.write_config(&config(&member.name))?;
+        for ports in ports {
+            network_config::set_ports(member, ports)?;
+        }
+        created.push("tintype.toml");
+    }
+    Ok(created)
+}
+
+/// Adds a node to an existing testnet, with its genesis and all other nodes as peers. Holds the lock on the testnet, so that two new nodes
+/// cannot choose the same name or ports.
+///
+/// # Errors
+/// If the name or the sync options are invalid, or if the folder cannot be written. The folder is removed then.
+pub fn add_node(testnet: &Testnet, name: Option<&str>, sync: Sync) -> Result<Member> {
+    let _lock = lock::lock_testnet(testnet)?;
+    let genesis = testnet.genesis()?;
+    let name = match name {
+        Some(name) if is_reserved(name) => {
+            let message =
+                format!("invalid node name {name:?}: a testnet uses it for its own files");
+            return Err(Failure::usage(message).help("choose another name"));
+        }
+        Some(name) if is_name(name) && !looks_like_address(name) => name.to_owned(),
+        Some(name) => {
+            return Err(Failure::usage(format!("invalid node name {name:?}"))
+                .help("use letters, digits, '-', '_' and '.', but not just 8 or more hex digits"));
+        }
+        None => (0..)
+            .map(|index: u32| format!("node{index}"))
+            .find(|name| !testnet.node_dir(name).path().exists())
+            .unwrap_or_default(),
+    };
+    let dir = testnet.node_dir(&name);
+    if dir.path().exists() {
+        let message = format!("{} already exists", dir.path().display());
+        return Err(Failure::failed("exists", message).help(format!(
+            "start it with `tintype testnet start {name}`, or choose another name"
+        )));
+    }
+    if testnet.keys_dir().join(&name).exists() {
+        let message = format!("there is already a client key named {name}");
+        return Err(Failure::failed("exists", message).help("choose another name"));
+    }
+    let mut config = config(&name);
+    config.sync = sync;
+    // Apps in the browser can use all nodes of a testnet.
+    let members = testnet.members()?;
+    if let Some(other) = members.iter().find_map(|member| member.dir.config().ok()) {
+        config.http.allow_origins = other.http.allow_origins;
+    }
+    config
+        .check(&dir.config_file())
+        .map_err(|e| Failure::usage(e.to_string()))?;
+    let pair = ports::choose(1, &network_config::reserved_ports(testnet)?)?;
+    let create = || {
+        let member = create_node(testnet, &config, &random_key())?;
+        for ports in pair {
+            network_config::set_ports(&member, ports)?;
+        }
+        write_atomic(&member.dir.genesis_file(), genesis.to_json().as_bytes())?;
+        // Peers do not send the past of a restored chain.
+        if let Some(past) = members
+            .iter()
+            .map(|m| m.dir.past())
+            .find(|past| past.is_dir())
+        {
+            share(&past, &dir.past()).map_err(|e| Failure::io("cannot copy", &past, &e))?;
+        }
+        network_config::update_peers(testnet)?;
+        Ok(member)
+    };
+    let created = create();
+    if created.is_err() {
+        // An incomplete node would block the next attempt.
+        let _ = fs::remove_dir_all(dir.path());
+    }
+    created
+}

@@ -1,0 +1,66 @@
+//! The options for a new testnet, and their defaults.
+
+use crate::{
+    failure::{Failure, Result},
+    testnet::ports::{self, Ports},
+};
+use ledger::genesis::{Generated, Parameters};
+use std::collections::BTreeSet;
+
+/// The default number of validators.
+pub const VALIDATORS: usize = 4;
+/// All validators run on this machine, so their number is limited.
+pub const VALIDATORS_MAX: usize = 100;
+
+/// The options for a new testnet. `None` means the default, or that an existing testnet may have any value.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Plan {
+    pub validators: Option<usize>,
+    pub snapshot_interval: Option<u64>,
+    /// The number of accounts, besides the faucet.
+    pub accounts: Option<usize>,
+    /// The number of generated records in the initial state.
+    pub entries: Option<u64>,
+    /// The protocol version of the genesis.
+    pub protocol: Option<u32>,
+    /// The first port to use.
+    pub base_port: Option<u16>,
+    /// Whether to replace an existing testnet.
+    pub fresh: bool,
+}
+
+impl Plan {
+    pub(super) fn count(&self) -> Result<usize> {
+        let count = self.validators.unwrap_or(VALIDATORS);
+        if (1..=VALIDATORS_MAX).contains(&count) {
+            return Ok(count);
+        }
+        let message =
+            format!("invalid number of validators {count}: it must be 1 to {VALIDATORS_MAX}");
+        Err(Failure::usage(message))
+    }
+
+    pub(super) fn parameters(&self) -> Result<Parameters> {
+        let mut parameters = Parameters::default();
+        if let Some(interval) = self.snapshot_interval {
+            parameters.snapshot_interval = interval;
+        }
+        parameters
+            .check()
+            .map_err(|e| Failure::usage(e.to_string()))?;
+        Ok(parameters)
+    }
+
+    pub(super) fn generated(&self) -> Option<Generated> {
+        // A genesis cannot have 0 generated records, but `--entries 0` is valid and means none.
+        self.entries.filter(|count| *count > 0).map(Generated::of)
+    }
+
+    /// Chooses free ports for all validators.
+    pub(super) fn ports(&self) -> Result<Vec<Ports>> {
+        match self.base_port {
+            Some(base) => ports::from_base(self.count()?, base),
+            None => ports::choose(self.count()?, &BTreeSet::new()),
+        }
+    }
+}

@@ -1,0 +1,48 @@
+//! The folders in which a testnet is built, and the move of a complete one into place.
+
+use crate::{
+    failure::{Failure, Result},
+    recovery::restore_report::REPORT_FILE,
+    testnet::Testnet,
+};
+use std::{fs, io::ErrorKind, path::Path};
+
+/// Creates the folder of a testnet, so that it can be locked.
+pub fn make_dir(dir: &Path) -> Result {
+    fs::create_dir_all(dir).map_err(|e| {
+        let failure = Failure::io("cannot create the folder", dir, &e);
+        if failure.code != "io" {
+            return failure;
+        }
+        // The parent may be a file, or a place such as /proc. Whatever the system's error is, the folder cannot be created there.
+        Failure {
+            code: "not_writable".into(),
+            ..failure
+        }
+        .help("choose a writable folder with --dir or TINTYPE_DIR")
+    })
+}
+
+pub(super) fn remove_staging(staging: &Testnet) -> Result {
+    match fs::remove_dir_all(staging.dir()) {
+        Err(e) if e.kind() != ErrorKind::NotFound => {
+            Err(Failure::io("cannot remove", staging.dir(), &e))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Moves the nodes from the staging folder to the testnet's folder, and the genesis last.
+pub(super) fn move_into_place(testnet: &Testnet, staging: &Testnet) -> Result {
+    let rename = |from: &Path, to: &Path| {
+        fs::rename(from, to).map_err(|e| Failure::io("cannot move", from, &e))
+    };
+    for member in staging.members()? {
+        rename(member.dir.path(), testnet.node_dir(&member.name).path())?;
+    }
+    let report = staging.dir().join(REPORT_FILE);
+    if report.exists() {
+        rename(&report, &testnet.dir().join(REPORT_FILE))?;
+    }
+    rename(&staging.genesis_file(), &testnet.genesis_file())
+}
