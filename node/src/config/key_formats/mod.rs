@@ -35,7 +35,7 @@ fn from_hex(text: &str) -> Parsed {
 }
 
 fn from_document(text: &str) -> Parsed {
-    let document: Value = serde_json::from_str(text).map_err(|_| KeyFormatError::Unknown)?;
+    let document: Value = serde_json::from_str(text).map_err(|_| KeyFormatError::Damaged)?;
     let field = |name| document.get(name).and_then(Value::as_str);
     match (field("seed"), field("public_key")) {
         (Some(seed), None) => from_hex(seed),
@@ -50,7 +50,10 @@ fn from_document(text: &str) -> Parsed {
 
 fn from_pem(text: &str) -> Parsed {
     // Pasting adds spaces and empty lines, and `openssl -text` adds a description.
-    let mut lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
+    let mut lines = text
+        .split(['\r', '\n'])
+        .map(str::trim)
+        .filter(|line| !line.is_empty());
     let begin = lines.find(|line| line.starts_with("-----BEGIN "));
     let label = begin
         .unwrap_or_default()

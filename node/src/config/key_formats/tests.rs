@@ -48,7 +48,7 @@ fn every_format_gives_the_same_key_however_it_was_saved() {
     ] {
         let windows = format!("\u{feff}{text}\n\n").replace('\n', " \r\n");
         files.push(windows.encode_utf16().flat_map(u16::to_le_bytes).collect());
-        files.extend([windows.into_bytes(), text.into_bytes()]);
+        files.extend([windows, text.replace('\n', "\r"), text].map(String::into_bytes));
     }
     for file in files {
         assert_eq!(
