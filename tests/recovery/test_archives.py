@@ -76,6 +76,7 @@ class Backlog(Scene):
     def test_a_node_of_release_1807688_gives_the_deciding_blocks_too(self):
         with without_paths(self.program.url("a"), "^/v1/log/|/bodies") as url:
             export = self.program(f"snapshot export {self.height} older --node {url} --genesis {self.net.genesis}")
+            self.assert_fails(f"backup of-older --node {url} --genesis {self.net.genesis}", 3, "unsupported_protocol")
         self.assert_has(export, waiting=len(self.waiting), complete=True)
         older, newer = self.rehearse("older"), self.rehearse("a.tintype")
         self.assert_has(older, recovered_root=newer["recovered_root"], transactions=newer["transactions"])

@@ -6,7 +6,7 @@ from os import remove
 import bucket
 from scene import PAY, Backup, Network, Scene, contents, damage, serve_bucket
 
-from tintype import CreateSpace, Put
+from tintype import Approve, ChangeValidator, CreateSpace, Put
 
 
 class InFolder(Scene):
@@ -113,3 +113,33 @@ class InBucket(InFolder):
     def prepare(cls):
         serve_bucket(cls.program)
         super().prepare()
+
+
+class StoppedAtASnapshot(Scene):
+    def test_the_last_picture_with_reports_stays_and_is_the_latest(self):
+        net = Network(self.program, {"a": 1, "absent": 0}, snapshot_interval=10)
+        self.program.configure("a", "idle_block_interval_ms = 100", "idle_block_interval_ms = 60000")
+        net.start("a")
+
+        def advance_to(height):
+            while net.height("a") < height:
+                net.commit("a", net.sign("alice", PAY))
+
+        advance_to(18)
+        backup = Backup(self.program, "backup --dir a --every 1 --keep 1")
+        backup.reach("snapshot", 10)
+        # Block 20 is the last one that does not need the absent validator.
+        net.commit("a", net.sign("a", Approve(ChangeValidator(net.keys["absent"].public_key, 5))))
+        advance_to(20)
+        self.assertEqual(net.snapshot_from("a", 11), 20)
+        self.assert_has(self.program("snapshot export latest archive --dir a"), height=10, complete=True)
+        backup.reach("blocks", 20)
+        self.assert_has(self.rehearse("backup"), snapshot_height=10, known_until=20, complete=True)
+
+    def test_an_idle_chain_does_not_pause_until_a_requested_snapshot_is_due(self):
+        net = Network(self.program, {"b": 1}, snapshot_interval=15)
+        self.program.configure("b", "idle_block_interval_ms = 100", "idle_block_interval_ms = 60000")
+        net.start("b")
+        while net.height("b") < 9:
+            net.commit("b", net.sign("alice", PAY))
+        self.assertEqual(net.take_snapshot("b"), 15)

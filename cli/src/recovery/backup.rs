@@ -6,10 +6,11 @@
 
 use super::{
     block_follower::{BlockFollower, NEW_PLACE, stored_header},
-    blocks::is_first_restored,
+    blocks::{from_any, is_first_restored},
     export::Exporter,
-    node_snapshot::{NodeSnapshot, SnapshotHeight, newest_with_picture},
+    node_snapshot::{NewestSnapshots, NodeSnapshot, SnapshotHeight},
     objects::BucketSnapshot,
+    older_node,
     place::BackupPlace,
     report::Report,
     segments,
@@ -81,6 +82,7 @@ impl Backup<'_> {
     /// Stores snapshots and blocks in `place`, where the exporter writes. Returns only with an error.
     pub fn follow_chain(&self, place: &BackupPlace) -> Result {
         let nodes = (self.nodes)()?;
+        from_any(&nodes, older_node::refuse)?;
         self.exporter.to.prepare(chain_of(&nodes)?)?;
         let _lock = lock(place)?;
         let mut cursor = ExportCursor::default();
@@ -142,11 +144,11 @@ impl Backup<'_> {
 
     fn first_snapshot(&self, first: SnapshotHeight, cursor: &ExportCursor) -> Result<NodeSnapshot> {
         let mut nodes = (self.nodes)()?;
-        if first == SnapshotHeight::Latest && newest_with_picture(&nodes[0])?.is_none() {
+        if first == SnapshotHeight::Latest && NewestSnapshots::of(&nodes[0])?.any().is_none() {
             self.exporter
                 .out
                 .note("waiting for the first snapshot; `tintype snapshot take` asks for one");
-            while !newest_with_picture(&nodes[0]).is_ok_and(|newest| newest.is_some()) {
+            while !NewestSnapshots::of(&nodes[0]).is_ok_and(|newest| newest.any().is_some()) {
                 sleep(SNAPSHOT_POLL);
                 nodes = (self.nodes)()?;
             }
@@ -179,8 +181,9 @@ impl Backup<'_> {
     ) {
         let mut export_newest = || {
             let nodes = (self.nodes)()?;
-            let Some(height) =
-                newest_with_picture(&nodes[0])?.filter(|height| *height >= cursor.next)
+            let Some(height) = NewestSnapshots::of(&nodes[0])?
+                .usable
+                .filter(|height| *height >= cursor.next)
             else {
                 return Ok(());
             };

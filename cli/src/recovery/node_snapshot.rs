@@ -14,7 +14,15 @@ use snapshot::{
     chunk::{ChunkId, ENCODED_BYTES_MAX, VerifiedChunk},
     manifest::{Manifest, UntrustedManifest},
 };
-use std::{collections::BTreeSet, str::FromStr, time::Duration};
+use std::{
+    collections::BTreeSet,
+    str::FromStr,
+    time::{Duration, Instant},
+};
+
+/// How long `latest` waits for a report in the newest picture. An idle chain takes a second.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(5);
+const REPORT_POLL: Duration = Duration::from_millis(50);
 
 const CHUNK_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -139,9 +147,16 @@ impl FromStr for SnapshotHeight {
 impl SnapshotHeight {
     /// The height of a snapshot to export. `latest` is the newest one with a picture.
     pub fn resolve(self, client: &Client) -> Result<Height> {
-        match self {
-            Self::At(height) => Ok(height),
-            Self::Latest => newest_with_picture(client)?.ok_or_else(|| no_snapshot(client)),
+        if let Self::At(height) = self {
+            return Ok(height);
+        }
+        let deadline = Instant::now() + REPORT_TIMEOUT;
+        loop {
+            let newest = NewestSnapshots::of(client)?;
+            if newest.unreported.is_none() || Instant::now() >= deadline {
+                return newest.any().ok_or_else(|| no_snapshot(client));
+            }
+            std::thread::sleep(REPORT_POLL);
         }
     }
 }
@@ -151,15 +166,40 @@ pub fn no_snapshot(client: &Client) -> Failure {
         .help("take one with `tintype snapshot take`")
 }
 
-/// The height of a node's newest snapshot that has a picture. If none has, the height of the newest one. Snapshots that only one node has taken
-/// have no picture.
-pub fn newest_with_picture(client: &Client) -> Result<Option<Height>> {
-    let list: api::Snapshots = client.get(paths::SNAPSHOTS)?;
-    let heights = list.snapshots.iter().map(|snapshot| snapshot.height);
-    let pictures: BTreeSet<Height> = match client.lookup::<api::PictureList>(paths::PICTURES)? {
-        Lookup::Found(list) => list.pictures.heights().collect(),
-        Lookup::NotFound(..) => BTreeSet::new(),
-    };
-    let with_picture = heights.clone().find(|height| pictures.contains(height));
-    Ok(with_picture.or_else(|| heights.max()))
+/// The heights of a node's newest snapshots.
+pub struct NewestSnapshots {
+    /// The newest one with a picture. If none has, the newest one. Snapshots that only one node has
+    /// taken have no picture.
+    pub usable: Option<Height>,
+    /// One whose picture still waits for the first whole report of a validator. If the chain has
+    /// stopped there, only the picture before it has the waiting transactions.
+    unreported: Option<Height>,
+}
+
+impl NewestSnapshots {
+    pub fn of(client: &Client) -> Result<Self> {
+        let list: api::Snapshots = client.get(paths::SNAPSHOTS)?;
+        let (mut pictures, mut unreported) = (BTreeSet::new(), None);
+        if let Lookup::Found(found) = client.lookup::<api::PictureList>(paths::PICTURES)? {
+            let newest = &found.pictures.newest;
+            let is_open = found.state_proof.height < newest.closes_after();
+            let has_report = newest
+                .reports
+                .iter()
+                .any(|r| r.is_validator && r.is_complete);
+            unreported = Some(newest.height).filter(|_| is_open && !has_report);
+            pictures.extend(found.pictures.heights());
+        }
+        let all = list.snapshots.iter().map(|snapshot| snapshot.height);
+        let others = all.clone().filter(|height| Some(*height) != unreported);
+        let with_picture = others.clone().find(|height| pictures.contains(height));
+        Ok(Self {
+            usable: with_picture.or_else(|| others.max()),
+            unreported: unreported.filter(|height| all.clone().any(|taken| taken == *height)),
+        })
+    }
+
+    pub fn any(&self) -> Option<Height> {
+        self.usable.or(self.unreported)
+    }
 }

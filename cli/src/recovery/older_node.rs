@@ -1,6 +1,10 @@
 //! Reads blocks from a node of release `1807688`, which sends them only as JSON.
 
-use crate::{api, failure::Result};
+use super::blocks::fetch_page;
+use crate::{
+    api,
+    failure::{Exit, Failure, Result},
+};
 use client::{Client, paths};
 use ledger::{
     block::{CommittedBlock, UnverifiedBlock},
@@ -22,4 +26,24 @@ pub fn fetch_block(node: &Client, height: Height) -> Result<CommittedBlock> {
         certificate: block.certificate,
         outcomes: details.iter().map(|d| d.outcome.into()).collect(),
     })
+}
+
+/// Fails for such a node. A backup keeps blocks that nobody executes again, so it needs them whole.
+pub fn refuse(node: &Client) -> Result {
+    let next = node.get::<api::Status>(paths::STATUS)?.height.next();
+    match fetch_page::<CommittedBlock>(node, &paths::log(&next)) {
+        Err(failure) if failure.code == "not_found" => {
+            let message = format!(
+                "{} runs an older program, which cannot serve a backup",
+                node.name()
+            );
+            Err(
+                Failure::new(Exit::Refused, "unsupported_protocol", message).help(
+                    "replace the node's program; until then, use `tintype snapshot export --every`",
+                ),
+            )
+        }
+        // The backup reports any other failure where it occurs.
+        _ => Ok(()),
+    }
 }
