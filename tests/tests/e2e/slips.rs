@@ -94,10 +94,10 @@ fn recipients_that_are_something_else_are_refused(net: &Testnet) {
         net.ok(&format!("query account {}", stranger.address()))["balance"],
         1008
     );
-    let said = net.run(&format!("tx transfer bob {} 1", Address([9; 32])));
+    let output = net.run(&format!("tx transfer bob {} 1", Address([9; 32])));
     assert!(
-        said.stderr.contains(&Address([9; 32]).to_bech32()),
-        "{said:?}"
+        output.stderr.contains(&Address([9; 32]).to_bech32()),
+        "{output:?}"
     );
     net.fails("keys add Bob", 1, "exists");
 }
