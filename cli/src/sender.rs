@@ -16,6 +16,7 @@ use serde_json::Map;
 const WORK: &str = "transaction";
 
 /// Connects to the chain of `client`. If its node dies, transactions are sent through the other nodes of the testnet.
+/// The client's deadline holds for all of them.
 ///
 /// # Errors
 /// `wrong_chain` if the testnet's folder has the genesis of another chain: the keys there are for that chain.
@@ -24,7 +25,7 @@ pub fn sender(client: &Client, context: &Context) -> Result<Sender> {
     let members = Testnet::at(dir).members().unwrap_or_default();
     let running = |member: &Member| {
         let info = process::running_process(member)?;
-        Some(Client::new(&member.name, &info.http))
+        Some(Client::new(&member.name, &info.http).with_deadline(client.deadline()))
     };
     let others: Vec<Client> = members.iter().filter_map(running).collect();
     let sender = match Sender::new(client) {

@@ -6,6 +6,8 @@
 mod answer;
 mod entries;
 mod error;
+mod explained;
+mod follower;
 mod history;
 mod http;
 mod node_address;
@@ -20,8 +22,10 @@ pub use answer::{Answer, code_text, is_in_block, matches_header, message_for, ou
 pub use api_types as api;
 pub use entries::get_entries;
 pub use error::{Error, ErrorKind, Result};
+pub use explained::Explained;
+pub use follower::Follower;
 pub use history::{get_history, is_detail_of};
-pub use http::{Client, Lookup, Readiness};
+pub use http::{CATCH_UP_TIMEOUT, Client, Lookup, Readiness, SeenBlock, WENT_BACK_CODE};
 pub use node_address::is_node_address;
 pub use paths::query;
 pub use pictures::{
@@ -32,3 +36,6 @@ pub use pictures::{
 pub use proof_checker::{ProofChecker, light_block};
 pub use records::{SpaceRecords, get_records};
 pub use sender::{Options, Progress, Sender};
+
+#[cfg(test)]
+mod tests;

@@ -5,8 +5,8 @@ use crate::{
     api,
     failure::{Failure, Result},
 };
-use client::{Client, paths};
-use ledger::units::Height;
+use client::{Client, SeenBlock, WENT_BACK_CODE, paths};
+use ledger::{block::Header, units::Height};
 use serde::Deserialize;
 use std::{
     sync::{
@@ -32,12 +32,12 @@ pub struct ObservedBlocks {
 #[derive(Debug)]
 pub struct Follower {
     stop: Arc<AtomicBool>,
-    thread: JoinHandle<ObservedBlocks>,
+    thread: JoinHandle<Result<ObservedBlocks>>,
 }
 
 impl Follower {
     /// Starts to follow a node from the block after `head`.
-    pub fn start(client: Client, head: Height, tracker: Arc<Tracker>) -> Result<Self> {
+    pub fn start(client: Client, head: SeenBlock, tracker: Arc<Tracker>) -> Result<Self> {
         let failed =
             |e: std::io::Error| Failure::failed("io", format!("cannot start a thread: {e}"));
         let stop = Arc::new(AtomicBool::new(false));
@@ -61,9 +61,14 @@ impl Follower {
     }
 
     /// Stops the thread and returns what it observed.
-    pub fn finish(self) -> ObservedBlocks {
+    ///
+    /// # Errors
+    /// `chain_went_back`: the measurements then describe two histories.
+    pub fn finish(self) -> Result<ObservedBlocks> {
         self.stop.store(true, Ordering::Relaxed);
-        self.thread.join().unwrap_or_default()
+        self.thread
+            .join()
+            .unwrap_or_else(|_| Ok(ObservedBlocks::default()))
     }
 }
 
@@ -84,39 +89,73 @@ fn listen(client: &Client, stop: &AtomicBool, heights: &mpsc::Sender<Height>) {
 /// Fetches every block up to the latest known height.
 fn fetch(
     client: &Client,
-    head: Height,
+    mut seen: SeenBlock,
     stop: &AtomicBool,
     announced: &mpsc::Receiver<Height>,
     tracker: &Tracker,
-) -> ObservedBlocks {
+) -> Result<ObservedBlocks> {
     let mut observed = ObservedBlocks::default();
-    let mut next = head.next();
     while !stop.load(Ordering::Relaxed) {
         let event = announced.recv_timeout(EVENT_TIMEOUT).ok();
-        let polled = || {
-            client
-                .get::<api::Status>(paths::STATUS)
-                .ok()
-                .map(|status| status.height)
+        let newest = match event.filter(|height| *height > seen.height) {
+            Some(height) => height,
+            None => checked_height(client, &seen)?,
         };
-        let Some(newest) = event.or_else(polled) else {
-            continue;
-        };
-        while next <= newest && !stop.load(Ordering::Relaxed) {
-            let Ok(block) = client.get::<BlockIds>(&paths::block(&next)) else {
+        while seen.height < newest && !stop.load(Ordering::Relaxed) {
+            let Ok(block) = client.get::<BlockIds>(&paths::block(&seen.height.next())) else {
                 break;
             };
+            if block.header.parent != seen.hash {
+                checked_height(client, &seen)?;
+            }
             tracker.record_committed(&block.transactions);
             observed.blocks += 1;
             observed.transactions += block.transactions.len() as u64;
-            next = next.next();
+            seen = SeenBlock::from(&block.header);
         }
     }
-    observed
+    Ok(observed)
+}
+
+/// The node's height, or that of `seen` if it does not answer. Fails if the chain went back.
+fn checked_height(client: &Client, seen: &SeenBlock) -> Result<Height> {
+    match seen.check(client) {
+        Ok(status) => Ok(status.height),
+        Err(error) if error.code == WENT_BACK_CODE => {
+            Err(error.help("run the benchmark again").into())
+        }
+        Err(_) => Ok(seen.height),
+    }
 }
 
 /// The part of a block that is needed here.
 #[derive(Deserialize)]
 struct BlockIds {
+    header: Header,
     transactions: Vec<ledger::hash::TxId>,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fake_node::{node, status};
+    use serde_json::Value;
+
+    fn head(height: u64, time: u64) -> Value {
+        let mut status = status("node0", height, true, &[]);
+        status["block_hash"] = "11".repeat(32).into();
+        status["block_time"] = time.into();
+        status
+    }
+
+    #[test]
+    fn a_chain_that_went_back_ends_the_benchmark() {
+        let before: api::Status = serde_json::from_value(head(9, 90)).unwrap();
+        let client = node("node0", |path| (path == paths::STATUS).then(|| head(5, 95)));
+        let (heights, announced) = mpsc::channel();
+        heights.send(Height(5)).unwrap();
+        let (stop, tracker) = (AtomicBool::new(false), Tracker::new(&[]));
+        let failure = fetch(&client, (&before).into(), &stop, &announced, &tracker).unwrap_err();
+        assert_eq!(failure.code, WENT_BACK_CODE);
+    }
 }

@@ -115,12 +115,12 @@ pub fn run(context: &Context, plan: Plan) -> Result<Report> {
     let accounts = prepare_accounts(context, first, &plan, verified / validators as u64)?;
 
     let tracker = Arc::new(Tracker::new(&accounts));
-    let head = first.get::<api::Status>(paths::STATUS)?.height;
+    let head = (&first.get::<api::Status>(paths::STATUS)?).into();
     let follower = Follower::start(first.clone(), head, Arc::clone(&tracker))?;
     let (loaded, ended_early) = send_load(context, &clients, &accounts, &tracker, plan);
     note(context, "waiting for the last blocks");
     wait_for_commits(&tracker, &follower);
-    let observed = follower.finish();
+    let observed = follower.finish()?;
     let accepted: Vec<u64> = (0..accounts.len())
         .map(|index| tracker.accepted_of(index))
         .collect();

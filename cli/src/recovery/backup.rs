@@ -1,8 +1,8 @@
 //! Follows a chain: exports its newest snapshot again and again, and for a backup also every block.
 //!
 //! Only the start must succeed. Later failures are tried again, also with other nodes, unless the
-//! nodes have turned to another chain. Blocks have a thread of their own, so that a large snapshot
-//! does not delay them.
+//! nodes have turned to another chain or theirs went back. Blocks have a thread of their own, so
+//! that a large snapshot does not delay them.
 
 use super::{
     block_follower::{BlockFollower, NEW_PLACE, stored_header},
@@ -20,7 +20,7 @@ use crate::{
     api,
     failure::{Exit, Failure, Result},
 };
-use client::{Client, paths};
+use client::{Client, SeenBlock, WENT_BACK_CODE, paths};
 use ledger::{
     block::Header,
     hash::ChainId,
@@ -29,6 +29,7 @@ use ledger::{
     units::Height,
 };
 use std::{
+    panic::resume_unwind,
     sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
     thread::{self, sleep},
     time::{Duration, Instant},
@@ -65,18 +66,23 @@ pub struct Backup<'a> {
 #[derive(Default)]
 struct ExportCursor {
     next: Height,
+    /// The block of the last snapshot.
+    last: Option<SeenBlock>,
     /// The headers that lead to the last snapshot, and its own.
     known: HeaderPath,
 }
 
 impl Backup<'_> {
-    /// Exports only snapshots, beginning with `first`. Returns only if that one fails.
+    /// Exports only snapshots, beginning with `first`. Returns only if that one fails, or if the
+    /// chain goes back.
     pub fn follow_snapshots(&self, first: SnapshotHeight) -> Result {
         self.exporter.to.prepare(chain_of(&(self.nodes)()?)?)?;
         let mut cursor = ExportCursor::default();
         self.export(&mut self.first_snapshot(first, &cursor)?, &mut cursor)?;
-        self.export_until(&AtomicBool::new(false), cursor, &|_| Ok(()));
-        Ok(())
+        self.export_until(&AtomicBool::new(false), cursor, &|_| Ok(()))
+            .map_err(|failure| {
+                failure.help("keep these exports, and start again with a new folder or prefix")
+            })
     }
 
     /// Stores snapshots and blocks in `place`, where the exporter writes. Returns only with an error.
@@ -115,10 +121,17 @@ impl Backup<'_> {
             }
         };
         thread::scope(|scope| {
-            scope.spawn(|| self.export_until(&stop, cursor, &fits_blocks));
-            let failure = self.follow_blocks(follower, &stored);
+            let exports = scope.spawn(|| {
+                let ended = self.export_until(&stop, cursor, &fits_blocks);
+                stop.store(true, Relaxed);
+                ended
+            });
+            let blocks = self.follow_blocks(follower, &stored, &stop);
             stop.store(true, Relaxed);
-            Err(failure.help(NEW_PLACE))
+            let exports = exports.join().unwrap_or_else(|panic| resume_unwind(panic));
+            blocks
+                .and(exports)
+                .map_err(|failure| failure.help(NEW_PLACE))
         })
     }
 
@@ -165,6 +178,7 @@ impl Backup<'_> {
         if let Some(keep) = self.keep.and_then(|keep| usize::try_from(keep).ok()) {
             self.exporter.to.retain(keep, manifest)?;
         }
+        cursor.last = Some(manifest.header().into());
         cursor.next = manifest.height().after(self.every);
         cursor.known.clone_from(&source.headers);
         cursor
@@ -178,9 +192,12 @@ impl Backup<'_> {
         stop: &AtomicBool,
         mut cursor: ExportCursor,
         check: &dyn Fn(&Header) -> Result,
-    ) {
+    ) -> Result {
         let mut export_newest = || {
             let nodes = (self.nodes)()?;
+            if let Some(last) = &cursor.last {
+                last.check(&nodes[0])?;
+            }
             let Some(height) = NewestSnapshots::of(&nodes[0])?
                 .usable
                 .filter(|height| *height >= cursor.next)
@@ -193,33 +210,41 @@ impl Backup<'_> {
         };
         let mut reported = None;
         while !stop.load(Relaxed) {
-            self.report_once(export_newest().err(), &mut reported);
+            match export_newest() {
+                Err(failure) if failure.code == WENT_BACK_CODE => return Err(failure),
+                done => self.report_once(done.err(), &mut reported),
+            }
             sleep(reported.as_ref().map_or(SNAPSHOT_POLL, |_| RETRY_INTERVAL));
         }
+        Ok(())
     }
 
-    fn follow_blocks(&self, mut follower: BlockFollower, stored: &AtomicU64) -> Failure {
+    fn follow_blocks(
+        &self,
+        mut follower: BlockFollower,
+        stored: &AtomicU64,
+        stop: &AtomicBool,
+    ) -> Result {
         let (mut nodes, mut chosen_at, mut reported) = (Vec::new(), Instant::now(), None);
         loop {
-            let begun = Instant::now();
+            // One more step after the exports have ended tells whether the chain is another one.
+            let (begun, is_last) = (Instant::now(), stop.load(Relaxed));
             let mut step = || {
-                if nodes.is_empty() || reported.is_some() || chosen_at.elapsed() > CHOOSE_EVERY {
+                let is_due = is_last || reported.is_some() || chosen_at.elapsed() > CHOOSE_EVERY;
+                if nodes.is_empty() || is_due {
                     (nodes, chosen_at) = ((self.nodes)()?, begun);
-                    if chain_of(&nodes)? != follower.last.chain {
-                        return Err(Failure::failed(
-                            "other_chain",
-                            "the node now runs another chain",
-                        ));
-                    }
                 }
+                // A node has no blocks to send after its chain went back, and reports no error.
+                check_continues(&nodes, &follower.last)?;
                 self.store_blocks(&mut follower, &nodes)
             };
             match step() {
                 Err(failure)
                     if failure.exit == Exit::Disagreement || failure.code == "other_chain" =>
                 {
-                    return failure;
+                    return Err(failure);
                 }
+                _ if is_last => return Ok(()),
                 done => self.report_once(done.err(), &mut reported),
             }
             stored.store(follower.last.height.0, Relaxed);
@@ -249,6 +274,19 @@ impl Backup<'_> {
 
 fn chain_of(nodes: &[Client]) -> Result<ChainId> {
     Ok(nodes[0].get::<api::Status>(paths::STATUS)?.chain_id)
+}
+
+/// Fails if the chain of the best node cannot contain `last`. If that node does not answer, the
+/// others may still have blocks.
+fn check_continues(nodes: &[Client], last: &Header) -> Result {
+    match SeenBlock::from(last).check(&nodes[0]) {
+        Err(error) if error.code != WENT_BACK_CODE => Ok(()),
+        Err(_) if chain_of(nodes)? != last.chain => Err(Failure::failed(
+            "other_chain",
+            "the node now runs another chain",
+        )),
+        checked => Ok(checked.map(|_| ())?),
+    }
 }
 
 /// One backup's retention would delete the chunks that another one is writing.

@@ -2,7 +2,7 @@
 //! the prefix is meant.
 
 use crate::failure::{Failure, Result};
-use ledger::units::Height;
+use ledger::{text::parse_number, units::Height};
 
 const SCHEME: &str = "s3://";
 
@@ -23,7 +23,7 @@ impl Location {
             return Ok(None);
         };
         let (rest, height) = match rest.rsplit_once('@') {
-            Some((rest, digits)) => match digits.parse() {
+            Some((rest, digits)) => match parse_number(digits) {
                 Ok(height) => (rest, Some(Height(height))),
                 Err(_) => (text.trim_start_matches(SCHEME), None),
             },
@@ -74,6 +74,7 @@ mod tests {
         assert_eq!(parse("state.tintype"), None);
         assert_eq!(parse("s3://b"), at("", None));
         assert_eq!(parse("s3://b@7"), at("", Some(7)));
+        assert_eq!(parse("s3://b@1,000"), at("", Some(1000)));
         assert_eq!(parse("s3://b/x/y/@7"), at("x/y", Some(7)));
         assert_eq!(parse("s3://b/me@home"), at("me@home", None));
         assert_eq!(parse("s3://b/me@home@7"), at("me@home", Some(7)));

@@ -9,7 +9,9 @@ use crate::{
     failure::{Exit, Failure, Result},
 };
 use client::{Client, Lookup, paths};
-use ledger::{genesis::Genesis, light::HeaderPath, state::tree::Part, units::Height};
+use ledger::{
+    genesis::Genesis, light::HeaderPath, state::tree::Part, text::parse_number, units::Height,
+};
 use snapshot::{
     chunk::{ChunkId, ENCODED_BYTES_MAX, VerifiedChunk},
     manifest::{Manifest, UntrustedManifest},
@@ -136,10 +138,9 @@ impl FromStr for SnapshotHeight {
     fn from_str(text: &str) -> std::result::Result<Self, String> {
         match text {
             "latest" => Ok(Self::Latest),
-            digits => digits
-                .parse()
+            number => parse_number(number)
                 .map(|height| Self::At(Height(height)))
-                .map_err(|_| "expected a height or `latest`".to_owned()),
+                .map_err(|why| format!("expected a height or `latest`: {why}")),
         }
     }
 }

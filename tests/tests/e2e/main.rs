@@ -37,3 +37,4 @@ mod twins;
 mod upgrades;
 mod wait;
 mod walk;
+mod went_back;

@@ -418,7 +418,7 @@ impl<'a> ProofChecker<'a> {
 }
 
 /// The time of this machine's clock.
-fn now() -> TimestampMs {
+pub(crate) fn now() -> TimestampMs {
     let since = SystemTime::now().duration_since(UNIX_EPOCH);
     let ms = since.unwrap_or_default().as_millis();
     TimestampMs(u64::try_from(ms).unwrap_or(u64::MAX))

@@ -3,13 +3,17 @@
 //! A transaction is signed again with a new nonce only after the node reported that it is in no block and never will be. As long as it
 //! could still be committed it is never replaced, so no operation is applied twice.
 //!
-//! If the node dies meanwhile, the same signed transaction is sent through another one.
+//! If the node dies or its answer is unclear, the same signed transaction is sent again, see
+//! [`delivery`].
 
+mod delivery;
+mod nodes;
 mod outcome;
 mod turn;
 
-use crate::{Client, Error, ErrorKind, Result, paths};
+use crate::{Client, Error, ErrorKind, Explained, Result, paths};
 use api_types::{DryRun, TransactionAnswer, TransactionStatusKind};
+use delivery::{Delivery, SUBMIT_TIMEOUT, retry_delay};
 use ledger::{
     codec,
     hash::{Address, ChainId, TxId},
@@ -17,9 +21,10 @@ use ledger::{
     transaction::{Operation, SignedTransaction, TRANSACTION_BYTES_MAX, Transaction},
     units::{Height, Nonce},
 };
-use outcome::{check_outcome, lost_nonce_race, mark_possibly_sent, may_be_committed_elsewhere};
+use nodes::SenderNodes;
+use outcome::{Verdict, check_outcome, lost_nonce_race};
 use std::{
-    cell::RefCell,
+    cell::Cell,
     path::PathBuf,
     time::{Duration, Instant},
 };
@@ -34,11 +39,6 @@ const SPREAD_POLL: Duration = Duration::from_millis(3);
 const VALID_BLOCKS_MIN: u64 = 100;
 /// The default validity is extended by a random number of blocks below this one, see [`random_validity`].
 const VALID_BLOCKS_SPREAD: u64 = 16_384;
-/// How long the node holds one waiting request, in seconds.
-const WAIT_STEP_S: u64 = 10;
-const SUBMIT_TIMEOUT: Duration = Duration::from_secs(20);
-/// How often the same signed transaction is sent if nodes die or another one does not accept it yet.
-const RESENDS_MAX: u32 = 100;
 
 #[derive(Clone, Copy, Debug)]
 pub struct Options {
@@ -46,16 +46,17 @@ pub struct Options {
     pub nonce: Option<Nonce>,
     /// For how many blocks the transaction stays valid. By default at least 100, randomised.
     pub valid_for: Option<u64>,
-    /// How long to wait until it is committed. `None` returns as soon as the node has accepted it.
+    /// How long the whole call may take until the transaction is committed, with all retries.
+    /// `None` returns as soon as the node has accepted it.
     pub wait: Option<Duration>,
 }
 
 /// Signs and sends transactions.
 pub struct Sender {
-    /// The node to send through.
-    node: RefCell<Client>,
-    /// Nodes that can replace it.
-    others: Vec<Client>,
+    /// The node to send through, and those that can replace it.
+    nodes: Vec<Client>,
+    /// The index of the node in use.
+    current: Cell<usize>,
     chain: ChainId,
     on_progress: Option<fn(Progress)>,
     /// Where the processes of this user take turns, see [`turn`].
@@ -79,8 +80,8 @@ impl Sender {
     pub fn new(client: &Client) -> Result<Self> {
         let status: api_types::Status = client.get(paths::STATUS)?;
         Ok(Self {
-            node: RefCell::new(client.clone()),
-            others: Vec::new(),
+            nodes: vec![client.clone()],
+            current: Cell::new(0),
             chain: status.chain_id,
             on_progress: None,
             turns: None,
@@ -96,48 +97,22 @@ impl Sender {
 
     /// Sends through one of these nodes if the first one does not answer any more.
     #[must_use]
-    pub fn or_through(self, others: Vec<Client>) -> Self {
-        Self { others, ..self }
+    pub fn or_through(mut self, others: Vec<Client>) -> Self {
+        self.nodes.truncate(1);
+        self.nodes.extend(others);
+        self.current.set(0);
+        self
     }
 
-    fn node(&self) -> Client {
-        self.node.borrow().clone()
-    }
-
-    /// Replaces the node by another one that answers and follows the same chain. Returns false if there is none.
-    fn replace_node(&self) -> bool {
-        let is_usable = |node: &&Client| {
-            let status = node.get::<api_types::Status>(paths::STATUS);
-            status.is_ok_and(|status| status.chain_id == self.chain && status.spaces.is_empty())
-        };
-        let found = self.others.iter().find(is_usable);
-        if let Some(node) = found {
-            self.node.replace(node.clone());
+    /// The nodes for a call that begins now and may take as long as `wait`.
+    fn nodes(&self, wait: Option<Duration>) -> SenderNodes<'_> {
+        let first = self.nodes[0].within(wait.unwrap_or(Duration::MAX));
+        SenderNodes {
+            all: &self.nodes,
+            current: &self.current,
+            chain: self.chain,
+            deadline: first.deadline(),
         }
-        found.is_some()
-    }
-
-    /// Another program can take the address of a node that has died. Its errors say nothing about this chain.
-    fn unless_replaced<T>(&self, result: Result<T>) -> Result<T> {
-        let Err(error) = &result else {
-            return result;
-        };
-        let status = || self.node().get::<api_types::Status>(paths::STATUS);
-        match error.kind != ErrorKind::Unreachable
-            && status().is_ok_and(|status| status.chain_id != self.chain)
-        {
-            true => Err(self.replaced_node()),
-            false => result,
-        }
-    }
-
-    fn replaced_node(&self) -> Error {
-        let message = format!(
-            "another chain runs at the address of {}",
-            self.node().name()
-        );
-        Error::new(ErrorKind::Unreachable, "unreachable", message)
-            .help("check the nodes with `tintype testnet status`")
     }
 
     /// Calls `on_progress` before a transaction is sent, and when its outcome is known.
@@ -164,25 +139,29 @@ impl Sender {
     ///
     /// # Errors
     /// [`ErrorKind::Refused`] if the transaction is rejected or fails, [`ErrorKind::Failed`] on a timeout.
+    /// [`ErrorKind::Unreachable`] if no clear answer came. Unless `details["status"]` is `failed`, a
+    /// transaction whose `id` is in the details may still be committed: do not send a new one.
     pub fn send(
         &self,
         key: &SecretKey,
         operations: &[Operation],
         options: Options,
     ) -> Result<TransactionAnswer> {
-        let start = Instant::now();
+        let (start, nodes) = (Instant::now(), self.nodes(options.wait));
         let mut attempt = 0;
         loop {
             attempt += 1;
-            let mut answer = self.send_once(key, operations, options)?;
+            let mut verdict = self.send_once(&nodes, key, operations, options)?;
             let elapsed = u64::try_from(start.elapsed().as_millis()).unwrap_or(u64::MAX);
-            answer.elapsed_ms = Some(elapsed);
-            let has_time = options.wait.is_some_and(|limit| start.elapsed() < limit);
-            let may_retry = options.nonce.is_none() && (attempt < ATTEMPTS_MAX || has_time);
-            if !may_retry || !lost_nonce_race(&answer) {
-                return check_outcome(answer, options.wait);
+            verdict.answer.elapsed_ms = Some(elapsed);
+            let has_attempts = options.wait.is_some() || attempt < ATTEMPTS_MAX;
+            let may_retry = options.nonce.is_none() && has_attempts && lost_nonce_race(&verdict);
+            if may_retry {
+                nodes.pause(retry_delay(attempt));
             }
-            std::thread::sleep(retry_delay(attempt));
+            if !may_retry || !nodes.has_time() {
+                return check_outcome(verdict, options.wait);
+            }
         }
     }
 
@@ -195,7 +174,8 @@ impl Sender {
         signed: &SignedTransaction,
         wait: Option<Duration>,
     ) -> Result<TransactionAnswer> {
-        check_outcome(self.submit(signed, wait, None)?, wait)
+        let verdict = self.submit(&self.nodes(wait), signed, wait.is_some(), None)?;
+        check_outcome(verdict, wait)
     }
 
     /// Asks the node what a transaction would do in the next block. Nothing is sent.
@@ -208,15 +188,26 @@ impl Sender {
         operations: &[Operation],
         options: Options,
     ) -> Result<DryRun> {
+        Ok(self.dry_run_explained(key, operations, options)?.answer)
+    }
+
+    /// Like [`Sender::dry_run`], with the operation that would fail.
+    pub fn dry_run_explained(
+        &self,
+        key: &SecretKey,
+        operations: &[Operation],
+        options: Options,
+    ) -> Result<Explained<DryRun>> {
+        let nodes = self.nodes(options.wait);
         // Other transactions of the account may be pending. They are not in the state that this one is applied to.
         let nonce = match options.nonce {
             Some(nonce) => nonce,
-            None => self.account(&key.address())?.account.nonce,
+            None => account(&nodes, &key.address())?.account.nonce,
         };
-        let signed = self.sign_with_nonce(key, operations, nonce, options)?;
+        let signed = sign_with_nonce(&nodes, key, operations, nonce, options)?;
         let path = format!("{}?dry_run=true", paths::TRANSACTIONS);
         let body = hex::encode(codec::encode(&signed));
-        self.node().post(&path, &body, SUBMIT_TIMEOUT)
+        nodes.node().post(&path, &body, SUBMIT_TIMEOUT)
     }
 
     /// Signs a transaction without sending it.
@@ -229,89 +220,51 @@ impl Sender {
         operations: &[Operation],
         options: Options,
     ) -> Result<SignedTransaction> {
+        let nodes = self.nodes(options.wait);
         let nonce = match options.nonce {
             Some(nonce) => nonce,
-            None => self.account(&key.address())?.next_nonce,
+            None => account(&nodes, &key.address())?.next_nonce,
         };
-        self.sign_with_nonce(key, operations, nonce, options)
+        sign_with_nonce(&nodes, key, operations, nonce, options)
     }
 
     fn send_once(
         &self,
+        nodes: &SenderNodes<'_>,
         key: &SecretKey,
         operations: &[Operation],
         options: Options,
-    ) -> Result<TransactionAnswer> {
+    ) -> Result<Verdict> {
         let address = key.address();
         let turns = self.turns.as_ref().filter(|_| options.nonce.is_none());
-        let mut turn = turns.and_then(|dir| Turn::wait(dir, &address, options.wait));
+        // Sending works without a turn, so half of the time stays for it.
+        let limit = nodes.time_left().map(|left| left / 2);
+        let mut turn = turns.and_then(|dir| Turn::wait(dir, &address, limit));
         let last_sent = turn.as_mut().and_then(Turn::last_sent);
         let sign = || {
             let nonce = match options.nonce {
                 Some(nonce) => nonce,
-                None => self.nonce_after(&address, last_sent.as_ref())?,
+                None => nonce_after(nodes, &address, last_sent.as_ref())?,
             };
-            self.sign_with_nonce(key, operations, nonce, options)
+            sign_with_nonce(nodes, key, operations, nonce, options)
         };
-        let signed = match sign() {
-            Err(error) if error.kind == ErrorKind::Unreachable && self.replace_node() => sign(),
-            signed => signed,
-        };
-        self.submit(&signed?, options.wait, turn)
-    }
-
-    /// The next nonce of an account. If another process has just sent a transaction through another node, waits until this node has it, too.
-    fn nonce_after(&self, address: &Address, last_sent: Option<&LastSent>) -> Result<Nonce> {
-        let deadline = Instant::now() + SPREAD_TIMEOUT;
-        let mut next = self.account(address)?.next_nonce;
-        let Some(last) = last_sent.filter(|last| last.nonce >= next) else {
-            return Ok(next);
-        };
-        let on_its_way = || {
-            let node = Client::new(&last.node, &last.node);
-            let answer = node.get::<TransactionAnswer>(&paths::transaction(&last.id));
-            answer.is_ok_and(|a| a.status != TransactionStatusKind::Unknown && !a.is_rejected())
-        };
-        // The chain may have been set back, or the transaction dropped.
-        if last.node == self.node().url() || !on_its_way() {
-            return Ok(next);
+        let mut signed = sign();
+        for _ in 1..nodes.all.len() {
+            match &signed {
+                Err(e) if e.kind == ErrorKind::Unreachable && nodes.replace() => signed = sign(),
+                _ => break,
+            }
         }
-        while last.nonce >= next && Instant::now() < deadline {
-            std::thread::sleep(SPREAD_POLL);
-            next = self.account(address)?.next_nonce;
-        }
-        Ok(next)
+        self.submit(nodes, &signed?, options.wait.is_some(), turn)
     }
 
-    fn sign_with_nonce(
-        &self,
-        key: &SecretKey,
-        operations: &[Operation],
-        nonce: Nonce,
-        options: Options,
-    ) -> Result<SignedTransaction> {
-        let head = self.node().get::<api_types::Status>(paths::STATUS)?.height;
-        let transaction = Transaction {
-            chain: self.chain,
-            sender: key.public_key(),
-            nonce,
-            last_valid: Height(
-                head.0
-                    .saturating_add(options.valid_for.unwrap_or_else(random_validity)),
-            ),
-            operations: operations.to_vec(),
-        };
-        Ok(transaction.sign(key))
-    }
-
-    /// Sends a signed transaction. If its node dies, sends it through another one. The node that died may still have it, so then only a block
-    /// can tell that it was rejected.
     fn submit(
         &self,
+        nodes: &SenderNodes<'_>,
         signed: &SignedTransaction,
-        wait: Option<Duration>,
-        mut turn: Option<Turn>,
-    ) -> Result<TransactionAnswer> {
+        waits: bool,
+        turn: Option<Turn>,
+    ) -> Result<Verdict> {
         let id = signed.id();
         let size = codec::encode(signed).len();
         if size > TRANSACTION_BYTES_MAX {
@@ -322,122 +275,74 @@ impl Sender {
                 .help("split it into smaller transactions"));
         }
         self.report(Progress::Signed(id));
-        let deadline = Instant::now() + wait.unwrap_or_default();
-        let (mut lost, mut attempt) = (None, 0);
-        let answer = loop {
-            attempt += 1;
-            let left = deadline.saturating_duration_since(Instant::now());
-            let result = self.submit_once(signed, wait.map(|_| left), &mut turn);
-            let result = self.unless_replaced(result);
-            let may_repeat = attempt < RESENDS_MAX;
-            match (result, &lost) {
-                (Err(error), _) if error.kind == ErrorKind::Unreachable => {
-                    let has_time = wait.is_none() || !left.is_zero();
-                    if !may_repeat || !has_time || !self.replace_node() {
-                        return Err(mark_possibly_sent(error, &id));
-                    }
-                    lost = Some(error);
-                }
-                (Ok(answer), Some(error)) if may_be_committed_elsewhere(&answer) => {
-                    // Without waiting, the client wants an answer now.
-                    if !may_repeat || left.is_zero() {
-                        return Err(mark_possibly_sent(error.clone(), &id));
-                    }
-                    std::thread::sleep(retry_delay(attempt));
-                }
-                (result, _) => break result?,
-            }
-        };
-        if answer.status != TransactionStatusKind::Pending {
+        let verdict = Delivery::new(nodes, signed, waits, turn).run()?;
+        nodes.remember(&verdict);
+        if verdict.status != TransactionStatusKind::Pending {
             self.report(Progress::Settled(id));
         }
-        Ok(answer)
-    }
-
-    fn submit_once(
-        &self,
-        signed: &SignedTransaction,
-        wait: Option<Duration>,
-        turn: &mut Option<Turn>,
-    ) -> Result<TransactionAnswer> {
-        let body = [hex::encode(codec::encode(signed))];
-        let node = self.node();
-        let answers: Vec<TransactionAnswer> =
-            node.post(paths::TRANSACTIONS, &body, SUBMIT_TIMEOUT)?;
-        let answer = answers.into_iter().next().ok_or_else(|| {
-            Error::failed(
-                "bad_answer",
-                "the node returned no result for the transaction",
-            )
-        })?;
-        if answer.code.as_deref() == Some("wrong_chain") && signed.transaction.chain == self.chain {
-            return Err(self.replaced_node());
-        }
-        // A node that could not write the transaction to its disk has it nevertheless.
-        let is_on_node = answer.status == TransactionStatusKind::Pending
-            || answer.code.as_deref() == Some("not_stored");
-        if let Some(turn) = turn.take()
-            && is_on_node
-        {
-            turn.end(&LastSent {
-                nonce: signed.transaction.nonce,
-                id: signed.id(),
-                node: node.url().to_owned(),
-            });
-        }
-        match wait {
-            Some(limit) if is_on_node => wait_for(&node, &signed.id(), limit, answer),
-            _ => Ok(answer),
-        }
-    }
-
-    fn account(&self, address: &Address) -> Result<api_types::Account> {
-        let account = self.node().get(&paths::account(&address));
-        match self.unless_replaced(account) {
-            Err(error) if error.code == "not_found" => {
-                let message = format!("account {address} does not exist");
-                Err(Error::new(ErrorKind::Refused, "unknown_account", message)
-                    .help("the first transfer to an address creates its account"))
-            }
-            account => account,
-        }
+        Ok(verdict)
     }
 }
 
-/// Waits until a transaction is committed or rejected, for at most `limit`.
-fn wait_for(
-    node: &Client,
-    id: &TxId,
-    limit: Duration,
-    mut answer: TransactionAnswer,
-) -> Result<TransactionAnswer> {
-    let deadline = Instant::now() + limit;
-    let mut early_answers = 0;
-    loop {
-        let left = deadline.saturating_duration_since(Instant::now());
-        if left.is_zero() {
-            return Ok(answer);
-        }
-        let seconds = left.as_secs().clamp(1, WAIT_STEP_S);
-        let path = paths::transaction(&id) + &format!("?wait={seconds}");
-        let requested_at = Instant::now();
-        answer = node.get_within(&path, Duration::from_secs(seconds + 10))?;
-        if answer.status != TransactionStatusKind::Pending {
-            return Ok(answer);
-        }
-        // A node with too many waiting clients answers some of them early.
-        if requested_at.elapsed() < Duration::from_secs(seconds) {
-            early_answers += 1;
-            std::thread::sleep(retry_delay(early_answers));
-        }
+/// The next nonce of an account. If another process has just sent a transaction through another node, waits until this node has it, too.
+fn nonce_after(
+    nodes: &SenderNodes<'_>,
+    address: &Address,
+    last_sent: Option<&LastSent>,
+) -> Result<Nonce> {
+    let deadline = Instant::now() + SPREAD_TIMEOUT;
+    let mut next = account(nodes, address)?.next_nonce;
+    let Some(last) = last_sent.filter(|last| last.nonce >= next) else {
+        return Ok(next);
+    };
+    let on_its_way = || {
+        let node = Client::new(&last.node, &last.node).with_deadline(nodes.deadline);
+        let path = paths::transaction(&last.id);
+        let answer = node.get_within::<TransactionAnswer>(&path, SPREAD_TIMEOUT);
+        answer.is_ok_and(|a| a.status != TransactionStatusKind::Unknown && !a.is_rejected())
+    };
+    // The chain may have been set back, or the transaction dropped.
+    if last.node == nodes.node().url() || !on_its_way() {
+        return Ok(next);
     }
+    while last.nonce >= next && Instant::now() < deadline && nodes.has_time() {
+        std::thread::sleep(SPREAD_POLL);
+        next = account(nodes, address)?.next_nonce;
+    }
+    Ok(next)
 }
 
-/// A delay that grows with each attempt. Its random part keeps two clients from colliding again and again.
-fn retry_delay(attempt: u32) -> Duration {
-    use rand_core::RngCore;
-    let jitter = u64::from(rand_core::OsRng.next_u32() % 40);
-    Duration::from_millis(20 * u64::from(attempt) + jitter)
+fn sign_with_nonce(
+    nodes: &SenderNodes<'_>,
+    key: &SecretKey,
+    operations: &[Operation],
+    nonce: Nonce,
+    options: Options,
+) -> Result<SignedTransaction> {
+    let head = nodes.node().get::<api_types::Status>(paths::STATUS)?.height;
+    let transaction = Transaction {
+        chain: nodes.chain,
+        sender: key.public_key(),
+        nonce,
+        last_valid: Height(
+            head.0
+                .saturating_add(options.valid_for.unwrap_or_else(random_validity)),
+        ),
+        operations: operations.to_vec(),
+    };
+    Ok(transaction.sign(key))
+}
+
+fn account(nodes: &SenderNodes<'_>, address: &Address) -> Result<api_types::Account> {
+    let account = nodes.node().get(&paths::account(&address));
+    match account.map_err(|error| nodes.unless_replaced(error)) {
+        Err(error) if error.code == "not_found" => {
+            let message = format!("account {} does not exist", address.to_bech32());
+            Err(Error::new(ErrorKind::Refused, "unknown_account", message)
+                .help("the first transfer to an address creates its account"))
+        }
+        account => account,
+    }
 }
 
 /// The default validity in blocks, randomised. Two users may send the same operations from one account at the same time and mean two

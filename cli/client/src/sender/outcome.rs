@@ -1,15 +1,34 @@
 //! What a node's answer about a transaction means for its sender.
 
-use crate::{Error, ErrorKind, Result};
+use crate::{Error, ErrorKind, Explained, Result};
 use api_types::{TransactionAnswer, TransactionStatusKind};
 use ledger::hash::TxId;
+use serde_json::json;
 use std::time::Duration;
 
-/// Whether a block may still contain the transaction although this node does not accept it: another node may have it. Only a used nonce and
-/// the last valid height exclude this. Any other refusal can be due to the state of this node.
+/// A node's well-formed answer about the transaction that was sent.
+pub(super) type Verdict = Explained<TransactionAnswer>;
+
+/// Whether an answer can be a node's verdict on the transaction `id`.
+pub(super) fn is_verdict_on(answer: &TransactionAnswer, id: &TxId) -> bool {
+    let lacks_block = answer.status == TransactionStatusKind::Committed && answer.height.is_none();
+    // A node names no id for bytes that it cannot decode.
+    let is_undecoded = answer.id.is_none() && answer.is_rejected() && !lost_nonce_race(answer);
+    (answer.id == Some(*id) && !lacks_block) || is_undecoded
+}
+
+/// Whether a block may contain the transaction although this node does not accept it: another node
+/// may have it. Only its last valid height, or another transaction with its nonce in a block,
+/// exclude this. A used nonce alone does not, because the transaction itself may have used it.
 pub(super) fn may_be_committed_elsewhere(answer: &TransactionAnswer) -> bool {
-    let code = answer.code.as_deref().unwrap_or_default();
-    answer.is_rejected() && !matches!(code, "stale_nonce" | "expired")
+    let is_replaced = answer.replaced_by.is_some() && answer.replaced_by != answer.id;
+    match answer.code.as_deref() {
+        _ if answer.status == TransactionStatusKind::Unknown => true,
+        _ if !answer.is_rejected() => false,
+        Some("expired") => false,
+        Some("stale_nonce") => !is_replaced,
+        _ => true,
+    }
 }
 
 /// Whether the transaction was rejected because another one used its nonce.
@@ -18,50 +37,55 @@ pub(super) fn lost_nonce_race(answer: &TransactionAnswer) -> bool {
     answer.is_rejected() && matches!(code, "stale_nonce" | "nonce_taken" | "future_nonce")
 }
 
-/// Adds the transaction's id to a connection error: the transaction may have arrived and be committed.
-pub(super) fn mark_possibly_sent(mut error: Error, id: &TxId) -> Error {
-    if error.kind == ErrorKind::Unreachable {
-        error
-            .message
-            .push_str(&format!("; transaction {id} may still be committed"));
-        error.help = "look up the transaction before you send another one".into();
-        error.details.insert("id".into(), id.to_string().into());
-    }
-    error
+/// The error for a transaction whose fate stays unknown because of `cause`.
+pub(super) fn possibly_committed(cause: Error, id: &TxId) -> Error {
+    let code = match cause.kind {
+        ErrorKind::Unreachable => cause.code,
+        _ => "unreachable".into(),
+    };
+    let message = format!("{}; transaction {id} may still be committed", cause.message);
+    Error::new(ErrorKind::Unreachable, code, message)
+        .help(look_up_first(id))
+        .with_details(&json!({"id": id, "status": TransactionStatusKind::Unknown}))
+}
+
+fn look_up_first(id: &TxId) -> String {
+    format!(
+        "do not send a new transaction, or both may be executed; look this one up with `tintype query tx {id}`"
+    )
 }
 
 /// Converts a transaction that did not succeed to an error.
-pub(super) fn check_outcome(
-    answer: TransactionAnswer,
-    wait: Option<Duration>,
-) -> Result<TransactionAnswer> {
+pub(super) fn check_outcome(answer: Verdict, wait: Option<Duration>) -> Result<TransactionAnswer> {
     match answer.status {
-        TransactionStatusKind::Committed => Ok(answer),
-        TransactionStatusKind::Pending if wait.is_none() => Ok(answer),
+        TransactionStatusKind::Committed => Ok(answer.answer),
+        TransactionStatusKind::Pending if wait.is_none() => Ok(answer.answer),
         TransactionStatusKind::Pending => {
-            let id = answer.id.map(|id| id.to_string()).unwrap_or_default();
+            let id = answer.id.unwrap_or_default();
             let message = format!("timed out; transaction {id} is still pending");
             Err(Error::failed("timeout", message)
-                .help("look it up later, and check that the validators are running")
+                .help(look_up_first(&id) + ", and check that the validators are running")
                 .with_details(&answer))
         }
         TransactionStatusKind::Failed | TransactionStatusKind::Unknown => {
-            Err(transaction_failure(&answer))
+            Err(transaction_failure(answer))
         }
     }
 }
 
 /// The error for a transaction that was rejected, that failed in its block, or whose outcome the node does not know.
-fn transaction_failure(answer: &TransactionAnswer) -> Error {
+fn transaction_failure(mut answer: Verdict) -> Error {
     let code = answer.code.clone().unwrap_or_else(|| "failed".into());
-    let help = answer.help.clone().unwrap_or_default();
+    let help = answer.answer.help.take().unwrap_or_default();
     let outcome = match answer.status {
-        TransactionStatusKind::Unknown => "may be committed",
-        _ if answer.is_rejected() => "rejected",
-        _ => "failed",
+        TransactionStatusKind::Unknown => {
+            format!("{} may be committed", answer.id.unwrap_or_default())
+        }
+        _ if answer.is_rejected() => "rejected".into(),
+        _ => "failed".into(),
     };
     let message = format!("transaction {outcome}: {}", answer.message);
     Error::new(ErrorKind::Refused, code, message)
         .help(help)
-        .with_details(&answer.without_help())
+        .with_details(&answer)
 }

@@ -1,6 +1,6 @@
 //! Checks which refused transactions are signed again, and what an error contains.
 
-use super::*;
+use super::{outcome::may_be_committed_elsewhere, *};
 
 fn answer(
     status: TransactionStatusKind,
@@ -46,9 +46,14 @@ fn a_refusal_is_final_only_if_no_other_node_can_have_the_transaction() {
     for code in ["nonce_taken", "evicted", "unknown_account", "a new code"] {
         assert!(is_open(Failed, code, None), "{code}");
     }
-    for code in ["stale_nonce", "expired"] {
-        assert!(!is_open(Failed, code, None), "{code}");
-    }
+    assert!(!is_open(Failed, "expired", None));
+    let mut stale = answer(Failed, Some("stale_nonce"), None);
+    assert!(
+        may_be_committed_elsewhere(&stale),
+        "it may have used the nonce itself"
+    );
+    stale.replaced_by = Some(TxId([1; 32]));
+    assert!(!may_be_committed_elsewhere(&stale));
     assert!(!is_open(Failed, "insufficient_balance", Some(3)));
     assert!(!is_open(Pending, "", None) && !is_open(Committed, "", Some(3)));
 }
@@ -63,7 +68,12 @@ fn a_failure_has_the_reason_and_the_transaction() {
             Some(7),
         )
     };
-    let error = check_outcome(answer, None).unwrap_err();
+    let verdict = Verdict {
+        answer,
+        failed_operation: Some(1),
+    };
+    let error = check_outcome(verdict, None).unwrap_err();
+    assert_eq!(error.details["failed_operation"], 1);
     assert_eq!(error.kind, ErrorKind::Refused);
     assert_eq!(
         (&*error.code, &*error.help),

@@ -1,6 +1,6 @@
 //! `tintype query block` and `tintype query tx`: committed blocks and transactions, verified with the certified block header.
 
-use super::{QueryArgs, history::summary};
+use super::{QueryArgs, history::summary, name_or_prefix};
 use crate::{
     api::{self, TransactionAnswer, TransactionStatusKind},
     context::Context,
@@ -8,16 +8,17 @@ use crate::{
     names::Names,
     operation_text::describe,
     proofs::verification_text,
-    table::{fields, grouped, short, table},
+    table::{fields, grouped, table},
     transaction_text::pairs,
 };
 use client::{
-    Client, ProofChecker, is_detail_of, is_in_block, message_for, outcome_of, paths, pictures_with,
+    Client, Explained, ProofChecker, is_detail_of, is_in_block, message_for, outcome_of, paths,
+    pictures_with,
 };
 use serde_json::{Value, json};
 
 pub(super) fn show_block(context: &Context, name: &str, args: &QueryArgs) -> Result {
-    let client = context.client()?;
+    let client = args.client(context)?;
     let checker = args.checker(context, &client)?;
     let block: api::Block = get_detailed_block(context, &client, name)?;
     let verified = checker.verify_block(&block, name)?;
@@ -35,26 +36,22 @@ pub(super) fn show_block(context: &Context, name: &str, args: &QueryArgs) -> Res
     }
     let details = details.unwrap_or_default();
     let names = Names::of(&context.dir);
-    let proposer = names.name_of(&block.proposer);
+    let proposer = names.show(&block.proposer);
     context.out.result(&document(&block, verified), || {
         let mut text = fields(&[
             ("height", grouped(block.height.0)),
             ("hash", block.hash.to_string()),
             ("parent", block.parent.to_string()),
             ("time", block.time.to_string()),
-            (
-                "proposer",
-                proposer.unwrap_or_else(|| block.proposer.to_string()),
-            ),
+            ("proposer", proposer),
             ("state root", block.state_root.to_string()),
             ("verified", verification_text(&checker, verified)),
             ("transactions", grouped(block.transactions.len() as u64)),
         ]);
         let row = |detail: &api::TransactionDetail| {
-            let sender = names.name_of(&detail.content.sender);
             vec![
                 detail.id.to_string(),
-                sender.unwrap_or_else(|| short(&detail.content.sender)),
+                name_or_prefix(&names, &detail.content.sender),
                 summary(detail, &names),
             ]
         };
@@ -73,6 +70,9 @@ fn get_detailed_block(context: &Context, client: &Client, name: &str) -> Result<
     client
         .get(&(paths::block(&name) + "?details=true"))
         .or_else(|error| {
+            if error.code == "behind" {
+                return Err(error.into());
+            }
             let block = client.get(&paths::block(&name))?;
             context.out.note(&format!(
                 "warning: only the ids of the transactions are available (--json): {error}"
@@ -110,13 +110,14 @@ fn document(block: &api::Block, verified: bool) -> Value {
 
 /// Shows a transaction. Only the node that received it may know a transaction that was never in a block, so the other nodes are asked, too.
 pub(super) fn show_transaction(context: &Context, id: &str, args: &QueryArgs) -> Result {
-    let first = context.client()?;
+    let first = args.client(context)?;
     let Err(failure) = show_transaction_from(context, &first, id, args) else {
         return Ok(());
     };
     if failure.code == "not_found" {
         let others = context.clients()?.into_iter();
         for other in others.filter(|other| other.url() != first.url()) {
+            let other = other.with_min_height(first.min_height());
             if show_transaction_from(context, &other, id, args).is_ok() {
                 return Ok(());
             }
@@ -141,11 +142,7 @@ fn show_transaction_from(context: &Context, client: &Client, id: &str, args: &Qu
         let mut pairs = pairs(answer);
         if let Some(content) = &answer.content {
             let names = Names::of(&context.dir);
-            let sender = names.name_of(&content.sender);
-            pairs.push((
-                "sender",
-                sender.unwrap_or_else(|| content.sender.to_string()),
-            ));
+            pairs.push(("sender", names.show(&content.sender)));
             pairs.push(("nonce", content.nonce.to_string()));
             let operations = content.operations.iter();
             pairs.extend(operations.map(|o| ("operation", describe(o, &names))));
@@ -166,6 +163,8 @@ struct CheckedTransaction {
     verified: bool,
     /// The node's own message, with figures that no proof covers.
     node_message: Option<String>,
+    /// No proof covers this either.
+    failed_operation: Option<u64>,
 }
 
 /// Requests a transaction and verifies its outcome with its block, whose header covers ids and outcomes. If the transaction is in no block,
@@ -175,15 +174,17 @@ fn get_transaction(
     client: &Client,
     id: &str,
 ) -> Result<CheckedTransaction> {
-    let answer: TransactionAnswer = client.get(&paths::transaction(&id))?;
+    let answer: Explained<TransactionAnswer> = client.get(&paths::transaction(&id))?;
+    let failed_operation = answer
+        .failed_operation
+        .filter(|_| answer.status == TransactionStatusKind::Failed);
     let answer = TransactionAnswer {
         elapsed_ms: None,
         ..answer.without_help()
     };
-    let prefix = id.to_ascii_lowercase();
     if !answer
         .id
-        .is_some_and(|id| id.to_string().starts_with(&prefix))
+        .is_some_and(|found| found.to_string().starts_with(id))
     {
         return Err(checker
             .invalid_answer("it is for another transaction than requested")
@@ -199,6 +200,7 @@ fn get_transaction(
         answer,
         verified: false,
         node_message: None,
+        failed_operation,
     };
     let answer = &mut found.answer;
     let Some(height) = answer.height else {
@@ -241,6 +243,9 @@ impl CheckedTransaction {
         let mut document = json!(self.answer);
         if let Some(fields) = document.as_object_mut() {
             fields.insert("verified".into(), self.verified.into());
+            if let Some(position) = self.failed_operation {
+                fields.insert("failed_operation".into(), position.into());
+            }
             if let Some(node_message) = &self.node_message {
                 fields.insert("node_says".into(), json!({"message": node_message}));
             }

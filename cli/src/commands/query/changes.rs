@@ -7,6 +7,8 @@ use crate::{
 use client::{get_entries, paths, query};
 use ledger::{
     genesis::Parameters,
+    hash::Address,
+    keys::PublicKey,
     state::entries::{Approvals, Key},
     transaction::Proposal,
     units::Height,
@@ -22,6 +24,8 @@ struct OpenChange {
     change: ProposedChange,
     /// The validators whose approvals count, by name if known here, otherwise by address.
     approved_by: Vec<String>,
+    #[serde(skip)]
+    approvers: Vec<Address>,
     power: u64,
     /// The last height at which all of these approvals count.
     last_valid: Height,
@@ -33,7 +37,7 @@ enum ProposedChange {
     /// A validator's new voting power. 0 removes the validator.
     Validator {
         name: Option<String>,
-        public_key: String,
+        public_key: PublicKey,
         new_power: u64,
     },
     /// Changed parameters with their new values.
@@ -42,7 +46,7 @@ enum ProposedChange {
 
 /// Lists the open changes at one height.
 pub(super) fn list_changes(context: &Context, args: &QueryArgs) -> Result {
-    let client = context.client()?;
+    let client = args.client(context)?;
     let set_checker = args.checker(context, &client)?;
     // The validator set determines the height and state root for the other requests, and whose approvals count.
     let path = paths::VALIDATORS.to_owned() + &query(args.height, &["proof=true"]);
@@ -74,9 +78,11 @@ pub(super) fn list_changes(context: &Context, args: &QueryArgs) -> Result {
     });
     context.out.result(&document, || {
         let row = |change: &OpenChange| {
+            let approvers = change.approvers.iter();
+            let approvers: Vec<String> = approvers.map(|a| names.show(a)).collect();
             vec![
-                change.change.text(),
-                change.approved_by.join(", "),
+                change.change.text(&names),
+                approvers.join(", "),
                 format!("{} of {needed}", change.power),
                 change.last_valid.to_string(),
             ]
@@ -114,6 +120,7 @@ fn open_change(
     Some(OpenChange {
         change: ProposedChange::of(proposal, in_force, names),
         last_valid: voters.iter().map(|(_, last_valid)| *last_valid).min()?,
+        approvers: voters.iter().map(|(voter, _)| voter.address).collect(),
         approved_by: voters.iter().map(|(voter, _)| name(voter)).collect(),
         power: voters
             .iter()
@@ -126,7 +133,7 @@ impl ProposedChange {
         match proposal {
             Proposal::Validator { public_key, power } => Self::Validator {
                 name: names.name_of(&public_key.address()),
-                public_key: public_key.to_string(),
+                public_key: *public_key,
                 new_power: power.0,
             },
             Proposal::Parameters(parameters) => {
@@ -140,14 +147,20 @@ impl ProposedChange {
     }
 
     /// The arguments of `tintype tx` that approve this change.
-    fn text(&self) -> String {
+    fn text(&self, names: &Names) -> String {
         match self {
             Self::Validator {
                 name,
                 public_key,
                 new_power,
             } => {
-                let who = name.as_ref().unwrap_or(public_key);
+                // A name from the genesis alone does not lead back to the key.
+                let resolves =
+                    |name: &String| names.public_key(name).is_ok_and(|key| key == *public_key);
+                let who = name
+                    .clone()
+                    .filter(resolves)
+                    .unwrap_or_else(|| public_key.to_bech32());
                 match new_power {
                     0 => format!("validator remove {who}"),
                     power => format!("validator add {who} --power {power}"),

@@ -9,7 +9,7 @@ use crate::{
     proofs::verification_text,
     table::{grouped, or_dash, table},
 };
-use client::{get_entries, paths, query};
+use client::{Client, get_entries, paths, query};
 use ledger::{
     hash::Address,
     state::{
@@ -21,7 +21,12 @@ use ledger::{
 use serde_json::{Value, json};
 
 pub(super) fn list_accounts(context: &Context, args: &QueryArgs) -> Result {
-    let list = get_list::<Account>(context, args, Key::accounts_subtree())?;
+    let list = get_list::<Account>(
+        context,
+        args,
+        &args.client(context)?,
+        Key::accounts_subtree(),
+    )?;
     let names = Names::of(&context.dir);
     let account = |(key, account): (Key, Account)| match key {
         Key::Account(address) => {
@@ -39,7 +44,7 @@ pub(super) fn list_accounts(context: &Context, args: &QueryArgs) -> Result {
             let row = |a: &ListedAccount| {
                 vec![
                     or_dash(a.name.clone()),
-                    a.address.to_string(),
+                    a.address.to_bech32(),
                     grouped(a.balance.0),
                     a.nonce.to_string(),
                 ]
@@ -51,8 +56,8 @@ pub(super) fn list_accounts(context: &Context, args: &QueryArgs) -> Result {
 }
 
 pub(super) fn list_spaces(context: &Context, args: &QueryArgs) -> Result {
-    let list = get_list::<Space>(context, args, Key::spaces_subtree())?;
-    let client = context.client()?;
+    let client = args.client(context)?;
+    let list = get_list::<Space>(context, args, &client, Key::spaces_subtree())?;
     let mut spaces = Vec::new();
     for (key, space) in list.entries {
         let Key::Space(name) = key else {
@@ -68,10 +73,7 @@ pub(super) fn list_spaces(context: &Context, args: &QueryArgs) -> Result {
     context
         .out
         .result(&list.state.document("spaces", &json!(spaces)), || {
-            let name = |address: &Address| {
-                let name = names.name_of(address);
-                name.unwrap_or_else(|| address.to_string())
-            };
+            let name = |address: &Address| names.show(address);
             let row = |s: &ListedSpace| {
                 let writers: Vec<String> = s.summary.writers.iter().map(name).collect();
                 vec![
@@ -118,15 +120,19 @@ impl ListState {
 }
 
 /// Lists all entries of a kind at one height.
-fn get_list<E: Entry>(context: &Context, args: &QueryArgs, subtree: Prefix) -> Result<List<E>> {
-    let client = context.client()?;
-    let checker = args.checker(context, &client)?;
+fn get_list<E: Entry>(
+    context: &Context,
+    args: &QueryArgs,
+    client: &Client,
+    subtree: Prefix,
+) -> Result<List<E>> {
+    let checker = args.checker(context, client)?;
     // The answer about the parameters determines the height and the verified state root.
     let path = paths::PARAMETERS.to_owned() + &query(args.height, &["proof=true"]);
     let (answer, verified) = checker.get_verified::<api::ChainParameters>(&path, &())?;
     let state_proof = answer.state_proof;
     Ok(List {
-        entries: get_entries(&checker, &client, &state_proof, subtree)?,
+        entries: get_entries(&checker, client, &state_proof, subtree)?,
         state: ListState {
             height: state_proof.height,
             state_root: state_proof.state_root,

@@ -4,7 +4,9 @@ mod block;
 mod changes;
 mod history;
 mod lists;
+mod min_height;
 mod space;
+mod typed;
 mod upgrade;
 
 pub use history::summary;
@@ -13,13 +15,13 @@ use crate::{
     api,
     context::Context,
     failure::{Failure, Result},
-    names::Names,
+    names::{Names, short_address},
     proofs::{trusting_checker, verification_text},
     table::{fields, grouped, or_dash, table},
 };
 use clap::{Args, Subcommand};
 use client::{Client, ProofChecker, paths, query};
-use ledger::{hash::Address, light::Checkpoint};
+use ledger::{hash::Address, light::Checkpoint, units::Height};
 use serde_json::{Value, json};
 
 /// `tintype query ...`
@@ -28,6 +30,9 @@ pub struct QueryArgs {
     /// Query the state at this block height [default: latest]
     #[arg(long, global = true, value_name = "H")]
     pub height: Option<u64>,
+    /// Answer only from this height or a later one, such as that of your last transaction
+    #[arg(long, global = true, value_name = "H")]
+    pub min_height: Option<u64>,
     /// Also show answers that cannot be verified; their field `verified` is false
     #[arg(long, global = true)]
     pub unverified: bool,
@@ -42,6 +47,14 @@ pub struct QueryArgs {
 }
 
 impl QueryArgs {
+    /// The node to ask.
+    fn client(&self, context: &Context) -> Result<Client> {
+        match self.min_height {
+            Some(height) => min_height::client_at(context, Height(height)),
+            None => context.client(),
+        }
+    }
+
     /// The checker for answers to this query.
     fn checker<'a>(&self, context: &Context, client: &'a Client) -> Result<ProofChecker<'a>> {
         let checker = trusting_checker(&context.dir, client, self.trust)?;
@@ -134,6 +147,10 @@ pub fn run(context: &Context, args: &QueryArgs) -> Result {
         let message = "--height has no effect on a transaction, a block or a history";
         return Err(Failure::usage(message).help("remove --height"));
     }
+    if args.height.is_some() && args.min_height.is_some() {
+        let message = "--min-height has no effect with --height";
+        return Err(Failure::usage(message).help("remove one of them"));
+    }
     match &args.command {
         QueryCommand::Account { account } => show_account(context, account, args),
         QueryCommand::Accounts => lists::list_accounts(context, args),
@@ -142,8 +159,10 @@ pub fn run(context: &Context, args: &QueryArgs) -> Result {
         QueryCommand::Record { space, key } => show_record(context, space, key, args),
         QueryCommand::Space { space, all: false } => space::show_space(context, space, args),
         QueryCommand::Space { space, all: true } => space::list_records(context, space, args),
-        QueryCommand::Tx { id } => block::show_transaction(context, id, args),
-        QueryCommand::Block { block } => block::show_block(context, block, args),
+        QueryCommand::Tx { id } => block::show_transaction(context, &typed::hash_digits(id), args),
+        QueryCommand::Block { block } => {
+            block::show_block(context, &typed::block_name(block)?, args)
+        }
         QueryCommand::Validators => show_validators(context, args),
         QueryCommand::Upgrade => upgrade::show_upgrade(context, args),
         QueryCommand::Changes => changes::list_changes(context, args),
@@ -153,7 +172,7 @@ pub fn run(context: &Context, args: &QueryArgs) -> Result {
 fn show_account(context: &Context, text: &str, args: &QueryArgs) -> Result {
     let names = Names::of(&context.dir);
     let address = names.address(text)?;
-    let client = context.client()?;
+    let client = args.client(context)?;
     let path = query(args.height, &["proof=true"]);
     let path = paths::account(&address) + &path;
     let checker = args.checker(context, &client)?;
@@ -169,7 +188,7 @@ fn show_account(context: &Context, text: &str, args: &QueryArgs) -> Result {
     context.out.result(&document, || {
         fields(&[
             ("name", or_dash(name.clone())),
-            ("address", address.to_string()),
+            ("address", address.to_bech32()),
             ("balance", grouped(account.balance.0)),
             ("nonce", account.nonce.to_string()),
             ("deposit", grouped(account.deposit.0)),
@@ -208,7 +227,7 @@ fn account_document(
 }
 
 fn show_record(context: &Context, space: &str, key: &str, args: &QueryArgs) -> Result {
-    let client = context.client()?;
+    let client = args.client(context)?;
     let query = query(args.height, &["proof=true"]);
     let path = paths::record(space, key) + &query;
     let checker = args.checker(context, &client)?;
@@ -234,7 +253,7 @@ fn show_record(context: &Context, space: &str, key: &str, args: &QueryArgs) -> R
         "verified": verified,
     });
     args.keep_proof(&mut document, state_proof);
-    let writer = Names::of(&context.dir).name_of(&record.writer);
+    let writer = Names::of(&context.dir).show(&record.writer);
     context.out.result(&document, || {
         let hex = || format!("0x{}", record.value_hex);
         fields(&[
@@ -242,10 +261,7 @@ fn show_record(context: &Context, space: &str, key: &str, args: &QueryArgs) -> R
             ("key", key.to_owned()),
             ("value", record.value.clone().unwrap_or_else(hex)),
             ("version", record.version.to_string()),
-            (
-                "writer",
-                writer.unwrap_or_else(|| record.writer.to_string()),
-            ),
+            ("writer", writer),
             ("written at", grouped(record.written_at.0)),
             ("deposit", grouped(record.deposit.0)),
             ("height", grouped(state_proof.height.0)),
@@ -257,7 +273,7 @@ fn show_record(context: &Context, space: &str, key: &str, args: &QueryArgs) -> R
 }
 
 fn show_validators(context: &Context, args: &QueryArgs) -> Result {
-    let client = context.client()?;
+    let client = args.client(context)?;
     let path = paths::VALIDATORS.to_owned() + &query(args.height, &["proof=true"]);
     let checker = args.checker(context, &client)?;
     let (answer, verified) = checker.get_verified::<api::Validators>(&path, &())?;
@@ -275,15 +291,16 @@ fn show_validators(context: &Context, args: &QueryArgs) -> Result {
         let row = |v: &api::Validator| {
             vec![
                 or_dash(v.name.clone()),
-                v.address.to_string(),
+                v.address.to_bech32(),
                 v.power.to_string(),
+                v.public_key.to_bech32(),
             ]
         };
         let rows: Vec<Vec<String>> = list.iter().map(row).collect();
         format!(
             "height {height}, verified: {}\n{}",
             verification_text(&checker, verified),
-            table(&["NAME", "ADDRESS", "POWER"], &rows)
+            table(&["NAME", "ADDRESS", "POWER", "PUBLIC-KEY"], &rows)
         )
     });
     Ok(())
@@ -296,4 +313,10 @@ fn with_local_names(validators: Vec<api::Validator>, names: &Names) -> Vec<api::
         ..v
     };
     validators.into_iter().map(rename).collect()
+}
+
+/// An account in a table: its name, or else the first characters of its address.
+pub fn name_or_prefix(names: &Names, address: &Address) -> String {
+    let name = names.name_of(address);
+    name.unwrap_or_else(|| short_address(address))
 }

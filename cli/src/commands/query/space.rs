@@ -15,7 +15,7 @@ use ledger::{hash::Address, units::Height};
 use serde_json::json;
 
 pub(super) fn show_space(context: &Context, name: &str, args: &QueryArgs) -> Result {
-    let client = context.client()?;
+    let client = args.client(context)?;
     let checker = args.checker(context, &client)?;
     let (space, verified) = get_space(&checker, name, args.height)?;
     let summary = &space.summary;
@@ -37,10 +37,7 @@ pub(super) fn show_space(context: &Context, name: &str, args: &QueryArgs) -> Res
     });
     args.keep_proof(&mut document, &space.state_proof);
     let names = Names::of(&context.dir);
-    let name_or_address = |address: &Address| {
-        let name = names.name_of(address);
-        name.unwrap_or_else(|| address.to_string())
-    };
+    let name_or_address = |address: &Address| names.show(address);
     context.out.result(&document, || {
         let writers: Vec<String> = summary.writers.iter().map(name_or_address).collect();
         fields(&[
@@ -69,7 +66,7 @@ fn get_space(
 
 /// Lists all records of a space at one height.
 pub(super) fn list_records(context: &Context, name: &str, args: &QueryArgs) -> Result {
-    let client = context.client()?;
+    let client = args.client(context)?;
     let checker = args.checker(context, &client)?;
     let SpaceRecords {
         records,

@@ -12,6 +12,7 @@ use crate::{
     table::{fields, grouped, or_dash, table},
 };
 use client::{paths, query};
+use ledger::units::Height;
 use serde_json::json;
 
 pub fn show_upgrade(context: &Context, args: &QueryArgs) -> Result {
@@ -21,7 +22,20 @@ pub fn show_upgrade(context: &Context, args: &QueryArgs) -> Result {
         )
         .help("remove --height"));
     }
-    let (client, mut upgrade) = best_informed(context)?;
+    let (mut client, mut upgrade) = best_informed(context)?;
+    if Some(upgrade.height.0) < args.min_height {
+        let chosen = args.client(context)?;
+        let node = Some(chosen.url().to_owned());
+        (client, upgrade) = (
+            chosen,
+            best_informed(&Context {
+                node,
+                ..context.clone()
+            })?
+            .1,
+        );
+    }
+    let client = client.with_min_height(args.min_height.map(Height));
     let checker = args.checker(context, &client)?;
     // Any proven answer comes with the newest header.
     let path = paths::PARAMETERS.to_owned() + &query(None, &["proof=true"]);

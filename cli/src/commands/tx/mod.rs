@@ -86,8 +86,9 @@ fn review(
         Err(failure) if failure.exit == Exit::Unreachable && context.node.is_none() => attempt(),
         reviewed => reviewed,
     }?;
-    let options = until(args.options(), deadline + findings.thinking);
-    Ok((client, findings, options))
+    let deadline = deadline + findings.thinking;
+    let options = until(args.options(), deadline);
+    Ok((client.with_deadline(Some(deadline)), findings, options))
 }
 
 /// Sends the transaction, or only shows it or what it would do.
@@ -107,7 +108,7 @@ fn send(
     })?;
     let sender = sender(&client, context)?;
     if args.dry_run {
-        let answer = sender.dry_run(key, operations, options)?;
+        let answer = sender.dry_run_explained(key, operations, options)?;
         context.out.result(&findings.beside(&answer), || {
             dry_run_text(&answer, typed.names)
         });

@@ -20,7 +20,7 @@ use super::{
     trust::{Trust, forked},
 };
 use crate::failure::{Exit, Failure, Result};
-use client::Client;
+use client::{Client, is_node_address};
 use ledger::{
     hash::{BlockHash, ChainId, TxId},
     light::HeaderPath,
@@ -84,7 +84,7 @@ impl Sources {
     ) -> Result<Self> {
         let mut sources = Self::default();
         for name in names {
-            let is_url = name.starts_with("http://") || name.starts_with("https://");
+            let is_url = is_node_address(name) && !Path::new(name).exists();
             match (BackupPlace::open(name)?, store) {
                 (_, Some(store)) if is_url => sources.add_archive(
                     LoadedArchive::fetch(&Client::new(name, name), store)?,

@@ -1,6 +1,6 @@
 //! `tintype query history`: the transactions of an account, a space or a record, newest first.
 
-use super::QueryArgs;
+use super::{QueryArgs, name_or_prefix};
 use crate::{
     api::{self, History, TransactionDetail},
     context::Context,
@@ -56,7 +56,7 @@ pub(super) fn show_history(context: &Context, args: &QueryArgs, what: &HistoryAr
         (None, Some(space), None) => (paths::space_history(space), Key::Space(space.clone())),
         (None, None, _) => return Err(Failure::usage("name an account or a space")),
     };
-    let client = context.client()?;
+    let client = args.client(context)?;
     let checker = args.checker(context, &client)?;
     // Asked first, so that the history has at least the transactions that the account had made.
     let nonce = match &account {
@@ -153,11 +153,10 @@ fn has_all_sent(history: &History, address: &Address, nonce: Option<Nonce>) -> O
 }
 
 fn row(detail: &TransactionDetail, names: &Names) -> Vec<String> {
-    let sender = names.name_of(&detail.content.sender);
     vec![
         grouped(detail.height.0),
         short(&detail.id),
-        sender.unwrap_or_else(|| short(&detail.content.sender)),
+        name_or_prefix(names, &detail.content.sender),
         summary(detail, names),
     ]
 }

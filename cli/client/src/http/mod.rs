@@ -1,17 +1,29 @@
 //! A client for a node's HTTP API. Responses are limited in size, every request has a timeout, and errors name the node and the path.
 
+mod own_writes;
+mod seen_block;
+
+pub use own_writes::CATCH_UP_TIMEOUT;
+pub use seen_block::{SeenBlock, WENT_BACK_CODE};
+
 use crate::{Error, ErrorKind, Result, node_address::base_url, paths, resolver::AddressResolver};
 use api_types::ErrorDocument;
+use ledger::units::Height;
 use serde::{Serialize, de::DeserializeOwned};
 use std::{
-    io::{BufRead, Read},
-    time::Duration,
+    io::{self, BufRead, Read},
+    sync::{Arc, Mutex},
+    time::{Duration, Instant},
 };
 use ureq::unversioned::transport::DefaultConnector;
 
 /// The default timeout of a request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+/// What a request gets at or near the deadline, so that a very short timeout still sends.
+const REQUEST_TIMEOUT_MIN: Duration = Duration::from_millis(500);
+/// A node sends something on its event stream every 15 s. After this much silence it hangs.
+const STREAM_SILENCE_MAX: Duration = Duration::from_secs(35);
 /// Connections that several threads leave open for their next requests.
 const IDLE_CONNECTIONS_MAX: usize = 8;
 /// The largest response is a block with many transactions.
@@ -46,6 +58,21 @@ pub enum Lookup<T> {
     NotFound(Box<Error>, Option<Box<api_types::StateProof>>),
 }
 
+/// Why a `POST` has no result.
+pub(crate) enum PostFailure {
+    /// There was no connection, so nothing has left.
+    NotSent(Error),
+    /// A node has said that it does not take the request.
+    Refused(Error),
+    /// The request may have had its effect.
+    Unclear(Error),
+}
+
+/// A client for one node.
+///
+/// It reads its own writes: once a [`Sender`](crate::Sender) has had a transaction committed
+/// through this client or a clone, reads without an explicit height never answer from an older
+/// state. They wait up to [`CATCH_UP_TIMEOUT`], and then fail with the code `behind`.
 #[derive(Clone, Debug)]
 pub struct Client {
     name: String,
@@ -53,6 +80,10 @@ pub struct Client {
     /// Authorises requests that change the node.
     token: Option<String>,
     agent: ureq::Agent,
+    deadline: Option<Instant>,
+    min_height: Option<Height>,
+    /// The highest block with a transaction that was sent through this client or a clone.
+    written: Arc<Mutex<Option<SeenBlock>>>,
 }
 
 impl Client {
@@ -74,12 +105,44 @@ impl Client {
             url,
             token: None,
             agent,
+            deadline: None,
+            min_height: None,
+            written: Arc::default(),
         }
     }
 
     /// Sets the token that authorises requests that change the node.
     pub fn with_token(self, token: Option<String>) -> Self {
         Self { token, ..self }
+    }
+
+    /// Ends all requests, and all calls of a [`Sender`](crate::Sender) made from this client, at
+    /// this time or at most half a second later. Event streams go on.
+    #[must_use]
+    pub fn with_deadline(self, deadline: Option<Instant>) -> Self {
+        Self { deadline, ..self }
+    }
+
+    /// What [`Client::with_deadline`] has set.
+    pub const fn deadline(&self) -> Option<Instant> {
+        self.deadline
+    }
+
+    /// A clone whose deadline is at most `limit` away.
+    #[must_use]
+    pub fn within(&self, limit: Duration) -> Self {
+        let ends = [self.deadline, Instant::now().checked_add(limit)];
+        self.clone().with_deadline(ends.into_iter().flatten().min())
+    }
+
+    fn is_late(&self, time: Instant) -> bool {
+        self.deadline.is_some_and(|deadline| time >= deadline)
+    }
+
+    fn timeout(&self, limit: Duration) -> Duration {
+        let left = |deadline: Instant| deadline.saturating_duration_since(Instant::now());
+        let left = self.deadline.map_or(limit, left);
+        limit.min(left.max(REQUEST_TIMEOUT_MIN))
     }
 
     /// The node's name, or its URL if it has no name here.
@@ -99,7 +162,7 @@ impl Client {
 
     /// Like [`Client::get`], but "not found" is a result and no error.
     pub fn lookup<T: DeserializeOwned>(&self, path: &str) -> Result<Lookup<T>> {
-        let (status, body) = self.fetch(path, REQUEST_TIMEOUT)?;
+        let (status, body) = self.fetch_recent(path, REQUEST_TIMEOUT)?;
         match self.decode(path, status, &body) {
             Ok(answer) => Ok(Lookup::Found(answer)),
             Err(error) if error.code == "not_found" => {
@@ -113,11 +176,17 @@ impl Client {
 
     /// Like [`Client::get`], with its own timeout.
     pub fn get_within<T: DeserializeOwned>(&self, path: &str, limit: Duration) -> Result<T> {
-        let (status, body) = self.fetch(path, limit)?;
+        let (status, body) = self.fetch_recent(path, limit)?;
         self.decode(path, status, &body)
     }
 
-    /// Returns the HTTP status and the body of the response, whatever they are.
+    /// Like [`Client::get`], but also from a node that is behind.
+    pub(crate) fn get_any_state<T: DeserializeOwned>(&self, path: &str) -> Result<T> {
+        let (status, body) = self.fetch(path, REQUEST_TIMEOUT)?;
+        self.decode(path, status, &body)
+    }
+
+    /// Returns the HTTP status and the body of the response, whatever they and their height are.
     ///
     /// # Errors
     /// [`ErrorKind::Unreachable`].
@@ -126,7 +195,7 @@ impl Client {
             .agent
             .get(format!("{}{path}", self.url))
             .config()
-            .timeout_global(Some(limit))
+            .timeout_global(Some(self.timeout(limit)))
             .build()
             .call();
         self.read_response(path, response)
@@ -138,17 +207,44 @@ impl Client {
         body: &B,
         limit: Duration,
     ) -> Result<T> {
+        self.try_post(path, body, limit)
+            .map_err(|failure| match failure {
+                PostFailure::NotSent(e) | PostFailure::Refused(e) | PostFailure::Unclear(e) => e,
+            })
+    }
+
+    /// Like [`Client::post`], but says whether a failed request may have had an effect.
+    pub(crate) fn try_post<B: Serialize, T: DeserializeOwned>(
+        &self,
+        path: &str,
+        body: &B,
+        limit: Duration,
+    ) -> std::result::Result<T, PostFailure> {
         let mut request = self.agent.post(format!("{}{path}", self.url));
         if let Some(token) = &self.token {
             request = request.header("Authorization", format!("Bearer {token}"));
         }
+        // After a redirect, a refused connection would look as if nothing had been sent.
         let response = request
             .config()
-            .timeout_global(Some(limit))
+            .max_redirects(0)
+            .timeout_global(Some(self.timeout(limit)))
             .build()
             .send_json(body);
-        let (status, body) = self.read_response(path, response)?;
-        self.decode(path, status, &body)
+        if let Err(error) = &response
+            && is_before_connection(error)
+        {
+            return Err(PostFailure::NotSent(self.unreachable(error)));
+        }
+        let (status, body) = self
+            .read_response(path, response)
+            .map_err(PostFailure::Unclear)?;
+        self.decode(path, status, &body).map_err(|error| {
+            match (400..500).contains(&status) && error.kind == ErrorKind::Refused {
+                true => PostFailure::Refused(error),
+                false => PostFailure::Unclear(error),
+            }
+        })
     }
 
     pub fn status(&self, limit: Duration) -> Result<api_types::Status> {
@@ -172,6 +268,7 @@ impl Client {
             .get(format!("{}{path}", self.url))
             .config()
             .timeout_global(None)
+            .timeout_per_read(Some(STREAM_SILENCE_MAX))
             .build()
             .call();
         if !answer
@@ -182,7 +279,7 @@ impl Client {
             return Err(self.error_from(&path, status, &body));
         }
         let answer = answer.map_err(|e| self.unreachable(&e))?;
-        let mut reader = std::io::BufReader::new(answer.into_body().into_reader());
+        let mut reader = io::BufReader::new(answer.into_body().into_reader());
         let (mut id, mut data) = (String::new(), String::new());
         loop {
             let mut line = String::new();
@@ -264,6 +361,16 @@ impl Client {
         } else {
             format!("{} ({})", self.name, self.url)
         }
+    }
+}
+
+fn is_before_connection(error: &ureq::Error) -> bool {
+    use ureq::{Error as E, Timeout};
+    match error {
+        E::Io(error) => error.kind() == io::ErrorKind::ConnectionRefused,
+        E::Timeout(phase) => matches!(phase, Timeout::Resolve | Timeout::Connect),
+        E::BadUri(_) | E::HostNotFound | E::ConnectionFailed | E::TlsRequired => true,
+        _ => false,
     }
 }
 

@@ -1,0 +1,24 @@
+//! A node's answer about a transaction, with the operation that failed.
+
+use serde::{Deserialize, Serialize};
+use std::ops::Deref;
+
+/// A [`TransactionAnswer`](api_types::TransactionAnswer) or a [`DryRun`](api_types::DryRun) with
+/// the JSON fields that these types lack. Programs construct them, so they cannot get more fields.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Explained<T> {
+    #[serde(flatten)]
+    pub answer: T,
+    /// The position of the operation that failed, from 0, if the node knows it. It is not proven.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failed_operation: Option<u64>,
+}
+
+impl<T> Deref for Explained<T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        &self.answer
+    }
+}

@@ -1,0 +1,168 @@
+//! Follows the events of a chain through restarts and changes of the node. It misses no block,
+//! repeats none, and notices when the chain goes back. It trusts the nodes.
+
+use crate::{Client, ErrorKind, Result, SeenBlock, WENT_BACK_CODE, paths};
+use api_types::{Event, Status};
+use ledger::{hash::Address, units::Height};
+use std::{ops::ControlFlow, time::Duration};
+
+/// The pause after every node was tried.
+const RETRY_DELAY: Duration = Duration::from_millis(500);
+
+/// Follows a chain's events.
+///
+/// ```no_run
+/// # use client::{Client, Follower};
+/// # use std::ops::ControlFlow;
+/// let node = Client::new("node0", "localhost:26001");
+/// let mut follower = Follower::after_head(&node)?.space("notes", None);
+/// follower.run(|| vec![node.clone()], |event| {
+///     println!("{event:?}");
+///     ControlFlow::Continue(())
+/// })?;
+/// # Ok::<(), client::Error>(())
+/// ```
+#[derive(Clone, Debug)]
+pub struct Follower {
+    next: Height,
+    /// The highest known block. A filter may select none, so it begins as the node's head.
+    seen: Option<SeenBlock>,
+    account: Option<Address>,
+    space: Option<(String, Option<String>)>,
+    details: bool,
+}
+
+impl Follower {
+    /// Begins with the block of this height.
+    pub const fn from_height(first: Height) -> Self {
+        Self {
+            next: first,
+            seen: None,
+            account: None,
+            space: None,
+            details: false,
+        }
+    }
+
+    /// Begins with the node's next block.
+    ///
+    /// # Errors
+    /// [`ErrorKind::Unreachable`].
+    pub fn after_head(node: &Client) -> Result<Self> {
+        let head = SeenBlock::from(&node.get::<Status>(paths::STATUS)?);
+        Ok(Self {
+            seen: Some(head),
+            ..Self::from_height(head.height.next())
+        })
+    }
+
+    /// Selects only transactions that this account sent or received.
+    #[must_use]
+    pub fn account(self, address: Address) -> Self {
+        let account = Some(address);
+        Self { account, ..self }
+    }
+
+    /// Selects only changes in this space, and with a prefix only those of matching keys.
+    #[must_use]
+    pub fn space(self, name: &str, key_prefix: Option<&str>) -> Self {
+        let space = Some((name.to_owned(), key_prefix.map(str::to_owned)));
+        Self { space, ..self }
+    }
+
+    /// Sets whether blocks come with what their transactions do. With a filter they always do.
+    #[must_use]
+    pub fn details(self, details: bool) -> Self {
+        Self { details, ..self }
+    }
+
+    /// The height to give to [`Follower::from_height`] to continue later.
+    pub const fn next_height(&self) -> Height {
+        self.next
+    }
+
+    /// Passes each event to `on_event` until that breaks. `nodes` is asked again whenever all of
+    /// its nodes have been tried; an empty list ends the call, too.
+    ///
+    /// # Errors
+    /// [`WENT_BACK_CODE`], or a refusal such as `pruned` if every node refuses.
+    pub fn run(
+        &mut self,
+        mut nodes: impl FnMut() -> Vec<Client>,
+        mut on_event: impl FnMut(Event) -> ControlFlow<()>,
+    ) -> Result {
+        loop {
+            let (nodes, mut refusals) = (nodes(), Vec::new());
+            for node in &nodes {
+                match self.follow(node, &mut on_event) {
+                    Ok(ControlFlow::Break(())) => return Ok(()),
+                    Err(error) if error.code == WENT_BACK_CODE => return Err(error),
+                    Err(error) if error.kind == ErrorKind::Refused => refusals.push(error),
+                    // A proxy answers with a page of its own while its node restarts. Before the
+                    // first contact, such a page means that the address is wrong.
+                    Err(error) if error.kind == ErrorKind::Failed && self.seen.is_none() => {
+                        refusals.push(error);
+                    }
+                    _ => {}
+                }
+            }
+            // One node may lack old blocks that others still have.
+            if refusals.len() == nodes.len() {
+                return refusals.pop().map_or(Ok(()), Err);
+            }
+            std::thread::sleep(RETRY_DELAY);
+        }
+    }
+
+    /// Follows one node until its stream ends.
+    fn follow(
+        &mut self,
+        node: &Client,
+        on_event: &mut impl FnMut(Event) -> ControlFlow<()>,
+    ) -> Result<ControlFlow<()>> {
+        let status = match &self.seen {
+            Some(seen) => seen.check(node)?,
+            None => node.get(paths::STATUS)?,
+        };
+        let mut seen = self.seen.unwrap_or_else(|| SeenBlock::from(&status));
+        let mut flow = ControlFlow::Continue(());
+        // Such a node cannot be checked yet. One that follows only spaces refuses the request.
+        if status.height < seen.height && status.spaces.is_empty() {
+            return Ok(flow);
+        }
+        let followed = node.events(&self.query(), |id, data| {
+            // The data is empty if the filter selected nothing up to this id. A newer node may
+            // also send events that this version does not know.
+            let event = serde_json::from_str::<Event>(data).ok();
+            if let Ok(height) = id.parse::<Height>() {
+                match &event {
+                    _ if height <= seen.height => {}
+                    Some(Event::Block(block)) => {
+                        (seen.height, seen.hash, seen.time) = (height, block.hash, block.time);
+                    }
+                    _ => match SeenBlock::fetch(node, seen.chain, height) {
+                        Ok(block) => seen = block,
+                        Err(_) => return false,
+                    },
+                }
+                self.next = height.next();
+            }
+            flow = event.map_or(flow, &mut *on_event);
+            flow.is_continue()
+        });
+        self.seen = Some(seen);
+        followed.map(|()| flow)
+    }
+
+    fn query(&self) -> String {
+        let mut query = format!("?from={}&details={}", self.next, self.details);
+        if let Some(account) = &self.account {
+            query += &format!("&account={account}");
+        }
+        if let Some((space, prefix)) = &self.space {
+            query += &format!("&space={}", paths::encoded(space));
+            query.extend(prefix.iter().map(|p| format!("&key={}", paths::encoded(p))));
+        }
+        query
+    }
+}

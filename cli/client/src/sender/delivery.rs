@@ -1,0 +1,208 @@
+//! Sends one signed transaction until a node gives a verdict that can be relied on.
+//!
+//! Once a request may have left, anything but a node's well-formed answer means "may be committed".
+//! The same bytes are then sent again, if possible through another node. From then on a refusal is
+//! final only if it shows that no block can contain the transaction.
+
+use super::{
+    nodes::SenderNodes,
+    outcome::{
+        Verdict, is_verdict_on, lost_nonce_race, may_be_committed_elsewhere, possibly_committed,
+    },
+    turn::{LastSent, Turn},
+};
+use crate::{Error, ErrorKind, Result, http::PostFailure, paths};
+use api_types::TransactionStatusKind;
+use ledger::{codec, hash::TxId, transaction::SignedTransaction};
+use std::time::{Duration, Instant};
+
+pub(super) const SUBMIT_TIMEOUT: Duration = Duration::from_secs(20);
+/// How long a caller that does not wait for the block goes on after the first failure.
+const RESEND_TIMEOUT: Duration = Duration::from_secs(5);
+const RETRY_DELAY_MAX: Duration = Duration::from_secs(1);
+/// How long the node holds one waiting request, in seconds.
+const WAIT_STEP_S: u64 = 10;
+/// How much longer than that its answer may take.
+const WAIT_SLACK: Duration = Duration::from_secs(5);
+
+pub(super) struct Delivery<'a> {
+    nodes: &'a SenderNodes<'a>,
+    signed: &'a SignedTransaction,
+    id: TxId,
+    /// Whether to wait for the block.
+    waits: bool,
+    turn: Option<Turn>,
+}
+
+type Attempt = std::result::Result<Verdict, PostFailure>;
+
+impl<'a> Delivery<'a> {
+    pub fn new(
+        nodes: &'a SenderNodes<'a>,
+        signed: &'a SignedTransaction,
+        waits: bool,
+        turn: Option<Turn>,
+    ) -> Self {
+        Self {
+            nodes,
+            signed,
+            id: signed.id(),
+            waits,
+            turn,
+        }
+    }
+
+    pub fn run(mut self) -> Result<Verdict> {
+        // Why a node may have the transaction without having said so.
+        let mut doubt: Option<Error> = None;
+        let (mut failed_at, mut attempt) = (None, 0);
+        loop {
+            attempt += 1;
+            let cause = match (self.attempt(), &doubt) {
+                (Ok(verdict), Some(doubt)) if may_be_committed_elsewhere(&verdict) => {
+                    let message = format!("{doubt}; then a node said: {}", verdict.message);
+                    let doubt = doubt.clone();
+                    Error { message, ..doubt }
+                }
+                (Ok(verdict), _) => return Ok(verdict),
+                (Err(PostFailure::Refused(error)), None) => return Err(error),
+                (Err(PostFailure::Unclear(error)), _) => doubt.insert(error).clone(),
+                (Err(PostFailure::NotSent(error) | PostFailure::Refused(error)), _) => error,
+            };
+            let failed_at = *failed_at.get_or_insert_with(Instant::now);
+            let may_go_on = self.waits || failed_at.elapsed() < RESEND_TIMEOUT;
+            if may_go_on && (self.nodes.replace() || doubt.is_some()) {
+                self.nodes.pause(retry_delay(attempt));
+                if self.nodes.has_time() {
+                    continue;
+                }
+            }
+            return Err(match doubt {
+                Some(_) => possibly_committed(cause, &self.id),
+                // An earlier call may have sent the same bytes.
+                None => cause.with_details(&serde_json::json!({"id": self.id})),
+            });
+        }
+    }
+
+    fn attempt(&mut self) -> Attempt {
+        let verdict = self.post()?;
+        // A node that could not write the transaction to its disk has it nevertheless.
+        let is_on_node = verdict.status == TransactionStatusKind::Pending
+            || verdict.code.as_deref() == Some("not_stored");
+        if let Some(turn) = self.turn.take()
+            && is_on_node
+        {
+            turn.end(&LastSent {
+                nonce: self.signed.transaction.nonce,
+                id: self.id,
+                node: self.nodes.node().url().to_owned(),
+            });
+        }
+        match self.waits && is_on_node {
+            true => self.wait_for_block(verdict).map_err(PostFailure::Unclear),
+            false => Ok(self.explained(verdict)),
+        }
+    }
+
+    fn post(&self) -> Attempt {
+        let (node, body) = (self.nodes.node(), [hex::encode(codec::encode(self.signed))]);
+        let verdicts: Vec<Verdict> = node
+            .try_post(paths::TRANSACTIONS, &body, SUBMIT_TIMEOUT)
+            .map_err(|failure| match failure {
+                PostFailure::Refused(error) => match self.nodes.unless_replaced(error) {
+                    error if error.kind == ErrorKind::Unreachable => PostFailure::NotSent(error),
+                    error => PostFailure::Refused(error),
+                },
+                failure => failure,
+            })?;
+        let verdict = <[Verdict; 1]>::try_from(verdicts).ok();
+        let verdict = self.checked(verdict.map(|[verdict]| verdict));
+        let verdict = verdict.map_err(PostFailure::Unclear)?;
+        if verdict.code.as_deref() == Some("wrong_chain")
+            && self.signed.transaction.chain == self.nodes.chain
+        {
+            return Err(PostFailure::NotSent(self.nodes.replaced_node()));
+        }
+        Ok(verdict)
+    }
+
+    fn checked(&self, verdict: Option<Verdict>) -> Result<Verdict> {
+        let verdict = verdict.filter(|verdict| is_verdict_on(verdict, &self.id));
+        verdict.ok_or_else(|| {
+            let node = self.nodes.node();
+            let message = format!("{} returned no result for the transaction", node.name());
+            Error::failed("bad_answer", message)
+        })
+    }
+
+    /// The answer to a repeated `POST` says less about a failure in a block than a lookup does.
+    fn explained(&self, verdict: Verdict) -> Verdict {
+        let has_failed = verdict.status == TransactionStatusKind::Failed && !verdict.is_rejected();
+        if !has_failed || verdict.failed_operation.is_some() {
+            return verdict;
+        }
+        let found = self.look_up(0).ok();
+        let is_same =
+            |found: &Verdict| (found.status, found.height) == (verdict.status, verdict.height);
+        found.filter(is_same).unwrap_or(verdict)
+    }
+
+    fn look_up(&self, seconds: u64) -> Result<Verdict> {
+        let path = paths::transaction(&self.id) + &format!("?wait={seconds}");
+        // The node is silent while it waits, so its share of the time does not apply.
+        let node = self.nodes.node().with_deadline(self.nodes.deadline);
+        let limit = Duration::from_secs(seconds) + self.slack();
+        self.checked(Some(node.get_within(&path, limit)?))
+    }
+
+    /// The part of the remaining time for which a node may be silent, see [`SenderNodes::node`].
+    fn share(&self) -> Duration {
+        let left = self.nodes.time_left().unwrap_or(Duration::MAX);
+        if self.nodes.has_others() {
+            left / 4
+        } else {
+            left
+        }
+    }
+
+    fn slack(&self) -> Duration {
+        self.share().clamp(Duration::from_secs(1), WAIT_SLACK)
+    }
+
+    /// Waits until the transaction is committed or dropped, or the time is over.
+    fn wait_for_block(&self, mut verdict: Verdict) -> Result<Verdict> {
+        let mut early_answers = 0;
+        while self.nodes.has_time() {
+            let seconds = self.share().as_secs().clamp(1, WAIT_STEP_S);
+            let requested_at = Instant::now();
+            verdict = match self.look_up(seconds) {
+                // The deadline has cut the request short.
+                Err(_) if !self.nodes.has_time() => break,
+                found => found?,
+            };
+            // Other nodes have the transaction by now. Of the reasons to sign it again, only a
+            // nonce that a block has used holds for them, too.
+            if lost_nonce_race(&verdict) && verdict.code.as_deref() != Some("stale_nonce") {
+                return Err(Error::failed("bad_answer", verdict.answer.message));
+            }
+            if verdict.status != TransactionStatusKind::Pending {
+                break;
+            }
+            // A node with too many waiting clients answers some of them early.
+            if requested_at.elapsed() < Duration::from_secs(seconds) {
+                early_answers += 1;
+                self.nodes.pause(retry_delay(early_answers));
+            }
+        }
+        Ok(verdict)
+    }
+}
+
+/// A delay that grows with each attempt. Its random part keeps two clients from colliding again and again.
+pub(super) fn retry_delay(attempt: u32) -> Duration {
+    use rand_core::RngCore;
+    let jitter = u64::from(rand_core::OsRng.next_u32() % 40);
+    Duration::from_millis(20 * u64::from(attempt)).min(RETRY_DELAY_MAX)
+        + Duration::from_millis(jitter)
+}

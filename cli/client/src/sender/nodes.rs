@@ -1,0 +1,109 @@
+//! The nodes that one call of a sender can use, and the time that it has.
+
+use crate::{Client, Error, ErrorKind, SeenBlock, paths, proof_checker::now};
+use api_types::{Status, TransactionAnswer};
+use ledger::hash::ChainId;
+use std::{
+    cell::Cell,
+    time::{Duration, Instant},
+};
+
+/// A socket's timeout can end this much before the deadline that it was set for.
+const TIMER_TICK: Duration = Duration::from_millis(20);
+/// The least time that a node gets before another one is tried.
+const SHARE_MIN: Duration = Duration::from_secs(1);
+/// The transaction is committed, so its caller must not wait long for the time of its block.
+const BLOCK_TIME_TIMEOUT: Duration = Duration::from_secs(1);
+
+pub(super) struct SenderNodes<'a> {
+    /// Never empty.
+    pub all: &'a [Client],
+    /// The index of the node in use. It outlasts the call.
+    pub current: &'a Cell<usize>,
+    pub chain: ChainId,
+    pub deadline: Option<Instant>,
+}
+
+impl SenderNodes<'_> {
+    pub fn time_left(&self) -> Option<Duration> {
+        let left = |deadline: Instant| deadline.saturating_duration_since(Instant::now());
+        self.deadline.map(left)
+    }
+
+    pub fn has_time(&self) -> bool {
+        self.time_left().is_none_or(|left| left > TIMER_TICK)
+    }
+
+    /// Sleeps, but not beyond the deadline.
+    pub fn pause(&self, delay: Duration) {
+        std::thread::sleep(delay.min(self.time_left().unwrap_or(delay)));
+    }
+
+    pub const fn has_others(&self) -> bool {
+        self.all.len() > 1
+    }
+
+    /// The node in use, for the next few requests.
+    pub fn node(&self) -> Client {
+        self.limited(&self.all[self.current.get()])
+    }
+
+    /// A node that hangs must leave time for the others, so it gets a third of what is left.
+    fn limited(&self, node: &Client) -> Client {
+        let node = node.clone().with_deadline(self.deadline);
+        match self.time_left() {
+            Some(left) if self.has_others() => node.within((left / 3).max(SHARE_MIN)),
+            _ => node,
+        }
+    }
+
+    /// Chooses a node that answers and follows the chain, another one if possible. Returns false if
+    /// there is none, or no choice.
+    pub fn replace(&self) -> bool {
+        let (current, count) = (self.current.get(), self.all.len());
+        let mut order: Vec<usize> = (1..=count).map(|step| (current + step) % count).collect();
+        order.sort_by_key(|&index| self.all[index].url() == self.all[current].url());
+        let is_usable = |index: &usize| {
+            let status = self.limited(&self.all[*index]).get::<Status>(paths::STATUS);
+            status.is_ok_and(|status| status.chain_id == self.chain && status.spaces.is_empty())
+        };
+        let in_time = |_: &usize| self.has_others() && self.has_time();
+        let found = order.into_iter().take_while(in_time).find(is_usable);
+        found.inspect(|index| self.current.set(*index)).is_some()
+    }
+
+    /// Another program can take the address of a node that has died. Its errors say nothing about
+    /// this chain.
+    pub fn unless_replaced(&self, error: Error) -> Error {
+        let status = || self.node().get::<Status>(paths::STATUS);
+        match error.kind != ErrorKind::Unreachable
+            && status().is_ok_and(|status| status.chain_id != self.chain)
+        {
+            true => self.replaced_node(),
+            false => error,
+        }
+    }
+
+    pub fn replaced_node(&self) -> Error {
+        let node = self.node();
+        let message = format!("another chain runs at the address of {}", node.name());
+        Error::new(ErrorKind::Unreachable, "unreachable", message)
+            .help("check the nodes with `tintype testnet status`")
+    }
+
+    /// Lets every client read what this transaction wrote, if it is in a block.
+    pub fn remember(&self, answer: &TransactionAnswer) {
+        let Some(height) = answer.height else {
+            return;
+        };
+        let node = self.node().within(BLOCK_TIME_TIMEOUT);
+        let time = SeenBlock::fetch(&node, self.chain, height).map(|block| block.time);
+        let block = SeenBlock {
+            chain: self.chain,
+            height,
+            hash: answer.block_hash.unwrap_or_default(),
+            time: time.unwrap_or_else(|_| now()),
+        };
+        self.all.iter().for_each(|node| node.remember(block));
+    }
+}

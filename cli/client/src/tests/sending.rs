@@ -1,0 +1,223 @@
+//! After an unclear answer the same bytes are sent again, and an error names the transaction.
+
+use super::*;
+use crate::{ErrorKind, Options, Result, Sender};
+use api_types::TransactionAnswer;
+use ledger::{
+    keys::SecretKey,
+    transaction::{Operation, SignedTransaction},
+    units::Height,
+};
+use std::{
+    collections::BTreeSet,
+    sync::{Arc, Condvar, Mutex},
+    time::Duration,
+};
+
+const LONG: Duration = Duration::from_secs(60);
+const SHORT: Duration = Duration::from_millis(700);
+
+/// Makes a response from the id of the transaction.
+type Reply = fn(&str) -> Response;
+/// The ids of all posted transactions.
+type Posted = Arc<Mutex<Vec<String>>>;
+
+fn verdict(id: &str, status: &str, code: Option<&str>) -> Value {
+    json!({"id": id, "status": status, "code": code, "message": "so it is"})
+}
+
+fn committed(id: &str) -> Response {
+    let mut verdict = verdict(id, "committed", None);
+    verdict["height"] = 9.into();
+    ok(&json!([verdict]))
+}
+
+fn pending(id: &str) -> Response {
+    ok(&json!([verdict(id, "pending", None)]))
+}
+
+fn refused(id: &str, code: &str) -> Response {
+    ok(&json!([verdict(id, "failed", Some(code))]))
+}
+
+fn bad_gateway(_: &str) -> Response {
+    page(502, "<h1>Bad Gateway</h1>")
+}
+
+/// A node that answers posts and lookups with `replies` in turn, and repeats the last one.
+fn scripted(replies: &[Reply]) -> (Client, Posted) {
+    let (posted, replies) = (Posted::default(), replies.to_vec());
+    let (noted, mut turn) = (Arc::clone(&posted), 0);
+    let client = node(move |target, body| {
+        let mut posted = noted.lock().unwrap();
+        match target.split('/').nth(2).unwrap() {
+            "status" => return ok(&status(9, 9, 90)),
+            "accounts" => return ok(&account(9, posted.len() as u64)),
+            "light" => return light(9, 90),
+            _ => {}
+        }
+        if let Ok([encoded]) = serde_json::from_str::<[String; 1]>(body) {
+            let signed = SignedTransaction::decode(&hex::decode(encoded).unwrap()).unwrap();
+            posted.push(signed.claim().id().to_string());
+        }
+        turn += 1;
+        replies[turn.min(replies.len()) - 1](posted.last().map_or(&hash(4), |id| id))
+    });
+    (client, posted)
+}
+
+fn options(wait: Option<Duration>) -> Options {
+    Options {
+        nonce: None,
+        valid_for: None,
+        wait,
+    }
+}
+
+fn key() -> SecretKey {
+    SecretKey::from_seed([1; 32])
+}
+
+fn send(sender: &Sender, wait: Option<Duration>) -> Result<TransactionAnswer> {
+    sender.send(&key(), &[Operation::TakeSnapshot], options(wait))
+}
+
+fn distinct(posted: &Posted) -> usize {
+    posted.lock().unwrap().iter().collect::<BTreeSet<_>>().len()
+}
+
+#[test]
+fn every_unclear_answer_leads_to_the_same_bytes_again() {
+    let unclear: [Reply; 10] = [
+        bad_gateway,
+        |_| String::new(),
+        |_| page(500, &error("internal").to_string()),
+        |_| page(403, "<h1>Forbidden</h1>"),
+        |_| page(200, "[{\"id\""),
+        |_| page(200, "[]"),
+        |_| committed(&hash(7)),
+        |id| ok(&json!([verdict(id, "committed", None)])),
+        |id| committed(id).replace(']', ""),
+        |_| "HTTP/1.1 302 -\r\nLocation: /v1/status\r\nContent-Length: 0\r\n\r\n".into(),
+    ];
+    for (index, reply) in unclear.into_iter().enumerate() {
+        let (client, posted) = scripted(&[reply, committed]);
+        let wait = (index % 2 == 0).then_some(LONG);
+        let answer = send(&Sender::new(&client).unwrap(), wait).unwrap();
+        let id = answer.id.unwrap().to_string();
+        assert_eq!(*posted.lock().unwrap(), [id.clone(), id], "reply {index}");
+        assert_eq!(client.min_height(), Some(Height(9)));
+    }
+}
+
+#[test]
+fn an_unclear_answer_while_waiting_leads_to_the_same_bytes_again() {
+    let unknown: Reply = |_| page(404, &error("not_found").to_string());
+    let dropped: Reply = |id| ok(&verdict(id, "failed", Some("future_nonce")));
+    for reply in [bad_gateway, unknown, dropped] {
+        let (client, posted) = scripted(&[pending, reply, committed]);
+        send(&Sender::new(&client).unwrap(), Some(LONG)).unwrap();
+        assert_eq!(posted.lock().unwrap().len(), 2);
+        assert_eq!(distinct(&posted), 1);
+    }
+}
+
+#[test]
+fn after_an_unclear_answer_only_a_replacement_allows_signing_again() {
+    let (client, posted) = scripted(&[
+        bad_gateway,
+        |id| refused(id, "stale_nonce"),
+        |id| refused(id, "future_nonce"),
+        |id| refused(id, "nonce_taken"),
+        |_| page(429, &error("too_many").to_string()),
+        committed,
+    ]);
+    send(&Sender::new(&client).unwrap(), Some(LONG)).unwrap();
+    assert_eq!(distinct(&posted), 1);
+
+    let replaced: Reply = |id| {
+        let mut verdict = verdict(id, "failed", Some("stale_nonce"));
+        verdict["replaced_by"] = hash(7).into();
+        ok(&json!([verdict]))
+    };
+    let (client, posted) = scripted(&[bad_gateway, replaced, committed]);
+    send(&Sender::new(&client).unwrap(), Some(LONG)).unwrap();
+    assert_eq!(distinct(&posted), 2);
+}
+
+#[test]
+fn what_stays_unclear_is_an_error_with_the_id() {
+    let (client, _) = scripted(&[bad_gateway]);
+    let sender = Sender::new(&client).unwrap();
+    let signed = sender.sign(&key(), &[Operation::TakeSnapshot], options(None));
+    let signed = signed.unwrap();
+    let error = sender.send_signed(&signed, Some(SHORT)).unwrap_err();
+    let id = signed.id().to_string();
+    assert_eq!(error.kind, ErrorKind::Unreachable);
+    assert_eq!(json!(error.details), json!({"id": id, "status": "unknown"}));
+    assert!(error.message.contains(&id), "{error}");
+    assert!(error.help.starts_with("do not send a new"), "{error:?}");
+}
+
+#[test]
+fn another_node_gets_the_same_bytes_and_both_clients_remember_the_block() {
+    let (first, posted_first) = scripted(&[bad_gateway]);
+    let (second, posted_second) = scripted(&[committed]);
+    let sender = Sender::new(&first).unwrap();
+    send(&sender.or_through(vec![second.clone()]), Some(LONG)).unwrap();
+    assert_eq!(
+        *posted_first.lock().unwrap(),
+        *posted_second.lock().unwrap()
+    );
+    assert_eq!(first.min_height(), Some(Height(9)));
+    assert_eq!(second.min_height(), Some(Height(9)));
+}
+
+/// Without the bound the node would answer in the end, and the call would succeed.
+#[test]
+fn a_node_that_hangs_does_not_outlast_the_timeout() {
+    static RELEASED: (Mutex<bool>, Condvar) = (Mutex::new(false), Condvar::new());
+    let (client, _) = scripted(&[|id| {
+        let hang = Duration::from_secs(15);
+        let released = RELEASED.0.lock().unwrap();
+        drop(
+            RELEASED
+                .1
+                .wait_timeout_while(released, hang, |released| !*released),
+        );
+        committed(id)
+    }]);
+    let sender = Sender::new(&client).unwrap();
+    let signed = sender.sign(&key(), &[Operation::TakeSnapshot], options(None));
+    let error = sender
+        .send_signed(&signed.unwrap(), Some(SHORT))
+        .unwrap_err();
+    *RELEASED.0.lock().unwrap() = true;
+    RELEASED.1.notify_all();
+    assert_eq!(error.details["status"], "unknown");
+}
+
+#[test]
+fn the_failed_operation_reaches_errors_and_dry_runs() {
+    let (client, _) = scripted(&[pending, |id| {
+        let mut verdict = verdict(id, "failed", Some("no_such_space"));
+        (verdict["height"], verdict["failed_operation"]) = (9.into(), 1.into());
+        ok(&verdict)
+    }]);
+    let error = send(&Sender::new(&client).unwrap(), Some(LONG)).unwrap_err();
+    assert_eq!(error.details["failed_operation"], 1);
+    assert_eq!(
+        client.min_height(),
+        Some(Height(9)),
+        "a failure uses the nonce"
+    );
+
+    let (client, _) = scripted(&[|id| {
+        let mut verdict = verdict(id, "would_fail", Some("no_such_space"));
+        (verdict["changes"], verdict["failed_operation"]) = (json!([]), 2.into());
+        ok(&verdict)
+    }]);
+    let sender = Sender::new(&client).unwrap();
+    let answer = sender.dry_run_explained(&key(), &[Operation::TakeSnapshot], options(None));
+    assert_eq!(json!(answer.unwrap())["failed_operation"], 2);
+}
