@@ -24,6 +24,10 @@ fmt:
 lint:
     cargo clippy --release --workspace --all-targets --locked -- -D warnings
 
+# Check the types for macOS on Apple silicon; nothing is linked or run.
+check-macos:
+    .ci/check-macos
+
 # Run all tests; `just test -p tintype-ledger` runs those of one crate.
 test *ARGS="--workspace":
     cargo test --release --locked {{ARGS}}
