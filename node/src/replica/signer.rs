@@ -1,5 +1,6 @@
 //! Finds out who signed a consensus message. The replica uses it for the messages that it processes, and the gossip threads for those
 //! that they forward. Each has its own [cache of signatures](super::signature_cache).
+//! So an honest vote is verified twice.
 
 use super::{
     library_types::Content,

@@ -14,7 +14,8 @@
 //! two microseconds of CPU time, however many there are (`cargo bench -p tintype-ledger --bench index`, docs/benchmarks.md).
 //!
 //! A lookup searches every run, and full runs are not merged any more. With 100 M transactions there are about a hundred, and a
-//! lookup of an unknown id takes milliseconds.
+//! lookup of an unknown id takes milliseconds. Another tier, or a filter for each run, would
+//! limit that.
 //!
 //! # Failures of sled
 //! What a crash leaves incomplete is not in the extent, which is written last, so it is added again. sled would use up to 1 GiB

@@ -1,4 +1,6 @@
 //! Drops old states on a background thread. Freeing a large tree takes milliseconds, and the replica must not wait for it.
+//!
+//! A state of which a page is just being answered outlives this, and is freed in rayon's pool.
 
 use super::recent_states::OldStates;
 use crate::runtime::{background, jobs::Jobs};

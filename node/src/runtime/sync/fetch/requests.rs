@@ -37,6 +37,7 @@ impl SnapshotFetcher {
         self.tokio.spawn(async move {
             let input = match network.request(peer, request).await {
                 Ok(Response::Chunk(Some(payload))) => {
+                    // `verify` must not panic: in a task of `rayon::spawn`, that ends the process.
                     return rayon::spawn(move || {
                         let bytes = payload.0;
                         let verified = chunk.verify(&bytes);
