@@ -11,16 +11,12 @@ use crate::{
 };
 use client::{Client, Sender, paths, query};
 use ledger::transaction::Operation;
-use serde::de::DeserializeOwned;
 use std::time::{Duration, Instant};
 
 /// How often to start over because the validator set changed in the meantime.
 const ATTEMPTS_MAX: u32 = 5;
 /// How long the requests of a command may take together if it waits for no block.
 const NO_WAIT_TIMEOUT: Duration = Duration::from_secs(30);
-/// A request that begins just before the deadline still gets this long.
-const REQUEST_TIMEOUT_MIN: Duration = Duration::from_millis(500);
-const REQUEST_TIMEOUT_MAX: Duration = Duration::from_secs(10);
 
 /// Approves a change with the validator keys in this testnet's folder, until the approvals exceed 2/3 of the voting power. Returns the
 /// result of the last approval.
@@ -33,18 +29,11 @@ pub fn approve_by_all(
     operation: &Operation,
     options: Options,
 ) -> Result<TransactionAnswer> {
-    let deadline = deadline_of(options);
+    let client = &client.within(options.wait.unwrap_or(NO_WAIT_TIMEOUT));
     let sender = sender(client, context)?;
     let mut last = None;
     for _ in 0..ATTEMPTS_MAX {
-        match approve(
-            context,
-            client,
-            &sender,
-            operation,
-            (options, deadline),
-            &mut last,
-        ) {
+        match approve(context, client, &sender, operation, options, &mut last) {
             // The validator set changed after it was requested.
             Err(failure) if failure.code == "not_a_validator" => {}
             Err(error) => return Err(error),
@@ -63,10 +52,10 @@ fn approve(
     client: &Client,
     sender: &Sender,
     operation: &Operation,
-    (options, deadline): (Options, Instant),
+    options: Options,
     last: &mut Option<TransactionAnswer>,
 ) -> Result {
-    let set = get_before::<api::Validators>(client, paths::VALIDATORS, deadline)?.validators;
+    let set = validators(client, None)?.validators;
     let total: u128 = set.iter().map(|v| u128::from(v.power.0)).sum();
     let mut approved = 0;
     for member in context.testnet()?.members()? {
@@ -75,11 +64,7 @@ fn approve(
         let Some(validator) = set.iter().find(|v| v.address == address) else {
             continue;
         };
-        match sender.send(
-            &key,
-            std::slice::from_ref(operation),
-            until(options, deadline),
-        ) {
+        match sender.send(&key, std::slice::from_ref(operation), options) {
             Ok(answer) => *last = Some(answer),
             Err(failure) if failure.code == "already_approved" => {}
             Err(error) => return Err(error.into()),
@@ -103,22 +88,4 @@ pub fn validators(client: &Client, height: Option<u64>) -> Result<api::Validator
 /// When a command with these options, begun now, must end.
 pub fn deadline_of(options: Options) -> Instant {
     Instant::now() + options.wait.unwrap_or(NO_WAIT_TIMEOUT)
-}
-
-/// The options for one of several steps that share a deadline.
-pub fn until(options: Options, deadline: Instant) -> Options {
-    let left = deadline.saturating_duration_since(Instant::now());
-    Options {
-        wait: options.wait.map(|_| left.max(REQUEST_TIMEOUT_MIN)),
-        ..options
-    }
-}
-
-pub fn get_before<T: DeserializeOwned>(
-    client: &Client,
-    path: &str,
-    deadline: Instant,
-) -> Result<T> {
-    let left = deadline.saturating_duration_since(Instant::now());
-    Ok(client.get_within(path, left.clamp(REQUEST_TIMEOUT_MIN, REQUEST_TIMEOUT_MAX))?)
 }

@@ -3,7 +3,7 @@
 //! Validators approve a complete set of parameters. So the proposal is the set in force with one value changed. The set in force comes from
 //! a verified answer: nobody should sign parameters that a single node made up.
 
-use super::approvals::{approve_by_all, deadline_of, get_before, until};
+use super::approvals::{approve_by_all, deadline_of};
 use crate::proofs::proof_checker;
 use crate::{
     api::ChainParameters,
@@ -36,7 +36,7 @@ pub fn run(
     // Finds typing errors before any request is sent.
     with_value(&Parameters::default(), name, value)?;
     let deadline = deadline_of(options);
-    let client = context.client()?;
+    let client = context.client()?.with_deadline(Some(deadline));
     let before = in_force(context, &client)?;
     let wanted = with_value(&before, name, value)?;
     wanted.check().map_err(|e| Failure::usage(e.to_string()))?;
@@ -50,9 +50,9 @@ pub fn run(
         proposal: Proposal::Parameters(wanted),
     };
     let answer = match approver {
-        Some(key) => sender(&client, context)?.send(key, &[operation], until(options, deadline))?,
+        Some(key) => sender(&client, context)?.send(key, &[operation], options)?,
         None => {
-            let answer = approve_by_all(context, &client, &operation, until(options, deadline))?;
+            let answer = approve_by_all(context, &client, &operation, options)?;
             if options.wait.is_some() {
                 wait_until_in_force(&client, &wanted, deadline)?;
             }
@@ -88,7 +88,7 @@ fn with_value(parameters: &Parameters, name: &str, value: u64) -> Result<Paramet
 
 fn wait_until_in_force(client: &Client, wanted: &Parameters, deadline: Instant) -> Result {
     loop {
-        let answer: ChainParameters = get_before(client, paths::PARAMETERS, deadline)?;
+        let answer: ChainParameters = client.get(paths::PARAMETERS)?;
         if answer.parameters == *wanted {
             return Ok(());
         }

@@ -3,11 +3,11 @@
 //! Each validator approves with its own transaction, see [`super::approvals`]. An approved change takes effect two blocks later.
 
 use super::{
-    approvals::{approve_by_all, deadline_of, get_before, until},
+    approvals::{approve_by_all, deadline_of, validators},
     review::{Consent, Review},
 };
 use crate::{
-    api::{Validator, Validators},
+    api::Validator,
     context::Context,
     failure::{Exit, Failure, Result},
     names::{Names, typed::TypedIdentities},
@@ -15,7 +15,7 @@ use crate::{
     transaction_text::text,
 };
 use clap::Subcommand;
-use client::{Client, paths};
+use client::Client;
 use ledger::{
     keys::{PublicKey, SecretKey},
     transaction::{Operation, Proposal},
@@ -103,8 +103,8 @@ pub fn run(
         // Finds typing errors before any request is sent.
         typed.validator_key(validator)?;
     }
-    let client = context.client()?;
-    let set = get_before::<Validators>(&client, paths::VALIDATORS, deadline)?.validators;
+    let client = context.client()?.with_deadline(Some(deadline));
+    let set = validators(&client, None)?.validators;
     let change = PowerChange::of(&mut typed, command, &set)?;
     if change.is_in_force(&set) {
         let key = change.public_key;
@@ -123,10 +123,9 @@ pub fn run(
         client: &client,
         typed: &typed,
         consent,
-        deadline,
     };
     let deadline = deadline + review.run(&[change.operation()])?.thinking;
-    let options = until(options, deadline);
+    let client = client.with_deadline(Some(deadline));
     let answer = match approver {
         Some(key) => sender(&client, context)?.send(key, &[change.operation()], options)?,
         None => {
@@ -145,8 +144,7 @@ pub fn run(
 pub fn wait_until_in_force(nodes: &[&Client], change: PowerChange, deadline: Instant) -> Result {
     let mut nodes = nodes.iter().copied().peekable();
     while let Some(node) = nodes.peek() {
-        let set: Validators = get_before(node, paths::VALIDATORS, deadline)?;
-        if change.is_in_force(&set.validators) {
+        if change.is_in_force(&validators(node, None)?.validators) {
             nodes.next();
         } else if Instant::now() >= deadline {
             break;

@@ -7,7 +7,6 @@ mod quorum;
 
 use crate::{
     api,
-    commands::approvals::get_before,
     context::Context,
     failure::{Exit, Failure, Result},
     names::typed::{TypedIdentities, is_address, is_public_key, is_secret},
@@ -35,7 +34,6 @@ pub struct Review<'a> {
     pub client: &'a Client,
     pub typed: &'a TypedIdentities<'a>,
     pub consent: Consent,
-    pub deadline: Instant,
 }
 
 /// What a review found that does not forbid the operations.
@@ -91,11 +89,11 @@ impl Review<'_> {
         let (mut findings, mut changes) = (Findings::default(), Vec::new());
         for operation in operations {
             match operation {
-                Operation::Transfer { to, .. } if !findings.new_accounts.contains(to) => {
-                    if self.is_new_address(to)? {
-                        findings.new_accounts.push(*to);
-                        findings.has_unchecked |= self.typed.is_unchecked(&to.0);
-                    }
+                Operation::Transfer { to, .. }
+                    if !findings.new_accounts.contains(to) && self.is_new_address(to)? =>
+                {
+                    findings.new_accounts.push(*to);
+                    findings.has_unchecked |= self.typed.is_unchecked(&to.0);
                 }
                 Operation::CreateSpace { writers, .. } | Operation::SetWriters { writers, .. } => {
                     for writer in writers.iter().filter(|w| self.typed.is_unchecked(&w.0)) {
@@ -184,7 +182,7 @@ impl Review<'_> {
     }
 
     fn get<T: serde::de::DeserializeOwned>(&self, path: &str) -> Result<T> {
-        get_before(self.client, path, self.deadline)
+        Ok(self.client.get(path)?)
     }
 }
 

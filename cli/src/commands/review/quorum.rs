@@ -39,7 +39,7 @@ pub fn check(review: &Review<'_>, changes: &[(Address, Power)]) -> Result {
         return Ok(());
     }
     let local = local_nodes(review, &after);
-    let deadline = review.deadline.min(Instant::now() + WATCH_TIMEOUT);
+    let deadline = review.client.within(WATCH_TIMEOUT).deadline();
     let (mut running, mut first_height) = (BTreeSet::new(), None);
     loop {
         match connected(review) {
@@ -67,7 +67,7 @@ pub fn check(review: &Review<'_>, changes: &[(Address, Power)]) -> Result {
             return Ok(());
         }
         if absent.iter().all(|node| local.contains_key(node))
-            || Instant::now() + POLL_INTERVAL >= deadline
+            || Some(Instant::now() + POLL_INTERVAL) >= deadline
         {
             let message = format!(
                 "this change would stop the chain: the running validators would have voting power {}, and {} is needed; not running: {}",

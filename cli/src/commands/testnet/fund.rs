@@ -13,7 +13,7 @@ use crate::{
 use clap::Args;
 use client::Client;
 use ledger::{transaction::Operation, units::Amount};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -42,13 +42,11 @@ pub fn run(context: &Context, args: &FundArgs) -> Result {
         yes: args.yes,
         force: false,
     };
-    let deadline = Instant::now() + COMMIT_TIMEOUT;
     let findings = Review {
         context,
         client: &client,
         typed: &typed,
         consent,
-        deadline,
     }
     .run(&transfer)?;
     let answer = send_as_faucet(context, &client, &transfer, Some(COMMIT_TIMEOUT))?;

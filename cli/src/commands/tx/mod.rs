@@ -9,7 +9,7 @@ mod upgrade;
 pub use args::{TxArgs, TxCommand};
 
 use super::{
-    approvals::{deadline_of, until},
+    approvals::deadline_of,
     parameter,
     review::{Findings, Review},
     validator,
@@ -21,7 +21,7 @@ use crate::{
     failure::{Exit, Failure, Result},
     input,
     names::{DEFAULT_SENDER, Names, Signer, typed::TypedIdentities},
-    sender::{Options, sender},
+    sender::sender,
     table::{fields, table},
     transaction_text::text,
 };
@@ -61,22 +61,21 @@ pub fn run(context: &Context, args: &TxArgs) -> Result {
     }
 }
 
-/// Chooses a node and reviews the operations. Returns the options with the time that is left.
+/// Chooses a node and reviews the operations. The client ends its requests at the timeout.
 fn review(
     context: &Context,
     args: &TxArgs,
     operations: &[Operation],
     typed: &TypedIdentities<'_>,
-) -> Result<(Client, Findings, Options)> {
+) -> Result<(Client, Findings)> {
     let (consent, deadline) = (args.consent(), deadline_of(args.options()));
     let attempt = || {
-        let client = context.client()?;
+        let client = context.client()?.with_deadline(Some(deadline));
         let findings = Review {
             context,
             client: &client,
             typed,
             consent,
-            deadline,
         }
         .run(operations)?;
         Ok::<_, Failure>((client, findings))
@@ -86,9 +85,10 @@ fn review(
         Err(failure) if failure.exit == Exit::Unreachable && context.node.is_none() => attempt(),
         reviewed => reviewed,
     }?;
-    let deadline = deadline + findings.thinking;
-    let options = until(args.options(), deadline);
-    Ok((client.with_deadline(Some(deadline)), findings, options))
+    Ok((
+        client.with_deadline(Some(deadline + findings.thinking)),
+        findings,
+    ))
 }
 
 /// Sends the transaction, or only shows it or what it would do.
@@ -100,13 +100,13 @@ fn send(
     typed: &TypedIdentities<'_>,
 ) -> Result {
     let reviewed = review(context, args, operations, typed);
-    let (client, findings, options) = reviewed.map_err(|failure| match failure.exit {
+    let (client, findings) = reviewed.map_err(|failure| match failure.exit {
         Exit::Unreachable if args.sign_only => {
             failure.help("to sign without a node, give --nonce and --last-valid")
         }
         _ => failure,
     })?;
-    let sender = sender(&client, context)?;
+    let (sender, options) = (sender(&client, context)?, args.options());
     if args.dry_run {
         let answer = sender.dry_run_explained(key, operations, options)?;
         context.out.result(&findings.beside(&answer), || {
@@ -143,8 +143,8 @@ fn send_signed(context: &Context, args: &TxArgs, names: &Names, file: &Path) -> 
         return upgrade::send_signed(context, args, version, signed);
     }
     let typed = TypedIdentities::new(names);
-    let (client, findings, options) = review(context, args, &transaction.operations, &typed)?;
-    let answer = sender(&client, context)?.send_signed(&signed, options.wait)?;
+    let (client, findings) = review(context, args, &transaction.operations, &typed)?;
+    let answer = sender(&client, context)?.send_signed(&signed, args.options().wait)?;
     context
         .out
         .result(&findings.beside(&answer), || text(&answer));

@@ -45,13 +45,14 @@ pub fn run(
     if args.nonce.is_some() {
         return Err(Failure::usage("an approval uses no nonce").help("remove --nonce"));
     }
-    let deadline = Instant::now() + SETTLE_TIMEOUT;
+    let end = Instant::now() + Duration::from_secs(args.timeout);
+    let deadline = end.min(Instant::now() + SETTLE_TIMEOUT);
     let (client, before) = loop {
         let (client, upgrade) = best_informed(context)?;
         check_version(&upgrade, version)?;
         let knows_all = upgrade.validators.iter().all(|v| v.supports.is_some());
         if force || knows_all || Instant::now() >= deadline {
-            break (client, upgrade);
+            break (client.with_deadline(Some(end)), upgrade);
         }
         std::thread::sleep(POLL_INTERVAL);
     };
@@ -190,7 +191,9 @@ fn send(
     approvals: &[SignedTransaction],
 ) -> Result<Report> {
     let timeout = Duration::from_secs(args.timeout);
-    let deadline = Instant::now() + timeout;
+    let deadline = client
+        .deadline()
+        .unwrap_or_else(|| Instant::now() + timeout);
     let mut now = before.clone();
     for approval in approvals {
         warn_if_outlasted(context, before, version, approval);
