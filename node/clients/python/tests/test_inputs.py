@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import enum
 import json
+from array import array
 from dataclasses import dataclass
+from fractions import Fraction
+from types import SimpleNamespace
 from unittest import mock
 
 from tests.fake_chain import CHAIN_ID, FakeChain
@@ -100,6 +103,19 @@ class FormsTest(SecrecyTest):
         for digits, cause in ((genesis.validators[0].public_key, "a public key"), (genesis.chain_id, "the chain id")):
             self.assert_refused(cause, digits, sender.submit, Transfer(digits, 1))
 
+    def test_the_seed_of_the_sender_is_written_into_no_record(self):
+        chain, sender = sender_on_fake_chain()
+        texts = ALICE.seed, f"0x{ALICE.seed.upper()}\n", json.dumps({"seed": ALICE.seed})
+        wrong = [Put(ALICE.seed, b"k", b"v")]
+        for secret in (bytes.fromhex(ALICE.seed), *map(str.encode, texts)):
+            wrong += [Put("a", secret, b"v"), Put("a", b"k", secret), Delete("a", secret)]
+        for operation in wrong:
+            for function in (sign, sender.send, sender.submit):
+                self.assert_refused("the sender's secret key", ALICE.seed, function, operation)
+        harmless = Put("a", ALICE.address.encode(), bytes.fromhex(ALICE.public_key))
+        sender.send(harmless)
+        self.assertEqual(chain.operations(), [harmless])
+
     def test_a_seed_is_sent_to_no_node(self):
         client = Client("http://unused")
         client.nodes = []
@@ -130,8 +146,8 @@ class TypesTest(SecrecyTest):
             *((Transfer(BOB.address, amount), "`amount` .* must be int") for amount in (True, 1.0, "5", "", None)),
             *((Transfer(BOB.address, amount), "`amount` .* must be from 0 to") for amount in (-1, 2**64)),
             *((Transfer(to, 1), "`to` .* must be an address") for to in (None, BOB, bytes(32), 5)),
-            *((Put("a", b"k", value), "`value` .* must be bytes") for value in (5, None, "text", [1], {})),
-            *((SetWriters("a", writers), "a tuple") for writers in ("", BOB.address, b"", None, {}, iter(()))),
+            *((Put("a", b"k", value), "`value` .* must be bytes") for value in (5, None, "text", [1], array("I", [1]))),
+            *((SetWriters("a", writers), "a tuple") for writers in ("", BOB.address, b"", None, iter(()))),
             *((Delete("a", b"k", version), "`if_version`") for version in (False, 1.0, -1)),
             *((Delete(space, b"k"), "`space`") for space in (b"a", None, "\udc80")),
             *((other, "must be Operation") for other in ([pay], (pay,), None, {}, Transfer, ChangeValidator("", 1))),
@@ -151,7 +167,8 @@ class TypesTest(SecrecyTest):
     def test_other_wrong_arguments_are_not_signed(self):
         pay = Transfer(BOB.address, 1)
         right = (ALICE, CHAIN_ID, 0, 9, (pay,))
-        for at, value in ((0, ALICE.seed), (1, "net"), (1, ALICE.seed), (2, True), (3, 1.5), (4, pay), (4, {pay})):
+        both = {pay, Transfer(BOB.address, 2)}
+        for at, value in ((0, ALICE.seed), (1, "net"), (1, ALICE.seed), (2, True), (3, 1.5), (4, pay), (4, both)):
             self.assert_refused("", ALICE.seed, Transaction.sign, *right[:at], value, *right[at + 1 :])
         chain, sender = sender_on_fake_chain()
         for timeout in ("5", True, float("nan")):
@@ -174,6 +191,19 @@ class TypesTest(SecrecyTest):
         given = Transfer(BOB.address, price.LARGEST), SetWriters("a", {BOB.address}), Note("a", memoryview(b"k"), b"")
         meant = Transfer(BOB.address, 2**64 - 1), SetWriters("a", (BOB.address,)), Put("a", b"k", b"")
         self.assertEqual(Transaction.sign(ALICE, CHAIN_ID, 0, 9, list(given)), sign(*meant))
+
+    def test_what_worked_with_the_releases_is_accepted(self):
+        given = SetWriters("a", {BOB.address: "bob"}), Put("a", b"k", array("B", b"v"))
+        meant = SetWriters("a", (BOB.address,)), Put("a", b"k", b"v")
+        signer = SimpleNamespace(address=ALICE.address, public_key=ALICE.public_key, sign=ALICE.sign)
+        self.assertEqual(Transaction.sign(signer, CHAIN_ID, 0, 9, dict(enumerate(given)).values()), sign(*meant))
+        self.assertEqual(Transaction.sign(ALICE, CHAIN_ID, 0, 9, {meant[0]}), sign(meant[0]))
+        chain, client = FakeChain(ALICE, seed=0, fault_rate=0), Client("http://unused")
+        client.nodes = list(chain.nodes)
+        Sender(mock.Mock(wraps=client, nodes=client.nodes, checker=client.checker), signer).send(
+            *given, timeout=Fraction(600)
+        )
+        self.assertEqual(chain.operations(), list(meant))
 
     def test_a_buffer_that_changes_after_submit_does_not_change_the_transaction(self):
         chain, sender = sender_on_fake_chain()

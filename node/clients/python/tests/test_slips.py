@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import concurrent.futures
 import json
+import secrets
 import threading
 import unittest
 from unittest import mock
@@ -11,6 +12,9 @@ from unittest import mock
 from tests.proxy import Proxy
 from tests.testnet import Testnet
 from tintype import (
+    ActAs,
+    Approve,
+    ChangeValidator,
     Client,
     CreateSpace,
     Error,
@@ -20,10 +24,14 @@ from tintype import (
     RefusedError,
     SecretKey,
     Sender,
+    SetWriters,
     Transfer,
     UndecidedError,
     UnreachableError,
+    address_of,
     floor,
+    format_address,
+    mix_ups,
 )
 from tintype.node import Node, api_path
 
@@ -68,6 +76,38 @@ class SlipsTest(unittest.TestCase):
         self.assertEqual(next(client.history(account=self.bob.address_bech32)).id, sent.id)
         self.assertEqual(client.transaction(f"0x{sent.id.upper()}").id, sent.id)
         self.assertIn(sent.id, next(client.events(start=sent.height, account=self.bob.address_bech32)).transaction_ids)
+
+    def test_the_chain_shows_hex_of_the_wrong_kind(self):
+        # No key of this program and no genesis knows these.
+        public_key = secrets.token_hex(32)
+        address, signed, paths = address_of(public_key), [], []
+        self.sender(self.testnet.client()).send(Transfer(address, 1))
+        self.proxy.change = lambda path, answer: paths.append(path) or answer
+        sender = self.sender(Client(self.proxy.url), on_signed=signed.append)
+        for operation in (Transfer(f"0x{public_key}", 500), SetWriters("notes", [public_key]), ActAs(public_key)):
+            with self.assertRaisesRegex(InputError, "operation 2 of 2 is the public key of an account"):
+                sender.send(self.pay, operation)
+        with self.assertRaisesRegex(InputError, "is the address of an account"):
+            sender.send(Approve(ChangeValidator(address, 1)))
+        many = [Transfer(secrets.token_hex(32), 1) for _ in range(mix_ups.LOOKUPS_MAX)]
+        paths.clear()
+        self.assertRaisesRegex(InputError, "public key", sender.send, *many, Transfer(public_key, 500))
+        self.assertEqual(signed, [])
+        self.assertEqual([path for path in paths if self.alice.address not in path], ["/v1/accounts?limit=1000"])
+
+        paths.clear()
+        futures = [sender.submit(Transfer(to, 1)) for to in (address, public_key, *[address] * 20)]
+        self.assertEqual([at for at, future in enumerate(futures) if future.exception()], [1])
+        self.assertEqual(paths.count(api_path("accounts", address_of(address))), 1)
+        # The checksum form says what is meant, and then hex is the address of an account.
+        for to in (format_address(public_key), public_key):
+            sender.send(Transfer(to, 1))
+
+    def test_subjects_as_the_releases_took_them(self):
+        client = self.testnet.client()
+        sent = self.sender(client).send(self.pay, Put("notes", b"k", b"v"))
+        self.assertEqual(next(client.history(account=self.bob.address[:8])).id, sent.id)
+        self.assertIn(sent.id, next(client.events(start=sent.height, space=b"notes")).transaction_ids)
 
     def test_keys_that_look_like_paths(self):
         client = Client(self.proxy.url, trust=self.testnet.genesis)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from functools import lru_cache, partial
@@ -39,6 +40,8 @@ Segments = tuple[str | bytes, ...]
 PAGE_ITEMS = 1000
 # Each transaction may need a request for its block.
 PAGE_TRANSACTIONS = 20
+# The first digits of an address. A longer text may be a damaged secret, and nodes repeat it.
+ADDRESS_START = re.compile("[0-9a-fA-F]{8,32}")
 
 
 class Client:
@@ -164,6 +167,12 @@ class Client:
         `verified=False`. That no transaction is missing is the word of a node. `past` adds the
         chains that this one continues.
         """
+        if isinstance(account, str) and ADDRESS_START.fullmatch(account):
+            entry = api_path("accounts", account)
+            found = self._ask_current(lambda node, _: node.get(entry), min_height).get("address")
+            if not isinstance(found, str) or not found.startswith(account.lower()):
+                raise NotVerifiedError("verification_failed", "the answer is about another account", "ask another node")
+            account = found
         account, space, key = _checked_subject(account, space, key)
         of: list[str | bytes] = ["accounts", account] if account is not None else ["spaces", space or ""]
         if key is not None:
@@ -334,6 +343,8 @@ def _weight(error: Error) -> int:
 def _checked_subject(
     account: str | None, space: str | None, key: bytes | None
 ) -> tuple[str | None, str | None, bytes | None]:
+    if isinstance(space, bytes):
+        space = space.decode(errors="surrogateescape")
     return (
         None if account is None else checked(Address, account, "the account"),
         None if space is None else checked(str, space, "the space"),

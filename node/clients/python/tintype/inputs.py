@@ -11,7 +11,8 @@ import dataclasses
 import operator
 import types
 import typing
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Sequence
+from contextlib import suppress
 from functools import cache
 from typing import Annotated, Any, SupportsIndex
 
@@ -42,9 +43,7 @@ def checked(kind: Any, value: object, name: str, roles: Roles = only_seeds) -> A
     if origin in (typing.Union, types.UnionType):
         return None if value is None else checked(parts[0], value, name, roles)
     if kind is bytes:
-        if not isinstance(value, _Binary):
-            raise wrong_type(name, "bytes", value, "use `text.encode()`" if isinstance(value, str) else "")
-        return bytes(value)
+        return _bytes(value, name)
     if not isinstance(value, kind):
         help = "pass several operations as `send(*operations)`" if isinstance(value, list | tuple) else ""
         raise wrong_type(name, kind.__name__, value, help if issubclass(kind, Choice) else "")
@@ -80,9 +79,24 @@ def checked_hash(digits: str, name: str) -> str:
 
 
 def checked_secret_key(key: SecretKey) -> SecretKey:
-    if not isinstance(key, SecretKey):
+    """Also accepts what signs like one, such as a key in a hardware module."""
+    if not all(hasattr(key, name) for name in ("sign", "public_key")):
         raise wrong_type("the key", "SecretKey", key, "use `SecretKey.load(path)` or `SecretKey(seed)`")
     return key
+
+
+def role_for(key: SecretKey, digits: str) -> str | None:
+    """Which part of the signing key, or of another in this program, lower-case hex is."""
+    parts = (("address", ADDRESS), ("public_key", PUBLIC_KEY), ("seed", SEED))
+    own = (role for name, role in parts if getattr(key, name, None) == digits)
+    return next(own, None) or role_in_this_program(digits)
+
+
+def refuse_seed(key: SecretKey, content: bytes, name: str) -> None:
+    """Raises `InputError` if the content is the seed of the signing key, or contains its hex."""
+    seed = getattr(key, "seed", None)
+    if isinstance(seed, str) and (seed.encode() in content.lower() or (len(content) == 32 and content.hex() == seed)):
+        raise InputError("malformed", f"{name} has the sender's secret key", "everybody can read the chain")
 
 
 def wrong_type(name: str, wanted: str, value: object, help: str = "") -> InputError:
@@ -97,6 +111,16 @@ def _integer(value: object, size: int, name: str) -> int:
     if not 0 <= number < 1 << 8 * size:
         raise InputError("malformed", f"{name} must be from 0 to {(1 << 8 * size) - 1}")
     return number
+
+
+def _bytes(value: Any, name: str) -> bytes:
+    if isinstance(value, _Binary):
+        return bytes(value)
+    # Other buffers, such as `mmap`. The bytes of larger items would depend on the machine.
+    with suppress(TypeError), memoryview(value) as view:
+        if view.ndim == view.itemsize == 1:
+            return bytes(view)
+    raise wrong_type(name, "bytes", value, "use `text.encode()`" if isinstance(value, str) else "")
 
 
 def _hex(value: object, parts: tuple[Any, ...], name: str, roles: Roles) -> str:
@@ -114,7 +138,7 @@ def _hex(value: object, parts: tuple[Any, ...], name: str, roles: Roles) -> str:
 
 def _items(kind: Any, value: object, name: str, roles: Roles) -> tuple[Any, ...]:
     # An iterator would be empty when its operation is sent for the second time.
-    if not isinstance(value, Collection) or isinstance(value, str | _Binary | Mapping):
+    if not isinstance(value, Collection) or isinstance(value, str | _Binary):
         raise wrong_type(name, "a tuple or a list", value, "write a single item as `(item,)`")
     return tuple(checked(kind, item, f"item {at} of {name}", roles) for at, item in enumerate(value, start=1))
 

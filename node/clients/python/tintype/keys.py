@@ -69,10 +69,6 @@ class SecretKey:
         """Signs `content`. The tag says what it is, so that a signature for one purpose is not valid for another."""
         return self._key.sign(_signed_message(tag, content)).hex()
 
-    def role_of(self, digits: str) -> str | None:
-        """Which part of this key, or of another in this program, lower-case hex is."""
-        return self._parts().get(digits) or role_in_this_program(digits)
-
     def _parts(self) -> dict[str, str]:
         return {self.address: ADDRESS, self.public_key: PUBLIC_KEY, self.seed: SEED}
 

@@ -34,20 +34,23 @@ from __future__ import annotations
 
 import concurrent.futures
 import math
+import numbers
 import secrets
 import threading
 import time
 from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from itertools import islice
 
 from .answers import TransactionStatus
 from .client import Client
 from .codec import encode_as
 from .errors import Error, InputError, RefusedError, UndecidedError, UnreachableError, error_from
 from .genesis import Genesis
-from .inputs import checked_secret_key, wrong_type
+from .inputs import checked_secret_key, role_for, wrong_type
 from .keys import SecretKey
+from .mix_ups import Bare, MixUps, bare_in
 from .node import Node, api_path
 from .proof_checker import Document, read_unproven
 from .transactions import Operation, Transaction, Transfer, checked_operations
@@ -85,6 +88,8 @@ class _Submission:
     """
     error: Error | None = None
     """Why the operations are invalid. Then the last version does nothing but use the nonce."""
+    bare: dict[Bare, str] = field(default_factory=dict)
+    """The hex that the chain has not been asked about, with its names for errors."""
 
     def undecided(self, code: str, reason: str, help: str) -> UndecidedError:
         """The error for a caller who stops waiting, with the id to look up."""
@@ -103,7 +108,7 @@ class Sender:
     def __init__(self, client: Client, key: SecretKey, on_signed: Callable[[Transaction], None] | None = None) -> None:
         """`on_signed` is called before a transaction is sent. A program that may crash can store `transaction.encoded`
         there, and pass the transaction to `resume` when it starts again."""
-        if not isinstance(client, Client):
+        if not hasattr(client, "ask"):
             raise wrong_type("the client", "Client", client)
         self._client = client
         self._key = checked_secret_key(key)
@@ -115,6 +120,7 @@ class Sender:
         self._is_stopping = False
         # Only the thread uses these.
         self._undecided: list[_Submission] = []
+        self._mix_ups = MixUps(client)
         self._chain = ""
         self._next_nonce = 0
         self._height = 0
@@ -129,19 +135,23 @@ class Sender:
         Raises `InputError` before it signs a wrong value, and `RefusedError` if the transaction
         failed. Raises `UndecidedError` with the code `timeout` after `timeout` seconds.
         """
-        if timeout is not None and (isinstance(timeout, bool) or not isinstance(timeout, int | float)):
+        if timeout is not None and (isinstance(timeout, bool) or not isinstance(timeout, numbers.Real)):
             raise wrong_type("`timeout`", "a number of seconds", timeout)
         if timeout is not None and math.isnan(timeout):
             raise InputError("malformed", "`timeout` is not a number")
         submission = self._enqueue(self._checked(operations))
         try:
-            return submission.future.result(None if timeout is None else min(timeout, threading.TIMEOUT_MAX))
+            return submission.future.result(None if timeout is None else min(float(timeout), threading.TIMEOUT_MAX))
         except concurrent.futures.TimeoutError:
             help = "do not send a new one: the sender goes on until this one is decided"
-            raise submission.undecided("timeout", f"it is undecided after {timeout:g} s", help) from self._problem
+            reason = f"it is undecided after {float(timeout):g} s"
+            raise submission.undecided("timeout", reason, help) from self._problem
 
     def submit(self, *operations: Operation) -> Future:
-        """Like `send`, but returns at once. The future can be cancelled until the transaction is signed."""
+        """Like `send`, but returns at once. The future can be cancelled until the transaction is signed.
+
+        It raises the `InputError` for hex that only the chain shows to be of the wrong kind.
+        """
         return self._enqueue(self._checked(operations)).future
 
     def resume(self, transaction: Transaction) -> Future:
@@ -164,9 +174,9 @@ class Sender:
         trust = self._client.checker.trust
 
         def role_of(digits: str) -> str | None:
-            return self._key.role_of(digits) or (trust.role_of(digits) if isinstance(trust, Genesis) else None)
+            return role_for(self._key, digits) or (trust.role_of(digits) if isinstance(trust, Genesis) else None)
 
-        return _Submission(checked_operations(operations, role_of))
+        return _Submission(checked_operations(operations, role_of, self._key), bare=bare_in(operations, role_of))
 
     def _enqueue(self, submission: _Submission) -> _Submission:
         if len(encode_as(tuple[Operation, ...], submission.operations)) > TRANSACTION_BYTES_MAX:
@@ -231,13 +241,18 @@ class Sender:
         self._height = max(self._height, account.height)
 
     def _sign_new(self) -> None:
-        while len(self._undecided) < UNDECIDED_MAX:
+        with self._lock:
+            batch = list(islice(self._new, max(0, UNDECIDED_MAX - len(self._undecided))))
+        wrong = self._mix_ups.find(bare for submission in batch for bare in submission.bare)
+        for submission in batch:
             with self._lock:
-                if not self._new:
-                    break
-                submission = self._new.popleft()
+                self._new.popleft()
             if not submission.future.running() and not submission.future.set_running_or_notify_cancel():
                 continue
+            if errors := [bare.error(name) for bare, name in submission.bare.items() if bare in wrong]:
+                submission.future.set_exception(errors[0])
+                continue
+            submission.bare = {}
             self._undecided.append(submission)
             if not submission.versions:
                 try:

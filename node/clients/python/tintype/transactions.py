@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection
 from dataclasses import dataclass, replace
-from functools import cached_property
+from functools import cached_property, partial
 
 from .blocks import MIGRATED_PROTOCOL, PROTOCOL_VERSION
 from .codec import U32, U64, Address, Choice, Hash, IdPrefix, PublicKey, Signature, decode, encode, tagged_hash
-from .inputs import Roles, checked, checked_secret_key, only_seeds, wrong_type
+from .inputs import Roles, checked, checked_secret_key, only_seeds, refuse_seed, role_for, wrong_type
 from .keys import SecretKey, address_of, verify
 
 SIGNED_TAG = 0x12
@@ -133,20 +133,30 @@ class ActAs(Operation):
     account: Address
 
 
-def checked_operations(operations: object, roles: Roles) -> tuple[Operation, ...]:
+def operation_name(at: int, count: int) -> str:
+    """What errors call the operation at this position, counted from 1."""
+    return f"operation {at} of {count}" if count > 1 else "the operation"
+
+
+def checked_operations(operations: object, roles: Roles, key: SecretKey) -> tuple[Operation, ...]:
     """Copies of the operations as they will be signed. Raises `InputError` if one has a value of
-    another type or range than its field, or hex that `roles` knows to be something else."""
-    if not isinstance(operations, Sequence) or isinstance(operations, str | bytes):
+    another type or range than its field, hex that `roles` knows to be something else, or the seed
+    of `key`."""
+    is_unordered = isinstance(operations, set | frozenset) and len(operations) > 1
+    if not isinstance(operations, Collection) or isinstance(operations, str | bytes) or is_unordered:
         raise wrong_type("the operations", "a tuple or a list", operations, "write a single one as `(operation,)`")
     copies = []
     for at, operation in enumerate(operations, start=1):
-        name = f"operation {at} of {len(operations)}" if len(operations) > 1 else "the operation"
+        name = operation_name(at, len(operations))
         match operation:
             case Approve(ChangeValidator(power=0)):
                 # A validator that was added by mistake must be removable.
                 copies.append(checked(Operation, operation, name, only_seeds))
             case _:
                 copies.append(checked(Operation, operation, name, roles))
+        for field, value in vars(copies[-1]).items():
+            if field in ("space", "key", "value"):
+                refuse_seed(key, value.encode() if isinstance(value, str) else value, f"`{field}` of {name}")
     return tuple(copies)
 
 
@@ -172,7 +182,8 @@ class Transaction:
         """Raises `InputError` instead of signing a value that cannot have been meant."""
         key, chain = checked_secret_key(key), checked(Hash, chain, "the chain id")
         nonce, last_valid = checked(U64, nonce, "the nonce"), checked(U64, last_valid, "`last_valid`")
-        return cls._sign_checked(key, chain, nonce, last_valid, checked_operations(operations, key.role_of))
+        operations = checked_operations(operations, partial(role_for, key), key)
+        return cls._sign_checked(key, chain, nonce, last_valid, operations)
 
     @classmethod
     def _sign_checked(
