@@ -6,9 +6,9 @@ import { Freshness } from './freshness.js';
 import { hasCryptography } from './hash.js';
 import { toHex } from './hex.js';
 import { parseJson, query, request } from './http.js';
-import { asRequest, checkOptions, nodeUrl, unicode } from './input.js';
+import { asRequest, checkOptions, isMapped, nodeUrl, unicode } from './input.js';
 import { headerHash, LightClient, trustBlock, trustGenesis } from './light.js';
-import { addressOrPrefix, digitsOf, historyOf, pathOf } from './paths.js';
+import { addressOrPrefix, digitsOf, historyOf, isPrefix, pathOf } from './paths.js';
 import { entryByPlace, recordsByPlace } from './places.js';
 import { contradicts } from './position.js';
 import { checkKey, Sender } from './sender.js';
@@ -149,6 +149,7 @@ export class Client {
    * @returns {Promise<Account & Source & { next_nonce: number }>}
    */
   async account(address, at = {}) {
+    if (isMapped(arguments)) at = {};
     const digits = asRequest(() => addressOrPrefix(address));
     return this.#entry(`/v1/accounts/${digits}`, { kind: 'account', address: digits }, at).catch((error) => {
       // The node repeats a prefix, and a long one may be a damaged secret.
@@ -164,6 +165,7 @@ export class Client {
    * @returns {Promise<Space & Source>}
    */
   async space(name, at = {}) {
+    if (isMapped(arguments)) at = {};
     return this.#entry(pathOf(name), { kind: 'space', space: name }, at);
   }
 
@@ -174,6 +176,7 @@ export class Client {
    * @returns {Promise<SpaceRecord & Source>}
    */
   async record(space, key, at = {}) {
+    if (isMapped(arguments, 2)) at = {};
     const key_hex = asRequest(() => toHex(key, 'the key'));
     return this.#entry(pathOf(space, key), { kind: 'record', space, key_hex }, at);
   }
@@ -205,6 +208,7 @@ export class Client {
    * @returns {Promise<Source & { records: SpaceRecord[], next_after: string | null }>}
    */
   async records(space, page = {}) {
+    if (isMapped(arguments)) page = {};
     const path = pathOf(space);
     return this.#page(path && `${path}/records`, 'records', space, page);
   }
@@ -216,6 +220,7 @@ export class Client {
    * @returns {Promise<Block>}
    */
   async block(name = 'latest', options = {}) {
+    if (isMapped(arguments)) options = {};
     checkOptions(options, ['details', 'minHeight']);
     const { details, minHeight } = options;
     name = digitsOf('a block', `${name}`, /^(latest|\d{1,20}|[0-9a-f]{8,64})$/);
@@ -240,6 +245,7 @@ export class Client {
 
   /** @type {(id: string, options?: Fresh) => Promise<TransactionStatus>} */
   async transaction(id, options = {}) {
+    if (isMapped(arguments)) options = {};
     checkOptions(options, ['minHeight']);
     id = digitsOf('the id of a transaction', id, /^[0-9a-f]{8,64}$/);
     const read = async (/** @type {string} */ node) => {
@@ -282,8 +288,11 @@ export class Client {
    *   to_height: number }>}
    */
   async history(of, page = {}) {
+    if (isMapped(arguments)) page = {};
     checkOptions(page, ['before', 'limit', 'verify', 'past', 'minHeight']);
     const { verify = true, before, limit, past, minHeight } = page;
+    const { account } = /** @type {any} */ (of) ?? {};
+    if (isPrefix(account)) of = { ...of, account: (await this.account(account, { minHeight })).address };
     const { subject, read } = historyOf(of);
     // What is before the trusted block cannot be verified.
     const start = verify && this.#canVerify() ? (await this.#startLight()).start.header.height : Infinity;
@@ -372,9 +381,9 @@ export class Client {
       if (!answer) throw missing;
       const header = await this.#verifyHeader(node, answer, { height });
       // Only the node knows the rest of a prefix.
-      const isPrefix = name.kind === 'account' && name.address.length < 64;
-      if (isPrefix && missing) throw missing;
-      const full = isPrefix && answer.address?.startsWith(name.address) ? { ...name, address: answer.address } : name;
+      const isShort = name.kind === 'account' && name.address.length < 64;
+      if (isShort && missing) throw missing;
+      const full = isShort && answer.address?.startsWith(name.address) ? { ...name, address: answer.address } : name;
       const entry = header && (await provenEntry(header.state_root, full, answer.proof));
       // The proof decides whether there is an entry, and not the node.
       if (!entry && (header || missing)) {

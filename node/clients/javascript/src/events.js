@@ -2,7 +2,7 @@
 
 import { escape, open, parseJson, query } from './http.js';
 import { readIdentity } from './identity.js';
-import { asRequest, checkOptions, malformed, unicode } from './input.js';
+import { asRequest, checkOptions, malformed, spaceName } from './input.js';
 import { headAfter, headOf, positionAt } from './position.js';
 import { readContent } from './transaction.js';
 
@@ -104,7 +104,7 @@ function filterOf({ account, space, key, details, after }) {
   }
   const filter = {
     account: account == null ? null : readIdentity('tt', account, 'account'),
-    space: space == null ? null : unicode('space', space),
+    space: space == null ? null : spaceName('space', space),
     details,
   };
   return query(filter).replace('?', '&') + (key === undefined ? '' : `&key=${escape(key)}`);

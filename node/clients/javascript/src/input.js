@@ -48,12 +48,25 @@ export function checkFields(what, value, names) {
 }
 
 /**
+ * Whether options have all of these, so that another field is not a misspelling of one.
+ * @type {(options: any, names: string[]) => boolean}
+ */
+export const hasAll = (options, names) =>
+  typeOf(options) === 'an object' && !('min_height' in options) && names.every((name) => name === 'minHeight' || name in options);
+
+/**
+ * Whether a call has the index and the array of `map` or `forEach` in place of its options.
+ * @type {(all: IArguments, at?: number) => boolean}
+ */
+export const isMapped = (all, at = 1) => typeof all[at] === 'number' && Array.isArray(all[at + 1]);
+
+/**
  * Checks the options of a read. An earlier answer has more fields, and may stand for its `height`.
  * @type {(options: any, names: string[]) => void}
  */
 export const checkOptions = (options, names) =>
   asRequest(() => {
-    if (typeof options?.verified !== 'boolean') checkFields('the options', options, names);
+    if (typeof options?.verified !== 'boolean' && !hasAll(options, names)) checkFields('the options', options, names);
     for (const name of ['height', 'minHeight', 'from', 'limit']) {
       const value = names.includes(name) ? options[name] : null;
       // These go into URLs as they are, so their digits cannot be grouped.
@@ -62,12 +75,13 @@ export const checkOptions = (options, names) =>
   });
 
 /**
- * Reads an unsigned integer exactly. A text may group its digits: `1_000` or `1,000`.
+ * Reads an unsigned integer exactly. A text may group its digits, `1_000` or `1,000`, or name its
+ * base, `0x10`.
  * @type {(what: string, value: unknown, bits?: number) => bigint}
  */
 export function whole(what, value, bits = 64) {
   if (typeof value === 'string') {
-    if (!/^(\d+(_\d+)*|[1-9]\d{0,2}(,\d{3})+)$/.test(value.trim())) {
+    if (!/^(\+?\d+(_\d+)*|[1-9]\d{0,2}(,\d{3})+|0x[\da-f]+|0o[0-7]+|0b[01]+)$/i.test(value.trim())) {
       throw malformed(`${what} is a text that is not a whole number`, 'write it as 1000, 1_000 or 1,000; there are no fractions');
     }
   } else if (typeof value === 'number') {
@@ -92,6 +106,12 @@ export function unicode(what, value) {
   if (!/\p{Surrogate}/u.test(value)) return value;
   throw malformed(`${what} has half of a character (a lone surrogate)`, 'cut texts only between characters');
 }
+
+/**
+ * The name of a space. A whole number stands for its digits.
+ * @type {(what: string, value: unknown) => string}
+ */
+export const spaceName = (what, value) => unicode(what, Number.isSafeInteger(value) || typeof value === 'bigint' ? `${value}` : value);
 
 /**
  * The URL below which a node has its API. It may lack the scheme, or be that of the explorer.

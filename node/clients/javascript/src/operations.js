@@ -1,9 +1,9 @@
 // Checks the operations that a caller wants signed, and copies them into their one exact form.
 
 import { TintypeError } from './error.js';
-import { hex, plainHex, toBytes, toHex } from './hex.js';
+import { fromText, hex, plainHex, toBytes, toHex } from './hex.js';
 import { kindOf, readIdentity } from './identity.js';
-import { checkFields, malformed, quoted, typeOf, unicode, whole } from './input.js';
+import { checkFields, malformed, quoted, spaceName, typeOf, unicode, whole } from './input.js';
 
 /** @typedef {import('./formats.js').Operation} Operation */
 /**
@@ -56,14 +56,15 @@ function parameters(what, value, note) {
 
 /**
  * The fields of each kind. Those in `bytes` are given as they are, or as hex.
- * @type {Record<string, { fields: Record<string, Check>, bytes?: string[] }>}
+ * @type {Record<string, { fields: Record<string, Check>, bytes?: string[], unused?: string[] }>}
  */
 const KINDS = {
   transfer: { fields: { to: address, amount: u64 } },
-  create_space: { fields: { space: unicode, writers } },
-  set_writers: { fields: { space: unicode, writers } },
-  put: { fields: { space: unicode, if_version }, bytes: ['key', 'value'] },
-  delete: { fields: { space: unicode, if_version }, bytes: ['key'] },
+  create_space: { fields: { space: spaceName, writers } },
+  set_writers: { fields: { space: spaceName, writers } },
+  put: { fields: { space: spaceName, if_version }, bytes: ['key', 'value'] },
+  // A put, with another `kind`, names what to delete.
+  delete: { fields: { space: spaceName, if_version }, bytes: ['key'], unused: ['value'] },
   approve_validator: { fields: { public_key: identity('ttpub'), power: u64 } },
   approve_parameters: { fields: { parameters } },
   take_snapshot: { fields: {} },
@@ -92,13 +93,25 @@ function checkOperation(operation, note) {
   const { kind } = operation;
   if (typeof kind !== 'string') throw malformed(`kind must be a text, not ${typeOf(kind)}`, help);
   if (!Object.hasOwn(KINDS, kind)) throw malformed(`there is no kind ${quoted(kind)} to send`, help);
-  const { fields, bytes = [] } = KINDS[kind];
-  checkFields(kind, operation, ['kind', ...Object.keys(fields), ...bytes.flatMap((name) => [name, `${name}_hex`])]);
+  const { fields, bytes = [], unused = [] } = KINDS[kind];
+  checkFields(kind, operation, ['kind', ...Object.keys(fields), ...[...bytes, ...unused].flatMap((name) => [name, `${name}_hex`])]);
   return Object.fromEntries([
     ['kind', kind],
     ...Object.entries(fields).map(([name, check]) => [name, check(name, operation[name], note)]),
     ...bytes.map((name) => [`${name}_hex`, bytesOf(operation, name)]),
   ]);
+}
+
+/**
+ * Refuses a space, key or value that is the seed, or contains its hex.
+ * @type {(operation: any, seed: string) => void}
+ */
+function refuseSeed({ space = '', key_hex = '', value_hex = '' }, seed) {
+  for (const [name, digits] of Object.entries({ space: fromText(space), key: key_hex, value: value_hex })) {
+    if (digits === seed || new TextDecoder().decode(toBytes(digits)).toLowerCase().includes(seed)) {
+      throw malformed(`${name} has the sender's secret key`, 'everybody can read the chain');
+    }
+  }
 }
 
 /**
@@ -109,14 +122,16 @@ export function inOperation({ code, message, help }, index, count) {
   return new TintypeError(code, count > 1 ? `operation ${index + 1} of ${count}: ${message}` : message, help, { failed_operation: index });
 }
 
-/** @type {(given: unknown) => { operations: Operation[], bare: Bare[] }} */
-export function checkOperations(given) {
+/** @type {(given: unknown, seed?: string) => { operations: Operation[], bare: Bare[] }} */
+export function checkOperations(given, seed) {
   const all = Array.isArray(given) ? given : [given];
   /** @type {Bare[]} */
   const bare = [];
   const operations = Array.from(all, (operation, index) => {
     try {
-      return checkOperation(operation, (hex, isAddress, what) => bare.push({ hex, isAddress, what, index }));
+      const checked = checkOperation(operation, (hex, isAddress, what) => bare.push({ hex, isAddress, what, index }));
+      if (seed) refuseSeed(checked, seed);
+      return checked;
     } catch (error) {
       throw error instanceof TintypeError ? inOperation(error, index, all.length) : error;
     }

@@ -15,11 +15,11 @@ const TRANSACTIONS_MAX = 100;
 /** Pages of a space's history that are searched for one page of a key's. */
 const SEARCHED_PAGES_MAX = 10;
 
+/** Whether this is only the first digits of an address. @type {(address: unknown) => boolean} */
+export const isPrefix = (address) => typeof address === 'string' && /^[0-9a-f]{8,63}$/.test(plainHex(address));
+
 /** The hex of an address, or its first digits. @type {(address: string) => string} */
-export function addressOrPrefix(address) {
-  const isPrefix = typeof address === 'string' && /^[0-9a-f]{8,63}$/.test(plainHex(address));
-  return isPrefix ? plainHex(address) : readIdentity('tt', address, 'the account');
-}
+export const addressOrPrefix = (address) => (isPrefix(address) ? plainHex(address) : readIdentity('tt', address, 'the account'));
 
 /** @type {(what: string, text: string, pattern: RegExp) => string} */
 export const digitsOf = (what, text, pattern) =>

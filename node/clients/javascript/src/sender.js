@@ -12,7 +12,7 @@
 import { invalid, TintypeError } from './error.js';
 import { operation } from './formats.js';
 import { exchange, request } from './http.js';
-import { checkFields, malformed, typeOf } from './input.js';
+import { checkFields, hasAll, isMapped, malformed, typeOf } from './input.js';
 import { MixUps } from './mix-ups.js';
 import { checkOperations, inOperation } from './operations.js';
 import { signTransaction } from './transaction.js';
@@ -87,12 +87,12 @@ export class Sender {
    * After an error, nothing was applied. An error with the code `timeout` and `details.id` is the
    * exception: the transaction may still be applied, and the sender goes on with it.
    * @param {GivenOperation | GivenOperation[]} operations
-   * @param {{ timeout_ms?: number }} [options]
+   * @param {{ timeout_ms?: number | string }} [options]
    * @returns {Promise<Committed>}
    */
   async send(operations, options = {}) {
-    const timeout_ms = timeoutOf(options, arguments.length);
-    const checked = checkOperations(operations);
+    const timeout_ms = isMapped(arguments) ? TIMEOUT_MS : timeoutOf(options, arguments.length);
+    const checked = checkOperations(operations, this.#key.seed);
     if (checked.operations.map(operation.write).join('').length > TRANSACTION_DIGITS_MAX) {
       throw new TintypeError('too_large', 'a transaction has at most 1 MiB', 'split it into smaller transactions');
     }
@@ -306,10 +306,12 @@ function timeoutOf(options, count) {
   if (count > 2 || Array.isArray(options) || options?.kind !== undefined) {
     throw malformed('send takes its operations as one argument', 'put them into an array: send([first, second])');
   }
-  checkFields('the options', options, ['timeout_ms']);
+  if (!hasAll(options, ['timeout_ms'])) checkFields('the options', options, ['timeout_ms']);
   const { timeout_ms = TIMEOUT_MS } = options;
-  if (typeof timeout_ms === 'number' && timeout_ms >= 0) return timeout_ms;
-  throw malformed('timeout_ms is not a number of 0 or more', 'give milliseconds, or Infinity');
+  const time = typeof timeout_ms === 'string' && timeout_ms.trim() ? Number(timeout_ms) : timeout_ms;
+  // What is left until a deadline may be negative.
+  if (typeof time === 'number' && !Number.isNaN(time)) return Math.max(time, 0);
+  throw malformed('timeout_ms is not a number', 'give milliseconds, or Infinity');
 }
 
 /**

@@ -64,14 +64,14 @@ test('bech32m follows BIP 350', async () => {
 test('a slip is refused before anything is signed or requested', async (t) => {
   const [sign, fetch] = [t.mock.method(alice, 'sign'), t.mock.method(globalThis, 'fetch', async () => Response.json({}))];
   const sender = new Client('localhost:1').sender(alice);
-  const amounts = ['', ' ', '1,5', '1.0', '0x10', '1e3', 1.5, NaN, Infinity, null, undefined, true, [1]];
+  const amounts = ['', ' ', '1,5', '1.0', '0x', '0x1g', '1e3', 1.5, NaN, Infinity, null, undefined, true, [1]];
   const slips = [
     [/one argument/, pay, put],
     [/one argument/, pay, [put]],
     [/one argument/, pay, undefined, put],
     [/no field "timeout"/, pay, { timeout: 5 }],
     [/options must be an object/, pay, 5000],
-    ...[NaN, -1, '5', null].map((timeout_ms) => [/timeout_ms/, pay, { timeout_ms }]),
+    ...[NaN, '', '5 s', null].map((timeout_ms) => [/timeout_ms/, pay, { timeout_ms }]),
     ...amounts.map((amount) => [/^amount .*whole number/, { ...pay, amount }]),
     [/may have rounded/, { ...pay, amount: 2 ** 53 }],
     ...[-1, 2n ** 64n].map((amount) => [/negative or too large/, { ...pay, amount }]),
@@ -93,7 +93,14 @@ test('a slip is refused before anything is signed or requested', async (t) => {
     ...['space', 'key', 'value'].map((name) => [/lone surrogate/, { ...put, [name]: '😀'.slice(0, 1) }]),
     ...['', NaN, false].map((if_version) => [/^if_version/, { ...put, if_version }]),
     [/no field "ifVersion"/, { ...put, ifVersion: 1 }],
-    [/no field "value"/, { ...put, kind: 'delete' }],
+    [/no field "ifVersion"/, { ...put, kind: 'delete', ifVersion: 1 }],
+    ...[alice.seed, `0x${alice.seed.toUpperCase()}\n`, `{"seed":"${alice.seed}"}`, Buffer.from(alice.seed, 'hex')].flatMap((secret) => [
+      [/^value has the sender's secret key/, { ...put, value: secret }],
+      [/^operation 2 of 2: key has the sender's secret key/, [pay, { ...put, key: secret }]],
+      [/^key has the sender's secret key/, { kind: 'delete', space: 's', key: secret }],
+    ]),
+    [/^value has the sender's secret key/, { ...put, value: null, value_hex: alice.seed }],
+    [/^space has the sender's secret key/, { ...put, space: alice.seed }],
     [/key and key_hex differ/, { ...put, key_hex: '6c' }],
     [/value and value_hex differ/, { ...put, value: '', value_hex: '76' }],
     [/value_hex is not hex/, { ...put, value: null, value_hex: alice.seed.slice(1) }],
@@ -168,6 +175,7 @@ test('misspelled options of reads are refused', async (t) => {
   for (const call of [
     () => new Client('localhost:1', { genesis: '{}' }),
     () => client.account(bob.address, { min_height: 1 }),
+    () => client.account(bob.address, { height: 1, min_height: 1 }),
     () => client.account(bob.address, 5),
     () => client.account(bob.address, { height: 1, minHeight: 2 }),
     () => client.record('s', 'k', { height: NaN }),

@@ -44,6 +44,35 @@ test('entries of the state are proven, and their absence', async () => {
   await assert.rejects(client.account('xyz'), { code: 'bad_request' });
 });
 
+test('calls that worked with the releases do what was meant', async () => {
+  const [sender, to, space] = [client.sender(alice), await newAddress(), 2024];
+  const pay = { kind: 'transfer', to, amount: '0x10' };
+  const put = { kind: 'put', space, key: 'gone', value: 'v' };
+  const operations = [pay, { kind: 'create_space', space, writers: [] }, put, { ...put, key: 'k' }, { ...put, kind: 'delete' }];
+  const [sent] = await Promise.all([
+    sender.send({ ...pay, amount: '+1' }, { timeout_ms: '60000' }),
+    sender.send({ ...pay, amount: '0b10' }, { timeout_ms: 60_000, label: 'rent' }),
+    ...operations.map(sender.send.bind(sender)),
+  ]);
+  const mapped = async (method, given, ...bound) => (await Promise.all([given].map(client[method].bind(client, ...bound))))[0];
+  assert.equal((await mapped('account', to)).balance, 19n);
+  assert.equal((await mapped('space', '2024')).owner, alice.address);
+  assert.equal((await mapped('record', 'k', '2024')).value, 'v');
+  assert.equal((await mapped('records', '2024')).records.length, 1);
+  assert.equal((await mapped('block', sent.height)).hash, sent.block_hash);
+  assert.equal((await mapped('transaction', sent.id)).status, 'committed');
+  assert.equal((await mapped('history', { account: to })).transactions.length, 3);
+  assert.equal((await client.history({ account: alice.address.slice(0, 8) })).transactions[0].sender, alice.address);
+
+  const events = client.events({ from: sent.height, space });
+  const { value: event } = await events.next();
+  await events.return();
+  assert.equal((await client.account(to, event)).height, event.height);
+  const config = { trust: testnet.genesis, nodes: testnet.urls };
+  assert.equal((await new Client(config.nodes, config).account(alice.address)).verified, true);
+  await assert.rejects(new Client([]).sender(alice).send(pay, { timeout_ms: -1 }), { code: 'timeout' });
+});
+
 test('a list is proven to be complete, page by page', async () => {
   const space = `list ${await newAddress()}`.slice(0, 60);
   const keys = Array.from({ length: 25 }, (_, index) => `key ${index}`);

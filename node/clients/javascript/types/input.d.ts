@@ -17,12 +17,23 @@ export declare function asRequest<T>(check: () => T): T;
  */
 export declare function checkFields(what: string, value: unknown, names: string[]): void;
 /**
+ * Whether options have all of these, so that another field is not a misspelling of one.
+ * @type {(options: any, names: string[]) => boolean}
+ */
+export declare const hasAll: (options: any, names: string[]) => boolean;
+/**
+ * Whether a call has the index and the array of `map` or `forEach` in place of its options.
+ * @type {(all: IArguments, at?: number) => boolean}
+ */
+export declare const isMapped: (all: IArguments, at?: number) => boolean;
+/**
  * Checks the options of a read. An earlier answer has more fields, and may stand for its `height`.
  * @type {(options: any, names: string[]) => void}
  */
 export declare const checkOptions: (options: any, names: string[]) => void;
 /**
- * Reads an unsigned integer exactly. A text may group its digits: `1_000` or `1,000`.
+ * Reads an unsigned integer exactly. A text may group its digits, `1_000` or `1,000`, or name its
+ * base, `0x10`.
  * @type {(what: string, value: unknown, bits?: number) => bigint}
  */
 export declare function whole(what: string, value: unknown, bits?: number | undefined): bigint;
@@ -31,6 +42,11 @@ export declare function whole(what: string, value: unknown, bits?: number | unde
  * @type {(what: string, value: unknown) => string}
  */
 export declare function unicode(what: string, value: unknown): string;
+/**
+ * The name of a space. A whole number stands for its digits.
+ * @type {(what: string, value: unknown) => string}
+ */
+export declare const spaceName: (what: string, value: unknown) => string;
 /**
  * The URL below which a node has its API. It may lack the scheme, or be that of the explorer.
  * @type {(node: string | URL) => string}

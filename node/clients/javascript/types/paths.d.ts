@@ -3,8 +3,10 @@ export type HistoryQuery = {
     limit?: number;
     past?: boolean | null;
 };
+/** Whether this is only the first digits of an address. @type {(address: unknown) => boolean} */
+export declare const isPrefix: (address: unknown) => boolean;
 /** The hex of an address, or its first digits. @type {(address: string) => string} */
-export declare function addressOrPrefix(address: string): string;
+export declare const addressOrPrefix: (address: string) => string;
 /** @type {(what: string, text: string, pattern: RegExp) => string} */
 export declare const digitsOf: (what: string, text: string, pattern: RegExp) => string;
 /**

@@ -34,11 +34,11 @@ export declare class Sender {
      * After an error, nothing was applied. An error with the code `timeout` and `details.id` is the
      * exception: the transaction may still be applied, and the sender goes on with it.
      * @param {GivenOperation | GivenOperation[]} operations
-     * @param {{ timeout_ms?: number }} [options]
+     * @param {{ timeout_ms?: number | string }} [options]
      * @returns {Promise<Committed>}
      */
     send(operations: GivenOperation | GivenOperation[], options?: {
-        timeout_ms?: number;
+        timeout_ms?: number | string;
     }): Promise<Committed>;
 }
 /** Refuses all but a key, or something that signs like one. @type {(key: any) => void} */
