@@ -107,7 +107,13 @@ pub fn filter(setting: &str) -> Result<String> {
         .map(str::trim)
         .filter(|part| !part.is_empty());
     let directives: Option<Vec<String>> = parts.map(directive).collect();
-    let filter = directives.map(|directives| directives.join(","));
+    let filter = directives.map(|mut directives| {
+        // Otherwise a misspelt module would be the only one that may log.
+        if !directives.is_empty() && directives.iter().all(|text| level(text).is_none()) {
+            directives.insert(0, DEFAULT_LEVEL.into());
+        }
+        directives.join(",")
+    });
     let is_valid = |filter: &String| !filter.is_empty() && EnvFilter::try_new(filter).is_ok();
     filter.filter(is_valid).ok_or_else(|| {
         let message = format!(
@@ -154,8 +160,12 @@ mod tests {
             ("none", "off"),
             ("info, p2p=Warning,", "info,p2p=warn"),
             ("warn,p2p", "warn,p2p"),
-            ("other::module,other=3", "other::module,other=info"),
-            ("node[sync{a=1}],[b]=debug", "node[sync{a=1}],[b]=debug"),
+            ("other::module,other=3", "info,other::module,other=info"),
+            ("p2pp=debug", "info,p2pp=debug"),
+            (
+                "node[sync{a=1}],[b]=debug",
+                "info,node[sync{a=1}],[b]=debug",
+            ),
         ] {
             assert_eq!(filter(setting).unwrap(), meant);
         }

@@ -8,7 +8,7 @@ use crate::{
     testnet::{Member, Testnet, process},
 };
 pub use client::Options;
-use client::{Client, ErrorKind, Progress, Sender};
+use client::{Client, ErrorKind, Progress, Sender, is_node_address};
 use ledger::hash::TxId;
 use serde_json::Map;
 
@@ -27,7 +27,7 @@ pub fn sender(client: &Client, context: &Context) -> Result<Sender> {
         let info = process::running_process(member)?;
         Some(Client::new(&member.name, &info.http).with_deadline(client.deadline()))
     };
-    let others: Vec<Client> = members.iter().filter_map(running).collect();
+    let others = stand_ins(client, members.iter().filter_map(running).collect());
     let sender = match Sender::new(client) {
         // The node has died since it was chosen.
         Err(error) if error.kind == ErrorKind::Unreachable && context.node.is_none() => {
@@ -57,6 +57,16 @@ pub fn sender(client: &Client, context: &Context) -> Result<Sender> {
     }))
 }
 
+/// The testnet's nodes, if `client` is one of them. A node elsewhere may belong to a copy of the
+/// testnet, which has the same chain id: then both would execute a transaction.
+fn stand_ins(client: &Client, nodes: Vec<Client>) -> Vec<Client> {
+    let local = |client: &Client| client.url().replace("//localhost:", "//127.0.0.1:");
+    // A node that has a name here was found in the folder, and may have died since.
+    let is_own =
+        !is_node_address(client.name()) || nodes.iter().any(|node| local(node) == local(client));
+    if is_own { nodes } else { Vec::new() }
+}
+
 /// What to report if the command is interrupted while it waits for a transaction.
 fn unfinished_transaction(id: &TxId) -> UnfinishedWork {
     UnfinishedWork {
@@ -64,5 +74,21 @@ fn unfinished_transaction(id: &TxId) -> UnfinishedWork {
         help: format!("check it with `tintype query tx {id}`"),
         details: Map::from_iter([("id".to_owned(), id.to_string().into())]),
         ..UnfinishedWork::default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_node_of_the_testnet_is_replaced_by_its_others() {
+        let count = |name: &str, url: &str| {
+            let own = vec![Client::new("node1", "http://127.0.0.1:3")];
+            stand_ins(&Client::new(name, url), own).len()
+        };
+        assert_eq!(count("node0", "http://127.0.0.1:1"), 1);
+        assert_eq!(count("localhost:3", "localhost:3"), 1);
+        assert_eq!(count("http://127.0.0.1:5", "http://127.0.0.1:5"), 0);
     }
 }

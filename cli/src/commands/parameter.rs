@@ -54,7 +54,8 @@ pub fn run(
         None => {
             let answer = approve_by_all(context, &client, &operation, options)?;
             if options.wait.is_some() {
-                wait_until_in_force(&client, &wanted, deadline)?;
+                wait_until_in_force(&client, &wanted, deadline)
+                    .map_err(|failure| failure.with_details(&answer))?;
             }
             answer
         }
@@ -88,8 +89,9 @@ fn with_value(parameters: &Parameters, name: &str, value: u64) -> Result<Paramet
 
 fn wait_until_in_force(client: &Client, wanted: &Parameters, deadline: Instant) -> Result {
     loop {
-        let answer: ChainParameters = client.get(paths::PARAMETERS)?;
-        if answer.parameters == *wanted {
+        // The approvals are committed, so a failed request is no reason to report a failure.
+        let answer = client.get::<ChainParameters>(paths::PARAMETERS);
+        if answer.is_ok_and(|answer| answer.parameters == *wanted) {
             return Ok(());
         }
         if Instant::now() >= deadline {
@@ -97,7 +99,7 @@ fn wait_until_in_force(client: &Client, wanted: &Parameters, deadline: Instant) 
         }
         std::thread::sleep(POLL_INTERVAL);
     }
-    let message = "timed out; the change is approved, but not yet in force on this node";
+    let message = "timed out; the change is approved, but this node has not shown it in force";
     Err(Failure::failed("timeout", message)
         .help("check with `tintype testnet status` whether the node is synced"))
 }
@@ -105,6 +107,14 @@ fn wait_until_in_force(client: &Client, wanted: &Parameters, deadline: Instant) 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_approved_change_is_not_reported_as_a_failed_request() {
+        let node = crate::fake_node::node("node", |_| None);
+        let failure =
+            wait_until_in_force(&node, &Parameters::default(), Instant::now()).unwrap_err();
+        assert!(failure.message.contains("is approved"), "{failure}");
+    }
 
     #[test]
     fn only_the_named_parameter_changes() {

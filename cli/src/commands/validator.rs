@@ -131,7 +131,8 @@ pub fn run(
         None => {
             let answer = approve_by_all(context, &client, &change.operation(), options)?;
             if options.wait.is_some() {
-                wait_until_in_force(&[&client], change, deadline)?;
+                wait_until_in_force(&[&client], change, deadline)
+                    .map_err(|failure| failure.with_details(&answer))?;
             }
             answer
         }
@@ -144,7 +145,8 @@ pub fn run(
 pub fn wait_until_in_force(nodes: &[&Client], change: PowerChange, deadline: Instant) -> Result {
     let mut nodes = nodes.iter().copied().peekable();
     while let Some(node) = nodes.peek() {
-        if change.is_in_force(&validators(node, None)?.validators) {
+        // The approvals are committed, so a failed request is no reason to report a failure.
+        if validators(node, None).is_ok_and(|set| change.is_in_force(&set.validators)) {
             nodes.next();
         } else if Instant::now() >= deadline {
             break;

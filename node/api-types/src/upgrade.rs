@@ -28,6 +28,10 @@ pub struct Upgrade {
     #[serde(default)]
     #[schema(value_type = Vec<String>)]
     pub connected: Vec<Address>,
+    /// Those of them that have recent blocks, and so could vote.
+    #[serde(default)]
+    #[schema(value_type = Vec<String>)]
+    pub following: Vec<Address>,
 }
 
 /// What a validator runs, and what it has approved.

@@ -335,9 +335,10 @@ impl Backend for FullNode {
         }
         let state = self.context.chain.newest_state();
         let state = state.ok_or_else(|| ReadError::NotReady(NO_STATE.into()))?;
+        let following = self.context.heads.following(state.height());
         Ok(self
             .upgrades
-            .describe(&state, self.genesis(), &self.context.network))
+            .describe(&state, self.genesis(), &self.context.network, &following))
     }
 
     fn approve_upgrade(&self, approval: Untrusted<SignedTransaction>) -> Result<(), Refusal> {

@@ -85,6 +85,11 @@ fn recipients_that_are_something_else_are_refused(net: &Testnet) {
         2,
         "usage",
     );
+    net.fails(
+        &format!("tx transfer alce carol 8 --key {bobs_file}"),
+        2,
+        "usage",
+    );
     let paid = net.ok(&format!(
         "tx transfer bob 0x{} 8 --key {bobs_file}",
         stranger.address()
@@ -117,6 +122,7 @@ fn secrets_are_never_signed_or_shown(net: &Testnet) {
         format!("tx put notes k --value-file {key_file}"),
         format!("tx batch {key_file}"),
         format!("query account {local}"),
+        format!("query tx {local}"),
         format!("keys import erin 0x{local}"),
         format!("keys add {local}"),
         format!("genesis paris={local}"),
@@ -149,6 +155,14 @@ fn files_are_read_as_people_save_them(net: &Testnet) {
     ]);
     let sent = with_stdin(net, "tx batch -", &utf16(&batch.to_string()));
     let mut edited = net.ok(&format!("query tx {}", text(&sent, "id")))["operations"][1].clone();
+    let whole = net
+        .ok(&format!("query tx {}", text(&sent, "id")))
+        .to_string();
+    net.fails(
+        &format!("tx batch {}", file(net, "whole", whole)),
+        2,
+        "usage",
+    );
     edited["key"] = "other".into();
     net.fails(
         &format!(
@@ -183,6 +197,7 @@ fn files_are_read_as_people_save_them(net: &Testnet) {
 }
 
 fn a_change_that_would_stop_the_chain_needs_force(net: &Testnet) {
+    net.ok("testnet add follower --space notes");
     net.ok("testnet stop node3");
     let absent = key(78).public_key().to_bech32();
     let batch = json!([{"kind": "approve_validator", "public_key": "node2", "power": 0}]);
@@ -199,6 +214,10 @@ fn a_change_that_would_stop_the_chain_needs_force(net: &Testnet) {
     );
     for line in [
         "tx validator remove node2".to_owned(),
+        format!(
+            "tx validator add {} --timeout 1 {remote}",
+            local_key(net, "follower/key").public_key()
+        ),
         format!(
             "tx batch {} --from node0",
             file(net, "change", batch.to_string())

@@ -151,6 +151,11 @@ pub fn run(context: &Context, args: &QueryArgs) -> Result {
         let message = "--min-height has no effect with --height";
         return Err(Failure::usage(message).help("remove one of them"));
     }
+    if let QueryCommand::Tx { id: text } | QueryCommand::Block { block: text } = &args.command
+        && let Ok(key) = node::config::parse_key(text.as_bytes())
+    {
+        Names::of(&context.dir).refuse_secret(&key)?;
+    }
     match &args.command {
         QueryCommand::Account { account } => show_account(context, account, args),
         QueryCommand::Accounts => lists::list_accounts(context, args),

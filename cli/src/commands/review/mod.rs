@@ -140,7 +140,9 @@ impl Review<'_> {
         if self.has_account(&key.address())? {
             return Ok(false);
         }
-        let connected = quorum::connected(self).unwrap_or_default();
+        // A node of release 1807688 does not name its peers.
+        let upgrade = self.get::<api::Upgrade>(paths::UPGRADE);
+        let connected = upgrade.map(|upgrade| upgrade.connected).unwrap_or_default();
         if self.has_account(&Address(key.0))? || connected.contains(&Address(key.0)) {
             return Err(is_address("an account or a node"));
         }

@@ -1,7 +1,7 @@
 //! Refuses a change of the validators after which those that run would lack a quorum.
 //!
-//! A local node runs if it answers. Another one runs if it is connected to the node that is asked,
-//! or else if it signs or proposes one of the next blocks.
+//! A local node runs if it answers. Another one runs if it is a peer of the node that is asked and
+//! has recent blocks, or else if it signs or proposes one of the next blocks.
 
 use super::Review;
 use crate::{
@@ -42,10 +42,11 @@ pub fn check(review: &Review<'_>, changes: &[(Address, Power)]) -> Result {
     let deadline = review.client.within(WATCH_TIMEOUT).deadline();
     let (mut running, mut first_height) = (BTreeSet::new(), None);
     loop {
-        match connected(review) {
-            Some(connected) => running.extend(connected),
+        match review.get::<api::Upgrade>(paths::UPGRADE) {
+            Ok(upgrade) if !upgrade.following.is_empty() => running.extend(upgrade.following),
+            Err(failure) if failure.exit == Exit::Unreachable => return Err(failure),
             // Nothing shows whether a node of release 1807688 has a future validator as a peer.
-            None => running.extend(after.keys().filter(|node| !before.contains_key(node))),
+            _ => running.extend(after.keys().filter(|node| !before.contains_key(node))),
         }
         let head: api::LightBlock = review.get(&paths::light(&"latest"))?;
         // The block after the first one seen may have been signed already.
@@ -80,12 +81,6 @@ pub fn check(review: &Review<'_>, changes: &[(Address, Power)]) -> Result {
         }
         std::thread::sleep(POLL_INTERVAL);
     }
-}
-
-/// The node and its peers. `None` if its program does not name them.
-pub fn connected(review: &Review<'_>) -> Option<Vec<Address>> {
-    let upgrade: api::Upgrade = review.get(paths::UPGRADE).ok()?;
-    Some(upgrade.connected).filter(|nodes| !nodes.is_empty())
 }
 
 /// Whether each of the validators with a folder here can vote.

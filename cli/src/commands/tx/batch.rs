@@ -15,16 +15,28 @@ use std::fmt;
 const ADDRESS_FIELDS: [&str; 3] = ["to", "account", "writers"];
 
 /// Parses a JSON list of operations, or the document of `tintype query tx --json` that has one.
-pub fn parse_operations(text: &str, typed: &mut TypedIdentities<'_>) -> Result<Vec<Operation>> {
+/// That document names a sender, so the default key must not sign it unasked.
+pub fn parse_operations(
+    text: &str,
+    typed: &mut TypedIdentities<'_>,
+    is_signer_named: bool,
+) -> Result<Vec<Operation>> {
     #[derive(Deserialize)]
     struct Document {
         operations: Vec<Fields>,
     }
-    let list = match text.trim_start().starts_with('{') {
+    let is_document = text.trim_start().starts_with('{');
+    let list = match is_document {
         true => serde_json::from_str(text).map(|document: Document| document.operations),
         false => serde_json::from_str(text),
     };
     let list: Vec<Fields> = list.map_err(|e| invalid("operations", &e))?;
+    if is_document && !is_signer_named {
+        return Err(Failure::usage(
+            "the file is a whole transaction, and does not decide who signs again",
+        )
+        .help("name the sender with --from or --key"));
+    }
     let numbered = (1..).zip(list);
     numbered
         .map(|(number, fields)| operation(number, fields.0, typed))
@@ -129,6 +141,7 @@ mod tests {
         parse_operations(
             text,
             &mut TypedIdentities::new(&Names::of(Path::new("/nowhere"))),
+            true,
         )
     }
 

@@ -21,6 +21,7 @@ use crate::{
     failure::{Exit, Failure, Result},
     input,
     names::{DEFAULT_SENDER, Names, Signer, typed::TypedIdentities},
+    secrets::concealed,
     sender::sender,
     table::{fields, table},
     transaction_text::text,
@@ -37,10 +38,16 @@ pub fn run(context: &Context, args: &TxArgs) -> Result {
         return send_signed(context, args, &names, file);
     }
     if let TxCommand::Upgrade { version } = args.command {
-        return upgrade::run(context, args, version, args.force, approver(args, &names)?);
+        return upgrade::run(
+            context,
+            args,
+            version,
+            args.force,
+            approver(context, args, &names)?,
+        );
     }
     let mut typed = TypedIdentities::new(&names);
-    match operations::of(&mut typed, &args.command) {
+    match operations::of(&mut typed, args) {
         Ok(None) if args.dry_run || args.sign_only => {
             let message = "this command sends a transaction for each validator";
             Err(Failure::usage(message).help("remove --dry-run and --sign-only"))
@@ -48,7 +55,7 @@ pub fn run(context: &Context, args: &TxArgs) -> Result {
         Ok(None) => approve(context, args, &names),
         operations => {
             // Loads the key before reporting an unknown name, so that an invalid key file is the first error.
-            let Signer { key, acts_as } = signer(args, &names)?;
+            let Signer { key, acts_as } = signer(context, args, &names)?;
             let acts_as = acts_as.map(|account| Operation::ActAs { account });
             let operations = operations?.into_iter().flatten();
             let operations: Vec<Operation> = acts_as.into_iter().chain(operations).collect();
@@ -180,7 +187,7 @@ fn dry_run_text(answer: &DryRun, names: &Names) -> String {
 
 /// Runs the commands that approve a change, see [`super::approvals`].
 fn approve(context: &Context, args: &TxArgs, names: &Names) -> Result {
-    let approver = approver(args, names)?;
+    let approver = approver(context, args, names)?;
     let (approver, options) = (approver.as_ref(), args.options());
     match &args.command {
         TxCommand::Validator(command) => {
@@ -194,18 +201,18 @@ fn approve(context: &Context, args: &TxArgs, names: &Names) -> Result {
 }
 
 /// The one key to approve with, if the user has named one.
-fn approver(args: &TxArgs, names: &Names) -> Result<Option<SecretKey>> {
+fn approver(context: &Context, args: &TxArgs, names: &Names) -> Result<Option<SecretKey>> {
     match (&args.from, &args.key) {
         (None, None) => Ok(None),
-        _ => Ok(Some(signer(args, names)?.key)),
+        _ => Ok(Some(signer(context, args, names)?.key)),
     }
 }
 
-fn signer(args: &TxArgs, names: &Names) -> Result<Signer> {
+fn signer(context: &Context, args: &TxArgs, names: &Names) -> Result<Signer> {
     if let Some(file) = &args.key {
         let key = read_key(file)?;
         if let TxCommand::Transfer { from, .. } = &args.command {
-            check_payer(from, &key, names)?;
+            check_payer(context, from, &key, names)?;
         }
         return Ok(Signer::own(key));
     }
@@ -218,20 +225,23 @@ fn signer(args: &TxArgs, names: &Names) -> Result<Signer> {
     }
 }
 
-/// Fails if `from` is another account than that of the key. A name that is not known here is only a label.
-fn check_payer(from: &str, key: &SecretKey, names: &Names) -> Result {
-    let name = names
-        .lookalike(from)?
-        .filter(|_| names.address(from).is_err());
-    match names.address(name.as_deref().unwrap_or(from)) {
-        Ok(payer) if payer != key.address() => {
-            let (payer, owner) = (names.show(&payer), names.show(&key.address()));
-            Err(Failure::usage(format!(
-                "--key has the key of {owner}, but the sender is {payer}"
-            ))
-            .help("name the account that should pay, or use its key"))
+/// Fails unless `from` is the account of the key. A key that is not kept here can have any label.
+fn check_payer(context: &Context, from: &str, key: &SecretKey, names: &Names) -> Result {
+    let owner = names.show(&key.address());
+    let is_kept_here = || names.secret(&key.address().to_bech32()).is_ok();
+    let payer = match names.address(from) {
+        Ok(payer) if payer == key.address() => return Ok(()),
+        Ok(payer) => names.show(&payer),
+        Err(failure) if failure.exit == Exit::Usage => return Err(failure),
+        Err(_) if is_kept_here() || names.lookalike(from)?.is_some() => concealed(from),
+        Err(_) => {
+            let label = concealed(from);
+            context.out.note(&format!(
+                "{label} is not a name here: {owner} pays, whose key --key has"
+            ));
+            return Ok(());
         }
-        Err(failure) if failure.exit == Exit::Usage => Err(failure),
-        _ => Ok(()),
-    }
+    };
+    let message = format!("--key has the key of {owner}, but the sender is {payer}");
+    Err(Failure::usage(message).help("name the account that should pay, or use its key"))
 }

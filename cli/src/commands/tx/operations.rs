@@ -1,7 +1,7 @@
 //! Turns the arguments of `tintype tx` into operations.
 
 use super::{
-    args::{SpaceCommand, TxCommand},
+    args::{SpaceCommand, TxArgs, TxCommand},
     batch::parse_operations,
 };
 use crate::{
@@ -20,9 +20,15 @@ use ledger::{
 use node::config::parse_key;
 
 /// The operations to send. `None` for changes that several validators must approve.
-pub fn of(typed: &mut TypedIdentities<'_>, command: &TxCommand) -> Result<Option<Vec<Operation>>> {
+pub fn of(typed: &mut TypedIdentities<'_>, args: &TxArgs) -> Result<Option<Vec<Operation>>> {
+    let (command, is_signer_named) = (&args.command, args.from.is_some() || args.key.is_some());
     if let TxCommand::Batch { file } = command {
-        return parse_operations(&input::text(file, input::TEXT_BYTES_MAX)?, typed).map(Some);
+        return parse_operations(
+            &input::text(file, input::TEXT_BYTES_MAX)?,
+            typed,
+            is_signer_named,
+        )
+        .map(Some);
     }
     Ok(operation(typed, command)?.map(|operation| vec![operation]))
 }

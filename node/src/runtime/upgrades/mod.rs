@@ -20,7 +20,7 @@ use ledger::{
     upgrade::ApprovalPool,
     validators::{Validator, ValidatorSet},
 };
-use p2p::{Network, Software};
+use p2p::{Network, Peer, Software};
 use std::{path::PathBuf, sync::Mutex};
 use tokio::sync::Notify;
 
@@ -102,8 +102,15 @@ impl Upgrades {
         Ok(())
     }
 
-    /// Who runs what, and who has approved, as far as this node knows.
-    pub fn describe(&self, state: &State, genesis: &Genesis, network: &Network) -> Upgrade {
+    /// Who runs what, and who has approved, as far as this node knows. `following` are the peers
+    /// with recent blocks.
+    pub fn describe(
+        &self,
+        state: &State,
+        genesis: &Genesis,
+        network: &Network,
+        following: &[Peer],
+    ) -> Upgrade {
         let (pool, peers) = (self.valid_after(state), network.peers());
         let describe = |validator: &Validator| {
             let public_key = validator.public_key;
@@ -131,6 +138,10 @@ impl Upgrades {
             }
         };
         let validators = state.next_validators();
+        let with_own = |others: &mut dyn Iterator<Item = Peer>| {
+            let nodes = std::iter::once(network.local()).chain(others);
+            nodes.map(|peer| peer.public_key().address()).collect()
+        };
         Upgrade {
             chain_id: self.chain,
             height: state.height(),
@@ -138,10 +149,8 @@ impl Upgrades {
             supports: self.software.chain_protocol,
             power_needed: ValidatorSet::quorum_of(validators.total()),
             validators: validators.iter().map(describe).collect(),
-            connected: std::iter::once(network.local())
-                .chain(peers.iter().map(|info| info.peer))
-                .map(|peer| peer.public_key().address())
-                .collect(),
+            connected: with_own(&mut peers.iter().map(|info| info.peer)),
+            following: with_own(&mut following.iter().copied()),
         }
     }
 }

@@ -8,6 +8,9 @@ use std::{
     sync::{Arc, Mutex},
 };
 
+/// How far a peer that follows the chain can seem behind. Its status is up to a second old.
+const FOLLOWING_BLOCKS_MAX: u64 = 1_000;
+
 /// The last status of each connected peer.
 #[derive(Default)]
 pub struct PeerHeads(Mutex<BTreeMap<Peer, Arc<p2p::Status>>>);
@@ -49,6 +52,16 @@ impl PeerHeads {
         let all = statuses.iter();
         all.map(|(peer, status)| (*peer, Arc::clone(status)))
             .collect()
+    }
+
+    /// The peers that have blocks near `height`. A node that follows only some spaces has none.
+    pub fn following(&self, height: Height) -> Vec<Peer> {
+        let statuses = lock(&self.0);
+        let near = statuses.iter().filter(|(_, status)| {
+            status.earliest_block <= status.height
+                && status.height.after(FOLLOWING_BLOCKS_MAX) >= height
+        });
+        near.map(|(peer, _)| *peer).collect()
     }
 
     pub fn histories(&self) -> Vec<PeerHistory> {
