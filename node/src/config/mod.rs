@@ -10,6 +10,7 @@ mod key_formats;
 mod keys;
 mod origin;
 mod process_lock;
+mod retention;
 mod run;
 mod testnet_nodes;
 
@@ -22,6 +23,7 @@ use ledger::{light::Checkpoint, picture::PICTURES_MAX, transaction::SPACE_NAME_B
 use origin::is_host;
 pub use origin::is_origin;
 pub use process_lock::{ProcessLock, is_same_file, wait_for_ending_processes};
+pub use retention::Retention;
 pub use run::RunInfo;
 use serde::{Deserialize, Serialize};
 use std::{
@@ -48,6 +50,8 @@ pub struct Config {
     /// Log filter: `off`, `error`, `warn`, `info`, `debug`, `trace`, or a filter like `info,p2p=debug`.
     #[serde(default = "default_log_level")]
     pub log_level: String,
+    #[serde(default, skip_serializing_if = "LogFormat::is_text")]
+    pub log_format: LogFormat,
     /// Whether to index the transactions of each account, space and record, for `tintype query history`.
     #[serde(default = "default_history")]
     pub history: bool,
@@ -57,6 +61,8 @@ pub struct Config {
     pub http: Http,
     #[serde(default)]
     pub timing: Timing,
+    #[serde(default, skip_serializing_if = "Retention::keeps_all")]
+    pub ledger: Retention,
     #[serde(default)]
     pub snapshots: Snapshots,
     #[serde(default)]
@@ -72,6 +78,22 @@ fn default_log_level() -> String {
 
 const fn default_history() -> bool {
     true
+}
+
+/// How a node writes its log.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum LogFormat {
+    #[default]
+    Text,
+    /// One JSON document in each line.
+    Json,
+}
+
+impl LogFormat {
+    fn is_text(&self) -> bool {
+        *self == Self::Text
+    }
 }
 
 /// The section `[p2p]`: connections to peers.
@@ -191,10 +213,12 @@ impl Config {
         Self {
             name: name.into(),
             log_level: default_log_level(),
+            log_format: LogFormat::default(),
             history: default_history(),
             p2p: P2p::default(),
             http: Http::default(),
             timing: Timing::default(),
+            ledger: Retention::default(),
             snapshots: Snapshots::default(),
             sync: Sync::default(),
             software: p2p::Software::default(),
