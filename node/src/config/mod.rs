@@ -21,7 +21,7 @@ pub use key_formats::parse_key;
 pub use keys::{import_key, random_key, read_key, write_key};
 use ledger::{light::Checkpoint, picture::PICTURES_MAX, transaction::SPACE_NAME_BYTES_MAX};
 use origin::is_host;
-pub use origin::is_origin;
+pub use origin::{is_origin, origin_of};
 pub use process_lock::{ProcessLock, is_same_file, wait_for_ending_processes};
 pub use retention::Retention;
 pub use run::RunInfo;

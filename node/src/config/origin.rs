@@ -25,3 +25,33 @@ pub fn is_origin(text: &str) -> bool {
         || (text.starts_with("https://") && text.ends_with(":443"));
     text == "*" || (!has_default_port && host_and_port.is_some_and(is_valid))
 }
+
+/// The origin of the pages under an HTTP URL, as browsers write it. `None` for any other text.
+pub fn origin_of(url: &str) -> Option<String> {
+    let url = url.to_ascii_lowercase();
+    let (scheme, rest) = url.split_once("://")?;
+    let authority = rest.split(['/', '?', '#']).next()?.rsplit('@').next()?;
+    let default_port = if scheme == "https" { ":443" } else { ":80" };
+    let authority = authority.strip_suffix(default_port).unwrap_or(authority);
+    Some(format!("{scheme}://{authority}")).filter(|origin| is_origin(origin))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_origin_of_a_url_is_written_as_browsers_do() {
+        for (url, origin) in [
+            ("https://Rome.test:443/chain/", Some("https://rome.test")),
+            ("http://me:secret@a:8080?x", Some("http://a:8080")),
+            ("http://[::1]:80", Some("http://[::1]")),
+            ("http://a:443", Some("http://a:443")),
+            ("http://a; script-src *", None),
+            ("ftp://a", None),
+            ("*", None),
+        ] {
+            assert_eq!(origin_of(url).as_deref(), origin, "{url}");
+        }
+    }
+}
