@@ -142,7 +142,8 @@ pub fn of_node(dir: &NodeDir) -> Result<(String, Option<String>)> {
 /// Whether a release may have run with this configuration. Replacing the program must not keep
 /// such a node down, and neither must a migration, which keeps the configuration.
 fn is_from_release(dir: &NodeDir, genesis: &Genesis) -> bool {
-    let has_run = genesis.protocol_version <= UNCHECKED_PROTOCOL_MAX && dir.ledger().exists();
+    let has_run = genesis.protocol_version <= UNCHECKED_PROTOCOL_MAX
+        && ledger::store::volume::is_used(&dir.ledger());
     has_run || genesis.continues.is_some()
 }
 

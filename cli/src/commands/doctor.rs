@@ -7,9 +7,10 @@ use crate::{
     table::table,
     testnet::{Member, Testnet, copy::copy, create::now, network_config, ports::is_free, process},
 };
-use ledger::store::StoreError;
+use ledger::store::{StoreError, volume};
 use node::{
-    config::{Config, NodeDir},
+    config::{Config, NodeDir, format_bytes},
+    runtime::disk::{DiskUsage, VolumeUsage},
     versions,
 };
 use rustix::fs::Access;
@@ -21,8 +22,6 @@ use std::{
     time::Duration,
 };
 
-/// Below this, free disk space is reported as a problem.
-const FREE_BYTES_MIN: u64 = 1 << 30;
 /// Earliest plausible time in Unix seconds: the start of 2025.
 const CLOCK_MIN_S: u64 = 1_735_689_600;
 const DIAL_TIMEOUT: Duration = Duration::from_secs(2);
@@ -62,7 +61,8 @@ impl Check {
 /// `unhealthy`, with the results of all checks, if one of them fails.
 pub fn run(context: &Context) -> Result {
     let members = members(context)?;
-    let mut checks = vec![disk(&context.dir), clock()];
+    let mut checks = disk_checks(&context.dir, &members);
+    checks.push(clock());
     for member in &members {
         checks.extend(node_checks(member));
     }
@@ -120,29 +120,51 @@ fn members(context: &Context) -> Result<Vec<Member>> {
     Testnet::open(&context.dir)?.members()
 }
 
-fn disk(dir: &Path) -> Check {
-    let outcome = match rustix::fs::statvfs(dir) {
-        Ok(stat) => {
-            let free = stat.f_bavail.saturating_mul(stat.f_frsize);
-            let found = format!("{} MiB free", free >> 20);
-            if let Err(e) = rustix::fs::access(dir, Access::WRITE_OK) {
-                let found = format!("{} is not writable: {e}", dir.display());
-                let help = "mount it read-write, or run this command as the owner of the folder";
-                Err((found, help.into()))
-            } else if free >= FREE_BYTES_MIN {
-                Ok(found)
-            } else {
-                let found = format!("{found}, less than {} MiB", FREE_BYTES_MIN >> 20);
-                let help = "free some disk space; a node stops when its disk is full";
-                Err((found, help.into()))
-            }
+/// Checks the volume of the folder, and each other one that a node uses.
+fn disk_checks(dir: &Path, members: &[Member]) -> Vec<Check> {
+    let mut checks = vec![Check::new("disk", check_folder(dir))];
+    for Member { name, dir } in members {
+        let usage = DiskUsage::measure(dir);
+        let found = dir.check_volumes().map(|()| usage_text(&usage));
+        let help = || "mount the volume, and start the node again".to_owned();
+        let found = found.map_err(|error| (error.to_string(), help()));
+        checks.push(Check::new(format!("{name}: data"), found));
+        for own in usage.volumes.iter().filter(|v| volume::is_fixed(&v.path)) {
+            let what = format!("{name}: volume of {}", own.folders.join(", "));
+            checks.push(Check::new(what, check_volume(own)));
         }
-        Err(e) => Err((
-            e.to_string(),
-            "check that the folder exists and is readable".into(),
-        )),
-    };
-    Check::new("disk", outcome)
+    }
+    checks
+}
+
+fn usage_text(usage: &DiskUsage) -> String {
+    let used = usage.folders.iter().filter(|folder| folder.bytes > 0);
+    let sizes: Vec<String> = used
+        .map(|folder| format!("{} {}", folder.name, format_bytes(folder.bytes)))
+        .collect();
+    let advice = usage.set_aside_advice().map(|text| format!("; {text}"));
+    sizes.join(", ") + &advice.unwrap_or_default()
+}
+
+fn check_folder(dir: &Path) -> Finding {
+    let help = "check that the folder exists and is readable";
+    check_volume(&VolumeUsage::of(dir).map_err(|e| (e.to_string(), help.to_owned()))?)
+}
+
+fn check_volume(volume: &VolumeUsage) -> Finding {
+    if let Err(e) = rustix::fs::access(&volume.path, Access::WRITE_OK) {
+        let found = format!("{} is not writable: {e}", volume.path.display());
+        let help = "mount it read-write, or run this command as the owner of the folder";
+        return Err((found, help.into()));
+    }
+    let found = format!("{} MiB free", volume.free_bytes >> 20);
+    if !volume.is_low() {
+        return Ok(found);
+    }
+    let found = format!("{found}, less than {} MiB", volume.reserve_bytes() >> 20);
+    let help =
+        "free some disk space, or limit `ledger.keep_bytes`; a node stops when its disk is full";
+    Err((found, help.into()))
 }
 
 fn clock() -> Check {

@@ -4,7 +4,7 @@ use crate::{
     context::Context,
     failure::{Failure, Result},
     table::fields,
-    testnet::network_config::peer_id,
+    testnet::{create::KeepArgs, network_config::peer_id},
 };
 use clap::Args;
 use ledger::{hash::Address, keys::PublicKey};
@@ -34,6 +34,8 @@ pub struct InitArgs {
     /// Multiaddress of a peer to connect to, such as /ip4/192.0.2.7/tcp/26000 (repeatable)
     #[arg(long = "peer", value_name = "MULTIADDR")]
     pub peers: Vec<String>,
+    #[command(flatten)]
+    pub keep: KeepArgs,
 }
 
 /// The public identity of a node, as printed by `init --json` and read by `genesis`.
@@ -56,7 +58,9 @@ pub fn run(context: &Context, args: &InitArgs) -> Result {
     }
     let dir = NodeDir::new(&context.dir);
     let shown = context.dir.display();
-    if dir.config_file().exists() || dir.key_file().exists() {
+    dir.check_volumes()?;
+    let has_wal = !ledger::store::volume::content(&dir.wal())?.is_empty();
+    if dir.config_file().exists() || dir.key_file().exists() || has_wal {
         let message = format!("{shown} already contains a node");
         return Err(Failure::failed("exists", message).help("choose another --dir"));
     }
@@ -73,6 +77,7 @@ pub fn run(context: &Context, args: &InitArgs) -> Result {
     config.p2p.listen.clone_from(&args.listen);
     config.p2p.peers.clone_from(&args.peers);
     config.http.address = args.http;
+    config.ledger = args.keep.retention(context.out);
     config.check(&dir.config_file()).map_err(option_failure)?;
     std::fs::create_dir_all(dir.path())
         .map_err(|e| Failure::io("cannot create the folder", dir.path(), &e))?;

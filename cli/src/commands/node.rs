@@ -107,6 +107,7 @@ fn run_node(dir: &NodeDir, args: &NodeArgs) -> Result {
     let config_file = dir.config_file();
     let mut with_spaces = dir.config()?;
     with_spaces.sync.spaces.extend(args.space.iter().cloned());
+    with_spaces.sync.backfill |= backfill && !with_spaces.ledger.keeps_all();
     with_spaces.check(&config_file)?;
     let change = |config: &mut ::node::config::Config| {
         config.software.version = version::with_commit();

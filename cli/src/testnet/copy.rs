@@ -1,5 +1,6 @@
 //! Copies files and folders, several at a time.
 
+use ledger::store::volume;
 use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
 use std::{fs, io, path::Path};
 
@@ -23,7 +24,11 @@ fn copy_with(
 ) -> io::Result<()> {
     if from.is_dir() {
         fs::create_dir_all(to)?;
-        let entries: Vec<fs::DirEntry> = fs::read_dir(from)?.collect::<io::Result<_>>()?;
+        let mut entries: Vec<fs::DirEntry> = fs::read_dir(from)?.collect::<io::Result<_>>()?;
+        if volume::is_fixed(from) {
+            let content = volume::content(from).map_err(io::Error::other)?;
+            entries.retain(|entry| content.iter().any(|name| entry.file_name() == **name));
+        }
         let copy =
             |entry: &fs::DirEntry| copy_with(&entry.path(), &to.join(entry.file_name()), copy_file);
         entries.par_iter().try_for_each(copy)?;

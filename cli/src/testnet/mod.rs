@@ -161,9 +161,9 @@ impl Testnet {
     /// If the folder cannot be read.
     pub fn foreign_entries(&self) -> Result<Vec<String>> {
         let entries = self.entries()?;
-        let foreign = entries
-            .into_iter()
-            .filter(|(_, path)| !is_testnet_entry(path));
+        let foreign = entries.into_iter().filter(|(name, path)| {
+            name != ledger::store::volume::LOST_AND_FOUND && !is_testnet_entry(path)
+        });
         Ok(foreign.map(|(name, _)| name).collect())
     }
 

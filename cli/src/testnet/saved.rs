@@ -16,6 +16,7 @@ use ledger::{
     store::{
         LogReader, StoreError,
         disk::{names, write_atomic},
+        volume,
     },
     units::Height,
 };
@@ -82,6 +83,7 @@ pub fn save(
     let incomplete = folder.join(INCOMPLETE);
     remove(&incomplete)?;
     let copy_member = |member: &Member| {
+        member.dir.check_volumes()?;
         let into = NodeDir::new(incomplete.join(&member.name));
         copy_data(&member.dir, &into)
     };
@@ -164,12 +166,15 @@ pub fn prepare(testnet: &Testnet, name: &str) -> Result<SavedTestnet> {
 /// If a folder cannot be moved. Then some nodes have the old data and some the new, and none may be started.
 pub fn replace(testnet: &Testnet, members: &[Member]) -> Result {
     let copies = testnet.dir().join(SAVED).join(INCOMPLETE);
+    members
+        .iter()
+        .try_for_each(|member| member.dir.check_volumes())?;
     for member in members {
         let from = data(&NodeDir::new(copies.join(&member.name)));
         for (from, to) in from.iter().zip(data(&member.dir)) {
-            remove(&to)?;
+            volume::clear(&to)?;
             if from.exists() {
-                fs::rename(from, &to).map_err(|e| Failure::io("cannot move", from, &e))?;
+                volume::move_to(from, &to)?;
             }
         }
     }

@@ -20,7 +20,7 @@ use super::segments::{
     self, BlockRecord, Blocks, Location, LogReader, OffsetTable, OpenReport, SEGMENT_BYTES_LIMIT,
     Segments,
 };
-use super::{Result, disk, salvage};
+use super::{Result, disk, salvage, volume};
 use crate::{hash::Hash, units::Height};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -198,7 +198,7 @@ impl Log {
     /// Empties the log, so that the next block must have the height `next`. This is for a sync from a snapshot at `next - 1`.
     ///
     /// The old log is moved to `DIR.set-aside-N`. That path is returned if the log had blocks. A crash leaves either the old log
-    /// or the new one.
+    /// or the new one. In a fixed folder ([`volume`]) it may also leave a beginning of the old one.
     pub fn reset_to(&mut self, next: Height) -> Result<Option<PathBuf>> {
         self.latch.check(self.reader.dir())?;
         let result = self.reset_checked(next.0);
@@ -209,17 +209,7 @@ impl Log {
         let dir = self.reader.dir().to_owned();
         let held_blocks = self.first().is_some();
         self.active = None;
-        let fresh = disk::temporary_name(&dir);
-        disk::remove_dir(&fresh)?;
-        disk::create_dir(&fresh)?;
-        let path = segments::segment_path(&fresh, next);
-        let header = FileHeader::new(FileKind::LogSegment, next, None);
-        RecordFile::prepare(&path, header)?.publish(&path)?;
-        // If a crash comes after the first rename, `finish_reset` does the second one.
-        let aside = disk::free_name(&dir, "set-aside")?;
-        disk::rename(&dir, &aside)?;
-        disk::rename(&fresh, &dir)?;
-        disk::fsync_dir(disk::parent_of(&dir))?;
+        let aside = replace_folder(&dir, next)?;
         let (active, table, _) = open_active(&dir, next)?;
         *self.reader.segments_mut() = Segments {
             old: Vec::new(),
@@ -295,6 +285,26 @@ fn open_active(dir: &Path, first: u64) -> Result<(RecordFile, OffsetTable, Optio
         offsets,
     };
     Ok((active, table, torn_tail))
+}
+
+/// Sets the log in `dir` aside, and puts an empty one there that begins at `next`.
+fn replace_folder(dir: &Path, next: u64) -> Result<PathBuf> {
+    let begin_in = |folder: &Path| {
+        let path = segments::segment_path(folder, next);
+        let header = FileHeader::new(FileKind::LogSegment, next, None);
+        RecordFile::prepare(&path, header)?.publish(&path)
+    };
+    if volume::is_fixed(dir) {
+        let aside = volume::set_aside(dir, "set-aside")?;
+        return begin_in(dir).map(|_| aside);
+    }
+    let fresh = disk::temporary_name(dir);
+    disk::remove_dir(&fresh)?;
+    disk::create_dir(&fresh)?;
+    begin_in(&fresh)?;
+    // If a crash comes after the first rename, `finish_reset` does the second one.
+    let aside = volume::set_aside(dir, "set-aside")?;
+    disk::publish(&fresh, dir).map(|()| aside)
 }
 
 /// Completes a [`Log::reset_to`] that a crash interrupted. The new folder is complete when the old one has been renamed.

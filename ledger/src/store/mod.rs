@@ -32,6 +32,7 @@ mod salvage;
 mod scan;
 mod segments;
 pub mod versions;
+pub mod volume;
 pub mod wal;
 
 pub use disk::DirLock;

@@ -3,7 +3,7 @@
 use super::error::{IoContext, StoreError};
 use super::format::{FileHeader, FileKind};
 use super::segments::SegmentInfo;
-use super::{Result, disk, scan, segments};
+use super::{Result, disk, scan, segments, volume};
 use std::fs::{self, File, OpenOptions};
 use std::path::{Path, PathBuf};
 
@@ -24,7 +24,7 @@ pub(super) fn set_aside_damage(dir: &Path) -> Result<Option<PathBuf>> {
     let Some(damage) = find_damage(dir)? else {
         return Ok(None);
     };
-    let aside = disk::free_name(dir, "damaged")?;
+    let aside = volume::aside_path(dir, "damaged")?;
     disk::create_dir(&aside)?;
     for first in damage.whole_files.iter().rev() {
         let path = segments::segment_path(dir, *first);

@@ -178,6 +178,7 @@ impl NodeDir {
     /// # Errors
     /// If the folder cannot be written.
     pub fn create_identity_with(&self, key: &SecretKey) -> Result<(), ConfigError> {
+        self.claim_volumes()?;
         write_key(&self.key_file(), key)?;
         Ok(ledger::store::Wal::create_never_signed(&self.wal())?)
     }

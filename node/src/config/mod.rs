@@ -12,7 +12,9 @@ mod origin;
 mod process_lock;
 mod retention;
 mod run;
+mod size;
 mod testnet_nodes;
+mod volumes;
 
 pub use dir::{NodeDir, read_genesis};
 pub use error::{ConfigError, KeyFormatError};
@@ -26,6 +28,7 @@ pub use process_lock::{ProcessLock, is_same_file, wait_for_ending_processes};
 pub use retention::Retention;
 pub use run::RunInfo;
 use serde::{Deserialize, Serialize};
+pub use size::{format_bytes, parse_bytes};
 use std::{
     net::{Ipv4Addr, SocketAddr},
     path::Path,
@@ -166,7 +169,10 @@ pub struct Snapshots {
     /// How many of the latest snapshots to keep. Only the newest [`PICTURES_MAX`] have a picture.
     pub keep: u32,
     /// The most bytes that they may have together. Fewer are kept if they are larger, but always the latest one.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(
+        skip_serializing_if = "Option::is_none",
+        deserialize_with = "size::deserialize"
+    )]
     pub bytes_max: Option<u64>,
 }
 
@@ -254,7 +260,7 @@ impl Config {
 
     /// Describes the settings that are valid, but may not do what the operator expects.
     pub fn warnings(&self) -> Vec<String> {
-        let mut warnings = Vec::new();
+        let mut warnings = self.ledger.warnings();
         let keep = self.snapshots.keep;
         if keep as usize > PICTURES_MAX {
             warnings.push(format!(
@@ -316,6 +322,9 @@ impl Config {
             if !(1..=3_600_000).contains(&ms) {
                 return wrong(field, ms.to_string(), "1 to 3600000");
             }
+        }
+        if let Some((field, value, wanted)) = self.ledger.fault(self.sync.backfill) {
+            return wrong(field, value, wanted);
         }
         if self.snapshots.keep == 0 {
             return wrong("snapshots.keep", "0".into(), "at least 1");

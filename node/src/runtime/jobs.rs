@@ -40,6 +40,7 @@ pub enum Job {
     StoreCharts,
     ReadPast,
     FollowSpaces,
+    KeepDiskFree,
 }
 
 impl Job {
@@ -69,6 +70,10 @@ impl Job {
             Self::ReadPast => (
                 "cannot read the folder `past`",
                 "Copy it from another node, and restart this one",
+            ),
+            Self::KeepDiskFree => (
+                "is running out of disk space",
+                "A node stops when its disk is full: free some space, or limit `ledger.keep_bytes`",
             ),
             Self::FollowSpaces => (
                 "follows a space that does not exist",

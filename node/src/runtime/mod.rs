@@ -11,6 +11,7 @@ mod background;
 mod chain_view;
 mod charts;
 mod diagnostics;
+pub mod disk;
 mod error;
 mod full_node;
 mod health;

@@ -4,6 +4,7 @@ use super::{
     NodeError,
     charts::Charts,
     diagnostics::Diagnostics,
+    disk::DiskWatch,
     full_node::FullNode,
     health::Health,
     identity::Identity,
@@ -175,6 +176,7 @@ fn create_sync_context(node: &Node, banned_peers: BannedPeers) -> SyncContext {
         snapshots: Arc::clone(&owners.snapshots),
         status: Arc::new(SyncStatus::new(owners.events.clone())),
         diagnostics: Arc::new(Diagnostics::new()),
+        disk: DiskWatch::start(&node.dir, node.config.ledger, &node.jobs),
         jobs: node.jobs.clone(),
         banned_peers,
     }

@@ -93,7 +93,7 @@ impl DemoTestnet {
 
     /// Adds a node, and waits until it follows the chain. Returns its name.
     pub fn add(&self) -> Result<String> {
-        let member = create::add_node(&self.testnet, None, Sync::default())?;
+        let member = create::add_node(&self.testnet, None, Sync::default(), Default::default())?;
         launch::start_one(self.out, &self.testnet, &member)?;
         wait_until_ready(running_client(&member).as_slice())?;
         self.update_nodes()?;

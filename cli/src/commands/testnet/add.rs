@@ -44,13 +44,15 @@ pub struct AddArgs {
     #[arg(long, value_enum, default_value_t = SyncArg::Auto)]
     pub sync: SyncArg,
     /// After syncing from a snapshot, download older blocks in the background
-    #[arg(long)]
+    #[arg(long, conflicts_with_all = ["keep_bytes", "keep_blocks"])]
     pub backfill: bool,
+    #[command(flatten)]
+    pub keep: create::KeepArgs,
     /// Trust this block, not the genesis, to verify a snapshot. Get the hash from a source you trust
     #[arg(long, value_name = "HEIGHT:HASH")]
     pub trust: Option<Checkpoint>,
     /// Follow only this space, and update it with each snapshot (repeatable)
-    #[arg(long, value_name = "NAME", conflicts_with_all = ["validator", "sync", "backfill"])]
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["validator", "sync", "backfill", "keep_bytes", "keep_blocks"])]
     pub space: Vec<String>,
     /// Seconds to wait until the node is synced
     #[arg(long, value_name = "S", default_value_t = FOLLOW_TIMEOUT_S)]
@@ -88,7 +90,12 @@ pub fn run(context: &Context, args: &AddArgs) -> Result {
         trust: args.trust,
         spaces: args.space.clone(),
     };
-    let member = create::add_node(&testnet, args.name.as_deref(), sync)?;
+    let mut retention = args.keep.retention(context.out);
+    // A testnet whose nodes all have a limit stays bounded.
+    if retention.keeps_all() && !args.backfill {
+        retention = create::shared_retention(&testnet.members()?);
+    }
+    let member = create::add_node(&testnet, args.name.as_deref(), sync, retention)?;
     interrupt::set_unfinished(
         "node",
         unfinished_node(&member.name, "was created and may be starting"),

@@ -8,7 +8,7 @@ use crate::{
     table::{grouped, visible},
     testnet::{
         Member, Testnet,
-        create::{self, Plan, create_successor},
+        create::{self, KeepArgs, Plan, create_successor},
         launch,
         lock::LauncherLock,
         network_config, process,
@@ -60,6 +60,8 @@ pub struct UpArgs {
     /// Let web pages of this origin use the nodes, such as http://localhost:3000; `*` allows all pages (repeatable)
     #[arg(long, value_name = "ORIGIN", value_parser = parse_origin)]
     pub allow_origin: Vec<String>,
+    #[command(flatten)]
+    pub keep: KeepArgs,
     /// Delete the existing nodes and genesis, and start a new chain
     #[arg(long)]
     pub fresh: bool,
@@ -111,6 +113,7 @@ pub fn run(context: &Context, args: &UpArgs) -> Result {
     let members = testnet.members()?;
     launch::check_versions(&members)?;
     launch::restore_missing_files(context.out, &testnet, &members)?;
+    args.keep.apply(context.out, &members)?;
     network_config::allow_origins(&members, &args.allow_origin)?;
     if let (Some(base), false) = (args.base_port, is_new) {
         move_to_ports(context, &testnet, &members, base)?;

@@ -5,6 +5,7 @@ use crate::{
     failure::{Failure, Result},
     testnet::Testnet,
 };
+use ledger::store::volume;
 
 /// Whether a new testnet must be created, or the existing one can be resumed. Changes nothing, so invalid options are rejected before
 /// anything is created or deleted.
@@ -37,6 +38,7 @@ pub fn needs_creation(testnet: &Testnet, plan: &Plan) -> Result<bool> {
         };
         return Err(Failure::failed("not_a_testnet", message).help(help));
     }
+    check_no_mounts(testnet)?;
     // An interrupted creation leaves the staging folder behind.
     let was_interrupted = testnet.staging().dir().exists();
     match testnet.members()?.first() {
@@ -52,6 +54,20 @@ pub fn needs_creation(testnet: &Testnet, plan: &Plan) -> Result<bool> {
         }
         _ => Ok(true),
     }
+}
+
+/// The folder of a node cannot be deleted while a volume is mounted in it.
+fn check_no_mounts(testnet: &Testnet) -> Result {
+    for member in testnet.members()? {
+        let dir = member.dir.path();
+        let mut paths = volume::content(dir)?.into_iter().map(|name| dir.join(name));
+        if let Some(path) = paths.find(|path| !path.is_symlink() && volume::is_mounted(path)) {
+            let message = format!("{} is a mount point, and cannot be deleted", path.display());
+            return Err(Failure::failed("exists", message)
+                .help("unmount it, or choose another folder with --dir"));
+        }
+    }
+    Ok(())
 }
 
 fn check_matches_plan(testnet: &Testnet, plan: &Plan) -> Result {

@@ -12,7 +12,7 @@ use crate::{
 use ledger::{
     genesis::Genesis,
     keys::SecretKey,
-    store::{Wal, disk},
+    store::{Wal, disk, volume},
 };
 use node::config::{Config, NodeDir, write_key};
 
@@ -25,13 +25,14 @@ pub fn create_host(
     load: impl FnOnce(&mut Workspace) -> Result<(Recovery, Genesis)>,
 ) -> Result<RestoreReport> {
     let staging = Testnet::at(dir.path()).staging();
-    let has_data = !staging.dir().exists() && (dir.snapshots().exists() || dir.past().exists());
+    let has_data = !staging.dir().exists()
+        && (volume::is_used(&dir.snapshots()) || volume::is_used(&dir.past()));
     let has_other_key = dir.key_file().exists() && dir.key()?.address() != key.address();
     if has_data
         || has_other_key
         || [dir.genesis_file(), dir.ledger(), dir.accepted()]
             .iter()
-            .any(|path| path.exists())
+            .any(|path| volume::is_used(path))
     {
         let message = format!(
             "{} has the data or the key of another node or chain",
@@ -40,9 +41,10 @@ pub fn create_host(
         return Err(Failure::failed("exists", message).help("choose a new folder with --dir"));
     }
     make_dir(dir.path())?;
+    dir.claim_volumes()?;
     [dir.snapshots(), dir.past()]
         .iter()
-        .try_for_each(|left| disk::remove_dir(left))?;
+        .try_for_each(|left| volume::clear(left))?;
     remove_staging(&staging)?;
     let prepare = || -> Result<_> {
         let mut workspace = Workspace::create(&staging.dir().join(WORKSPACE))?;
@@ -62,7 +64,7 @@ pub fn create_host(
         .iter()
         .filter(|path| path(&first).exists())
     {
-        disk::rename(&path(&first), &path(dir))?;
+        volume::move_to(&path(&first), &path(dir))?;
     }
     if !dir.config().is_ok_and(|own| own == *config) {
         dir.write_config(config)?;
@@ -70,8 +72,8 @@ pub fn create_host(
     if !dir.key_file().exists() {
         write_key(&dir.key_file(), key)?;
     }
-    if dir.wal().exists() {
-        disk::rename(&dir.wal(), &disk::free_name(&dir.wal(), "set-aside")?)?;
+    if volume::is_used(&dir.wal()) {
+        volume::set_aside(&dir.wal(), "set-aside")?;
     }
     Wal::create_never_signed(&dir.wal())?;
     report.save(dir.path())?;

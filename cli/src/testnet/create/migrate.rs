@@ -29,7 +29,7 @@ use crate::{
 use ledger::{
     genesis::{Genesis, GenesisAccount, GenesisValidator},
     keys::SecretKey,
-    store::{DirLock, StoreError, Wal, disk},
+    store::{DirLock, StoreError, Wal, disk, volume},
     units::Amount,
 };
 use node::config::NodeDir;
@@ -212,6 +212,9 @@ impl Migration {
 
     /// Exchanges the old data for the new, as far as that is still to do.
     pub fn finish(&self) -> Result {
+        self.nodes
+            .iter()
+            .try_for_each(|name| self.node(name).claim_volumes())?;
         let (built, installing) = (self.dir.join(BUILT), self.dir.join(INSTALLING));
         if built.exists() {
             self.keep_originals("", &[GENESIS, "keys"], &[])?;
@@ -284,9 +287,5 @@ fn build_node(old: &NodeDir, new: &NodeDir, first: &NodeDir) -> Result {
 }
 
 fn durable_move(from: &Path, to: &Path) -> Result {
-    disk::rename(from, to)?;
-    Ok([to, from]
-        .iter()
-        .filter_map(|path| path.parent())
-        .try_for_each(disk::fsync_dir)?)
+    Ok(volume::move_to(from, to)?)
 }

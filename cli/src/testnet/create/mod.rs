@@ -6,6 +6,7 @@ mod host;
 mod migrate;
 mod nodes;
 mod plan;
+mod retention;
 mod staging;
 mod successor;
 
@@ -31,6 +32,7 @@ use ledger::{
 };
 use node::config::random_key;
 use nodes::create_node;
+pub use retention::{KeepArgs, shared_retention};
 use staging::{move_into_place, remove_staging};
 use std::{path::Path, time::SystemTime};
 use successor::install;

@@ -6,8 +6,11 @@ use crate::{
         Member, Testnet, copy::share, is_reserved, lock, looks_like_address, network_config, ports,
     },
 };
-use ledger::{keys::SecretKey, store::disk::write_atomic};
-use node::config::{Config, Snapshots, Sync, is_name, random_key};
+use ledger::{
+    keys::SecretKey,
+    store::{disk::write_atomic, volume},
+};
+use node::config::{Config, NodeDir, Retention, Snapshots, Sync, is_name, random_key};
 use std::fs;
 
 /// The most bytes of snapshots that a node of a testnet keeps.
@@ -56,12 +59,23 @@ pub fn restore_missing_files(testnet: &Testnet, member: &Member) -> Result<Vec<&
     Ok(created)
 }
 
+/// Whether the operator has prepared this folder for a new node.
+fn has_only_empty_volumes(dir: &NodeDir) -> bool {
+    let is_empty = |name: &String| !volume::is_used(&dir.path().join(name));
+    volume::content(dir.path()).is_ok_and(|names| !names.is_empty() && names.iter().all(is_empty))
+}
+
 /// Adds a node to an existing testnet, with its genesis and all other nodes as peers. Holds the lock on the testnet, so that two new nodes
 /// cannot choose the same name or ports.
 ///
 /// # Errors
 /// If the name or the sync options are invalid, or if the folder cannot be written. The folder is removed then.
-pub fn add_node(testnet: &Testnet, name: Option<&str>, sync: Sync) -> Result<Member> {
+pub fn add_node(
+    testnet: &Testnet,
+    name: Option<&str>,
+    sync: Sync,
+    retention: Retention,
+) -> Result<Member> {
     let _lock = lock::lock_testnet(testnet)?;
     let genesis = testnet.genesis()?;
     let name = match name {
@@ -81,7 +95,7 @@ pub fn add_node(testnet: &Testnet, name: Option<&str>, sync: Sync) -> Result<Mem
             .unwrap_or_default(),
     };
     let dir = testnet.node_dir(&name);
-    if dir.path().exists() {
+    if dir.path().exists() && !has_only_empty_volumes(&dir) {
         let message = format!("{} already exists", dir.path().display());
         return Err(Failure::failed("exists", message).help(format!(
             "start it with `tintype testnet start {name}`, or choose another name"
@@ -92,7 +106,7 @@ pub fn add_node(testnet: &Testnet, name: Option<&str>, sync: Sync) -> Result<Mem
         return Err(Failure::failed("exists", message).help("choose another name"));
     }
     let mut config = config(&name);
-    config.sync = sync;
+    (config.sync, config.ledger) = (sync, retention);
     // Apps in the browser can use all nodes of a testnet.
     let members = testnet.members()?;
     if let Some(other) = members.iter().find_map(|member| member.dir.config().ok()) {

@@ -31,13 +31,13 @@ fn a_testnet_is_created_once_and_then_resumed() {
         trust: format!("7:{}", "ab".repeat(32)).parse().ok(),
         spaces: vec![],
     };
-    let added = add_node(&testnet, None, by_snapshot.clone()).unwrap();
+    let added = add_node(&testnet, None, by_snapshot.clone(), Default::default()).unwrap();
     assert_eq!(added.name, "node4");
     assert_eq!(added.dir.config().unwrap().p2p.peers.len(), VALIDATORS);
     assert_eq!(added.dir.config().unwrap().sync, by_snapshot);
     assert_eq!(added.dir.genesis().unwrap().chain_id(), chain);
     assert_eq!(
-        add_node(&testnet, Some("node4"), Sync::default())
+        add_node(&testnet, Some("node4"), Sync::default(), Default::default())
             .unwrap_err()
             .code,
         "exists"
@@ -57,7 +57,7 @@ fn a_failed_node_leaves_no_folder() {
         spaces: vec![String::new()],
         ..Sync::default()
     };
-    let failure = add_node(&testnet, Some("sp3"), of_no_name).unwrap_err();
+    let failure = add_node(&testnet, Some("sp3"), of_no_name, Default::default()).unwrap_err();
     assert_eq!(failure.exit, Exit::Usage, "{failure}");
     assert!(
         failure.message.contains("names of 1 to 64 bytes"),
@@ -68,10 +68,10 @@ fn a_failed_node_leaves_no_folder() {
     let file = testnet.node_dir("node0").key_file();
     let key = fs::read(&file).unwrap();
     fs::write(&file, "no key").unwrap();
-    add_node(&testnet, Some("sp3"), Sync::default()).unwrap_err();
+    add_node(&testnet, Some("sp3"), Sync::default(), Default::default()).unwrap_err();
     assert!(!testnet.node_dir("sp3").path().exists());
     fs::write(&file, key).unwrap();
-    add_node(&testnet, Some("sp3"), Sync::default()).unwrap();
+    add_node(&testnet, Some("sp3"), Sync::default(), Default::default()).unwrap();
 }
 
 #[test]
@@ -118,7 +118,9 @@ fn nodes_added_concurrently_get_distinct_names_and_ports() {
     let together = std::sync::Barrier::new(6);
     let add = || {
         together.wait();
-        add_node(&testnet, None, Sync::default()).unwrap().name
+        add_node(&testnet, None, Sync::default(), Default::default())
+            .unwrap()
+            .name
     };
     let mut names = std::thread::scope(|scope| {
         let threads: Vec<_> = (0..6).map(|_| scope.spawn(add)).collect();
@@ -271,7 +273,8 @@ fn a_node_cannot_have_the_name_of_a_testnet_file_in_any_case() {
     let testnet = Testnet::at(folder.path());
     ensure(&testnet, &Plan::default()).unwrap();
     for name in ["Keys", "saved", "SENDING", "Launcher.lock"] {
-        let failure = add_node(&testnet, Some(name), Sync::default()).unwrap_err();
+        let failure =
+            add_node(&testnet, Some(name), Sync::default(), Default::default()).unwrap_err();
         assert_eq!(failure.exit, Exit::Usage, "{name}");
     }
 }

@@ -84,6 +84,9 @@ pub fn create_dir(dir: &Path) -> Result<()> {
     if dir.is_dir() {
         return Ok(());
     }
+    if dir.is_symlink() {
+        return Err(io::Error::from(io::ErrorKind::NotFound)).at("follow the link", dir);
+    }
     let parent = parent_of(dir);
     if !parent.as_os_str().is_empty() {
         create_dir(parent)?;

@@ -10,6 +10,7 @@ mod log_damage;
 mod prepend;
 mod records;
 mod records_faults;
+mod volume;
 mod wal;
 
 use super::format::{FileHeader, FileKind, RecordKind};

@@ -109,6 +109,7 @@ async fn node() -> Node {
         snapshots,
         status: Arc::new(SyncStatus::new(sender)),
         diagnostics: Arc::new(Diagnostics::since(Instant::now() - Duration::from_secs(60))),
+        disk: Default::default(),
         jobs: jobs.clone(),
         banned_peers: BannedPeers::default(),
     };

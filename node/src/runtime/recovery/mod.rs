@@ -26,7 +26,7 @@ use super::{
 use wal::{RecoveredWal, read_wal};
 
 use crate::{
-    config::{Config, NodeDir},
+    config::{Config, NodeDir, Retention},
     replica::{VotingStart, message::WalRecord},
     versions,
 };
@@ -41,7 +41,7 @@ use ledger::{
     hash::{BlockHash, ChainId},
     keys::SecretKey,
     state::{ExecutedBlock, Execution, State},
-    store::{DirLock, IndexFolder, Log, LogReader, StoreError},
+    store::{DirLock, IndexFolder, Log, LogReader, StoreError, disk},
     units::Height,
 };
 use std::{path::Path, thread::JoinHandle, time::Instant};
@@ -97,13 +97,15 @@ pub fn recover(dir: NodeDir) -> Result<RecoveredNode, NodeError> {
     let key = dir.key()?;
     let snapshots = versions::check_files(&dir)?;
     let lock = DirLock::acquire(dir.path())?;
+    dir.claim_volumes()?;
     let index = IndexFolder::check(&dir.index())?;
     let history = config.history.then(|| IndexFolder::check(&dir.history()));
     let history = history.transpose()?;
     let approvals = upgrades::file::read(&dir.approvals(), &genesis.chain_id())?;
     let snapshots = Store::open_supported(&snapshots)?;
     let jobs = Jobs::default();
-    let (log, rebuilt, index) = replay_log(&dir, index, &snapshots, &genesis, &jobs)?;
+    let (log, rebuilt, index) =
+        replay_log(&dir, index, &snapshots, &genesis, config.ledger, &jobs)?;
     let target = snapshots.read_sync_target()?;
     let height = rebuilt.height();
     if target.is_some_and(|target| target.height_claimed() <= height) {
@@ -170,11 +172,12 @@ fn replay_log(
     index: IndexFolder,
     snapshots: &Store,
     genesis: &Genesis,
+    retention: Retention,
     jobs: &Jobs,
 ) -> Result<(Log, Rebuilt, TransactionIndex), NodeError> {
     let attempt = |index: IndexFolder| {
         let mut log = open_log(&dir.ledger())?;
-        let rebuilt = rebuild(&mut log, snapshots, genesis)?;
+        let rebuilt = rebuild(&mut log, snapshots, genesis, retention)?;
         // Indexes all blocks that the index lacks, also those below the snapshot.
         let index = TransactionIndex::open(index, log.reader(), jobs)?;
         Ok((log, rebuilt, index))
@@ -268,24 +271,18 @@ fn check_chain(log: &Log, expected: ChainId) -> Result<(), NodeError> {
 }
 
 /// Builds the state after the last block of the log.
-fn rebuild(log: &mut Log, snapshots: &Store, genesis: &Genesis) -> Result<Rebuilt, NodeError> {
+fn rebuild(
+    log: &mut Log,
+    snapshots: &Store,
+    genesis: &Genesis,
+    retention: Retention,
+) -> Result<Rebuilt, NodeError> {
     check_chain(log, genesis.chain_id())?;
     let begun = Instant::now();
     let mut rebuilt = load_newest_snapshot(log, snapshots, genesis)?;
     let from = rebuilt.height();
     let next = from.next();
-    let first = log.first().or(log.next());
-    let ends_before = log.next().is_some_and(|n| n < next);
-    let begins_after = first.is_some_and(|first| first > next);
-    let never_begun = log.next().is_none() && from > Height::GENESIS;
-    if (ends_before || begins_after || never_begun)
-        && let Some(aside) = log.reset_to(next)?
-    {
-        tracing::warn!(
-            folder = %aside.display(), height = %from,
-            "the block log does not continue from the state: it was set aside, and this node's history begins after the state"
-        );
-    }
+    continue_log_after(log, from, retention)?;
     let has_blocks = log.next().is_some_and(|end| end > next);
     let mut state = match rebuilt.state {
         Some(state) => state,
@@ -319,6 +316,35 @@ fn rebuild(log: &mut Log, snapshots: &Store, genesis: &Genesis) -> Result<Rebuil
     );
     rebuilt.state = Some(state);
     Ok(rebuilt)
+}
+
+/// Begins the log anew unless it continues from the state at `height`.
+fn continue_log_after(
+    log: &mut Log,
+    height: Height,
+    retention: Retention,
+) -> Result<(), StoreError> {
+    let next = height.next();
+    let first = log.first().or(log.next());
+    let ends_before = log.next().is_some_and(|n| n < next);
+    let begins_after = first.is_some_and(|first| first > next);
+    let never_begun = log.next().is_none() && height > Height::GENESIS;
+    if !(ends_before || begins_after || never_begun) {
+        return Ok(());
+    }
+    match log.reset_to(next)? {
+        // Each absence of the node would otherwise leave up to its limit behind.
+        Some(aside) if ends_before && !retention.keeps_all() => {
+            tracing::info!(%height, "pruned the blocks from before the snapshot");
+            disk::remove_dir(&aside)?;
+        }
+        Some(aside) => tracing::warn!(
+            folder = %aside.display(), %height,
+            "the block log does not continue from the state: it was set aside, and this node's history begins after the state"
+        ),
+        None => {}
+    }
+    Ok(())
 }
 
 /// Loads the newest snapshot that is complete, belongs to this chain, and does not contradict the log. No block after it is executed yet.

@@ -5,29 +5,22 @@
 //! only what has changed since is fetched.
 
 use crate::{config::NodeDir, versions};
-use ledger::store::{
-    DirLock, StoreError,
-    disk::{free_name, fsync_dir, remove_dir, rename},
-};
+use ledger::store::{DirLock, StoreError, volume};
 use std::path::PathBuf;
 
-/// Moves the block log of a node to a folder beside it, and returns that folder. `None` if there was no log.
+/// Moves the block log of a node to a folder `ledger.set-aside-N`, and returns that folder. `None` if there was no log.
 ///
 /// # Errors
 /// If the node is running, a newer program wrote its data, or its folder cannot be written.
 pub fn set_blocks_aside(dir: &NodeDir) -> Result<Option<PathBuf>, StoreError> {
     versions::check_files(dir)?;
     let _lock = DirLock::acquire(dir.path())?;
+    dir.claim_volumes()?;
     versions::check_indexes(dir)?;
     // The indexes are rebuilt from the new log.
-    remove_dir(&dir.index())?;
-    remove_dir(&dir.history())?;
+    volume::clear(&dir.index())?;
+    volume::clear(&dir.history())?;
     let log = dir.ledger();
-    if !log.exists() {
-        return Ok(None);
-    }
-    let aside = free_name(&log, "set-aside")?;
-    rename(&log, &aside)?;
-    fsync_dir(dir.path())?;
-    Ok(Some(aside))
+    let aside = volume::is_used(&log).then(|| volume::set_aside(&log, "set-aside"));
+    aside.transpose()
 }

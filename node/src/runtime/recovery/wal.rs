@@ -8,10 +8,7 @@ use crate::{
 };
 use ledger::{
     codec,
-    store::{
-        DirLock, StoreError, Wal,
-        disk::{free_name, fsync_dir, rename},
-    },
+    store::{DirLock, StoreError, Wal, volume},
     units::Height,
 };
 use std::path::Path;
@@ -99,6 +96,7 @@ pub fn after_join(
 /// [`StoreError::Exists`] if the node was not wiped: then its own log has the answer.
 pub fn vote_from(dir: &NodeDir, height: Height) -> Result<(), StoreError> {
     tracing::warn!(%height, "the operator asserts that this node has signed nothing from this height on; if that is wrong, it will sign conflicting votes");
+    dir.check_volumes()?;
     Wal::create_signed_up_to(&dir.wal(), height.previous().unwrap_or_default())
 }
 
@@ -110,10 +108,9 @@ pub fn vote_from(dir: &NodeDir, height: Height) -> Result<(), StoreError> {
 pub fn set_wal_aside(dir: &NodeDir) -> Result<(), StoreError> {
     versions::check_files(dir)?;
     let _lock = DirLock::acquire(dir.path())?;
-    let wal = dir.wal();
-    if wal.exists() {
-        rename(&wal, &free_name(&wal, "set-aside")?)?;
-        fsync_dir(dir.path())?;
+    dir.claim_volumes()?;
+    if volume::is_used(&dir.wal()) {
+        volume::set_aside(&dir.wal(), "set-aside")?;
     }
     Ok(())
 }

@@ -4,8 +4,9 @@ use super::{BannedPeers, SyncStatus};
 use crate::{
     handle::SyncProgress,
     runtime::{
-        chain_view::ChainView, diagnostics::Diagnostics, identity::Identity, jobs::Jobs,
-        network::peer_heads::PeerHeads, replica_thread::ReplicaHandle, snapshots::SnapshotService,
+        chain_view::ChainView, diagnostics::Diagnostics, disk::DiskWatch, identity::Identity,
+        jobs::Jobs, network::peer_heads::PeerHeads, replica_thread::ReplicaHandle,
+        snapshots::SnapshotService,
     },
 };
 use p2p::Network;
@@ -23,6 +24,7 @@ pub struct SyncContext {
     pub snapshots: Arc<SnapshotService>,
     pub status: Arc<SyncStatus>,
     pub diagnostics: Arc<Diagnostics>,
+    pub disk: DiskWatch,
     pub jobs: Jobs,
     pub banned_peers: BannedPeers,
 }

@@ -1,0 +1,81 @@
+//! The options that limit how much of its past a node keeps.
+
+use crate::{
+    failure::{Failure, Result},
+    output::Output,
+    testnet::Member,
+};
+use clap::Args;
+use node::config::{Retention, parse_bytes};
+
+/// The largest whole number of TOML.
+const BLOCKS_MAX: u64 = i64::MAX.unsigned_abs();
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Args)]
+pub struct KeepArgs {
+    /// Delete the oldest blocks when blocks and indexes take more than this, such as 10GiB or
+    /// 500MB; saved in tintype.toml
+    #[arg(long, value_name = "SIZE", value_parser = parse_size, allow_negative_numbers = true)]
+    keep_bytes: Option<Size>,
+    /// Delete all but about this many of the newest blocks; saved in tintype.toml
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=BLOCKS_MAX))]
+    keep_blocks: Option<u64>,
+}
+
+/// A type of its own, because every `u64` argument is parsed as a plain number first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Size(u64);
+
+fn parse_size(text: &str) -> std::result::Result<Size, String> {
+    match parse_bytes(text)? {
+        0 => Err("it must be at least 1; leave the option out to keep everything".into()),
+        bytes => Ok(Size(bytes)),
+    }
+}
+
+impl KeepArgs {
+    /// The given limits, and those of `before` where none is given.
+    fn over(self, before: Retention) -> Retention {
+        Retention {
+            keep_bytes: self.keep_bytes.map(|size| size.0).or(before.keep_bytes),
+            keep_blocks: self.keep_blocks.or(before.keep_blocks),
+        }
+    }
+
+    /// The given limits. Warns of those that were probably meant in another unit.
+    pub fn retention(self, out: Output) -> Retention {
+        let given = self.over(Retention::default());
+        for warning in given.warnings() {
+            out.note(&format!("warning: {warning}"));
+        }
+        given
+    }
+
+    /// Writes the given limits into the configuration of all nodes, or of none if one backfills.
+    pub fn apply(self, out: Output, members: &[Member]) -> Result {
+        if self.retention(out).keeps_all() {
+            return Ok(());
+        }
+        let mut configs = Vec::new();
+        for member in members {
+            let mut config = member.dir.config()?;
+            config.ledger = self.over(config.ledger);
+            let checked = config.check(&member.dir.config_file());
+            checked.map_err(|error| Failure::usage(error.to_string()))?;
+            configs.push(config);
+        }
+        let mut changed = members.iter().zip(&configs);
+        Ok(changed.try_for_each(|(member, config)| member.dir.write_config(config))?)
+    }
+}
+
+/// The limits that all these nodes have. None if they differ.
+pub fn shared_retention(members: &[Member]) -> Retention {
+    let configs = members.iter().filter_map(|member| member.dir.config().ok());
+    let mut limits = configs.map(|config| config.ledger);
+    let first = limits.next().unwrap_or_default();
+    match limits.all(|other| other == first) {
+        true => first,
+        false => Retention::default(),
+    }
+}

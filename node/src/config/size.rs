@@ -1,0 +1,119 @@
+//! Sizes in bytes, as people type and read them.
+
+use ledger::text::parse_number;
+use serde::{Deserializer, de};
+use std::fmt;
+
+/// The largest whole number of TOML.
+const BYTES_MAX: u64 = i64::MAX.unsigned_abs();
+/// More digits after the point say nothing, even of terabytes.
+const DECIMALS_MAX: usize = 12;
+const WANTED: &str = "a size such as 1GiB, 500 MB, or a number of bytes";
+
+/// Reads a size such as `1GiB`, `1.5 GB` or `1_000_000`. As in Kubernetes, `G` and `GB` count in
+/// thousands, and `Gi` and `GiB` in 1,024s. Case does not matter.
+///
+/// # Errors
+/// A sentence that says what is wrong.
+pub fn parse_bytes(text: &str) -> Result<u64, String> {
+    let text = text.trim();
+    let (number, unit) = text.split_at(text.find(char::is_alphabetic).unwrap_or(text.len()));
+    let malformed = || format!("it must be {WANTED}");
+    let unit = bytes_of_unit(&unit.to_ascii_lowercase()).ok_or_else(malformed)?;
+    let number = number.trim();
+    let (whole, decimals) = match number.split_once('.') {
+        // Without a unit, a point more likely groups digits.
+        Some(parts) if unit > 1 => parts,
+        _ => (number, "0"),
+    };
+    let whole = parse_number(whole).map_err(|why| format!("{why}; write {WANTED}"))?;
+    let is_plain = decimals.len() <= DECIMALS_MAX && decimals.bytes().all(|b| b.is_ascii_digit());
+    let fraction = decimals.parse::<u128>().ok().filter(|_| is_plain);
+    let fraction = fraction.ok_or_else(malformed)? * unit;
+    let bytes = u128::from(whole) * unit + decimals.bytes().fold(fraction, |rest, _| rest / 10);
+    let bytes = u64::try_from(bytes).ok().filter(|b| *b <= BYTES_MAX);
+    bytes.ok_or_else(|| "it is too large".into())
+}
+
+fn bytes_of_unit(unit: &str) -> Option<u128> {
+    if ["", "b", "byte", "bytes"].contains(&unit) {
+        return Some(1);
+    }
+    let prefix = unit.strip_suffix('b').unwrap_or(unit);
+    let (prefix, base) = match prefix.strip_suffix('i') {
+        Some(prefix) => (prefix, 1024_u128),
+        None => (prefix, 1000),
+    };
+    let mut powers = ["k", "m", "g", "t"].into_iter().zip(1..);
+    let (_, power) = powers.find(|(known, _)| *known == prefix)?;
+    Some(base.pow(power))
+}
+
+/// A size for people, such as `512 MiB` or `1.5 GiB`, rounded down.
+pub fn format_bytes(bytes: u64) -> String {
+    let units = [(40, "TiB"), (30, "GiB"), (20, "MiB"), (10, "KiB")];
+    let Some((shift, unit)) = units.into_iter().find(|(shift, _)| bytes >> shift > 0) else {
+        return format!("{bytes} B");
+    };
+    match (bytes >> shift, ((u128::from(bytes) * 10) >> shift) % 10) {
+        (whole @ ..100, tenths @ 1..) => format!("{whole}.{tenths} {unit}"),
+        (whole, _) => format!("{whole} {unit}"),
+    }
+}
+
+/// Reads an optional setting that is a number of bytes, or a text for [`parse_bytes`].
+pub(super) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Option<u64>, D::Error> {
+    struct Size;
+    impl de::Visitor<'_> for Size {
+        type Value = u64;
+
+        fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+            f.write_str("a whole number of bytes, or a size in quotes such as \"1GiB\"")
+        }
+
+        fn visit_u64<E: de::Error>(self, bytes: u64) -> Result<u64, E> {
+            Ok(bytes)
+        }
+
+        fn visit_i64<E: de::Error>(self, bytes: i64) -> Result<u64, E> {
+            self.visit_str(&bytes.to_string())
+        }
+
+        fn visit_str<E: de::Error>(self, text: &str) -> Result<u64, E> {
+            parse_bytes(text).map_err(|why| E::custom(format!("invalid size {text:?}: {why}")))
+        }
+    }
+    from.deserialize_any(Size).map(Some)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn sizes_are_read_as_people_type_them() {
+        for (text, bytes) in [
+            ("1GiB", 1 << 30),
+            (" 500 MB ", 500_000_000),
+            ("1.5gib", 3 << 29),
+            ("0.25 Mi", 1 << 18),
+            ("2G", 2_000_000_000),
+            ("1,000 kB", 1_000_000),
+            ("1_048_576", 1 << 20),
+            ("7 bytes", 7),
+        ] {
+            assert_eq!(parse_bytes(text), Ok(bytes), "{text}");
+        }
+        let wrong = "|GiB|-1GB|1,5GB|1.000|1.GB|1.+5GB|1 GB 2|1e9|5%|1ib|1Gbit|99999999TiB|lots";
+        for text in wrong.split('|') {
+            parse_bytes(text).unwrap_err();
+        }
+    }
+
+    #[test]
+    fn sizes_are_shown_in_their_largest_unit() {
+        let shown = [0, 1023, 3 << 29, 512 << 20, u64::MAX].map(format_bytes);
+        let expected = ["0 B", "1023 B", "1.5 GiB", "512 MiB", "16777215 TiB"];
+        assert_eq!(shown, expected);
+    }
+}
