@@ -1,9 +1,11 @@
 //! The API of a node that follows the whole chain. [`FullNode`] passes each question to the owner of the answer.
 
 use super::{
-    charts::Charts,
     health::Health,
-    metrics::{self, NodeFigures},
+    monitoring::{
+        charts::Charts,
+        metrics::{self, NodeFigures},
+    },
     sync::SyncContext,
     transactions::{TransactionTracker, pictured::PicturedBodies},
     upgrades::Upgrades,

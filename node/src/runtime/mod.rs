@@ -6,11 +6,9 @@
 //! Each piece of state has one owner, and other code calls the owner's methods. `docs/architecture.md` lists the owners, and the order in which
 //! files may import each other.
 
-mod alarms;
 mod background;
 mod chain_view;
-mod charts;
-mod diagnostics;
+mod clock;
 pub mod disk;
 mod error;
 mod full_node;
@@ -18,7 +16,7 @@ mod health;
 mod identity;
 mod jobs;
 mod lock;
-mod metrics;
+mod monitoring;
 mod network;
 mod open_node;
 mod recovery;
@@ -29,7 +27,6 @@ mod spaces;
 mod sync;
 mod transactions;
 mod upgrades;
-mod vote_inclusion;
 
 pub use error::NodeError;
 pub use recovery::{

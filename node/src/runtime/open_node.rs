@@ -2,10 +2,10 @@
 
 use super::{
     NodeError,
-    alarms::Alarms,
     chain_view::{ChainView, ChainViewInit, validator_sets::peers_of},
     identity::Identity,
     jobs::{Job, Jobs},
+    monitoring::{alarms::Alarms, vote_inclusion::VoteInclusion},
     recovery::{FolderState, RecoveredNode},
     replica_thread::{
         self, EffectHandler, Owners, ReplicaHandle, ReplicaRequest, ReplicaThread,
@@ -18,7 +18,6 @@ use super::{
     },
     transactions::{TransactionTracker, pictured::PicturedBodies},
     upgrades::Upgrades,
-    vote_inclusion::VoteInclusion,
 };
 use crate::{
     config::{Config, NodeDir, SyncMode},

@@ -2,13 +2,12 @@
 
 use super::{
     NodeError,
-    charts::Charts,
-    diagnostics::Diagnostics,
     disk::DiskWatch,
     full_node::FullNode,
     health::Health,
     identity::Identity,
     jobs::{Job, Jobs},
+    monitoring::{charts::Charts, diagnostics::Diagnostics},
     network::{self, GossipThreads, PeerService, peer_heads::PeerHeads},
     open_node::{ExitReason, FolderThreads, Node, OpenNode},
     recovery::RecoveredNode,
@@ -132,7 +131,9 @@ fn start_watch(
     let (charts, node, owners) = (Arc::clone(charts), node.clone(), owners.clone());
     let results = jobs.clone();
     jobs.spawn_task("health", async move {
-        let samples = charts.watch(&node, &owners.chain, &owners.transactions, &results);
+        let committed = || owners.chain.transactions_total();
+        let latency = || owners.transactions.take_latency();
+        let samples = charts.watch(&node, committed, latency, &results);
         tokio::join!(health.watch(), samples);
     })
 }

@@ -15,7 +15,7 @@ pub mod validator_sets;
 
 pub use attestations::Difference;
 
-use super::{NodeError, alarms::Alarms, jobs::Jobs, lock};
+use super::{NodeError, jobs::Jobs, lock, monitoring::alarms::Alarms};
 use crate::{
     handle::{HistoryPage, Position, ReadError},
     replica::{Alarm, Committed, Start},

@@ -6,8 +6,11 @@ mod stalled;
 mod tests;
 
 use super::{
-    alarms::Alarms, diagnostics::WentBack, lock, network::peer_heads::PeerHistory,
-    replica_thread::now, sync::SyncContext, vote_inclusion::VoteInclusion,
+    lock,
+    monitoring::{alarms::Alarms, diagnostics::WentBack, vote_inclusion::VoteInclusion},
+    network::peer_heads::PeerHistory,
+    replica_thread::now,
+    sync::SyncContext,
 };
 use crate::{
     handle::VotesIncluded,

@@ -12,8 +12,8 @@ use crate::{
     },
     runtime::{
         chain_view::{ChainView, ChainViewInit},
-        diagnostics::Diagnostics,
         identity::Identity,
+        monitoring::diagnostics::Diagnostics,
         network::peer_heads::{PeerHeads, check_head},
         recovery::recover,
         replica_thread::{ReplicaHandle, evidence::EvidenceFolder},

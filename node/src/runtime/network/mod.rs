@@ -17,7 +17,7 @@ pub use peer_service::PeerService;
 
 use crate::{
     replica::{Alarm, Input},
-    runtime::diagnostics::WentBack,
+    runtime::monitoring::diagnostics::WentBack,
 };
 use branches::{Branch, branch_of};
 use ledger::{

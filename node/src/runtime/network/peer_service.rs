@@ -4,11 +4,10 @@ use super::peer_heads::PeerHeads;
 use crate::{
     handle::Handle,
     runtime::{
-        alarms::Alarms,
         chain_view::ChainView,
-        diagnostics::Diagnostics,
         identity::Identity,
         jobs::Jobs,
+        monitoring::{alarms::Alarms, diagnostics::Diagnostics},
         replica_thread::{ReplicaHandle, evidence::EvidenceFolder},
         snapshots::SnapshotService,
         transactions::pictured::PicturedBodies,

@@ -7,11 +7,10 @@ use crate::{
     handle::Event,
     replica::{Alarm, Committed, Effect, Timer, message::Message},
     runtime::{
-        alarms::Alarms,
         chain_view::ChainView,
+        monitoring::{alarms::Alarms, vote_inclusion::VoteInclusion},
         snapshots::SnapshotService,
         transactions::{TransactionTracker, pictured::PicturedBodies},
-        vote_inclusion::VoteInclusion,
     },
 };
 use api_types::BlockEvent;

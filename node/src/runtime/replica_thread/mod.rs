@@ -10,12 +10,12 @@ pub mod journal;
 mod queue;
 mod replica_handle;
 
+pub use super::clock::now;
 pub use effects::{EffectHandler, Owners};
 pub use replica_handle::{ReplicaHandle, ReplicaRequest, ReportAccepted};
 
-use crate::replica::{ConsensusError, Effect, Input, Now, Replica};
+use crate::replica::{ConsensusError, Effect, Input, Replica};
 use journal::DiskJournal;
-use ledger::units::TimestampMs;
 use queue::RequestQueue;
 use replica_handle::WAITING_MAX;
 use std::{
@@ -24,7 +24,7 @@ use std::{
         atomic::{AtomicBool, Ordering},
         mpsc::{Receiver, RecvTimeoutError},
     },
-    time::{Duration, Instant, SystemTime, UNIX_EPOCH},
+    time::{Duration, Instant},
 };
 
 /// How often the thread checks whether to stop, and publishes what prevents this node or the chain from working.
@@ -40,16 +40,6 @@ pub struct ReplicaThread {
     next_check: Instant,
     /// Set to true when the thread is to stop. A request would not work, since the queue may be full.
     stop: Arc<AtomicBool>,
-}
-
-/// The current time of the system clock.
-pub fn now() -> Now {
-    let since = SystemTime::now()
-        .duration_since(UNIX_EPOCH)
-        .unwrap_or_default();
-    Now {
-        unix: TimestampMs(u64::try_from(since.as_millis()).unwrap_or(u64::MAX)),
-    }
 }
 
 impl ReplicaThread {

@@ -17,6 +17,7 @@ use super::{
     background,
     jobs::{Job, Jobs},
     lock,
+    monitoring::metrics::SnapshotFigures,
 };
 use crate::{
     config::Snapshots as Limits,
@@ -95,15 +96,6 @@ pub fn snapshot_info(manifest: &Manifest, new_bytes: u64) -> Snapshot {
         bytes: totals.bytes,
         new_bytes,
     }
-}
-
-/// Figures since the start, for metrics.
-pub struct SnapshotFigures {
-    pub taken_total: u64,
-    /// Snapshots that were skipped because the disk was too slow.
-    pub skipped_total: u64,
-    /// The longest time that a snapshot has delayed the replica's thread, in microseconds.
-    pub pause_us_max: u64,
 }
 
 /// Who is fetching a snapshot.

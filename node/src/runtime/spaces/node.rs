@@ -8,7 +8,7 @@ use crate::{
     },
     runtime::{
         health::Health,
-        metrics::{self, NodeFigures},
+        monitoring::metrics::{self, NodeFigures},
         sync::SyncContext,
     },
 };

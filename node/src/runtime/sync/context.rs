@@ -4,9 +4,9 @@ use super::{BannedPeers, SyncStatus};
 use crate::{
     handle::SyncProgress,
     runtime::{
-        chain_view::ChainView, diagnostics::Diagnostics, disk::DiskWatch, identity::Identity,
-        jobs::Jobs, network::peer_heads::PeerHeads, replica_thread::ReplicaHandle,
-        snapshots::SnapshotService,
+        chain_view::ChainView, disk::DiskWatch, identity::Identity, jobs::Jobs,
+        monitoring::diagnostics::Diagnostics, network::peer_heads::PeerHeads,
+        replica_thread::ReplicaHandle, snapshots::SnapshotService,
     },
 };
 use p2p::Network;

@@ -7,10 +7,10 @@ use crate::replica::{
     evidence::{Equivocation, InvalidEvidence},
 };
 use crate::runtime::{
-    alarms::Alarms,
     chain_view::ChainView,
     jobs::{Job, Jobs},
     lock,
+    monitoring::alarms::Alarms,
 };
 use ledger::hash::{Address, ChainId};
 use ledger::store::{

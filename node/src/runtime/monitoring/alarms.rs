@@ -3,7 +3,7 @@
 //! Other nodes can cause alarms as often as they like, so each kind of alarm about one node is reported at most once in ten minutes. A
 //! problem that lasts raises its alarm repeatedly, so it is reported again when that time is over.
 
-use super::lock;
+use crate::runtime::lock;
 use crate::{handle::Event, replica::Alarm};
 use ledger::{genesis::Genesis, hash::Address, keys::PublicKey, units::Height};
 use std::{

@@ -4,7 +4,7 @@
 //! long time, its votes do not arrive, or always arrive too late. The validator would not notice this otherwise, since it still receives
 //! blocks.
 
-use super::lock;
+use crate::runtime::lock;
 use crate::{handle::VotesIncluded, replica::Alarm};
 use ledger::{block::Header, certificate::Certificate, hash::Address, units::Height};
 use std::{

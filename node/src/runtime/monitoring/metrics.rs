@@ -1,6 +1,5 @@
 //! The node's metrics in Prometheus's text format 0.0.4.
 
-use super::snapshots::SnapshotFigures;
 use crate::handle::Status;
 use std::fmt::Write;
 
@@ -13,6 +12,15 @@ pub struct NodeFigures {
     pub attestations_agreed: u64,
     pub alarms_total: u64,
     pub gossip_dropped: u64,
+}
+
+/// Figures since the start, for metrics.
+pub struct SnapshotFigures {
+    pub taken_total: u64,
+    /// Snapshots that were skipped because the disk was too slow.
+    pub skipped_total: u64,
+    /// The longest time that a snapshot has delayed the replica's thread, in microseconds.
+    pub pause_us_max: u64,
 }
 
 struct Metric {

@@ -1,17 +1,16 @@
 //! Figures of the last hour, for charts. They survive a restart.
 
-use super::{
-    chain_view::ChainView,
-    jobs::{Job, Jobs},
-    lock,
-    transactions::TransactionTracker,
-};
 use crate::{
     handle::{CHART_INTERVAL, ChartSample, Handle},
     platform,
+    runtime::{
+        clock::now,
+        jobs::{Job, Jobs},
+        lock,
+    },
 };
 use ledger::store::disk::write_atomic;
-use std::{collections::VecDeque, convert::Infallible, path::PathBuf, sync::Mutex};
+use std::{collections::VecDeque, convert::Infallible, path::PathBuf, sync::Mutex, time::Duration};
 
 /// The number of samples in an hour.
 const SAMPLES_MAX: usize = 720;
@@ -30,7 +29,7 @@ impl Charts {
         let mut samples: VecDeque<ChartSample> = serde_json::from_slice(&text).unwrap_or_default();
         let interval_ms = u64::try_from(CHART_INTERVAL.as_millis()).unwrap_or(u64::MAX);
         let hour_ms = interval_ms.saturating_mul(SAMPLES_MAX as u64);
-        let now = super::replica_thread::now().unix;
+        let now = now().unix;
         samples.retain(|sample| sample.time.0.saturating_add(hour_ms) > now.0);
         samples.truncate(SAMPLES_MAX);
         Self {
@@ -47,22 +46,22 @@ impl Charts {
         jobs.report(Job::StoreCharts, saved);
     }
 
-    /// Takes samples until the task is aborted.
+    /// Takes samples until the task is aborted. `committed` counts the transactions since the start.
     pub async fn watch(
         &self,
         node: &Handle,
-        chain: &ChainView,
-        transactions: &TransactionTracker,
+        committed: impl Fn() -> u64,
+        take_latency: impl Fn() -> Option<Duration>,
         jobs: &Jobs,
     ) -> Infallible {
-        let mut before = chain.transactions_total();
+        let mut before = committed();
         for number in 1_usize.. {
             tokio::time::sleep(CHART_INTERVAL).await;
             let memory = tokio::task::spawn_blocking(platform::resident_bytes).await;
-            let (status, total) = (node.status(), chain.transactions_total());
-            let latency = transactions.take_latency();
+            let (status, total) = (node.status(), committed());
+            let latency = take_latency();
             let sample = ChartSample {
-                time: super::replica_thread::now().unix,
+                time: now().unix,
                 height: status.height,
                 transactions: total.saturating_sub(before),
                 latency_ms: latency.map(|latency| latency.as_secs_f64() * 1e3),
@@ -102,7 +101,7 @@ mod tests {
     fn the_samples_of_the_last_hour_survive_a_restart() {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("charts.json");
-        let now = super::super::replica_thread::now().unix.0;
+        let now = now().unix.0;
         let sample = |time| ChartSample {
             time: TimestampMs(time),
             height: Height(7),

@@ -1,6 +1,6 @@
 //! What this node has observed while connecting to the chain. Explains to the operator why the node cannot follow it.
 
-use super::lock;
+use crate::runtime::lock;
 use ledger::{hash::BlockHash, units::Height};
 use std::{
     sync::{

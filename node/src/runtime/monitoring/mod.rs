@@ -1,0 +1,8 @@
+//! What a node observes about itself and the chain, for its operator. The other parts of the
+//! runtime report here, and nothing here changes what the node does.
+
+pub mod alarms;
+pub mod charts;
+pub mod diagnostics;
+pub mod metrics;
+pub mod vote_inclusion;
