@@ -25,4 +25,5 @@ pub mod transaction;
 pub mod units;
 pub mod untrusted;
 pub mod upgrade;
+pub mod validator_change;
 pub mod validators;

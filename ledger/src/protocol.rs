@@ -31,6 +31,8 @@ pub struct Rules {
     /// Whether a requested snapshot waits until its picture and the one before have room for all
     /// reports.
     pub requests_leave_room: bool,
+    /// Whether a change can [name or replace](crate::validator_change) a validator.
+    pub names_validators: bool,
 }
 
 /// All versions that this program can execute, oldest first.
@@ -41,6 +43,7 @@ pub const RULES: &[Rules] = &[
         first_block_follows_genesis: false,
         pictures_forget_removed: false,
         requests_leave_room: false,
+        names_validators: false,
     },
     Rules {
         version: 6,
@@ -48,6 +51,7 @@ pub const RULES: &[Rules] = &[
         first_block_follows_genesis: true,
         pictures_forget_removed: true,
         requests_leave_room: false,
+        names_validators: false,
     },
     Rules {
         version: 7,
@@ -55,6 +59,15 @@ pub const RULES: &[Rules] = &[
         first_block_follows_genesis: true,
         pictures_forget_removed: true,
         requests_leave_room: true,
+        names_validators: false,
+    },
+    Rules {
+        version: 8,
+        deposits_follow_size: true,
+        first_block_follows_genesis: true,
+        pictures_forget_removed: true,
+        requests_leave_room: true,
+        names_validators: true,
     },
 ];
 

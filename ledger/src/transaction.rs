@@ -244,8 +244,18 @@ impl SignedTransaction {
 
 impl VerifiedTransaction {
     /// Checks the transaction against the chain's parameters. These may change, so this is checked when the transaction arrives
-    /// and again when it is in a block.
+    /// and again when it is in a block. `State::check_limits` also admits the writes to reserved
+    /// names that the protocol in force has.
     pub fn check_limits(&self, parameters: &Parameters) -> Result<(), TransactionError> {
+        self.check_limits_except(parameters, |_| false)
+    }
+
+    /// Like [`Self::check_limits`], but the limits on names and values spare some operations.
+    pub(crate) fn check_limits_except(
+        &self,
+        parameters: &Parameters,
+        is_exempt: impl Fn(&Operation) -> bool,
+    ) -> Result<(), TransactionError> {
         let max = usize::try_from(parameters.transaction_bytes_max).unwrap_or(usize::MAX);
         let found = self.0.encoded_bytes as usize;
         if found > max {
@@ -259,8 +269,9 @@ impl VerifiedTransaction {
         if self.report().is_some() {
             return Ok(());
         }
-        let mut operations = self.operations.iter().enumerate();
-        operations.try_for_each(|(index, operation)| check_operation(parameters, index, operation))
+        let operations = self.operations.iter().enumerate();
+        let mut limited = operations.filter(|(_, operation)| !is_exempt(operation));
+        limited.try_for_each(|(index, operation)| check_operation(parameters, index, operation))
     }
 }
 

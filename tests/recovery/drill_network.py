@@ -154,7 +154,7 @@ class Network:
         program = self.program
         accounts = (f"--account a{n}={address}={BALANCE}" for n, address in enumerate(self.journal.accounts))
         interval = self.random.choice((10, 15, 20))
-        rules = f"--protocol {self.random.choice((6, 7))} --snapshot-interval {interval}"
+        rules = f"--protocol {self.random.choice((6, 7, 8))} --snapshot-interval {interval}"
         program(f"genesis {' '.join(FOUNDERS)} {' '.join(accounts)} {rules}")
         genesis = program.read("genesis.json")
         genesis["parameters"].update(block_bytes_max=BLOCK_BYTES_MAX, transaction_bytes_max=BLOCK_BYTES_MAX)

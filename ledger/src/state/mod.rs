@@ -10,6 +10,7 @@ mod generated;
 pub mod legacy;
 pub mod places;
 mod read;
+pub mod reserved;
 mod subjects;
 mod successor;
 pub mod tree;
@@ -20,6 +21,7 @@ pub use execute::{
     EntryChange, ExecutedBlock, Execution, FailedOperation, Inadmissible, InvalidBlock, Preview,
 };
 pub use read::UnreadableEntry;
+pub use reserved::ValidatorNames;
 pub use subjects::subjects;
 pub use view::{StateView, ViewError};
 
@@ -30,6 +32,7 @@ use crate::{
     hash::{Address, StateRoot},
     picture::{self, Pictures, WaitingReport},
     protocol::{Rules, UnsupportedProtocol},
+    transaction::{TransactionError, VerifiedTransaction},
     units::{Amount, Height},
     upgrade::UpgradeContext,
     validators::ValidatorSet,
@@ -153,14 +156,16 @@ impl State {
         let parameters = read::<Parameters>(&tree, &())?.ok_or(Missing("parameters"))?;
         let validators = read::<ValidatorSets>(&tree, &())?.ok_or(Missing("validators"))?;
         let pictures = read::<Pictures>(&tree, &())?;
-        Ok(Self {
+        let state = Self {
             height,
             rules,
             tree,
             parameters,
             validators: Arc::new(validators),
             snapshot_height: pictures.map(|p| p.newest.height).unwrap_or_default(),
-        })
+        };
+        state.given_names()?;
+        Ok(state)
     }
 
     /// The height of the block that produced this state.
@@ -199,6 +204,11 @@ impl State {
         self.rules
     }
 
+    /// Checks a transaction against the parameters and the protocol in force.
+    pub fn check_limits(&self, transaction: &VerifiedTransaction) -> Result<(), TransactionError> {
+        check_limits(transaction, self.rules, &self.parameters)
+    }
+
     /// The next block, as far as approvals of an upgrade depend on it.
     pub fn upgrade_context(&self) -> UpgradeContext<'_> {
         UpgradeContext {
@@ -234,6 +244,16 @@ impl State {
     pub fn is_at_snapshot_height(&self) -> bool {
         self.height == self.snapshot_height && self.height != Height::GENESIS
     }
+}
+
+fn check_limits(
+    transaction: &VerifiedTransaction,
+    rules: Rules,
+    parameters: &Parameters,
+) -> Result<(), TransactionError> {
+    transaction.check_limits_except(parameters, |operation| {
+        rules.names_validators && operation.validator_change().is_some()
+    })
 }
 
 fn encoded<E: Entry>(name: &E::Name, entry: &E) -> (Place, Vec<u8>, Vec<u8>) {

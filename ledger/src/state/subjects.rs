@@ -20,6 +20,8 @@ pub fn subjects(transaction: &Transaction, outcome: &Outcome) -> BTreeSet<Key> {
             Operation::CreateSpace { space, .. } | Operation::SetWriters { space, .. } => {
                 subjects.insert(Key::Space(space.clone()));
             }
+            // The approval of a change of the validators.
+            Operation::Put { space, .. } if space.is_empty() => {}
             Operation::Put { space, key, .. } | Operation::Delete { space, key, .. } => {
                 subjects.insert(Key::Space(space.clone()));
                 let (space, key) = (space.clone(), key.clone());

@@ -6,6 +6,7 @@ use crate::{
     picture::Pictures,
     state::{
         entries::{Entry, Impersonator, ValidatorSets},
+        reserved::{GivenNames, ReservedRecord},
         tree::Change,
     },
     units::{Amount, Height},
@@ -16,6 +17,7 @@ use std::{collections::BTreeMap, sync::Arc};
 impl State {
     /// This state with other validators, for a new network. Everything else stays as it is, except that accounts in `funded` get these
     /// amounts in addition, that the old network's pictures are removed, and that only `impersonator` may act as other accounts.
+    /// The new genesis names all validators, so the names that were given here are removed.
     ///
     /// # Panics
     /// If one of these accounts does not decode. [`State::checked_supply`] rules that out.
@@ -39,7 +41,7 @@ impl State {
             account.balance.0 = account.balance.0.saturating_add(amount.0);
             entries.push(encoded(&address, &account));
         }
-        let mut removed = vec![Pictures::key(&()).place()];
+        let mut removed = vec![Pictures::key(&()).place(), GivenNames::key(&()).place()];
         match impersonator {
             Some(address) => entries.push(encoded(&(), &Impersonator(address))),
             None => removed.push(Impersonator::key(&()).place()),

@@ -24,4 +24,5 @@ mod samples;
 mod signed;
 mod unreadable;
 mod upgrades;
+mod validator_changes;
 mod vectors;

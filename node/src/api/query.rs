@@ -11,7 +11,7 @@ use axum::{Json, extract::State, http::Uri};
 use ledger::{
     block::CertifiedHeader,
     codec,
-    genesis::{Genesis, GenesisValidator, Parameters},
+    genesis::{Genesis, Parameters},
     hash::Address,
     state::{
         StateView,
@@ -276,14 +276,9 @@ pub(super) async fn validators(
         let state = state_at(node, at)?;
         let sets = state.entry::<entries::ValidatorSets>(&())?;
         let set = &sets.ok_or_else(|| missing("validators"))?.current;
-        let known = &node.genesis().validators;
-        let name = |v: &&GenesisValidator| v.name.clone();
+        let names = state.validator_names(node.genesis())?;
         let validators = set.iter().map(|validator| types::Validator {
-            name: known
-                .iter()
-                .find(|k| k.public_key == validator.public_key)
-                .as_ref()
-                .map(name),
+            name: names.get(&validator.address).map(str::to_owned),
             address: validator.address,
             public_key: validator.public_key,
             power: validator.power,

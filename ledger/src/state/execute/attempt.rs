@@ -14,6 +14,7 @@ use crate::{
     state::read::{UnreadableEntry, decoded},
     transaction::{Operation, Proposal},
     units::{Amount, Power, Version},
+    validators::ValidatorSet,
 };
 
 /// The changes by the operations of one transaction, not yet part of the block.
@@ -30,7 +31,7 @@ pub(super) struct Attempt<'e, 'a> {
 
 /// A proposed change that has enough approvals.
 pub(super) enum ApprovedChange {
-    Validators(crate::validators::ValidatorSet),
+    Validators(ValidatorSet),
     Parameters(Parameters),
 }
 
@@ -54,7 +55,7 @@ impl From<UnreadableEntry> for Abort {
 }
 
 impl Attempt<'_, '_> {
-    fn read<E: Entry>(&self, name: &E::Name) -> Result<Option<E>, UnreadableEntry> {
+    pub fn read<E: Entry>(&self, name: &E::Name) -> Result<Option<E>, UnreadableEntry> {
         let key = E::key(name);
         let place = key.place();
         match self.changed.get(&place) {
@@ -67,7 +68,7 @@ impl Attempt<'_, '_> {
         write(&mut self.changed, &E::key(name), Some(codec::encode(entry)));
     }
 
-    fn remove<E: Entry>(&mut self, name: &E::Name) {
+    pub fn remove<E: Entry>(&mut self, name: &E::Name) {
         write(&mut self.changed, &E::key(name), None);
     }
 
@@ -90,7 +91,11 @@ impl Attempt<'_, '_> {
                 key,
                 value,
                 expected,
-            } => self.put(sender, &(space.clone(), key.clone()), value, *expected),
+            } => match operation.validator_change() {
+                // The limits have refused this already under older protocols.
+                Some(change) => self.approve_validator_change(sender, change),
+                None => self.put(sender, &(space.clone(), key.clone()), value, *expected),
+            },
             Operation::Delete {
                 space,
                 key,
@@ -328,11 +333,7 @@ impl Attempt<'_, '_> {
         if voters.is_quorum(Power(power)) {
             self.remove::<Approvals>(proposal);
             if let Proposal::Validator { public_key, .. } = proposal {
-                // A validator sends transactions to approve changes, so it needs an account. Nobody pays a deposit for it: only
-                // 2/3 of the validators can create one like this.
-                let address = public_key.address();
-                let account: Account = self.read(&address)?.unwrap_or_default();
-                self.write(&address, &account);
+                self.open_validator_account(public_key.address())?;
             }
             self.proposals.push(approved);
         } else {
@@ -342,6 +343,23 @@ impl Attempt<'_, '_> {
             self.write(proposal, &approvals);
         }
         Ok(())
+    }
+
+    /// A validator sends transactions to approve changes, so it needs an account. Nobody pays a
+    /// deposit for it: only 2/3 of the validators can create one like this.
+    pub fn open_validator_account(&mut self, address: Address) -> Result<(), UnreadableEntry> {
+        let account: Account = self.read(&address)?.unwrap_or_default();
+        self.write(&address, &account);
+        Ok(())
+    }
+
+    /// The validators after all changes that have their quorum.
+    pub fn latest_validators(&self) -> &ValidatorSet {
+        let latest = self.proposals.iter().rev().find_map(|p| match p {
+            ApprovedChange::Validators(set) => Some(set),
+            ApprovedChange::Parameters(_) => None,
+        });
+        latest.unwrap_or(&self.execution.sets.after_next)
     }
 
     /// Counts a change that only this validator has approved so far against the number of changes that it may open. Removes its
@@ -374,12 +392,8 @@ impl Attempt<'_, '_> {
     fn result_of(&self, proposal: &Proposal) -> Result<ApprovedChange, Abort> {
         match proposal {
             Proposal::Validator { public_key, power } => {
-                let latest = self.proposals.iter().rev().find_map(|p| match p {
-                    ApprovedChange::Validators(set) => Some(set),
-                    ApprovedChange::Parameters(_) => None,
-                });
-                let set = latest.unwrap_or(&self.execution.sets.after_next);
-                let set = set
+                let set = self
+                    .latest_validators()
                     .with(*public_key, *power)
                     .map_err(|_| Code::UnsoundChange)?;
                 Ok(ApprovedChange::Validators(set))

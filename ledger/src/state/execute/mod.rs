@@ -12,13 +12,14 @@ mod attempt;
 mod block;
 mod failed_operation;
 mod preview;
+mod validator_change;
 
 pub use block::InvalidBlock;
 pub use failed_operation::FailedOperation;
 pub use preview::{EntryChange, Preview};
 
 use super::{
-    State, apply,
+    State, apply, check_limits,
     entries::{Account, Entry, Key, ValidatorSets},
     read::{UnreadableEntry, assert_readable, decoded},
     tree::{Change, EntryRef, Op, Place},
@@ -159,7 +160,7 @@ impl<'a> Execution<'a> {
 
     /// Applies one transaction. If it is inadmissible, nothing changes.
     pub fn apply(&mut self, transaction: &VerifiedTransaction) -> Result<Outcome, Inadmissible> {
-        transaction.check_limits(self.parent.parameters())?;
+        check_limits(transaction, self.rules, self.parent.parameters())?;
         if let Some(report) = transaction.report() {
             return self.apply_report(transaction, report);
         }

@@ -161,7 +161,7 @@ impl Mempool {
             return Ok(false);
         }
         if transaction.report().is_some() {
-            transaction.check_limits(head.parameters())?;
+            head.check_limits(&transaction)?;
             return Ok(self.reports.add(transaction, head));
         }
         let (sender, nonce) = (transaction.sender(), transaction.nonce);
@@ -170,7 +170,7 @@ impl Mempool {
         if let Some(account) = account.filter(|account| nonce < account.nonce) {
             return Err(self.stale_nonce(&transaction, account.nonce, source));
         }
-        transaction.check_limits(head.parameters())?;
+        head.check_limits(&transaction)?;
         let account = account.ok_or(Inadmissible::UnknownSender(sender))?;
         let height = head.height().next();
         let last_valid = transaction.last_valid;
@@ -443,7 +443,7 @@ impl Mempool {
         self.expire(head.height().next());
         if self.parameters.as_ref() != Some(head.parameters()) {
             self.parameters = Some(*head.parameters());
-            self.drop_beyond_limits(head.parameters());
+            self.drop_beyond_limits(head);
         }
     }
 
@@ -462,10 +462,10 @@ impl Mempool {
     }
 
     /// Removes transactions that the chain's parameters no longer allow.
-    fn drop_beyond_limits(&mut self, parameters: &Parameters) {
+    fn drop_beyond_limits(&mut self, head: &State) {
         let all = self.senders.values().flat_map(|q| q.pending.values());
         let beyond: Vec<_> = all
-            .filter_map(|w| Some((w.arrival, w.transaction.check_limits(parameters).err()?)))
+            .filter_map(|w| Some((w.arrival, head.check_limits(&w.transaction).err()?)))
             .collect();
         for (arrival, why) in beyond {
             if let Some(transaction) = self.remove(arrival) {

@@ -17,7 +17,12 @@ use ledger::{
     genesis::Genesis,
     keys::PublicKey,
     light::{LightBlock, records_range},
-    state::{StateView, entries::Key, tree::PartialTree},
+    state::{
+        StateView,
+        entries::Key,
+        reserved::{GivenNames, ReservedRecord},
+        tree::PartialTree,
+    },
     units::Height,
 };
 use std::{
@@ -81,7 +86,7 @@ impl Spaces {
         let ranges = names.iter().filter_map(|name| records_range(name, None));
         let spaces = names.iter().map(|name| Key::Space(name.clone()));
         // These entries show who votes and what the limits are.
-        let always = [Key::Parameters, Key::Validators];
+        let always = [Key::Parameters, Key::Validators, GivenNames::key(&())];
         let scope = Scope::Around {
             ranges: ranges.collect(),
             places: spaces.chain(always).map(|key| key.place()).collect(),

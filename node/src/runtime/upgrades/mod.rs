@@ -112,6 +112,7 @@ impl Upgrades {
         following: &[Peer],
     ) -> Upgrade {
         let (pool, peers) = (self.valid_after(state), network.peers());
+        let names = state.validator_names(genesis);
         let describe = |validator: &Validator| {
             let public_key = validator.public_key;
             let peer = peers
@@ -123,12 +124,8 @@ impl Upgrades {
             };
             let own = pool.iter().filter(|a| a.sender() == validator.address);
             let approvals: Vec<_> = own.filter_map(describe_approval).collect();
-            let known = genesis
-                .validators
-                .iter()
-                .find(|v| v.public_key == public_key);
             UpgradeValidator {
-                name: known.map(|v| v.name.clone()),
+                name: names.get(&validator.address).map(str::to_owned),
                 address: validator.address,
                 power: validator.power,
                 version: software.map(|software| software.version.clone()),
