@@ -1,4 +1,4 @@
-//! JSON documents for the explorer: the nodes of a testnet, and figures of the last hour.
+//! JSON documents for the explorer: the other nodes, and figures of the last hour.
 
 use ledger::{
     hash::Address,
@@ -8,7 +8,7 @@ use ledger::{
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// The nodes of a testnet. Empty elsewhere: a node does not know the APIs of other nodes.
+/// The nodes of a testnet, and those that the operator named with `tintype remote add`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Network {
     pub nodes: Vec<NetworkNode>,
@@ -17,9 +17,9 @@ pub struct Network {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct NetworkNode {
     pub name: String,
-    /// Address of its API, such as `http://127.0.0.1:26001`.
+    /// Address of its API, such as `http://127.0.0.1:26001`. It can have a path.
     pub http: String,
-    /// `None` in the lists of older testnets.
+    /// `None` in the lists of older testnets, and for a remote that did not answer when it was added.
     #[serde(default)]
     #[schema(value_type = Option<String>)]
     pub public_key: Option<PublicKey>,

@@ -85,8 +85,8 @@ pub(super) async fn status(
     api.read(|node| Ok(Json(node.status()))).await
 }
 
-#[utoipa::path(get, path = types::paths::NETWORK, tag = "node", summary = "List the nodes of a testnet", responses(
-    (status = 200, description = "The nodes of a testnet, whose pages and APIs are open to each other. Elsewhere none", body = types::Network),
+#[utoipa::path(get, path = types::paths::NETWORK, tag = "node", summary = "List the other nodes", responses(
+    (status = 200, description = "The nodes of a testnet, and the node's remotes. Their pages can use this API", body = types::Network),
 ))]
 pub(super) async fn network(
     State(api): State<Api>,

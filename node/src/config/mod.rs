@@ -10,6 +10,7 @@ mod key_formats;
 mod keys;
 mod origin;
 mod process_lock;
+mod remotes;
 mod retention;
 mod run;
 mod size;
@@ -25,6 +26,7 @@ use ledger::{light::Checkpoint, picture::PICTURES_MAX, transaction::SPACE_NAME_B
 use origin::is_host;
 pub use origin::{is_origin, origin_of};
 pub use process_lock::{ProcessLock, is_same_file, wait_for_ending_processes};
+pub use remotes::{REMOTES_MAX, Remote, check_remotes, read_remotes, remotes_file, write_remotes};
 pub use retention::Retention;
 pub use run::RunInfo;
 use serde::{Deserialize, Serialize};

@@ -1,11 +1,12 @@
-//! The nodes of a testnet, which its launcher writes to each node's folder. The pages of these nodes can use each other's APIs.
+//! The other nodes that a node lists: those of its testnet, which the launcher writes to each node's
+//! folder, and its remotes. The pages of these nodes can use its API.
 
-use super::{ConfigError, files::read_text, is_origin};
+use super::{ConfigError, NodeDir, files::read_text, is_origin, origin_of, read_remotes};
 use api_types::NetworkNode;
 use ledger::store::disk::write_atomic;
 use std::{
     io,
-    path::{Path, PathBuf},
+    path::Path,
     sync::{Arc, Mutex, PoisonError},
     time::{Duration, Instant},
 };
@@ -15,38 +16,92 @@ const FRESH: Duration = Duration::from_secs(1);
 /// The most nodes that are read.
 const NODES_MAX: usize = 256;
 
-/// Reads the file when it is needed, at most once a second.
+/// Reads the files when they are needed, at most once a second.
 #[derive(Debug, Default)]
 pub struct TestnetNodes {
-    file: PathBuf,
-    read: Mutex<Option<(Instant, Arc<Vec<NetworkNode>>)>>,
+    dir: Option<NodeDir>,
+    read: Mutex<Option<(Instant, Listed)>>,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Listed {
+    /// Those of the testnet, and then the remotes.
+    nodes: Arc<Vec<NetworkNode>>,
+    of_testnet: usize,
+    /// Why the remotes cannot be read.
+    fault: Option<String>,
 }
 
 impl TestnetNodes {
-    pub fn new(file: PathBuf) -> Self {
+    pub fn new(dir: &NodeDir) -> Self {
         Self {
-            file,
+            dir: Some(dir.clone()),
             read: Mutex::default(),
         }
     }
 
-    /// The nodes of the testnet. None elsewhere.
+    /// The nodes of the testnet, and then the remotes.
     pub fn nodes(&self) -> Arc<Vec<NetworkNode>> {
-        let mut read = self.read.lock().unwrap_or_else(PoisonError::into_inner);
-        match &*read {
-            Some((at, nodes)) if at.elapsed() < FRESH => Arc::clone(nodes),
-            _ => {
-                let nodes = Arc::new(read_nodes(&self.file));
-                *read = Some((Instant::now(), Arc::clone(&nodes)));
-                nodes
-            }
-        }
+        self.listed().nodes
     }
 
-    /// Whether a page of this origin belongs to a node of the testnet. `localhost` is another name of its host.
+    pub fn is_testnet(&self) -> bool {
+        self.listed().of_testnet > 0
+    }
+
+    /// The origins of the remotes. They are safe to put into a header.
+    pub fn remote_origins(&self) -> Vec<String> {
+        let listed = self.listed();
+        let remotes = listed.nodes.iter().skip(listed.of_testnet);
+        remotes.filter_map(|node| origin_of(&node.http)).collect()
+    }
+
+    /// Whether a page of this origin belongs to a listed node. `localhost` is another name of 127.0.0.1.
     pub fn has_origin(&self, origin: &str) -> bool {
-        let origin = origin.replacen("//localhost:", "//127.0.0.1:", 1);
-        self.nodes().iter().any(|node| node.http == origin)
+        let numeric = |origin: &str| origin.replacen("//localhost:", "//127.0.0.1:", 1);
+        let nodes = self.nodes();
+        let mut origins = nodes.iter().filter_map(|node| origin_of(&node.http));
+        origins.any(|listed| numeric(&listed) == numeric(origin))
+    }
+
+    fn listed(&self) -> Listed {
+        let mut read = self.read.lock().unwrap_or_else(PoisonError::into_inner);
+        let known_fault = match &*read {
+            Some((at, listed)) if at.elapsed() < FRESH => return listed.clone(),
+            Some((_, listed)) => listed.fault.clone(),
+            None => None,
+        };
+        let listed = self.dir.as_ref().map(Listed::read).unwrap_or_default();
+        if let Some(fault) = listed
+            .fault
+            .as_ref()
+            .filter(|_| listed.fault != known_fault)
+        {
+            tracing::warn!("the remotes are not listed: {fault}");
+        }
+        *read = Some((Instant::now(), listed.clone()));
+        listed
+    }
+}
+
+impl Listed {
+    fn read(dir: &NodeDir) -> Self {
+        let mut nodes = read_nodes(&dir.testnet_file());
+        let of_testnet = nodes.len();
+        let remotes = read_remotes(dir.path());
+        let fault = remotes.as_ref().err().map(ToString::to_string);
+        nodes.extend(remotes.into_iter().flatten().map(|remote| NetworkNode {
+            name: remote.name,
+            http: remote.url,
+            public_key: remote.public_key,
+            address: None,
+            connected: None,
+        }));
+        Self {
+            nodes: Arc::new(nodes),
+            of_testnet,
+            fault,
+        }
     }
 }
 
@@ -74,7 +129,7 @@ mod tests {
     #[test]
     fn a_testnet_allows_the_pages_of_its_nodes_under_both_names_of_their_host() {
         let folder = tempfile::tempdir().unwrap();
-        let file = folder.path().join("nodes.json");
+        let dir = NodeDir::new(folder.path());
         let node = NetworkNode {
             name: "node0".into(),
             http: "http://127.0.0.1:8000".into(),
@@ -82,11 +137,24 @@ mod tests {
             address: None,
             connected: None,
         };
-        write_testnet_nodes(&file, &[node]).unwrap();
-        let testnet = TestnetNodes::new(file);
+        write_testnet_nodes(&dir.testnet_file(), &[node]).unwrap();
+        let testnet = TestnetNodes::new(&dir);
+        assert!(testnet.is_testnet() && testnet.remote_origins().is_empty());
         assert!(testnet.has_origin("http://127.0.0.1:8000"));
         assert!(testnet.has_origin("http://localhost:8000"));
         assert!(!testnet.has_origin("http://localhost:8001"));
         assert!(!testnet.has_origin("http://localhost.example:8000"));
+    }
+
+    #[test]
+    fn remotes_are_listed_with_their_path_and_allowed_by_their_origin() {
+        let folder = tempfile::tempdir().unwrap();
+        let text = r#"{"remotes": [{"name": "rome", "url": "https://Rome.test:443/chain"}]}"#;
+        std::fs::write(crate::config::remotes_file(folder.path()), text).unwrap();
+        let listed = TestnetNodes::new(&NodeDir::new(folder.path()));
+        assert_eq!(listed.nodes()[0].http, "https://Rome.test:443/chain");
+        assert_eq!(listed.remote_origins(), ["https://rome.test"]);
+        assert!(listed.has_origin("https://rome.test") && !listed.is_testnet());
+        assert!(!listed.has_origin("http://rome.test"));
     }
 }

@@ -234,7 +234,7 @@ fn create_api_config(node: &Node) -> Result<ApiConfig, NodeError> {
         token: Some(node.dir.ensure_token()?),
         allowed_hosts: node.config.http.allowed_hosts.clone(),
         allow_origins: node.config.http.allow_origins.clone(),
-        testnet: Arc::new(TestnetNodes::new(node.dir.testnet_file())),
+        testnet: Arc::new(TestnetNodes::new(&node.dir)),
     })
 }
 
