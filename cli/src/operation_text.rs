@@ -5,7 +5,7 @@ use crate::{
     names::Names,
     table::grouped,
 };
-use ledger::hash::Address;
+use ledger::{hash::Address, validator_change::ValidatorChange};
 
 /// The longest value that is shown in full, in characters.
 const VALUE_CHARACTERS_MAX: usize = 60;
@@ -32,6 +32,11 @@ pub fn approved_protocol(operation: &Operation) -> Option<u32> {
 pub fn describe(operation: &Operation, names: &Names) -> String {
     if let Some(version) = approved_protocol(operation) {
         return format!("approve protocol {version}");
+    }
+    let signed = ledger::transaction::Operation::try_from(operation.clone());
+    let change = signed.ok().and_then(|signed| signed.validator_change());
+    if let Some(change) = change.filter(|change| !change.is_of_power()) {
+        return naming_text(&change, names);
     }
     let name = |address: &Address| names.show(address);
     let list = |addresses: &[Address]| match addresses {
@@ -62,8 +67,7 @@ pub fn describe(operation: &Operation, names: &Names) -> String {
         }
         Operation::Delete { space, key, .. } => format!("delete {space}/{}", record_key(key)),
         Operation::ApproveValidator { public_key, power } => {
-            let who = names.name_of(&public_key.address());
-            let who = who.unwrap_or_else(|| public_key.to_bech32());
+            let who = names.show_key(public_key);
             match power.0 {
                 0 => format!("approve removing the validator {who}"),
                 power => format!("approve {who} as a validator with power {power}"),
@@ -80,6 +84,16 @@ pub fn describe(operation: &Operation, names: &Names) -> String {
         Operation::TakeSnapshot => "request a snapshot".to_owned(),
         Operation::ActAs { account } => format!("act as {}", name(account)),
     }
+}
+
+fn naming_text(change: &ValidatorChange, names: &Names) -> String {
+    let (key, power) = (change.public_key.to_bech32(), change.power);
+    let name = change.name.as_deref().unwrap_or("without a name");
+    let old = change
+        .replaces
+        .map(|old| format!(" in the place of {}", names.show_key(&old)));
+    let old = old.unwrap_or_default();
+    format!("approve {key} as the validator {name} with power {power}{old}")
 }
 
 fn shortened(text: &str) -> String {

@@ -105,6 +105,7 @@ OPERATING = """
 testnet add --sync snapshot
 tx validator add node2
 tx validator remove node2
+tx validator replace node1 node2 --dry-run
 testnet pause node2
 testnet resume node2
 testnet kill node2

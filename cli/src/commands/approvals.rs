@@ -1,91 +1,276 @@
-//! Changes that need the approval of several validators: of the validator set, or of the chain's parameters.
+//! Signs and sends the approvals of a [change](super::changes).
 //!
-//! Each validator approves with its own transaction. The change is made when the approvals exceed 2/3 of the voting power. In a testnet on
-//! this machine all validator keys are available, so all of them approve.
+//! Each validator approves with its own transaction, and the change is made when the approvals
+//! exceed 2/3 of the voting power. A node's folder has one key. A testnet has all, so all approve.
 
+use super::changes::{Change, ChangeState, Progress};
 use crate::{
     api::{self, TransactionAnswer},
     context::Context,
     failure::{Exit, Failure, Result},
     sender::{Options, sender},
+    table::{fields, grouped},
+    transaction_text::pairs,
 };
-use client::{Client, Sender, paths, query};
-use ledger::transaction::Operation;
+use client::{Client, paths};
+use ledger::{hash::Address, keys::SecretKey, units::Height};
+use serde::Serialize;
 use std::time::{Duration, Instant};
 
 /// How often to start over because the validator set changed in the meantime.
 const ATTEMPTS_MAX: u32 = 5;
 /// How long the requests of a command may take together if it waits for no block.
 const NO_WAIT_TIMEOUT: Duration = Duration::from_secs(30);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Approves a change with the validator keys in this testnet's folder, until the approvals exceed 2/3 of the voting power. Returns the
-/// result of the last approval.
-///
-/// # Errors
-/// `no_validator_key` if the keys here do not have enough voting power, and what the ledger rejects.
-pub fn approve_by_all(
-    context: &Context,
-    client: &Client,
-    operation: &Operation,
-    options: Options,
-) -> Result<TransactionAnswer> {
-    let client = &client.within(options.wait.unwrap_or(NO_WAIT_TIMEOUT));
-    let sender = sender(client, context)?;
-    let mut last = None;
-    for _ in 0..ATTEMPTS_MAX {
-        match approve(context, client, &sender, operation, options, &mut last) {
-            // The validator set changed after it was requested.
-            Err(failure) if failure.code == "not_a_validator" => {}
-            Err(error) => return Err(error),
-            Ok(()) => break,
+/// An answer about a transaction, with the further field `approval`.
+#[derive(Serialize)]
+pub struct WithApproval<T> {
+    #[serde(flatten)]
+    pub answer: T,
+    /// `None` if the node has not shown the state after the block.
+    pub approval: Option<Progress>,
+}
+
+/// A change, and the state against which it was checked.
+pub struct Approving<'a> {
+    pub context: &'a Context,
+    pub client: &'a Client,
+    pub state: &'a ChangeState,
+    pub change: &'a Change,
+    pub options: Options,
+}
+
+impl Approving<'_> {
+    /// The keys in the folder that are validators and have not approved, as many as make a quorum.
+    ///
+    /// # Errors
+    /// `no_validator_key` or `already_approved` if there is none.
+    pub fn local_keys(&self) -> Result<Vec<SecretKey>> {
+        let (state, change) = (self.state, self.change);
+        let (mut keys, mut addresses, mut has_validator) = (Vec::new(), Vec::new(), false);
+        for member in self.context.members()? {
+            let key = member.dir.key()?;
+            let is_validator = state.voters().get(&key.address()).is_some();
+            has_validator |= is_validator;
+            let is_needed = !Progress::of(state, change, &addresses).quorum;
+            if is_validator && is_needed && !state.approvers(change).contains(&key.address()) {
+                addresses.push(key.address());
+                keys.push(key);
+            }
+        }
+        match (keys.is_empty(), has_validator) {
+            (false, _) => Ok(keys),
+            (true, false) => Err(no_validator_key(self.context)),
+            (true, true) => Err(self.already_approved()),
         }
     }
-    last.ok_or_else(|| {
-        let message = "all validators in this testnet have already approved this change";
+
+    fn already_approved(&self) -> Failure {
+        let progress = Progress::of(self.state, self.change, &[]);
+        let message = format!("this change is approved already by {}", progress.tally);
+        let command = self.change.command(&self.state.parameters);
         Failure::new(Exit::Refused, "already_approved", message)
-            .help("run this command where the keys of the other validators are")
-    })
+            .help(format!("the other validators run `{command}`"))
+    }
+
+    /// Approves with one key.
+    pub fn by(&self, key: &SecretKey) -> Result<WithApproval<TransactionAnswer>> {
+        if self.state.approvers(self.change).contains(&key.address()) && self.options.wait.is_some()
+        {
+            return Err(self.already_approved());
+        }
+        let sender = sender(self.client, self.context)?;
+        let answer = sender.send(key, &[self.change.operation()], self.options);
+        let answer = answer.map_err(|error| self.explain(error.into()))?;
+        self.finish(answer, &[key.address()])
+    }
+
+    /// Approves with the keys of a testnet. Returns the result of the last approval.
+    ///
+    /// # Errors
+    /// `no_validator_key` if these keys are no quorum, and what the ledger rejects.
+    pub fn by_all(&self) -> Result<WithApproval<TransactionAnswer>> {
+        let mut result = self.by_local_keys();
+        for _ in 1..ATTEMPTS_MAX {
+            // The validator set changed after it was requested.
+            if !matches!(&result, Err(failure) if failure.code == "not_a_validator") {
+                break;
+            }
+            let state = &ChangeState::of(self.context, self.client, None)?;
+            result = Approving { state, ..*self }.by_local_keys();
+        }
+        result
+    }
+
+    fn by_local_keys(&self) -> Result<WithApproval<TransactionAnswer>> {
+        let (sender, mut last) = (sender(self.client, self.context)?, None);
+        let keys = self.local_keys()?;
+        for key in &keys {
+            match sender.send(key, &[self.change.operation()], self.options) {
+                Ok(answer) => last = Some(answer),
+                Err(error) if error.code == "already_approved" => {}
+                Err(error) => return Err(self.explain(error.into())),
+            }
+        }
+        let addresses: Vec<Address> = keys.iter().map(SecretKey::address).collect();
+        let expected = Progress::of(self.state, self.change, &addresses);
+        if let Some(command) = expected.command {
+            let tally = expected.tally;
+            let message = format!("the keys in this testnet are no quorum: approved by {tally}");
+            return Err(Failure::failed("no_validator_key", message)
+                .help(format!("the other validators run `{command}`")));
+        }
+        self.finish(last.ok_or_else(|| self.already_approved())?, &addresses)
+    }
+
+    /// The ledger calls a change unsound if a quorum has made it meanwhile.
+    pub fn explain(&self, failure: Failure) -> Failure {
+        let now = || ChangeState::of(self.context, self.client, None).ok();
+        let now = (failure.code == "unsound_change").then(now).flatten();
+        let made = now.and_then(|now| check_not_made(&now, self.change).err());
+        made.unwrap_or(failure)
+    }
+
+    /// Adds how far the change is after the approvals of `signers`. If they have completed the
+    /// quorum, waits until the change is in force.
+    pub fn finish(
+        &self,
+        answer: TransactionAnswer,
+        signers: &[Address],
+    ) -> Result<WithApproval<TransactionAnswer>> {
+        let expected = Progress::of(self.state, self.change, signers);
+        let approval = match answer.height {
+            None => Some(expected),
+            // The approval is committed, so a failed request is no reason to report a failure.
+            Some(height) => {
+                let client = self.client.clone().with_min_height(Some(height));
+                let after = ChangeState::of(self.context, &client, Some(height)).ok();
+                after.map(|after| expected.confirmed(self.change, &after))
+            }
+        };
+        let from = approval.as_ref().and_then(|a| a.applies_from_height);
+        let result = WithApproval { answer, approval };
+        if let (Some(height), Change::Validator(_), Some(_)) =
+            (from, self.change, self.options.wait)
+        {
+            let deadline = self.client.deadline();
+            let deadline = deadline.unwrap_or_else(|| deadline_of(self.options));
+            wait_for_height(&[self.client], height, deadline)
+                .map_err(|failure| failure.with_details(&result))?;
+        }
+        Ok(result)
+    }
 }
 
-fn approve(
-    context: &Context,
-    client: &Client,
-    sender: &Sender,
-    operation: &Operation,
-    options: Options,
-    last: &mut Option<TransactionAnswer>,
-) -> Result {
-    let set = validators(client, None)?.validators;
-    let total: u128 = set.iter().map(|v| u128::from(v.power.0)).sum();
-    let mut approved = 0;
-    for member in context.testnet()?.members()? {
-        let key = member.dir.key()?;
-        let address = key.address();
-        let Some(validator) = set.iter().find(|v| v.address == address) else {
-            continue;
-        };
-        match sender.send(&key, std::slice::from_ref(operation), options) {
-            Ok(answer) => *last = Some(answer),
-            Err(failure) if failure.code == "already_approved" => {}
-            Err(error) => return Err(error.into()),
+impl WithApproval<TransactionAnswer> {
+    pub fn text(&self) -> String {
+        let mut lines = pairs(&self.answer);
+        match (&self.approval, self.answer.height) {
+            (Some(approval), Some(_)) => lines.extend(approval.pairs("approved by")),
+            (Some(approval), None) => lines.extend(approval.pairs("then approved by")),
+            (None, _) => lines.push(("approved by", "see `tintype query changes`".into())),
         }
-        approved += u128::from(validator.power.0);
-        if approved * 3 > total * 2 {
-            return Ok(());
+        fields(&lines)
+    }
+}
+
+/// # Errors
+/// `nothing_to_change` if a quorum has made the change, even if it is not in force yet.
+pub fn check_not_made(state: &ChangeState, change: &Change) -> Result {
+    let Some(from) = state.applies_from(change) else {
+        return Ok(());
+    };
+    let (message, help) = match change {
+        Change::Parameters(_) => (
+            "the parameters have these values already".to_owned(),
+            "choose another value",
+        ),
+        Change::Validator(change) => {
+            let who = state.names.show_key(&change.public_key);
+            let message = match change.power.0 {
+                _ if from > state.proof.height => format!(
+                    "a quorum has approved this already; it applies from height {}",
+                    grouped(from.0)
+                ),
+                0 => format!("{who} is not a validator"),
+                power => format!("{who} is already a validator with power {power}"),
+            };
+            (
+                message,
+                "list the validators with `tintype query validators`",
+            )
+        }
+    };
+    Err(Failure::new(Exit::Refused, "nothing_to_change", message).help(help))
+}
+
+pub fn no_validator_key(context: &Context) -> Failure {
+    let message = format!("{} has no key of a validator", context.dir.display());
+    Failure::failed("no_validator_key", message)
+        .help("run this command with the --dir or the --key of a validator")
+}
+
+/// Waits until each of these nodes has the height from which a change applies.
+pub fn wait_for_height(nodes: &[&Client], height: Height, deadline: Instant) -> Result {
+    for node in nodes {
+        // The approvals are committed, so a failed request is no reason to report a failure.
+        let has_it = || {
+            let answer = node.get::<api::Validators>(paths::VALIDATORS);
+            answer.is_ok_and(|answer| answer.state_proof.height >= height)
+        };
+        while !has_it() {
+            if Instant::now() >= deadline {
+                let height = grouped(height.0);
+                let message =
+                    format!("timed out; the change is approved and applies from height {height}");
+                return Err(Failure::failed("timeout", message)
+                    .help("check that the validators are running with `tintype status`"));
+            }
+            std::thread::sleep(POLL_INTERVAL);
         }
     }
-    let message =
-        format!("the validator keys in this testnet have only {approved} of {total} voting power");
-    Err(Failure::failed("no_validator_key", message)
-        .help("more than 2/3 must approve; run this command where the other keys are, too"))
-}
-
-/// Requests the validators, without verifying the answer.
-pub fn validators(client: &Client, height: Option<u64>) -> Result<api::Validators> {
-    Ok(client.get(&(paths::VALIDATORS.to_owned() + &query(height, &[])))?)
+    Ok(())
 }
 
 /// When a command with these options, begun now, must end.
 pub fn deadline_of(options: Options) -> Instant {
     Instant::now() + options.wait.unwrap_or(NO_WAIT_TIMEOUT)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fake_node;
+    use serde_json::json;
+    use std::sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    };
+
+    /// The second node has the block later than the first one.
+    #[test]
+    fn a_change_is_in_force_when_all_nodes_have_it() {
+        let node = |height: &Arc<AtomicU64>| {
+            let height = Arc::clone(height);
+            fake_node::node("node", move |_| {
+                let (height, hash) = (height.fetch_add(1, Ordering::Relaxed), "00".repeat(32));
+                Some(json!({
+                    "validators": [], "total_power": 1, "height": height, "state_root": hash, "verified": true,
+                }))
+            })
+        };
+        let behind = Arc::new(AtomicU64::new(5));
+        let (first, second) = (node(&Arc::new(AtomicU64::new(7))), node(&behind));
+        let deadline = Instant::now() + Duration::from_secs(60);
+        wait_for_height(&[&first, &second], Height(7), deadline).unwrap();
+        assert_eq!(behind.load(Ordering::Relaxed), 8);
+    }
+
+    #[test]
+    fn an_approved_change_is_not_reported_as_a_failed_request() {
+        let node = fake_node::node("node", |_| None);
+        let failure = wait_for_height(&[&node], Height(7), Instant::now()).unwrap_err();
+        assert!(failure.message.contains("is approved"), "{failure}");
+    }
 }

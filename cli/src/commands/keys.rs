@@ -29,8 +29,8 @@ pub enum KeysCommand {
     List,
     /// Show the address and public key of a key
     Show {
-        /// Name of a key or node, or an address
-        name: String,
+        /// Name of a key or node, or an address [default: the node of this folder]
+        name: Option<String>,
     },
     /// Import a key from a file
     Import {
@@ -82,7 +82,11 @@ pub fn run(context: &Context, command: &KeysCommand) -> Result {
         KeysCommand::Import { name, file } => store(context, &names, name, &import(&names, file)?),
         KeysCommand::List => list(context, &names),
         KeysCommand::Show { name } => {
-            let info = find(&names, name)?;
+            let name = name.clone().or_else(|| names.own_name()).ok_or_else(|| {
+                Failure::usage("which key? This is not a node's folder")
+                    .help("give a name, or set --dir to the folder of a node")
+            })?;
+            let info = find(&names, &name)?;
             context.out.result(&info, || info.text());
             Ok(())
         }

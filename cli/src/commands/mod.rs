@@ -3,6 +3,7 @@
 pub mod approvals;
 pub mod backup;
 pub mod bench;
+mod changes;
 pub mod demo;
 pub mod diff;
 pub mod doctor;
@@ -76,6 +77,7 @@ Examples:
   tintype tx transfer alice bob 5 --dry-run  # what it would do
   tintype tx batch operations.json           # several operations, all or none
   tintype tx validator add node4
+  tintype tx validator replace node3 node5   # one change for both
   tintype tx parameter snapshot_interval 50")]
     Tx(TxArgs),
     /// Show accounts, spaces, records, transactions, blocks and validators

@@ -1,74 +1,64 @@
-//! `tintype tx parameter`: changes one of the chain's parameters.
+//! `tintype tx parameter`: turns the arguments into a change of the chain's parameters.
 //!
-//! Validators approve a complete set of parameters. So the proposal is the set in force with one value changed. The set in force comes from
-//! a verified answer: nobody should sign parameters that a single node made up.
+//! Validators approve a complete set of parameters. So the change is the set in force with the
+//! given values.
 
-use super::approvals::{approve_by_all, deadline_of};
-use crate::proofs::proof_checker;
-use crate::{
-    api::ChainParameters,
-    context::Context,
-    failure::{Exit, Failure, Result},
-    sender::{Options, sender},
-    transaction_text::text,
-};
-use client::{Client, paths, query};
-use ledger::{
-    genesis::Parameters,
-    keys::SecretKey,
-    transaction::{Operation, Proposal},
-};
-use std::time::{Duration, Instant};
+use crate::failure::{Failure, Result};
+use clap::Args;
+use ledger::{genesis::Parameters, text::parse_number};
+use std::collections::BTreeMap;
 
-const POLL_INTERVAL: Duration = Duration::from_millis(50);
-
-/// Approves the change with the key `approver`, or with every local validator key if that is `None`.
-///
-/// # Errors
-/// `usage` for an unknown parameter or a value out of range, `nothing_to_change`, `no_validator_key`, and what the ledger rejects.
-pub fn run(
-    context: &Context,
-    name: &str,
+#[derive(Debug, Args)]
+pub struct ParameterArgs {
+    /// Name of the parameter as in genesis.json, such as snapshot_interval
+    name: String,
+    /// New value
     value: u64,
-    approver: Option<&SecretKey>,
-    options: Options,
-) -> Result {
-    // Finds typing errors before any request is sent.
-    with_value(&Parameters::default(), name, value)?;
-    let deadline = deadline_of(options);
-    let client = context.client()?.with_deadline(Some(deadline));
-    let before = in_force(context, &client)?;
-    let wanted = with_value(&before, name, value)?;
-    wanted.check().map_err(|e| Failure::usage(e.to_string()))?;
-    if wanted == before {
-        let message = format!("{name} is already {value}");
-        return Err(
-            Failure::new(Exit::Refused, "nothing_to_change", message).help("choose another value")
-        );
-    }
-    let operation = Operation::Approve {
-        proposal: Proposal::Parameters(wanted),
-    };
-    let answer = match approver {
-        Some(key) => sender(&client, context)?.send(key, &[operation], options)?,
-        None => {
-            let answer = approve_by_all(context, &client, &operation, options)?;
-            if options.wait.is_some() {
-                wait_until_in_force(&client, &wanted, deadline)
-                    .map_err(|failure| failure.with_details(&answer))?;
-            }
-            answer
-        }
-    };
-    context.out.result(&answer, || text(&answer));
-    Ok(())
+    /// Further names and values, to change together
+    #[arg(value_name = "NAME VALUE")]
+    more: Vec<String>,
 }
 
-fn in_force(context: &Context, client: &Client) -> Result<Parameters> {
-    let path = paths::PARAMETERS.to_owned() + &query(None, &["proof=true"]);
-    let checker = proof_checker(&context.dir, client)?;
-    let (answer, _) = checker.get_verified::<ChainParameters>(&path, &())?;
-    Ok(answer.parameters)
+impl ParameterArgs {
+    /// The values by name. Finds typing errors without a node.
+    pub fn values(&self) -> Result<BTreeMap<&str, u64>> {
+        let mut values = BTreeMap::from([(self.name.as_str(), self.value)]);
+        for pair in self.more.chunks(2) {
+            let [name, value] = pair else {
+                return Err(Failure::usage("the last parameter has no value"));
+            };
+            let invalid = |why| Failure::usage(format!("invalid value of {name}: {why}"));
+            if values
+                .insert(name, parse_number(value).map_err(invalid)?)
+                .is_some()
+            {
+                return Err(Failure::usage(format!("{name} is given twice")));
+            }
+        }
+        for (name, value) in &values {
+            with_value(&Parameters::default(), name, *value)?;
+        }
+        Ok(values)
+    }
+
+    /// The parameters to approve. Without those in force, the arguments must name all.
+    ///
+    /// # Errors
+    /// `usage` for an unknown parameter or a value out of range.
+    pub fn change(&self, in_force: Option<&Parameters>) -> Result<Parameters> {
+        let values = self.values()?;
+        let wanted = match in_force {
+            Some(before) => values
+                .into_iter()
+                .try_fold(*before, |all, (name, value)| with_value(&all, name, value))?,
+            None => serde_json::from_value(serde_json::json!(values)).map_err(|why| {
+                Failure::usage(format!("without a node, give all parameters: {why}"))
+                    .help("validators approve the whole set; a node shows it at /v1/parameters")
+            })?,
+        };
+        wanted.check().map_err(|e| Failure::usage(e.to_string()))?;
+        Ok(wanted)
+    }
 }
 
 /// The parameters with `name` set to `value`.
@@ -87,33 +77,32 @@ fn with_value(parameters: &Parameters, name: &str, value: u64) -> Result<Paramet
         .map_err(|_| Failure::usage(format!("{value} is too large for {name}")))
 }
 
-fn wait_until_in_force(client: &Client, wanted: &Parameters, deadline: Instant) -> Result {
-    loop {
-        // The approvals are committed, so a failed request is no reason to report a failure.
-        let answer = client.get::<ChainParameters>(paths::PARAMETERS);
-        if answer.is_ok_and(|answer| answer.parameters == *wanted) {
-            return Ok(());
-        }
-        if Instant::now() >= deadline {
-            break;
-        }
-        std::thread::sleep(POLL_INTERVAL);
-    }
-    let message = "timed out; the change is approved, but this node has not shown it in force";
-    Err(Failure::failed("timeout", message)
-        .help("check with `tintype testnet status` whether the node is synced"))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn an_approved_change_is_not_reported_as_a_failed_request() {
-        let node = crate::fake_node::node("node", |_| None);
-        let failure =
-            wait_until_in_force(&node, &Parameters::default(), Instant::now()).unwrap_err();
-        assert!(failure.message.contains("is approved"), "{failure}");
+    fn several_parameters_change_together() {
+        let change = |more: &str, in_force: Option<&Parameters>| {
+            let more = more.split(' ').map(str::to_owned).collect();
+            let (name, value) = ("block_bytes_max".to_owned(), 2048);
+            ParameterArgs { name, value, more }.change(in_force)
+        };
+        let (before, smaller) = (Parameters::default(), "transaction_bytes_max 1,024");
+        let after = change(smaller, Some(&before)).unwrap();
+        assert_eq!(
+            (after.block_bytes_max, after.transaction_bytes_max),
+            (2048, 1024)
+        );
+        assert_eq!(change(smaller, None).unwrap_err().code, "usage");
+        for more in [
+            "operations_max",
+            "operations_max x",
+            "operations_max 1",
+            "block_bytes_max 4194304",
+        ] {
+            assert_eq!(change(more, Some(&before)).unwrap_err().code, "usage");
+        }
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! What `tx upgrade` and `query upgrade` share: asks the nodes how far an upgrade is.
 
+use super::changes::quorum_text;
 use crate::{
     api::{Upgrade, UpgradeValidator},
     context::Context,
@@ -7,6 +8,7 @@ use crate::{
     names::{Names, short_address},
 };
 use client::{Client, paths};
+use ledger::units::Power;
 use std::time::Duration;
 
 /// How long one of several nodes may take to answer. It may be paused.
@@ -35,7 +37,7 @@ pub fn best_informed(context: &Context) -> Result<(Client, Upgrade)> {
     let (client, mut upgrade) = best.ok_or_else(none)??;
     let names = Names::of(&context.dir);
     for validator in &mut upgrade.validators {
-        validator.name = names.name_of(&validator.address).or(validator.name.take());
+        validator.name = (validator.name.take()).or_else(|| names.name_of(&validator.address));
     }
     upgrade.validators.sort_by_key(name);
     Ok((client, upgrade))
@@ -78,4 +80,19 @@ pub fn approved_power(upgrade: &Upgrade, version: u32) -> u64 {
         .iter()
         .filter(|v| has_approved(v, version));
     approving.fold(0, |sum, v| v.power.0.saturating_add(sum))
+}
+
+/// Who approves and how many must, such as `2 (paris, rome); 3 of 4 needed`.
+pub fn tally(upgrade: &Upgrade, approves: impl Fn(&UpgradeValidator) -> bool) -> String {
+    let approving = || upgrade.validators.iter().filter(|v| approves(v));
+    let power = Power(approving().fold(0, |sum, v| v.power.0.saturating_add(sum)));
+    let mut who: Vec<String> = approving().map(name).collect();
+    who.sort();
+    let who = if who.is_empty() {
+        "none".into()
+    } else {
+        who.join(", ")
+    };
+    let all: Vec<Power> = upgrade.validators.iter().map(|v| v.power).collect();
+    quorum_text(power, &who, &all)
 }

@@ -1,208 +1,325 @@
-//! `tintype tx validator add|remove`: changes the validator set.
+//! `tintype tx validator add|remove|replace`: turns the arguments into a change of the validators.
 //!
-//! Each validator approves with its own transaction, see [`super::approvals`]. An approved change takes effect two blocks later.
+//! All operators must arrive at the same change, so names and defaults come from the chain.
 
-use super::{
-    approvals::{approve_by_all, deadline_of, validators},
-    review::{Consent, Review},
-};
+use super::changes::{Change, ChangeState};
 use crate::{
-    api::Validator,
-    context::Context,
     failure::{Exit, Failure, Result},
-    names::{Names, typed::TypedIdentities},
-    sender::{Options, sender},
-    transaction_text::text,
+    names::{is_ambiguous_name, typed::TypedIdentities},
+    output::Output,
+    secrets::concealed,
 };
 use clap::Subcommand;
-use client::Client;
 use ledger::{
-    keys::{PublicKey, SecretKey},
-    transaction::{Operation, Proposal},
+    hash::Address,
+    keys::PublicKey,
+    text::Identity,
     units::Power,
+    validator_change::{ValidatorChange, ValidatorChangeError, is_validator_name},
 };
-use std::time::{Duration, Instant};
-
-const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 #[derive(Clone, Debug, Subcommand)]
 pub enum ValidatorCommand {
-    /// Add a validator, or change its voting power
+    /// Add a validator, or change its voting power or name
+    #[command(after_help = "\
+Examples:
+  tintype tx validator add ttpub1... --name lisbon
+  tintype tx validator add lisbon --power 2
+  tintype tx validator add node4             # in a testnet")]
     Add {
-        /// Name of a node, or a public key
+        /// Public key or name of a node, or the name or address of a validator
         validator: String,
-        /// Voting power
-        #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]
-        power: u64,
+        /// Name under which all nodes show it [default: that of the node]
+        #[arg(long, value_parser = parse_name)]
+        name: Option<String>,
+        /// Voting power [default: 1; with --name, a validator keeps its own]
+        #[arg(long, value_parser = clap::value_parser!(u64).range(1..))]
+        power: Option<u64>,
     },
     /// Remove a validator
     Remove {
-        /// Name of a node, or its public key or address
+        /// Name, address or public key
         validator: String,
+    },
+    /// Replace a validator or its key, in one step
+    #[command(after_help = "\
+Examples:
+  tintype tx validator replace bern ttpub1...                # a new key for bern
+  tintype tx validator replace bern ttpub1... --name lisbon  # a new member
+  tintype tx validator replace bern ttpub1... --dry-run")]
+    Replace {
+        /// Name, address or public key of the validator that leaves
+        old: String,
+        /// Public key or name of the node that takes its place
+        new_key: String,
+        /// Name of the new validator [default: that of the old one]
+        #[arg(long, value_parser = parse_name)]
+        name: Option<String>,
+        /// Voting power [default: that of the old one]
+        #[arg(long, value_parser = clap::value_parser!(u64).range(1..))]
+        power: Option<u64>,
     },
 }
 
-/// A validator's new voting power. 0 removes the validator.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct PowerChange {
-    pub public_key: PublicKey,
-    pub power: Power,
+fn parse_name(name: &str) -> std::result::Result<String, String> {
+    match is_validator_name(name) {
+        false => Err(ValidatorChangeError::Name.to_string()),
+        true if is_ambiguous_name(name) => Err("it looks like an address".into()),
+        true => Ok(name.to_owned()),
+    }
 }
 
-impl PowerChange {
-    /// `set` has the validators in force.
-    ///
-    /// # Errors
-    /// `not_found` for an unknown name, `not_a_node` for a client key.
-    fn of(
+impl ValidatorCommand {
+    /// The change that the arguments mean on this chain. Warns of open changes that it rivals.
+    pub fn change(
+        &self,
+        state: &ChangeState,
         typed: &mut TypedIdentities<'_>,
-        command: &ValidatorCommand,
-        set: &[Validator],
-    ) -> Result<Self> {
-        let (public_key, power) = match command {
-            ValidatorCommand::Add { validator, power } => (typed.validator_key(validator)?, *power),
-            // Any key can be removed, even one that should never have been a validator.
-            ValidatorCommand::Remove { validator } => {
-                let address = typed.names.address(validator).ok();
-                match set.iter().find(|v| Some(v.address) == address) {
-                    Some(found) => (found.public_key, 0),
-                    None => (typed.names.public_key(validator)?, 0),
-                }
+        out: Output,
+    ) -> Result<ValidatorChange> {
+        let (mut change, default_name) = match self {
+            Self::Remove { validator } => {
+                let key = present_key(validator, state, typed)?;
+                return Ok(ValidatorChange::of_power(key, Power(0)));
+            }
+            Self::Add {
+                validator,
+                name,
+                power,
+            } => {
+                let key = future_key(validator, state, typed)?;
+                let own = state.latest().get(&key.address()).map(|v| v.power);
+                let power = power.map(Power).or(own.filter(|_| name.is_some()));
+                let mut change = ValidatorChange::of_power(key, power.unwrap_or(Power(1)));
+                change.name.clone_from(name);
+                let is_node = typed.names.is_node(validator);
+                let default = is_node.then(|| default_name(validator, &key, state));
+                (change, default.flatten())
+            }
+            Self::Replace {
+                old,
+                new_key,
+                name,
+                power,
+            } => {
+                let old = present_key(old, state, typed)?;
+                let public_key = future_key(new_key, state, typed)?;
+                let own = power_to_pass_on(&old, &public_key, state)?;
+                let change = ValidatorChange {
+                    public_key,
+                    power: power.map_or(own, Power),
+                    name: name.clone(),
+                    replaces: Some(old),
+                };
+                let default = state.validator_names.get(&old.address());
+                (change, default.map(str::to_owned))
             }
         };
-        let power = Power(power);
-        Ok(Self { public_key, power })
-    }
-
-    pub const fn operation(self) -> Operation {
-        let Self { public_key, power } = self;
-        Operation::Approve {
-            proposal: Proposal::Validator { public_key, power },
+        let rivals = open_for(&change.public_key, state);
+        if change.name.is_none() {
+            change.name = agreed_name(&change, default_name, &rivals);
         }
+        check_name(&change, state)?;
+        for rival in rivals.into_iter().filter(|rival| *rival != change) {
+            let command = Change::Validator(rival).command(&state.parameters);
+            out.note(&format!(
+                "warning: approvals of another change for this key do not count for this one: {command}"
+            ));
+        }
+        Ok(change)
     }
 
-    fn is_in_force(&self, set: &[Validator]) -> bool {
-        let found = set.iter().find(|v| v.public_key == self.public_key);
-        found.map_or(Power(0), |v| v.power) == self.power
+    /// The change that the arguments mean without a node, which could say who has a name.
+    pub fn change_offline(&self, typed: &mut TypedIdentities<'_>) -> Result<ValidatorChange> {
+        let incomplete = || {
+            Failure::usage("without a node, give validators as public keys, and --power")
+                .help("use the command that `tintype query changes` prints")
+        };
+        let mut key = |text: &str| match Identity::parse(text) {
+            Ok(Identity::PublicKey(_) | Identity::Bare(_)) => typed.validator_key(text),
+            _ => Err(incomplete()),
+        };
+        let (new, name, power, old) = match self {
+            Self::Remove { validator } => (validator, &None, &Some(0), None),
+            Self::Add {
+                validator,
+                name,
+                power,
+            } => (validator, name, power, None),
+            Self::Replace {
+                old,
+                new_key,
+                name,
+                power,
+            } => (new_key, name, power, Some(key(old)?)),
+        };
+        Ok(ValidatorChange {
+            public_key: key(new)?,
+            power: Power(power.ok_or_else(incomplete)?),
+            name: name.clone(),
+            replaces: old,
+        })
     }
 }
 
-/// Approves the change with the key `approver`, or with every local validator key if that is `None`.
-///
-/// # Errors
-/// `nothing_to_change`, `no_validator_key`, and what the ledger rejects.
-pub fn run(
-    context: &Context,
-    command: &ValidatorCommand,
-    approver: Option<&SecretKey>,
-    (options, consent): (Options, Consent),
-) -> Result {
-    let (deadline, names) = (deadline_of(options), Names::of(&context.dir));
-    let mut typed = TypedIdentities::new(&names);
-    if let ValidatorCommand::Add { validator, .. } = command {
-        // Finds typing errors before any request is sent.
-        typed.validator_key(validator)?;
-    }
-    let client = context.client()?.with_deadline(Some(deadline));
-    let set = validators(&client, None)?.validators;
-    let change = PowerChange::of(&mut typed, command, &set)?;
-    if change.is_in_force(&set) {
-        let key = change.public_key;
-        let who = names
-            .name_of(&key.address())
-            .unwrap_or_else(|| key.to_bech32());
-        let message = match change.power {
-            Power(0) => format!("{who} is not a validator"),
-            power => format!("{who} is already a validator with power {power}"),
-        };
-        return Err(Failure::new(Exit::Refused, "nothing_to_change", message)
-            .help("list the validators with `tintype query validators`"));
-    }
-    let review = Review {
-        context,
-        client: &client,
-        typed: &typed,
-        consent,
-    };
-    let deadline = deadline + review.run(&[change.operation()])?.thinking;
-    let client = client.with_deadline(Some(deadline));
-    let answer = match approver {
-        Some(key) => sender(&client, context)?.send(key, &[change.operation()], options)?,
-        None => {
-            let answer = approve_by_all(context, &client, &change.operation(), options)?;
-            if options.wait.is_some() {
-                wait_until_in_force(&[&client], change, deadline)
-                    .map_err(|failure| failure.with_details(&answer))?;
-            }
-            answer
-        }
-    };
-    context.out.result(&answer, || text(&answer));
-    Ok(())
+/// The name of a node, if its key can get it as a new validator.
+pub fn default_name(node: &str, key: &PublicKey, state: &ChangeState) -> Option<String> {
+    let is_new = state.latest().get(&key.address()).is_none();
+    let is_free = is_new && name_holder(node, key, state).is_none();
+    parse_name(node)
+        .ok()
+        .filter(|_| is_free && state.can_name_validators())
 }
 
-/// Waits until an approved change has taken effect on each of these nodes. One may be a block behind the others.
-pub fn wait_until_in_force(nodes: &[&Client], change: PowerChange, deadline: Instant) -> Result {
-    let mut nodes = nodes.iter().copied().peekable();
-    while let Some(node) = nodes.peek() {
-        // The approvals are committed, so a failed request is no reason to report a failure.
-        if validators(node, None).is_ok_and(|set| change.is_in_force(&set.validators)) {
-            nodes.next();
-        } else if Instant::now() >= deadline {
-            break;
-        } else {
-            std::thread::sleep(POLL_INTERVAL);
-        }
-    }
-    if nodes.peek().is_none() {
+/// The validator other than `key` that has this name, in upper or lower case.
+fn name_holder(name: &str, key: &PublicKey, state: &ChangeState) -> Option<PublicKey> {
+    let has_it = |other: &PublicKey| {
+        let its = state.validator_names.get(&other.address());
+        other != key && its.is_some_and(|its| its.eq_ignore_ascii_case(name))
+    };
+    state.latest().iter().map(|v| v.public_key).find(has_it)
+}
+
+fn check_name(change: &ValidatorChange, state: &ChangeState) -> Result {
+    let Some(name) = &change.name else {
         return Ok(());
+    };
+    if !is_validator_name(name) {
+        let message = format!(
+            "cannot keep the name {name:?}: {}",
+            ValidatorChangeError::Name
+        );
+        return Err(Failure::usage(message).help("choose one with --name"));
     }
-    let message = "timed out; the change is approved and takes effect after two more blocks";
-    Err(Failure::failed("timeout", message)
-        .help("check that the validators are running with `tintype testnet status`"))
+    match name_holder(name, &change.public_key, state) {
+        Some(holder) if Some(holder) != change.replaces => {
+            let message = format!("the validator {} is named {name}", holder.to_bech32());
+            Err(Failure::failed("exists", message).help(
+                "choose another --name; `tintype tx validator replace` passes a name to a new key",
+            ))
+        }
+        _ => Ok(()),
+    }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::fake_node;
-    use ledger::test_chain::key;
-    use serde_json::json;
-    use std::sync::{
-        Arc,
-        atomic::{AtomicUsize, Ordering},
-    };
+fn open_for(key: &PublicKey, state: &ChangeState) -> Vec<ValidatorChange> {
+    let possible = state.open.iter().filter(|o| state.is_possible(&o.change));
+    let for_key = possible.filter_map(|open| match &open.change {
+        Change::Validator(change) if change.public_key == *key => Some(change.clone()),
+        _ => None,
+    });
+    for_key.collect()
+}
 
-    /// The second node has the block with the last approval later than the first one.
-    #[test]
-    fn a_change_is_in_force_when_all_nodes_have_it() {
-        let change = PowerChange {
-            public_key: key(1).public_key(),
-            power: Power(1),
-        };
-        let requests = Arc::new(AtomicUsize::new(0));
-        let node = |requests: &Arc<AtomicUsize>, in_force_after| {
-            let requests = Arc::clone(requests);
-            fake_node::node("node", move |_| {
-                let before = requests.fetch_add(1, Ordering::Relaxed);
-                let validator = json!({
-                    "name": "new", "public_key": change.public_key, "power": change.power,
-                    "address": change.public_key.address(),
-                });
-                let validators = vec![validator; usize::from(before >= in_force_after)];
-                let hash = "00".repeat(32);
-                Some(json!({
-                    "validators": validators, "total_power": 1, "height": 1, "state_root": hash, "verified": true,
-                }))
-            })
-        };
-        let (first, second) = (node(&Arc::default(), 0), node(&requests, 2));
-        wait_until_in_force(
-            &[&first, &second],
-            change,
-            Instant::now() + Duration::from_secs(60),
-        )
-        .unwrap();
-        assert_eq!(requests.load(Ordering::Relaxed), 3);
+/// The name for an operator who gave none. If others have begun to approve the same key and power,
+/// it is theirs: one host can know a node by a name, and another only by its key.
+fn agreed_name(
+    change: &ValidatorChange,
+    default: Option<String>,
+    open: &[ValidatorChange],
+) -> Option<String> {
+    let is_alike = |o: &&ValidatorChange| (o.power, o.replaces) == (change.power, change.replaces);
+    match Vec::from_iter(open.iter().filter(is_alike)).as_slice() {
+        [only] => only.name.clone(),
+        _ => default,
     }
+}
+
+/// The power of `old`, if `new` can replace it.
+fn power_to_pass_on(old: &PublicKey, new: &PublicKey, state: &ChangeState) -> Result<Power> {
+    let power = |key: &PublicKey| state.latest().get(&key.address()).map(|v| v.power);
+    let (code, message) = match (power(old).filter(|_| old != new), power(new)) {
+        (Some(power), None) => return Ok(power),
+        (None, Some(_)) => (
+            "nothing_to_change",
+            format!("{} has this key already", state.names.show_key(new)),
+        ),
+        (None, None) => (
+            "not_found",
+            format!("{} is not a validator", old.to_bech32()),
+        ),
+        (Some(_), Some(_)) => (
+            "unsound_change",
+            format!(
+                "the new key is that of the validator {}",
+                state.names.show_key(new)
+            ),
+        ),
+    };
+    Err(Failure::new(Exit::Refused, code, message)
+        .help("list the validators with `tintype query validators`"))
+}
+
+/// The key of a validator that is to leave. It can be any, even one that no node could have.
+fn present_key(text: &str, state: &ChangeState, typed: &TypedIdentities<'_>) -> Result<PublicKey> {
+    let local = typed.names.member_key(text);
+    let is_validator = |key: &PublicKey| state.latest().get(&key.address()).is_some();
+    match (local, known_key(text, state, typed)?) {
+        (Some(local), Some(named)) if local != named && !is_validator(&local) => {
+            let message = format!("the validator {text} has another key than the node {text}");
+            let help = format!("give its key, {}", named.to_bech32());
+            Err(Failure::usage(message).help(help))
+        }
+        (Some(key), _) | (None, Some(key)) => Ok(key),
+        (None, None) => typed.names.public_key(text).map_err(|failure| {
+            let all: Vec<Address> = state.latest().iter().map(|v| v.address).collect();
+            let help = format!("the validators are {}", state.names.list(&all));
+            let message = format!("{} is not a validator", concealed(text));
+            let has_left = state.validator_names.iter().any(|(_, name)| name == text);
+            match &*failure.code {
+                "not_found" if has_left => {
+                    Failure::new(Exit::Refused, "nothing_to_change", message).help(help)
+                }
+                "not_found" => Failure::not_found(message).help(help),
+                _ => failure,
+            }
+        }),
+    }
+}
+
+/// The key that is to vote.
+fn future_key(
+    text: &str,
+    state: &ChangeState,
+    typed: &mut TypedIdentities<'_>,
+) -> Result<PublicKey> {
+    if let Some(key) = typed.names.member_key(text) {
+        return Ok(key);
+    }
+    match known_key(text, state, typed)? {
+        Some(key) => Ok(key),
+        None => typed
+            .validator_key(text)
+            .map_err(|failure| match &*failure.code {
+                "not_found" => {
+                    let message = format!("no node or validator is named {:?}", concealed(text));
+                    Failure::not_found(message)
+                        .help("give the public key that `tintype keys show` prints on its host")
+                }
+                _ => failure,
+            }),
+    }
+}
+
+/// The key that the chain has for a name, an address, or the first characters of an address.
+fn known_key(
+    text: &str,
+    state: &ChangeState,
+    typed: &TypedIdentities<'_>,
+) -> Result<Option<PublicKey>> {
+    let sets = [state.latest(), &state.sets.current];
+    let mut holders = sets.iter().filter_map(|set| {
+        let holder = state.validator_names.holder(text, set)?;
+        set.get(&holder).map(|v| v.public_key)
+    });
+    if let Some(key) = holders.next() {
+        return Ok(Some(key));
+    }
+    // An address is the hash of its key, so whoever proposed a key cannot pass it off as another.
+    let proposed = state.open.iter().filter_map(|open| match &open.change {
+        Change::Validator(change) => Some(change.public_key),
+        Change::Parameters(_) => None,
+    });
+    let voting = sets.iter().flat_map(|set| set.iter().map(|v| v.public_key));
+    typed.names.key_by_address(text, voting.chain(proposed))
 }

@@ -12,6 +12,7 @@ use ledger::{
     hash::Address,
     hash_prefix::PREFIX_DIGITS_MIN,
     keys::{PublicKey, SecretKey},
+    state::ValidatorNames,
     text::{Identity, IdentityError, without_hex_prefix},
 };
 use node::config::{NodeDir, is_name, read_key};
@@ -46,6 +47,7 @@ pub struct Names {
     testnet: Testnet,
     /// The names by address, read when the first one is needed.
     by_address: OnceLock<BTreeMap<Address, String>>,
+    validators: ValidatorNames,
 }
 
 impl Names {
@@ -55,7 +57,14 @@ impl Names {
         Self {
             testnet,
             by_address: OnceLock::new(),
+            validators: ValidatorNames::default(),
         }
+    }
+
+    /// Shows validators under their names on the chain, which are the same on all hosts.
+    #[must_use]
+    pub fn with_validators(self, validators: ValidatorNames) -> Self {
+        Self { validators, ..self }
     }
 
     /// A list of nodes for people: their names, or the first digits of their addresses.
@@ -80,7 +89,52 @@ impl Names {
     }
 
     pub fn is_node(&self, name: &str) -> bool {
-        self.testnet.node_dir(name).key_file().is_file()
+        self.testnet.node_dir(name).key_file().is_file() || self.own_name().as_deref() == Some(name)
+    }
+
+    /// The name of the node, if this is a node's folder.
+    pub fn own_name(&self) -> Option<String> {
+        Some(NodeDir::new(self.testnet.dir()).config().ok()?.name)
+    }
+
+    /// The key of the node, if this is a node's folder.
+    pub fn own_key(&self) -> Result<Option<SecretKey>> {
+        let dir = NodeDir::new(self.testnet.dir());
+        Ok(dir.config_file().is_file().then(|| dir.key()).transpose()?)
+    }
+
+    /// The public key of the testnet's node with this name.
+    pub fn member_key(&self, name: &str) -> Option<PublicKey> {
+        let dir = is_name(name).then(|| self.testnet.node_dir(name))?;
+        Some(dir.key().ok()?.public_key())
+    }
+
+    /// Finds the key of an address, or of its first characters, among `keys` and the local nodes.
+    ///
+    /// # Errors
+    /// `ambiguous_prefix`.
+    pub fn key_by_address(
+        &self,
+        text: &str,
+        keys: impl Iterator<Item = PublicKey>,
+    ) -> Result<Option<PublicKey>> {
+        let members = self.testnet.members().unwrap_or_default().into_iter();
+        let dirs = members.map(|member| member.dir);
+        let dirs = dirs.chain([NodeDir::new(self.testnet.dir())]);
+        let local = dirs.filter_map(|dir| Some(dir.key().ok()?.public_key()));
+        let keys: BTreeMap<_, _> = keys.chain(local).map(|key| (key.address(), key)).collect();
+        let found = find_by_prefix(text.trim(), keys.keys().copied())?;
+        Ok(found.and_then(|address| keys.get(&address).copied()))
+    }
+
+    /// Whether only the genesis says that this is the name of the address, as one of its validators.
+    /// The name may have passed to another key since.
+    fn is_genesis_validator(&self, name: &str, address: &Address) -> bool {
+        let names = self
+            .testnet
+            .genesis()
+            .map(|g| ValidatorNames::of_genesis(&g));
+        names.is_ok_and(|names| names.get(address) == Some(name)) && self.member_key(name).is_none()
     }
 
     pub fn client_keys(&self) -> Result<Vec<String>> {
@@ -98,14 +152,24 @@ impl Names {
 
     /// The key with this name, address or public key.
     pub fn secret(&self, text: &str) -> Result<SecretKey> {
-        let owner = |bytes| self.name_of(&PublicKey(bytes).address());
+        let owner = |bytes| self.local_name_of(&PublicKey(bytes).address());
         let known = match Identity::parse(text) {
-            Ok(Identity::Address(bytes)) => self.name_of(&Address(bytes)),
+            Ok(Identity::Address(bytes)) => self.local_name_of(&Address(bytes)),
             Ok(Identity::PublicKey(bytes)) => owner(bytes),
-            Ok(Identity::Bare(bytes)) => self.name_of(&Address(bytes)).or_else(|| owner(bytes)),
+            Ok(Identity::Bare(bytes)) => {
+                self.local_name_of(&Address(bytes)).or_else(|| owner(bytes))
+            }
             Err(why @ IdentityError::Checksum) => return Err(invalid_identity(text, why)),
             Err(_) => None,
         };
+        // After a replacement, the genesis has the node's name for another key.
+        if let Ok(Some(own)) = self.own_key()
+            && let Ok(Identity::Address(bytes) | Identity::PublicKey(bytes) | Identity::Bare(bytes)) =
+                Identity::parse(text)
+            && [own.address().0, own.public_key().0].contains(&bytes)
+        {
+            return Ok(own);
+        }
         let name = known.as_deref().unwrap_or(text);
         let file = self.key_file(name)?;
         if file.is_file() {
@@ -114,6 +178,11 @@ impl Names {
         let node = self.testnet.node_dir(name).key_file();
         if node.is_file() {
             return Ok(read_key(&node)?);
+        }
+        if self.own_name().as_deref() == Some(text)
+            && let Some(own) = self.own_key()?
+        {
+            return Ok(own);
         }
         let known = self.client_keys()?;
         let help = if let Some(help) = other_case(name, &known) {
@@ -211,7 +280,12 @@ impl Names {
 
     /// Fails if `key`, which was found where no secret belongs, is one of the known keys.
     pub fn refuse_secret(&self, key: &SecretKey) -> Result {
-        self.name_of(&key.address())
+        let is_own = self
+            .own_key()
+            .is_ok_and(|own| own.is_some_and(|own| own.address() == key.address()));
+        let own = self.own_name().filter(|_| is_own);
+        own.or_else(|| self.name_of(&key.address()))
+            .or_else(|| self.local_name_of(&key.address()))
             .map_or(Ok(()), |name| Err(typed::is_secret(&name)))
     }
 
@@ -220,14 +294,28 @@ impl Names {
         self.name_of(address).unwrap_or_else(|| address.to_bech32())
     }
 
+    /// The name of a key's owner, or else the key.
+    pub fn show_key(&self, key: &PublicKey) -> String {
+        self.name_of(&key.address())
+            .unwrap_or_else(|| key.to_bech32())
+    }
+
     /// A known name that differs from `name` only in upper and lower case.
     pub fn lookalike(&self, name: &str) -> Result<Option<String>> {
         let mut known = self.addresses()?.into_keys();
         Ok(known.find(|other| other != name && other.eq_ignore_ascii_case(name)))
     }
 
-    /// The name of an address, if it has one in this testnet.
+    /// The name of an address, if it has one on the chain or in this testnet.
     pub fn name_of(&self, address: &Address) -> Option<String> {
+        if let Some(name) = self.validators.get(address) {
+            return Some(name.to_owned());
+        }
+        let is_free = |name: &String| self.validators.iter().all(|(_, taken)| taken != name);
+        self.local_name_of(address).filter(is_free)
+    }
+
+    fn local_name_of(&self, address: &Address) -> Option<String> {
         let known = self.by_address.get_or_init(|| {
             let known = self.addresses().unwrap_or_default().into_iter();
             // If an address has several names, the first one counts.

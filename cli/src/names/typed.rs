@@ -11,12 +11,14 @@ use ledger::{
     keys::{PublicKey, SecretKey},
     text::{Identity, IdentityError},
 };
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The addresses and keys of one command.
 pub struct TypedIdentities<'a> {
     pub names: &'a Names,
     unchecked: BTreeSet<[u8; 32]>,
+    /// The names that were resolved to validators of the genesis.
+    pub genesis_validators: BTreeMap<String, Address>,
 }
 
 impl<'a> TypedIdentities<'a> {
@@ -24,6 +26,7 @@ impl<'a> TypedIdentities<'a> {
         Self {
             names,
             unchecked: BTreeSet::new(),
+            genesis_validators: BTreeMap::new(),
         }
     }
 
@@ -46,6 +49,9 @@ impl<'a> TypedIdentities<'a> {
                 return Err(is_public_key(&name, PublicKey(bytes)));
             }
             self.unchecked.insert(bytes);
+        }
+        if self.names.is_genesis_validator(text, &address) {
+            self.genesis_validators.insert(text.to_owned(), address);
         }
         Ok(address)
     }

@@ -14,7 +14,11 @@ use ledger::{
     genesis::Genesis,
     hash::{Address, ChainId, StateRoot},
     keys::PublicKey,
-    state::entries::{Approvals, Key},
+    state::{
+        State,
+        entries::{Approvals, Key},
+        reserved::{ApprovedChanges, ReservedRecord},
+    },
     store::disk::write_atomic,
     transaction::Proposal,
     units::Height,
@@ -227,6 +231,9 @@ fn lapsed_approvals(recovery: &Recovery, new: &[PublicKey]) -> Result<Vec<Lapsed
             change: change.clone(),
         }));
     }
+    for voter in sets.current.iter().filter(|v| !stays(&v.address)) {
+        lapsed.extend(naming_approvals(state, voter.address)?);
+    }
     let added = sets
         .after_next
         .iter()
@@ -255,4 +262,17 @@ fn lapsed_approvals(recovery: &Recovery, new: &[PublicKey]) -> Result<Vec<Lapsed
         }));
     }
     Ok(lapsed)
+}
+
+/// A validator's approvals of changes that name or replace one.
+fn naming_approvals(state: &State, validator: Address) -> Result<Vec<LapsedApproval>> {
+    let record = state.record("", &ApprovedChanges::record_key(&validator));
+    let ApprovedChanges(all) = ApprovedChanges::of_record(&validator, record.as_ref())
+        .map_err(|error| invalid_snapshot("an approval", &error))?;
+    let counted = all.into_iter().filter(|(_, last)| *last >= state.height());
+    let lapsed = counted.map(|(change, _)| LapsedApproval {
+        validator: Some(validator),
+        change: format!("validator {}", serde_json::json!(change)),
+    });
+    Ok(lapsed.collect())
 }

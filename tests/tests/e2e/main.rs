@@ -7,6 +7,7 @@
     reason = "failed tests panic and print the nodes' logs"
 )]
 
+mod approvals;
 mod archives;
 mod backups;
 mod by_hand;

@@ -13,6 +13,7 @@ pub use history::summary;
 
 use crate::{
     api,
+    commands::changes::validator_names,
     context::Context,
     failure::{Failure, Result},
     names::{Names, short_address},
@@ -283,7 +284,9 @@ fn show_validators(context: &Context, args: &QueryArgs) -> Result {
     let checker = args.checker(context, &client)?;
     let (answer, verified) = checker.get_verified::<api::Validators>(&path, &())?;
     let height = answer.state_proof.height;
-    let list = with_local_names(answer.validators, &Names::of(&context.dir));
+    let names = Names::of(&context.dir)
+        .with_validators(validator_names(context, &client, &checker, &answer)?);
+    let list = with_names(answer.validators, &names);
     let mut document = json!({
         "height": height,
         "validators": list,
@@ -311,8 +314,8 @@ fn show_validators(context: &Context, args: &QueryArgs) -> Result {
     Ok(())
 }
 
-/// Replaces the validators' names with the local ones. The names in the answer are not proven.
-fn with_local_names(validators: Vec<api::Validator>, names: &Names) -> Vec<api::Validator> {
+/// Replaces the validators' names with proven or local ones. Those in the answer are not proven.
+fn with_names(validators: Vec<api::Validator>, names: &Names) -> Vec<api::Validator> {
     let rename = |v: api::Validator| api::Validator {
         name: names.name_of(&v.address),
         ..v

@@ -5,7 +5,7 @@
 use super::QueryArgs;
 use crate::{
     api::{ChainParameters, Upgrade, UpgradeApproval, UpgradeValidator},
-    commands::upgrade::{approved_power, best_informed, name},
+    commands::upgrade::{best_informed, has_approved, name, tally},
     context::Context,
     failure::{Failure, Result},
     proofs::verification_text,
@@ -74,9 +74,8 @@ fn progress(upgrade: &Upgrade) -> String {
     match wanted.unwrap_or(upgrade.supports) {
         version if version <= upgrade.protocol => "none; the node supports no newer version".into(),
         version => format!(
-            "to {version}: approved by voting power {}, {} needed",
-            approved_power(upgrade, version),
-            upgrade.power_needed
+            "to {version}: approved by {}",
+            tally(upgrade, |validator| has_approved(validator, version))
         ),
     }
 }

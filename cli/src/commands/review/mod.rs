@@ -15,7 +15,8 @@ use client::{Client, paths};
 use ledger::{
     hash::{Address, Hash},
     keys::{PublicKey, SecretKey},
-    transaction::{Operation, Proposal},
+    transaction::Operation,
+    units::Power,
 };
 use serde::Serialize;
 use std::time::{Duration, Instant};
@@ -86,6 +87,7 @@ impl Review<'_> {
     }
 
     fn inspect(&self, operations: &[Operation]) -> Result<Findings> {
+        self.refuse_replaced_keys()?;
         let (mut findings, mut changes) = (Findings::default(), Vec::new());
         for operation in operations {
             match operation {
@@ -100,19 +102,38 @@ impl Review<'_> {
                         findings.has_unchecked |= self.is_new_address(writer)?;
                     }
                 }
-                Operation::Approve {
-                    proposal: Proposal::Validator { public_key, power },
-                } => {
-                    findings.has_unchecked |= self.is_unconfirmed_key(public_key)?;
-                    changes.push((public_key.address(), *power));
+                other => {
+                    if let Some(change) = other.validator_change() {
+                        findings.has_unchecked |= self.is_unconfirmed_key(&change.public_key)?;
+                        changes.extend(change.replaces.map(|old| (old.address(), Power(0))));
+                        changes.push((change.public_key.address(), change.power));
+                    }
                 }
-                _ => {}
             }
         }
         if !changes.is_empty() && !self.consent.force {
             quorum::check(self, &changes)?;
         }
         Ok(findings)
+    }
+
+    /// Refuses a name that the genesis has for one key, and the chain for another one. Nobody may
+    /// have the old key any more, or a thief.
+    fn refuse_replaced_keys(&self) -> Result {
+        let typed = &self.typed.genesis_validators;
+        if typed.is_empty() {
+            return Ok(());
+        }
+        for validator in self.get::<api::Validators>(paths::VALIDATORS)?.validators {
+            if let Some((name, old)) = validator.name.and_then(|name| typed.get_key_value(&name))
+                && *old != validator.address
+            {
+                let message = format!("the key that the genesis has for {name} was replaced");
+                return Err(Failure::new(Exit::Usage, "invalid_address", message)
+                    .help("give an address; `tintype query validators` shows the present ones"));
+            }
+        }
+        Ok(())
     }
 
     fn is_new_address(&self, address: &Address) -> Result<bool> {

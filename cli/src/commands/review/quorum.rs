@@ -6,6 +6,7 @@
 use super::Review;
 use crate::{
     api,
+    commands::changes::validator_sets,
     context::running_client,
     failure::{Exit, Failure, Result},
     table::grouped,
@@ -25,9 +26,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// `changes` are the new voting powers, where 0 removes a validator.
 pub fn check(review: &Review<'_>, changes: &[(Address, Power)]) -> Result {
-    let before: api::Validators = review.get(paths::VALIDATORS)?;
-    let before: BTreeMap<Address, Power> = before
-        .validators
+    // Changes that have their quorum count, even if they are not in force yet.
+    let before: BTreeMap<Address, Power> = validator_sets(review.client)?
+        .after_next
         .iter()
         .map(|v| (v.address, v.power))
         .collect();
@@ -65,6 +66,7 @@ pub fn check(review: &Review<'_>, changes: &[(Address, Power)]) -> Result {
             ValidatorSet::quorum_of(Power(power_of(&|_| true))).0,
         );
         if power >= needed {
+            warn_of_absent_newcomers(review, &absent, &before);
             return Ok(());
         }
         if absent.iter().all(|node| local.contains_key(node))
@@ -80,6 +82,19 @@ pub fn check(review: &Review<'_>, changes: &[(Address, Power)]) -> Result {
                 .help("start them first, or add --force if you know that they will vote"));
         }
         std::thread::sleep(POLL_INTERVAL);
+    }
+}
+
+fn warn_of_absent_newcomers(
+    review: &Review<'_>,
+    absent: &[Address],
+    before: &BTreeMap<Address, Power>,
+) {
+    for node in absent.iter().filter(|node| !before.contains_key(node)) {
+        review.context.out.note(&format!(
+            "warning: no node with the key of {} is seen to run; it counts as a failed validator until one does",
+            review.typed.names.show(node)
+        ));
     }
 }
 

@@ -4,8 +4,9 @@ use super::fund;
 use crate::{
     api::{self, Origin},
     commands::{
-        approvals::{approve_by_all, deadline_of, validators},
-        validator::{PowerChange, wait_until_in_force},
+        approvals::{Approving, deadline_of, wait_for_height},
+        changes::{Change, ChangeState},
+        validator::default_name,
     },
     context::{Context, best_client, running_client},
     failure::{Failure, Result},
@@ -22,6 +23,7 @@ use ledger::{
     light::Checkpoint,
     transaction::Operation,
     units::{Amount, Height, Power},
+    validator_change::ValidatorChange,
 };
 use node::config::{Sync, SyncMode};
 use serde_json::{Map, json};
@@ -315,19 +317,40 @@ fn make_validator(context: &Context, member: &Member, others: &[Client]) -> Resu
     let client = best_client(others.to_vec())
         .ok_or_else(|| crate::testnet::not_running("every other node"))?;
     let client = &client;
-    let in_force = validators(client, None)?.validators;
-    let power = in_force.iter().map(|v| v.power).min().unwrap_or(Power(1));
+    let state = &ChangeState::of(context, client, None)?;
+    let power = state
+        .latest()
+        .iter()
+        .map(|v| v.power)
+        .min()
+        .unwrap_or(Power(1));
     let options = Options {
         nonce: None,
         valid_for: None,
         wait: Some(Duration::from_secs(60)),
     };
-    let change = PowerChange { public_key, power };
-    approve_by_all(context, client, &change.operation(), options)?;
+    let change = &Change::Validator(ValidatorChange {
+        name: default_name(&member.name, &public_key, state),
+        ..ValidatorChange::of_power(public_key, power)
+    });
+    let client = &client.clone().with_deadline(Some(deadline_of(options)));
+    let approving = Approving {
+        context,
+        client,
+        state,
+        change,
+        options,
+    };
+    let height = approving
+        .by_all()?
+        .answer
+        .height
+        .unwrap_or_default()
+        .after(2);
     // The new node may be a block behind, and not know yet that it is a validator.
     let new = running_process(member).map(|info| Client::new(&member.name, &info.http));
     let nodes: Vec<&Client> = [client].into_iter().chain(&new).collect();
-    wait_until_in_force(&nodes, change, deadline_of(options))
+    wait_for_height(&nodes, height, deadline_of(options))
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! The arguments of `tintype tx`.
 
 use crate::{
-    commands::{review::Consent, validator::ValidatorCommand},
+    commands::{parameter::ParameterArgs, review::Consent, validator::ValidatorCommand},
     sender::Options,
 };
 use clap::{Args, Subcommand};
@@ -11,7 +11,7 @@ use std::{path::PathBuf, time::Duration};
 /// `tintype tx ...`
 #[derive(Debug, Args)]
 pub struct TxArgs {
-    /// Name of the key to sign with [default: alice; for `transfer`, FROM; for approvals, the local validators]
+    /// Name of the key to sign with [default: alice; for `transfer`, FROM; for approvals, the node's own key, or those of a testnet's validators]
     #[arg(long, global = true, value_name = "NAME")]
     pub from: Option<String>,
     /// Sign with the key in this file
@@ -33,7 +33,7 @@ pub struct TxArgs {
     #[arg(long, global = true, value_name = "N")]
     pub nonce: Option<u64>,
     /// Number of blocks for which the transaction stays valid [default: at least 100, randomised so that identical transactions get
-    /// different ids; for `upgrade`, 1,000,000]
+    /// different ids; for `upgrade` and approvals with --sign-only, 1,000,000]
     #[arg(long, global = true, value_name = "BLOCKS")]
     pub valid_for: Option<u64>,
     /// Send nothing, and show what the transaction would do
@@ -118,22 +118,17 @@ pub enum TxCommand {
     /// Create a space, or change who can write in it
     #[command(subcommand)]
     Space(SpaceCommand),
-    /// Add or remove a validator
+    /// Add, remove or replace a validator
     ///
-    /// The change takes effect when validators with more than 2/3 of the voting power have approved it. This command approves it with all
-    /// validator keys in the testnet's folder, or only with the key given by --from or --key.
+    /// The change takes effect when validators with more than 2/3 of the voting power have approved it. This command approves it with the
+    /// key in a node's folder, with the validator keys in a testnet's folder, or with the key given by --from or --key.
     #[command(subcommand)]
     Validator(ValidatorCommand),
     /// Change a parameter of the chain
     ///
-    /// The change takes effect when validators with more than 2/3 of the voting power have approved it. This command approves it with all
-    /// validator keys in the testnet's folder, or only with the key given by --from or --key.
-    Parameter {
-        /// Name of the parameter as in genesis.json, such as snapshot_interval
-        name: String,
-        /// New value
-        value: u64,
-    },
+    /// The change takes effect when validators with more than 2/3 of the voting power have approved it. This command approves it with the
+    /// key in a node's folder, with the validator keys in a testnet's folder, or with the key given by --from or --key.
+    Parameter(ParameterArgs),
     /// Approve a newer version of the chain's protocol
     ///
     /// First update the client libraries of all apps and the program of every node: older ones cannot verify the new blocks. The new rules

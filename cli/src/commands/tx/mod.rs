@@ -1,5 +1,6 @@
 //! `tintype tx`: signs transactions locally and sends them through a node.
 
+mod approve;
 mod args;
 mod batch;
 mod operations;
@@ -10,9 +11,8 @@ pub use args::{TxArgs, TxCommand};
 
 use super::{
     approvals::deadline_of,
-    parameter,
+    changes::Change,
     review::{Findings, Review},
-    validator,
 };
 use crate::{
     api::{DryRun, EntryChange},
@@ -48,11 +48,7 @@ pub fn run(context: &Context, args: &TxArgs) -> Result {
     }
     let mut typed = TypedIdentities::new(&names);
     match operations::of(&mut typed, args) {
-        Ok(None) if args.dry_run || args.sign_only => {
-            let message = "this command sends a transaction for each validator";
-            Err(Failure::usage(message).help("remove --dry-run and --sign-only"))
-        }
-        Ok(None) => approve(context, args, &names),
+        Ok(None) => approve::run(context, args, approver(context, args, &names)?),
         operations => {
             // Loads the key before reporting an unknown name, so that an invalid key file is the first error.
             let Signer { key, acts_as } = signer(context, args, &names)?;
@@ -151,6 +147,11 @@ fn send_signed(context: &Context, args: &TxArgs, names: &Names, file: &Path) -> 
     }
     let typed = TypedIdentities::new(names);
     let (client, findings) = review(context, args, &transaction.operations, &typed)?;
+    if let [only] = transaction.operations.as_slice()
+        && let Some(change) = Change::of(only)
+    {
+        return approve::send_signed(context, args, (&client, &findings), &change, &signed);
+    }
     let answer = sender(&client, context)?.send_signed(&signed, args.options().wait)?;
     context
         .out
@@ -158,12 +159,15 @@ fn send_signed(context: &Context, args: &TxArgs, names: &Names, file: &Path) -> 
     Ok(())
 }
 
-/// What a transaction would do, as text.
-fn dry_run_text(answer: &DryRun, names: &Names) -> String {
-    let status = match &answer.code {
+fn dry_run_status(answer: &DryRun) -> String {
+    match &answer.code {
         None => "would be committed".to_owned(),
         Some(code) => format!("would fail ({code}): {}", answer.message),
-    };
+    }
+}
+
+/// What a transaction would do, as text.
+fn dry_run_text(answer: &DryRun, names: &Names) -> String {
     let value = |value: &Value| match value {
         Value::Object(fields) => summary(fields),
         _ => "-".to_owned(),
@@ -178,25 +182,10 @@ fn dry_run_text(answer: &DryRun, names: &Names) -> String {
         ]
     };
     let rows: Vec<Vec<String>> = answer.changes.iter().map(row).collect();
-    let status = fields(&[("status", status)]);
+    let status = fields(&[("status", dry_run_status(answer))]);
     match rows.as_slice() {
         [] => status,
         rows => status + "\n" + &table(&["KIND", "KEY", "NOW", "THEN"], rows),
-    }
-}
-
-/// Runs the commands that approve a change, see [`super::approvals`].
-fn approve(context: &Context, args: &TxArgs, names: &Names) -> Result {
-    let approver = approver(context, args, names)?;
-    let (approver, options) = (approver.as_ref(), args.options());
-    match &args.command {
-        TxCommand::Validator(command) => {
-            validator::run(context, command, approver, (options, args.consent()))
-        }
-        TxCommand::Parameter { name, value } => {
-            parameter::run(context, name, *value, approver, options)
-        }
-        _ => Ok(()),
     }
 }
 

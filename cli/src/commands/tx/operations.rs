@@ -96,7 +96,7 @@ fn operation(typed: &mut TypedIdentities<'_>, command: &TxCommand) -> Result<Opt
             writers: addresses(writers)?,
         },
         TxCommand::Validator(_)
-        | TxCommand::Parameter { .. }
+        | TxCommand::Parameter(_)
         | TxCommand::Upgrade { .. }
         | TxCommand::Batch { .. }
         | TxCommand::Send { .. } => {

@@ -9,6 +9,7 @@ use crate::{
     testnet::Testnet,
 };
 use ledger::{
+    hash::ChainId,
     keys::SecretKey,
     text::without_hex_prefix,
     transaction::{Operation, SignedTransaction, TRANSACTION_BYTES_MAX, Transaction},
@@ -27,16 +28,8 @@ pub fn sign_offline(
     operations: Vec<Operation>,
     typed: &TypedIdentities<'_>,
 ) -> Result {
-    let genesis = || {
-        Testnet::at(&context.dir)
-            .genesis()
-            .map(|genesis| genesis.chain_id())
-    };
-    let chain = args.chain_id.map_or_else(genesis, Ok).map_err(|failure| {
-        failure.help("set --dir to a folder with the chain's genesis.json, or give --chain-id")
-    })?;
     let signed = Transaction {
-        chain,
+        chain: offline_chain(context, args)?,
         sender: key.public_key(),
         nonce: Nonce(args.nonce.unwrap_or_default()),
         last_valid: Height(args.last_valid.unwrap_or_default()),
@@ -57,6 +50,22 @@ pub fn sign_offline(
     }
     print(context, &signed);
     Ok(())
+}
+
+/// The chain to sign for without a node.
+pub fn offline_chain(context: &Context, args: &TxArgs) -> Result<ChainId> {
+    let genesis = || Ok(Testnet::at(&context.dir).genesis()?.chain_id());
+    args.chain_id
+        .map_or_else(genesis, Ok)
+        .map_err(|failure: Failure| {
+            failure.help("set --dir to a folder with the chain's genesis.json, or give --chain-id")
+        })
+}
+
+/// The error for `--sign-only` in a folder that is not that of one validator.
+pub fn which_key() -> Failure {
+    Failure::usage("--sign-only signs with the key of one validator")
+        .help("choose it with --from or --key")
 }
 
 /// Prints a transaction for `--sign-only`.

@@ -4,16 +4,26 @@
 use super::{TxArgs, signed};
 use crate::{
     api::{Upgrade, UpgradeValidator},
-    commands::upgrade::{approved_power, ask, best_informed, has_approved, name, unsupported},
+    commands::{
+        approvals::no_validator_key,
+        upgrade::{approved_power, ask, best_informed, has_approved, name, tally, unsupported},
+    },
     context::Context,
     failure::{Exit, Failure, Result},
+    names::Names,
     sender::sender,
     table::{fields, grouped},
 };
 use client::{Client, light_block, paths};
 use ledger::{
-    codec, keys::SecretKey, protocol::Rules, state::entries::APPROVAL_BLOCKS,
-    transaction::SignedTransaction, units::Height, upgrade::approve,
+    codec,
+    hash::Address,
+    keys::SecretKey,
+    protocol::Rules,
+    state::entries::APPROVAL_BLOCKS,
+    transaction::SignedTransaction,
+    units::{Height, Power},
+    upgrade::approve,
 };
 use serde::Serialize;
 use std::time::{Duration, Instant};
@@ -21,6 +31,7 @@ use std::time::{Duration, Instant};
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How long to wait for a node that has just started to connect, or for one to get a block.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(5);
+const WHEN: &str = "the new rules apply from the block after the last approval";
 const CLIENTS_FIRST: &str = "update the client libraries of all apps first: older ones cannot verify blocks of the new protocol";
 
 #[derive(Serialize)]
@@ -30,6 +41,10 @@ struct Report {
     protocol: u32,
     /// The first block of the new version.
     height: Option<Height>,
+    /// The voting power that has approved, that must approve, and that there is.
+    power: Power,
+    power_needed: Power,
+    total_power: Power,
     message: String,
     help: &'static str,
 }
@@ -42,6 +57,9 @@ pub fn run(
     force: bool,
     approver: Option<SecretKey>,
 ) -> Result {
+    if let Some(last_valid) = args.last_valid {
+        return sign_offline(context, args, version, Height(last_valid), approver);
+    }
     if args.nonce.is_some() {
         return Err(Failure::usage("an approval uses no nonce").help("remove --nonce"));
     }
@@ -73,15 +91,32 @@ pub fn run(
     }
     match approvals.as_slice() {
         [only] if args.sign_only => signed::print(context, only),
-        _ if args.sign_only => {
-            return Err(
-                Failure::usage("this folder has the keys of several validators")
-                    .help("choose one with --from or --key"),
-            );
-        }
+        _ if args.sign_only => return Err(signed::which_key()),
         _ if args.dry_run => dry_run(&before, version, &keys).print(context),
         _ => send(context, args, (&client, &before), version, &approvals)?.print(context),
     }
+    Ok(())
+}
+
+/// Asks no node, so nothing checks which programs the validators run.
+fn sign_offline(
+    context: &Context,
+    args: &TxArgs,
+    version: u32,
+    last_valid: Height,
+    approver: Option<SecretKey>,
+) -> Result {
+    if args.nonce != Some(0) {
+        return Err(Failure::usage("an approval uses no nonce").help("give --nonce 0"));
+    }
+    check_known(version)?;
+    let key = approver.map_or_else(|| Names::of(&context.dir).own_key(), |key| Ok(Some(key)))?;
+    let (key, chain) = (
+        key.ok_or_else(signed::which_key)?,
+        signed::offline_chain(context, args)?,
+    );
+    context.out.note(CLIENTS_FIRST);
+    signed::print(context, &approve(chain, version, last_valid, &key));
     Ok(())
 }
 
@@ -104,7 +139,11 @@ fn check_version(upgrade: &Upgrade, version: u32) -> Result {
         return Err(Failure::new(Exit::Refused, "nothing_to_change", message)
             .help("only a higher version can be approved"));
     }
-    // Also with --force: nobody can know what they approve.
+    check_known(version)
+}
+
+/// Also with --force: nobody can know what they approve.
+fn check_known(version: u32) -> Result {
     Rules::of(version).map(drop).map_err(|error| {
         unsupported(format!("you asked for {error}"))
             .help("`tintype --version` lists the versions of a program")
@@ -156,8 +195,7 @@ fn validator_keys(
                 keys.extend(Some(member.dir.key()?).filter(is_validator));
             }
             if keys.is_empty() {
-                let message = format!("{} has no key of a validator", context.dir.display());
-                return Err(Failure::failed("no_validator_key", message).help(help));
+                return Err(no_validator_key(context));
             }
             Ok(keys)
         }
@@ -165,22 +203,18 @@ fn validator_keys(
 }
 
 fn dry_run(upgrade: &Upgrade, version: u32, keys: &[SecretKey]) -> Report {
-    let approves = |v: &&UpgradeValidator| {
-        has_approved(v, version) || keys.iter().any(|key| key.address() == v.address)
+    let signers: Vec<Address> = keys.iter().map(SecretKey::address).collect();
+    let report = Report::new(upgrade, version, &signers);
+    let status = match report.power >= report.power_needed {
+        true => "would_commit",
+        false => "would_wait",
     };
-    let approving = upgrade.validators.iter().filter(approves);
-    let power = approving.fold(0, |sum, v| v.power.0.saturating_add(sum));
-    let needed = upgrade.power_needed.0;
-    let status = if power >= needed {
-        "would_commit"
-    } else {
-        "would_wait"
-    };
-    Report::new(
+    let message = format!("would be {}; {WHEN}", report.message);
+    Report {
         status,
-        version,
-        format!("would be approved by voting power {power}, {needed} needed"),
-    )
+        message,
+        ..report
+    }
 }
 
 fn send(
@@ -209,13 +243,14 @@ fn send(
     }
     let has_quorum = approved_power(&now, version) >= now.power_needed.0;
     while now.protocol < version {
-        let (power, needed) = (approved_power(&now, version), now.power_needed);
+        let report = Report::new(&now, version, &[]);
         let message = format!(
-            "approved by voting power {power}, {needed} needed; the chain still uses protocol {}",
-            now.protocol
+            "{}; the chain still uses protocol {}",
+            report.message, now.protocol
         );
         if args.no_wait || !has_quorum {
-            return Ok(Report::new("pending", version, message));
+            let message = format!("{message}; {WHEN}");
+            return Ok(Report { message, ..report });
         }
         if Instant::now() >= deadline {
             return Err(Failure::failed("timeout", format!("timed out: {message}")).help(
@@ -227,10 +262,19 @@ fn send(
     }
     let height = first_block_of(client, version, before.height, now.height)?;
     wait_for_local_nodes(context, version)?;
-    let message = format!("the new rules apply from height {}", grouped(height.0));
+    // A node drops the approvals at the switch.
+    let signers = approvals.iter().map(|a| a.transaction.sender.address());
+    let report = Report::new(before, version, &Vec::from_iter(signers));
+    let rules = format!("the new rules apply from height {}", grouped(height.0));
     Ok(Report {
+        status: "committed",
         height: Some(height),
-        ..Report::new("committed", version, message)
+        message: match report.power >= report.power_needed {
+            true => format!("{}; {rules}", report.message),
+            false => rules,
+        },
+        power: report.power.max(report.power_needed),
+        ..report
     })
 }
 
@@ -288,12 +332,22 @@ fn wait_for_local_nodes(context: &Context, version: u32) -> Result {
 }
 
 impl Report {
-    const fn new(status: &'static str, protocol: u32, message: String) -> Self {
+    /// A pending upgrade with the approvals that the node knows, and those of `signers`.
+    fn new(upgrade: &Upgrade, protocol: u32, signers: &[Address]) -> Self {
+        let approves =
+            |v: &UpgradeValidator| has_approved(v, protocol) || signers.contains(&v.address);
+        let power_of = |counts: &dyn Fn(&UpgradeValidator) -> bool| {
+            let counted = upgrade.validators.iter().filter(|v| counts(v));
+            Power(counted.fold(0, |sum, v| v.power.0.saturating_add(sum)))
+        };
         Self {
-            status,
+            status: "pending",
             protocol,
             height: None,
-            message,
+            power: power_of(&approves),
+            power_needed: upgrade.power_needed,
+            total_power: power_of(&|_| true),
+            message: format!("approved by {}", tally(upgrade, approves)),
             help: CLIENTS_FIRST,
         }
     }

@@ -17,12 +17,7 @@ use ledger::{
     genesis::Genesis,
     keys::PublicKey,
     light::{LightBlock, records_range},
-    state::{
-        StateView,
-        entries::Key,
-        reserved::{GivenNames, ReservedRecord},
-        tree::PartialTree,
-    },
+    state::{StateView, entries::Key, tree::PartialTree},
     units::Height,
 };
 use std::{
@@ -83,10 +78,12 @@ impl Spaces {
     }
 
     fn new(names: Vec<String>, keep: usize) -> Self {
-        let ranges = names.iter().filter_map(|name| records_range(name, None));
+        // The space without a name has the names of the validators.
+        let followed = names.iter().map(String::as_str).chain([""]);
+        let ranges = followed.filter_map(|name| records_range(name, None));
         let spaces = names.iter().map(|name| Key::Space(name.clone()));
         // These entries show who votes and what the limits are.
-        let always = [Key::Parameters, Key::Validators, GivenNames::key(&())];
+        let always = [Key::Parameters, Key::Validators];
         let scope = Scope::Around {
             ranges: ranges.collect(),
             places: spaces.chain(always).map(|key| key.place()).collect(),

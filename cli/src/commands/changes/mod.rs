@@ -1,0 +1,101 @@
+//! Changes of the validators and parameters, as commands read and describe them: what is in force,
+//! what waits for approvals, and how far it is.
+
+mod progress;
+mod state;
+
+pub use progress::{Progress, quorum_text};
+pub use state::{ChangeState, OpenChange, validator_names, validator_sets};
+
+use crate::names::Names;
+use ledger::{
+    genesis::Parameters,
+    transaction::{Operation, Proposal},
+    validator_change::ValidatorChange,
+};
+use serde_json::{Map, Value, json};
+
+/// Something that validators with more than 2/3 of the voting power must approve.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Change {
+    Validator(ValidatorChange),
+    Parameters(Parameters),
+}
+
+impl Change {
+    /// The change that an operation approves.
+    pub fn of(operation: &Operation) -> Option<Self> {
+        match operation {
+            Operation::Approve {
+                proposal: Proposal::Parameters(parameters),
+            } => Some(Self::Parameters(*parameters)),
+            other => other.validator_change().map(Self::Validator),
+        }
+    }
+
+    pub fn operation(&self) -> Operation {
+        match self {
+            Self::Validator(change) => change.operation(),
+            Self::Parameters(parameters) => Operation::Approve {
+                proposal: Proposal::Parameters(*parameters),
+            },
+        }
+    }
+
+    /// The change in words, such as `remove the validator bern`.
+    pub fn describe(&self, in_force: &Parameters, names: &Names) -> String {
+        let change = match self {
+            Self::Validator(change) => change,
+            Self::Parameters(new) => {
+                let set = differences(in_force, new).into_iter();
+                let set: Vec<_> = set.map(|(name, n)| format!("{name} to {n}")).collect();
+                return match set.as_slice() {
+                    [] => "keep the parameters".to_owned(),
+                    set => format!("set {}", set.join(", ")),
+                };
+            }
+        };
+        let (key, power) = (change.public_key, change.power);
+        let who = names.show_key(&key);
+        let named = change.name.as_ref().map(|name| format!(" named {name}"));
+        let named = named.unwrap_or_default();
+        match change.replaces {
+            Some(old) => format!(
+                "replace {} by {}{named} with power {power}",
+                names.show_key(&old),
+                key.to_bech32()
+            ),
+            None if power.0 == 0 => format!("remove the validator {who}"),
+            None => format!("make {who} a validator{named} with power {power}"),
+        }
+    }
+
+    /// The command that approves exactly this change on any host. It has keys in the place of
+    /// names, since a name can pass to another key before the command is run.
+    pub fn command(&self, in_force: &Parameters) -> String {
+        let change = match self {
+            Self::Validator(change) => change,
+            Self::Parameters(new) => {
+                let pairs = differences(in_force, new).into_iter();
+                let pairs: String = pairs.map(|(name, n)| format!(" {name} {n}")).collect();
+                return format!("tintype tx parameter{pairs}");
+            }
+        };
+        let (key, power) = (change.public_key.to_bech32(), change.power);
+        let name = change.name.as_ref().map(|name| format!(" --name {name}"));
+        let options = format!("{} --power {power}", name.unwrap_or_default());
+        match change.replaces.map(|old| old.to_bech32()) {
+            Some(old) => format!("tintype tx validator replace {old} {key}{options}"),
+            None if power.0 == 0 => format!("tintype tx validator remove {key}"),
+            None => format!("tintype tx validator add {key}{options}"),
+        }
+    }
+}
+
+/// The parameters that differ, with their new values.
+pub fn differences(before: &Parameters, after: &Parameters) -> Map<String, Value> {
+    let (before, after) = (json!(before), json!(after));
+    let all = after.as_object().cloned().unwrap_or_default().into_iter();
+    all.filter(|(name, value)| before.get(name) != Some(value))
+        .collect()
+}

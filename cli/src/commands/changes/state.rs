@@ -1,0 +1,267 @@
+//! Reads the validators, their names, the parameters and the open changes at one height.
+//!
+//! All of it is proven against one state root, which the genesis in the folder verifies. So no node
+//! can make an operator sign for another key or other parameters than those meant. Without a
+//! genesis, the root and the names of the first validators are the node's word.
+
+use super::Change;
+use crate::{
+    api,
+    context::Context,
+    failure::{Exit, Failure, Result},
+    names::Names,
+    proofs::{proof_checker, verification_text},
+    testnet::Testnet,
+};
+use client::{Client, ProofChecker, get_entries, paths, query};
+use ledger::{
+    genesis::Parameters,
+    hash::Address,
+    protocol::{NEWEST, Rules},
+    state::{
+        ValidatorNames,
+        entries::{Approval, Approvals, Entry, Key, Record, ValidatorSets},
+        reserved::{self, ApprovedChanges, GivenNames, ReservedRecord},
+        tree::Prefix,
+    },
+    transaction::Operation,
+    units::Height,
+    validator_change::{ValidatorChange, is_validator_name},
+    validators::{Validator, ValidatorSet},
+};
+use std::collections::BTreeMap;
+
+/// What approvals depend on, after one block.
+pub struct ChangeState {
+    pub proof: api::StateProof,
+    pub verified: bool,
+    /// The text for the field `verified`.
+    pub verdict: String,
+    pub protocol: u32,
+    pub sets: ValidatorSets,
+    pub parameters: Parameters,
+    /// The names on the chain.
+    pub validator_names: ValidatorNames,
+    /// Those, and then the names in the folder.
+    pub names: Names,
+    pub open: Vec<OpenChange>,
+}
+
+/// A change with the approvals that count for the next block. There is at least one.
+pub struct OpenChange {
+    pub change: Change,
+    pub approvals: Vec<Approval>,
+}
+
+impl ChangeState {
+    /// Reads the state at a height, or the latest one.
+    pub fn of(context: &Context, client: &Client, height: Option<Height>) -> Result<Self> {
+        let checker = proof_checker(&context.dir, client)?;
+        Self::checked(context, client, &checker, height.map(|height| height.0))
+    }
+
+    pub fn checked(
+        context: &Context,
+        client: &Client,
+        checker: &ProofChecker<'_>,
+        height: Option<u64>,
+    ) -> Result<Self> {
+        let path = paths::VALIDATORS.to_owned() + &query(height, &["proof=true"]);
+        let (answer, verified) = checker.get_verified::<api::Validators>(&path, &())?;
+        let proof = &answer.state_proof;
+        let records = Records::of(checker, client, proof)?;
+        let validator_names = records.names(context, checker, &answer)?;
+        let genesis = || Some(Testnet::at(&context.dir).genesis().ok()?.protocol_version);
+        let protocol = proof.header.as_ref().map(|header| header.protocol_version);
+        let mut state = Self {
+            verified,
+            verdict: verification_text(checker, verified),
+            protocol: protocol.or_else(genesis).unwrap_or(NEWEST),
+            sets: only_entry(checker, client, proof)?,
+            parameters: only_entry(checker, client, proof)?,
+            names: Names::of(&context.dir).with_validators(validator_names.clone()),
+            validator_names,
+            open: Vec::new(),
+            proof: proof.clone(),
+        };
+        for (key, approvals) in get_entries(checker, client, proof, Key::approvals_subtree())? {
+            let (Key::Approvals(proposal), Approvals(approvals)) = (key, approvals) else {
+                continue;
+            };
+            for change in Change::of(&Operation::Approve { proposal }).iter() {
+                approvals.iter().for_each(|a| state.count(change, *a));
+            }
+        }
+        for validator in state.voters().clone().iter().map(|v| v.address) {
+            for (change, last_valid) in records.get::<ApprovedChanges>(checker, &validator)?.0 {
+                // The name becomes part of a command to paste.
+                if !change.name.as_deref().is_none_or(is_validator_name) {
+                    return Err(checker.invalid_answer("it has an invalid name").into());
+                }
+                let approval = Approval {
+                    validator,
+                    last_valid,
+                };
+                state.count(&Change::Validator(change), approval);
+            }
+        }
+        Ok(state)
+    }
+
+    fn count(&mut self, change: &Change, approval: Approval) {
+        let is_voter = self.voters().get(&approval.validator).is_some();
+        if !is_voter || approval.last_valid <= self.proof.height {
+            return;
+        }
+        match self.open.iter_mut().find(|open| open.change == *change) {
+            Some(open) => open.approvals.push(approval),
+            None => self.open.push(OpenChange {
+                change: change.clone(),
+                approvals: vec![approval],
+            }),
+        }
+    }
+
+    /// The validators whose approvals count in the next block.
+    pub const fn voters(&self) -> &ValidatorSet {
+        &self.sets.next
+    }
+
+    /// The validators after all changes that have their quorum.
+    pub const fn latest(&self) -> &ValidatorSet {
+        &self.sets.after_next
+    }
+
+    pub fn approvers(&self, change: &Change) -> Vec<Address> {
+        let open = self.open.iter().filter(|open| open.change == *change);
+        open.flat_map(|open| open.approvals.iter().map(|a| a.validator))
+            .collect()
+    }
+
+    /// `None` unless a quorum has made this change. Then a height from which it holds: the first
+    /// one, if the change was made in this state's block.
+    pub fn applies_from(&self, change: &Change) -> Option<Height> {
+        let (height, sets) = (self.proof.height, &self.sets);
+        match change {
+            Change::Parameters(parameters) => {
+                (*parameters == self.parameters).then(|| height.next())
+            }
+            Change::Validator(change) => {
+                let later_first = [(2, &sets.after_next), (1, &sets.next), (0, &sets.current)];
+                let with_it = later_first.into_iter();
+                let first = with_it.take_while(|(_, set)| self.has(change, set)).last();
+                first.map(|(blocks, _)| height.after(blocks))
+            }
+        }
+    }
+
+    fn has(&self, change: &ValidatorChange, set: &ValidatorSet) -> bool {
+        let address = change.public_key.address();
+        let is_named = |name| self.validator_names.get(&address) == Some(name);
+        set.get(&address).map_or(0, |v| v.power.0) == change.power.0
+            && change.name.as_deref().is_none_or(is_named)
+            && change
+                .replaces
+                .is_none_or(|old| set.get(&old.address()).is_none())
+    }
+
+    /// Whether more approvals can still make this change.
+    pub fn is_possible(&self, change: &Change) -> bool {
+        let fits = match change {
+            Change::Validator(change) => change.apply(self.latest()).is_ok(),
+            Change::Parameters(_) => true,
+        };
+        fits && self.applies_from(change).is_none()
+    }
+
+    pub fn can_name_validators(&self) -> bool {
+        Rules::of(self.protocol).is_ok_and(|rules| rules.names_validators)
+    }
+
+    /// # Errors
+    /// `unsupported_protocol` if the chain's protocol cannot express the change.
+    pub fn check_protocol(&self, change: &Change) -> Result {
+        let what = match change {
+            _ if self.can_name_validators() => return Ok(()),
+            Change::Validator(change) if change.replaces.is_some() => "replacing a validator",
+            Change::Validator(change) if change.name.is_some() => "naming a validator",
+            _ => return Ok(()),
+        };
+        let in_force = self.protocol;
+        let message = format!("{what} needs protocol 8, and the chain uses {in_force}");
+        Err(Failure::new(Exit::Refused, "unsupported_protocol", message).help(
+            "approve it with `tintype tx upgrade` first, or use `add` without --name, and `remove`",
+        ))
+    }
+}
+
+/// The names of the validators in an answer, which the checker has verified.
+pub fn validator_names(
+    context: &Context,
+    client: &Client,
+    checker: &ProofChecker<'_>,
+    answer: &api::Validators,
+) -> Result<ValidatorNames> {
+    Records::of(checker, client, &answer.state_proof)?.names(context, checker, answer)
+}
+
+/// The validators of the latest block and the next two. They are the node's word.
+pub fn validator_sets(client: &Client) -> Result<ValidatorSets> {
+    let answer: api::Validators = client.get(paths::VALIDATORS)?;
+    let checker = ProofChecker::new(None, client);
+    only_entry(&checker, client, &answer.state_proof)
+}
+
+/// An entry of which each state has one.
+fn only_entry<E: Entry<Name = ()>>(
+    checker: &ProofChecker<'_>,
+    client: &Client,
+    proof: &api::StateProof,
+) -> Result<E> {
+    let kind = Prefix::of(&E::key(&()).place(), 8);
+    let entry = get_entries(checker, client, proof, kind)?.pop();
+    let missing = || checker.invalid_answer("the state lacks its validators or parameters");
+    Ok(entry.ok_or_else(missing)?.1)
+}
+
+/// The [`reserved`] records of a state.
+struct Records(BTreeMap<Key, Record>);
+
+impl Records {
+    fn of(checker: &ProofChecker<'_>, client: &Client, proof: &api::StateProof) -> Result<Self> {
+        let rules = proof.header.as_ref().map(|h| Rules::of(h.protocol_version));
+        let all = match rules {
+            Some(Ok(rules)) if rules.names_validators => {
+                get_entries(checker, client, proof, reserved::subtree())?
+            }
+            _ => Vec::new(),
+        };
+        Ok(Self(all.into_iter().collect()))
+    }
+
+    fn get<R: ReservedRecord>(&self, checker: &ProofChecker<'_>, name: &R::Name) -> Result<R> {
+        R::of_record(name, self.0.get(&R::key(name)))
+            .map_err(|why| checker.invalid_answer(&why.to_string()).into())
+    }
+
+    fn names(
+        &self,
+        context: &Context,
+        checker: &ProofChecker<'_>,
+        answer: &api::Validators,
+    ) -> Result<ValidatorNames> {
+        let listed = || answer.validators.iter();
+        let first = match Testnet::at(&context.dir).genesis() {
+            Ok(genesis) => ValidatorNames::of_genesis(&genesis),
+            // An answer that is called verified must have no name on the node's word.
+            Err(_) if checker.has_trust() => ValidatorNames::default(),
+            Err(_) => listed()
+                .filter_map(|v| Some((v.address, v.name.clone()?)))
+                .collect(),
+        };
+        let set = listed().map(|v| Validator::new(v.public_key, v.power));
+        let set = ValidatorSet::new(set.collect())
+            .map_err(|why| checker.invalid_answer(&why.to_string()))?;
+        Ok(first.with(&self.get::<GivenNames>(checker, &())?, &set))
+    }
+}

@@ -1,0 +1,180 @@
+//! `tintype tx validator` and `tintype tx parameter`: checks a change against the chain, and
+//! approves it, shows what that would do, or only signs.
+
+use super::{TxArgs, TxCommand, dry_run_status, signed};
+use crate::{
+    commands::{
+        approvals::{Approving, WithApproval, check_not_made, deadline_of, no_validator_key},
+        changes::{Change, ChangeState, Progress},
+        review::{Findings, Review},
+    },
+    context::Context,
+    failure::{Exit, Failure, Result},
+    names::{Names, typed::TypedIdentities},
+    sender::{Options, sender},
+    table::fields,
+};
+use client::Client;
+use ledger::{keys::SecretKey, state::entries::APPROVAL_BLOCKS, transaction::SignedTransaction};
+
+/// Approves with the key `named`, or else with that of the node's folder, or those of the testnet.
+pub fn run(context: &Context, args: &TxArgs, named: Option<SecretKey>) -> Result {
+    if let TxCommand::Parameter(parameter) = &args.command {
+        parameter.values()?;
+    }
+    let local = Names::of(&context.dir);
+    let is_named = named.is_some();
+    let key = named.map_or_else(|| local.own_key(), |key| Ok(Some(key)))?;
+    if args.last_valid.is_some() {
+        let mut typed = TypedIdentities::new(&local);
+        let operation = change(context, args, None, &mut typed)?.operation();
+        let key = key.ok_or_else(signed::which_key)?;
+        return signed::sign_offline(context, args, &key, vec![operation], &typed);
+    }
+    let (options, deadline) = (args.options(), deadline_of(args.options()));
+    let client = context.client()?.with_deadline(Some(deadline));
+    let state = &latest_state(context, &client)?;
+    let mut typed = TypedIdentities::new(&state.names);
+    let change = &change(context, args, Some(state), &mut typed)?;
+    state.check_protocol(change)?;
+    check_not_made(state, change)?;
+    let is_stranger = |key: &SecretKey| state.latest().get(&key.address()).is_none();
+    let has_vote = |key: &SecretKey| state.voters().get(&key.address()).is_some();
+    if !is_named
+        && key
+            .as_ref()
+            .is_some_and(|key| is_stranger(key) && !has_vote(key))
+    {
+        return Err(no_validator_key(context));
+    }
+    let review = Review {
+        context,
+        client: &client,
+        typed: &typed,
+        consent: args.consent(),
+    };
+    let thinking = review.run(&[change.operation()])?.thinking;
+    let approving = Approving {
+        context,
+        client: &client.with_deadline(Some(deadline + thinking)),
+        state,
+        change,
+        options,
+    };
+    if args.dry_run || args.sign_only {
+        let keys = key.map_or_else(|| approving.local_keys(), |key| Ok(vec![key]))?;
+        return match args.dry_run {
+            true => dry_run(&approving, &keys),
+            false => sign(&approving, &keys),
+        };
+    }
+    let result = match key {
+        Some(key) => approving.by(&key)?,
+        None => approving.by_all()?,
+    };
+    context.out.result(&result, || result.text());
+    Ok(())
+}
+
+/// The answers of another chain do not verify, and the sender says why.
+fn latest_state(context: &Context, client: &Client) -> Result<ChangeState> {
+    ChangeState::of(context, client, None).map_err(|failure| match sender(client, context) {
+        Err(other) if other.code == "wrong_chain" => other,
+        _ => failure,
+    })
+}
+
+/// The change that the arguments mean. There is no state without a node.
+fn change(
+    context: &Context,
+    args: &TxArgs,
+    state: Option<&ChangeState>,
+    typed: &mut TypedIdentities<'_>,
+) -> Result<Change> {
+    Ok(match (&args.command, state) {
+        (TxCommand::Validator(command), Some(state)) => {
+            Change::Validator(command.change(state, typed, context.out)?)
+        }
+        (TxCommand::Validator(command), None) => Change::Validator(command.change_offline(typed)?),
+        (TxCommand::Parameter(parameter), state) => {
+            Change::Parameters(parameter.change(state.map(|state| &state.parameters))?)
+        }
+        _ => return Err(Failure::usage("this command approves no change")),
+    })
+}
+
+/// The node executes the approval of the first key. Those of the others would end alike.
+fn dry_run(approving: &Approving<'_>, keys: &[SecretKey]) -> Result {
+    let Approving {
+        context, change, ..
+    } = *approving;
+    let first = keys.first().ok_or_else(|| no_validator_key(context))?;
+    let sender = sender(approving.client, context)?;
+    let answer = sender.dry_run_explained(first, &[change.operation()], approving.options)?;
+    let is_refused = answer.code.is_some();
+    let signers = keys.iter().filter(|_| !is_refused).map(SecretKey::address);
+    let progress = Progress::of(approving.state, change, &Vec::from_iter(signers));
+    let mut lines = vec![("status", dry_run_status(&answer))];
+    lines.extend(progress.pairs("then approved by"));
+    let approval = Some(progress);
+    context
+        .out
+        .result(&WithApproval { answer, approval }, || fields(&lines));
+    match is_refused {
+        true => Err(Failure::silent(Exit::Refused)),
+        false => Ok(()),
+    }
+}
+
+fn sign(approving: &Approving<'_>, keys: &[SecretKey]) -> Result {
+    let Approving {
+        context, change, ..
+    } = *approving;
+    let [key] = keys else {
+        return Err(signed::which_key());
+    };
+    if approving.state.voters().get(&key.address()).is_none() {
+        let message = format!("{} is not a validator", key.address().to_bech32());
+        return Err(Failure::new(Exit::Refused, "not_a_validator", message)
+            .help("run this command with the --dir or the --key of a validator"));
+    }
+    // People carry it to another host, and the usual 100 blocks can pass in seconds.
+    let options = Options {
+        valid_for: approving.options.valid_for.or(Some(APPROVAL_BLOCKS)),
+        ..approving.options
+    };
+    let signed = sender(approving.client, context)?.sign(key, &[change.operation()], options)?;
+    let progress = Progress::of(approving.state, change, &[key.address()]);
+    context
+        .out
+        .note(fields(&progress.pairs("then approved by")).trim_end());
+    signed::print(context, &signed);
+    Ok(())
+}
+
+/// Sends an approval of `--sign-only`, after its review.
+pub fn send_signed(
+    context: &Context,
+    args: &TxArgs,
+    (client, findings): (&Client, &Findings),
+    change: &Change,
+    signed: &SignedTransaction,
+) -> Result {
+    let state = &latest_state(context, client)?;
+    state.check_protocol(change)?;
+    let signer = signed.transaction.sender.address();
+    let approving = Approving {
+        context,
+        client,
+        state,
+        change,
+        options: args.options(),
+    };
+    let answer = sender(client, context)?.send_signed(signed, args.options().wait);
+    let answer = answer.map_err(|error| approving.explain(error.into()))?;
+    let result = approving.finish(answer, &[signer])?;
+    context
+        .out
+        .result(&findings.beside(&result), || result.text());
+    Ok(())
+}
