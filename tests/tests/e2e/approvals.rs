@@ -224,8 +224,11 @@ fn a_newcomer_has_its_name_on_all_nodes([first, second, third, _]: &[Operator<'_
     let from = number(&made["approval"], "applies_from_height");
     let expected = first.validators(from);
     assert_eq!(expected[0], ("lisbon".to_owned(), new));
-    assert_eq!(newcomer.validators(from), expected);
-    let upgrade = newcomer.ok("query upgrade").to_string();
+    let seen = newcomer.ok(&format!(
+        "query validators --min-height {from} --unverified"
+    ));
+    assert_eq!(names_and_keys(&seen), expected);
+    let upgrade = newcomer.ok("query upgrade --unverified").to_string();
     assert!(upgrade.contains("lisbon"), "{upgrade}");
     let tried = newcomer.shell("tintype tx validator remove lisbon --dry-run");
     assert!(
@@ -236,7 +239,7 @@ fn a_newcomer_has_its_name_on_all_nodes([first, second, third, _]: &[Operator<'_
     net.ok("snapshot take");
     net.ok("testnet add follower --space notes");
     eventually("a node that follows one space has the names", || {
-        let args = ["query", "validators", "--node", "follower"];
+        let args = ["query", "validators", "--node", "follower", "--unverified"];
         let output = net.program().run(&with_json(&args));
         let answer = serde_json::from_str(&output.stdout).unwrap();
         (output.exit_code == Some(0) && names_and_keys(&answer) == expected)

@@ -7,7 +7,7 @@
 use super::Change;
 use crate::{
     api,
-    context::Context,
+    context::{Context, running_client},
     failure::{Exit, Failure, Result},
     names::Names,
     proofs::{proof_checker, verification_text},
@@ -54,9 +54,13 @@ pub struct OpenChange {
 }
 
 impl ChangeState {
-    /// Reads the state at a height, or the latest one.
+    /// Reads the state at a height, or the latest one. The operator's own node is believed if it
+    /// lacks the headers that lead from the genesis, as after it has joined from a trusted block.
     pub fn of(context: &Context, client: &Client, height: Option<Height>) -> Result<Self> {
-        let checker = proof_checker(&context.dir, client)?;
+        let members = context.members().unwrap_or_default();
+        let mut own = members.iter().filter_map(running_client);
+        let is_own = own.any(|own| own.url() == client.url());
+        let checker = proof_checker(&context.dir, client)?.allow_unverified(is_own);
         Self::checked(context, client, &checker, height.map(|height| height.0))
     }
 
