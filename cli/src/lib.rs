@@ -58,6 +58,7 @@ pub fn main() -> ExitCode {
     };
     let result = signals
         .and_then(|()| context.check_dir())
+        .and_then(|()| cli.apply_ca_file())
         .and_then(|()| commands::run(&context, cli.command, Cli::command));
     match result {
         Ok(()) => ExitCode::SUCCESS,

@@ -1,7 +1,7 @@
 //! Follows the events of a chain through restarts and changes of the node. It misses no block,
 //! repeats none, and notices when the chain goes back. It trusts the nodes.
 
-use crate::{Client, ErrorKind, Result, SeenBlock, WENT_BACK_CODE, paths};
+use crate::{BAD_CERTIFICATE_CODE, Client, ErrorKind, Result, SeenBlock, WENT_BACK_CODE, paths};
 use api_types::{Event, Status};
 use ledger::{hash::Address, units::Height};
 use std::{ops::ControlFlow, time::Duration};
@@ -85,7 +85,7 @@ impl Follower {
     /// its nodes have been tried; an empty list ends the call, too.
     ///
     /// # Errors
-    /// [`WENT_BACK_CODE`], or a refusal such as `pruned` if every node refuses.
+    /// [`WENT_BACK_CODE`], or a refusal such as `pruned` or a bad certificate if every node refuses.
     pub fn run(
         &mut self,
         mut nodes: impl FnMut() -> Vec<Client>,
@@ -103,6 +103,7 @@ impl Follower {
                     Err(error) if error.kind == ErrorKind::Failed && self.seen.is_none() => {
                         refusals.push(error);
                     }
+                    Err(error) if error.code == BAD_CERTIFICATE_CODE => refusals.push(error),
                     _ => {}
                 }
             }

@@ -25,7 +25,10 @@ pub use error::{Error, ErrorKind, Result};
 pub use explained::Explained;
 pub use follower::Follower;
 pub use history::{get_history, is_detail_of};
-pub use http::{CATCH_UP_TIMEOUT, Client, Lookup, Readiness, SeenBlock, WENT_BACK_CODE};
+pub use http::{
+    BAD_CERTIFICATE_CODE, CATCH_UP_TIMEOUT, CaFile, Client, Lookup, Readiness, SeenBlock,
+    WENT_BACK_CODE,
+};
 pub use node_address::is_node_address;
 pub use paths::query;
 pub use pictures::{

@@ -1,5 +1,6 @@
 //! Finds the address of a node. Most URLs have an IP address, and then there is nothing to look up.
 
+use crate::http::NotConnected;
 use std::net::SocketAddr;
 use ureq::{
     Error,
@@ -24,7 +25,10 @@ impl Resolver for AddressResolver {
         timeout: NextTimeout,
     ) -> Result<ResolvedSocketAddrs, Error> {
         let Some(address) = address_in(uri) else {
-            return self.0.resolve(uri, config, timeout);
+            return self
+                .0
+                .resolve(uri, config, timeout)
+                .map_err(NotConnected::mark);
         };
         let mut found = self.empty();
         found.push(address);

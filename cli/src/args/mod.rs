@@ -2,8 +2,9 @@
 
 mod numbers;
 
-use crate::{commands::Command, context::Context, output::Output};
+use crate::{commands::Command, context::Context, failure::Failure, output::Output};
 use clap::{CommandFactory, FromArgMatches, Parser};
+use client::CaFile;
 use std::{ffi::OsString, path::PathBuf};
 
 /// Help heading of the options that every command accepts.
@@ -47,6 +48,10 @@ pub struct Cli {
     #[arg(long, global = true, value_name = "NAME|URL", help_heading = GLOBAL_OPTIONS)]
     pub node: Option<String>,
 
+    /// PEM file with certificates to trust for https, besides those of the system
+    #[arg(long, global = true, env = "TINTYPE_CA_FILE", value_name = "FILE", hide_env_values = true, help_heading = GLOBAL_OPTIONS)]
+    pub ca_file: Option<OsString>,
+
     #[command(subcommand)]
     pub command: Command,
 }
@@ -59,6 +64,18 @@ impl Cli {
         let mut command = numbers::with_grouped_digits(Self::command());
         let matches = command.try_get_matches_from_mut(words)?;
         Self::from_arg_matches(&matches).map_err(|error| error.format(&mut command))
+    }
+
+    /// Makes all clients of this process trust the certificates of `--ca-file`.
+    pub fn apply_ca_file(&self) -> Result<(), Failure> {
+        // A node makes no requests, and a variable that is meant for them must not keep it down.
+        let applies =
+            |path: &&OsString| !path.is_empty() && !matches!(self.command, Command::Node(_));
+        if let Some(path) = self.ca_file.as_ref().filter(applies) {
+            let ca_file = CaFile::read(path).map_err(|e| Failure::usage(e.message).help(e.help))?;
+            ca_file.set_as_default();
+        }
+        Ok(())
     }
 
     pub fn context(&self) -> Context {

@@ -203,8 +203,12 @@ fn wait_for_commits(tracker: &Tracker, follower: &Follower) {
 fn synced_nodes(context: &Context) -> Result<Vec<Client>> {
     let all = context.clients()?;
     let is_ready = |client: &Client| client.readiness(STATUS_TIMEOUT) == Some(Readiness::Synced);
-    let ready: Vec<Client> = all.into_iter().filter(is_ready).collect();
+    let ready: Vec<Client> = all.iter().filter(|c| is_ready(c)).cloned().collect();
     if ready.is_empty() {
+        // Its own error says more, for example about a certificate.
+        if let [only] = all.as_slice() {
+            only.status(STATUS_TIMEOUT)?;
+        }
         let message = "no node is synced";
         return Err(
             Failure::new(crate::failure::Exit::Unreachable, "unreachable", message)

@@ -22,6 +22,12 @@ pub enum BackupPlace {
 impl BackupPlace {
     /// Opens an S3 URL or a path. Nothing is read or created yet.
     pub fn open(text: &str) -> Result<Self> {
+        // A backup would otherwise go into a local folder named `https:`.
+        if text.contains("://") && client::is_node_address(text) && !Path::new(text).exists() {
+            return Err(Failure::usage(format!("{text} is not a file, a folder or a bucket")).help(
+                "name a node with --node, and a bucket as s3://BUCKET/PREFIX with its server in AWS_ENDPOINT",
+            ));
+        }
         Ok(match Location::parse(text)? {
             Some(location) => Self::Bucket(Arc::new(Bucket::open(&location)?), location),
             None => Self::Folder(text.into()),

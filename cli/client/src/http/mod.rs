@@ -1,31 +1,39 @@
 //! A client for a node's HTTP API. Responses are limited in size, every request has a timeout, and errors name the node and the path.
 
+mod ca_file;
+mod connector;
+mod failures;
+mod forwarded;
 mod own_writes;
+mod proxy_variables;
+mod redirect;
 mod seen_block;
+mod tls;
 
+pub use ca_file::{BAD_CERTIFICATE_CODE, CaFile};
+pub(crate) use connector::NotConnected;
 pub use own_writes::CATCH_UP_TIMEOUT;
 pub use seen_block::{SeenBlock, WENT_BACK_CODE};
 
-use crate::{Error, ErrorKind, Result, node_address::base_url, paths, resolver::AddressResolver};
+use crate::{Error, ErrorKind, Result, node_address::base_url, paths};
 use api_types::ErrorDocument;
+use connector::ConnectOptions;
 use ledger::units::Height;
+use redirect::{REDIRECTS_MAX, Redirect};
 use serde::{Serialize, de::DeserializeOwned};
 use std::{
     io::{self, BufRead, Read},
     sync::{Arc, Mutex},
     time::{Duration, Instant},
 };
-use ureq::unversioned::transport::DefaultConnector;
+use ureq::{Agent, Body, http::Response};
 
 /// The default timeout of a request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// What a request gets at or near the deadline, so that a very short timeout still sends.
 const REQUEST_TIMEOUT_MIN: Duration = Duration::from_millis(500);
 /// A node sends something on its event stream every 15 s. After this much silence it hangs.
 const STREAM_SILENCE_MAX: Duration = Duration::from_secs(35);
-/// Connections that several threads leave open for their next requests.
-const IDLE_CONNECTIONS_MAX: usize = 8;
 /// The largest response is a block with many transactions.
 const RESPONSE_BYTES_MAX: u64 = 64 << 20;
 
@@ -73,13 +81,19 @@ pub(crate) enum PostFailure {
 /// It reads its own writes: once a [`Sender`](crate::Sender) has had a transaction committed
 /// through this client or a clone, reads without an explicit height never answer from an older
 /// state. They wait up to [`CATCH_UP_TIMEOUT`], and then fail with the code `behind`.
+///
+/// For `https://` it trusts the authorities of the system and a [`CaFile`]. It obeys `HTTPS_PROXY`,
+/// `HTTP_PROXY`, `ALL_PROXY` and `NO_PROXY`, except for loopback addresses. Reads follow a redirect
+/// only if it stays on the host and keeps TLS; other requests follow none.
 #[derive(Clone, Debug)]
 pub struct Client {
     name: String,
     url: String,
     /// Authorises requests that change the node.
     token: Option<String>,
-    agent: ureq::Agent,
+    options: ConnectOptions,
+    /// An error in the proxy variables is reported by each request.
+    agent: Result<Agent>,
     deadline: Option<Instant>,
     min_height: Option<Height>,
     /// The highest block with a transaction that was sent through this client or a clone.
@@ -89,26 +103,45 @@ pub struct Client {
 impl Client {
     /// `url` may lack the scheme, as in `localhost:26001`, or be the address of the explorer.
     pub fn new(name: impl Into<String>, url: &str) -> Self {
-        // No proxy: a testnet's nodes are on this machine, so the proxy settings in the environment do not apply.
-        let config = ureq::Agent::config_builder()
-            .http_status_as_error(false)
-            .proxy(None)
-            .max_idle_connections_per_host(IDLE_CONNECTIONS_MAX)
-            .timeout_connect(Some(CONNECT_TIMEOUT))
-            .timeout_global(Some(REQUEST_TIMEOUT))
-            .build();
-        let connector = DefaultConnector::default();
-        let agent = ureq::Agent::with_parts(config, connector, AddressResolver::default());
-        let (name, url) = (name.into(), base_url(url));
+        Self::with_options(name.into(), base_url(url), ConnectOptions::default())
+    }
+
+    fn with_options(name: String, url: String, options: ConnectOptions) -> Self {
         Self {
+            agent: options.agent(&url),
             name,
             url,
             token: None,
-            agent,
+            options,
             deadline: None,
             min_height: None,
             written: Arc::default(),
         }
+    }
+
+    /// A client for another node, which trusts the same certificates.
+    pub(crate) fn for_url(&self, url: &str) -> Self {
+        let options = ConnectOptions {
+            ca_file: self.options.ca_file.clone(),
+            ignores_proxies: false,
+        };
+        Self::with_options(url.to_owned(), base_url(url), options)
+    }
+
+    /// Trusts these certificates in place of [those of the process](CaFile::of_process).
+    #[must_use]
+    pub fn with_ca_file(mut self, ca_file: CaFile) -> Self {
+        self.options.ca_file = Some(ca_file);
+        self.agent = self.options.agent(&self.url);
+        self
+    }
+
+    /// Ignores the proxy variables, as for a node on this machine that listens on a network.
+    #[must_use]
+    pub fn without_proxy(mut self) -> Self {
+        self.options.ignores_proxies = true;
+        self.agent = self.options.agent(&self.url);
+        self
     }
 
     /// Sets the token that authorises requests that change the node.
@@ -191,14 +224,33 @@ impl Client {
     /// # Errors
     /// [`ErrorKind::Unreachable`].
     pub fn fetch(&self, path: &str, limit: Duration) -> Result<(u16, Vec<u8>)> {
-        let response = self
-            .agent
-            .get(format!("{}{path}", self.url))
-            .config()
-            .timeout_global(Some(self.timeout(limit)))
-            .build()
-            .call();
-        self.read_response(path, response)
+        self.read_response(path, self.open(path, Some(self.timeout(limit)))?)
+    }
+
+    /// Sends a `GET`, and follows redirects. An answer without a `limit` may last for ever, as long
+    /// as it does not fall silent.
+    fn open(&self, path: &str, limit: Option<Duration>) -> Result<Response<Body>> {
+        let (mut agent, mut url) = (self.agent.clone()?, format!("{}{path}", self.url));
+        let (started, mut redirects) = (Instant::now(), 0);
+        loop {
+            let response = agent
+                .get(&url)
+                .config()
+                .timeout_global(limit.map(|limit| limit.saturating_sub(started.elapsed())))
+                .timeout_per_read(limit.is_none().then_some(STREAM_SILENCE_MAX))
+                .build()
+                .call()
+                .map_err(|error| self.unanswered(&agent, &error))?;
+            let Some(redirect) = Redirect::of(&url, &response) else {
+                return Ok(response);
+            };
+            redirects += 1;
+            if !redirect.may_be_followed() || redirects > REDIRECTS_MAX {
+                return Err(failures::redirected(&self.label(), &redirect));
+            }
+            url = redirect.target();
+            agent = self.options.agent(&url)?;
+        }
     }
 
     pub fn post<B: Serialize, T: DeserializeOwned>(
@@ -220,21 +272,28 @@ impl Client {
         body: &B,
         limit: Duration,
     ) -> std::result::Result<T, PostFailure> {
-        let mut request = self.agent.post(format!("{}{path}", self.url));
+        let agent = self.agent.clone().map_err(PostFailure::NotSent)?;
+        let url = format!("{}{path}", self.url);
+        let mut request = agent.post(&url);
         if let Some(token) = &self.token {
             request = request.header("Authorization", format!("Bearer {token}"));
         }
-        // After a redirect, a refused connection would look as if nothing had been sent.
         let response = request
             .config()
-            .max_redirects(0)
             .timeout_global(Some(self.timeout(limit)))
             .build()
-            .send_json(body);
-        if let Err(error) = &response
-            && is_before_connection(error)
-        {
-            return Err(PostFailure::NotSent(self.unreachable(error)));
+            .send_json(body)
+            .map_err(|error| match failures::is_before_connection(&error) {
+                true => PostFailure::NotSent(self.unanswered(&agent, &error)),
+                false => PostFailure::Unclear(self.unanswered(&agent, &error)),
+            })?;
+        // After a redirect, a refused connection would look as if nothing had been sent.
+        if let Some(redirect) = Redirect::of(&url, &response) {
+            let error = failures::redirected(&self.label(), &redirect);
+            return Err(match redirect.asks_for_tls() {
+                true => PostFailure::NotSent(error),
+                false => PostFailure::Unclear(error),
+            });
         }
         let (status, body) = self
             .read_response(path, response)
@@ -263,22 +322,11 @@ impl Client {
     /// [`ErrorKind::Unreachable`], or `pruned` if the node does not have the first block.
     pub fn events(&self, query: &str, mut on_event: impl FnMut(&str, &str) -> bool) -> Result {
         let path = format!("{}{query}", paths::EVENTS);
-        let answer = self
-            .agent
-            .get(format!("{}{path}", self.url))
-            .config()
-            .timeout_global(None)
-            .timeout_per_read(Some(STREAM_SILENCE_MAX))
-            .build()
-            .call();
-        if !answer
-            .as_ref()
-            .is_ok_and(|answer| answer.status().is_success())
-        {
+        let answer = self.open(&path, None)?;
+        if !answer.status().is_success() {
             let (status, body) = self.read_response(&path, answer)?;
             return Err(self.error_from(&path, status, &body));
         }
-        let answer = answer.map_err(|e| self.unreachable(&e))?;
         let mut reader = io::BufReader::new(answer.into_body().into_reader());
         let (mut id, mut data) = (String::new(), String::new());
         loop {
@@ -306,12 +354,7 @@ impl Client {
         Ok(())
     }
 
-    fn read_response(
-        &self,
-        path: &str,
-        response: std::result::Result<ureq::http::Response<ureq::Body>, ureq::Error>,
-    ) -> Result<(u16, Vec<u8>)> {
-        let mut response = response.map_err(|e| self.unreachable(&e))?;
+    fn read_response(&self, path: &str, mut response: Response<Body>) -> Result<(u16, Vec<u8>)> {
         let body = response
             .body_mut()
             .with_config()
@@ -338,8 +381,7 @@ impl Client {
     /// Converts an HTTP error response to an error.
     pub fn error_from(&self, path: &str, status: u16, body: &[u8]) -> Error {
         let Ok(ErrorDocument { error, .. }) = serde_json::from_slice(body) else {
-            let message = format!("{} returned HTTP status {status} for {path}", self.label());
-            return Error::failed("bad_answer", message);
+            return failures::foreign_answer(&self.label(), path, status);
         };
         let kind = match status {
             503 => ErrorKind::Unreachable,
@@ -349,10 +391,8 @@ impl Client {
         Error::new(kind, error.code, error.message).help(error.help)
     }
 
-    fn unreachable(&self, error: &ureq::Error) -> Error {
-        let message = format!("cannot reach {}: {error}", self.label());
-        Error::new(ErrorKind::Unreachable, "unreachable", message)
-            .help("check that the node is running and reachable")
+    fn unanswered(&self, agent: &Agent, error: &ureq::Error) -> Error {
+        failures::unanswered(&self.label(), agent.config().proxy(), error)
     }
 
     fn label(&self) -> String {
@@ -361,16 +401,6 @@ impl Client {
         } else {
             format!("{} ({})", self.name, self.url)
         }
-    }
-}
-
-fn is_before_connection(error: &ureq::Error) -> bool {
-    use ureq::{Error as E, Timeout};
-    match error {
-        E::Io(error) => error.kind() == io::ErrorKind::ConnectionRefused,
-        E::Timeout(phase) => matches!(phase, Timeout::Resolve | Timeout::Connect),
-        E::BadUri(_) | E::HostNotFound | E::ConnectionFailed | E::TlsRequired => true,
-        _ => false,
     }
 }
 
@@ -385,6 +415,16 @@ mod tests {
             .unwrap_err();
         assert_eq!(error.kind, ErrorKind::Unreachable);
         assert!(error.message.contains("node0"), "{error}");
+    }
+
+    #[test]
+    fn nothing_is_sent_if_the_handshake_fails() {
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let url = format!("https://{}", listener.local_addr().unwrap());
+        let server = std::thread::spawn(move || drop(listener.accept()));
+        let sent = Client::new("n", &url).try_post::<_, ()>("/x", &(), REQUEST_TIMEOUT);
+        assert!(matches!(sent, Err(PostFailure::NotSent(_))));
+        server.join().unwrap();
     }
 
     #[test]

@@ -296,7 +296,10 @@ fn nonce_after(
         return Ok(next);
     };
     let on_its_way = || {
-        let node = Client::new(&last.node, &last.node).with_deadline(nodes.deadline);
+        let node = nodes
+            .node()
+            .for_url(&last.node)
+            .with_deadline(nodes.deadline);
         let path = paths::transaction(&last.id);
         let answer = node.get_within::<TransactionAnswer>(&path, SPREAD_TIMEOUT);
         answer.is_ok_and(|a| a.status != TransactionStatusKind::Unknown && !a.is_rejected())

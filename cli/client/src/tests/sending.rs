@@ -111,6 +111,15 @@ fn every_unclear_answer_leads_to_the_same_bytes_again() {
 }
 
 #[test]
+fn a_request_that_is_too_large_for_a_proxy_is_not_sent_again() {
+    let (client, posted) = scripted(&[|_| page(413, "<h1>Too Large</h1>"), committed]);
+    let error = send(&Sender::new(&client).unwrap(), Some(LONG)).unwrap_err();
+    assert_eq!(error.code, "too_large");
+    assert!(error.help.contains("client_max_body_size"), "{error:?}");
+    assert_eq!(posted.lock().unwrap().len(), 1);
+}
+
+#[test]
 fn an_unclear_answer_while_waiting_leads_to_the_same_bytes_again() {
     let unknown: Reply = |_| page(404, &error("not_found").to_string());
     let dropped: Reply = |id| ok(&verdict(id, "failed", Some("future_nonce")));

@@ -85,15 +85,16 @@ impl Sources {
         let mut sources = Self::default();
         for name in names {
             let is_url = is_node_address(name) && !Path::new(name).exists();
-            match (BackupPlace::open(name)?, store) {
-                (_, Some(store)) if is_url => sources.add_archive(
-                    LoadedArchive::fetch(&Client::new(name, name), store)?,
-                    options,
-                )?,
-                (BackupPlace::Folder(path), _) if path.is_dir() => {
+            if let Some(store) = store.filter(|_| is_url) {
+                let archive = LoadedArchive::fetch(&Client::new(name, name), store)?;
+                sources.add_archive(archive, options)?;
+                continue;
+            }
+            match BackupPlace::open(name)? {
+                BackupPlace::Folder(path) if path.is_dir() => {
                     sources.add_folder(&path, options, store)?
                 }
-                (place @ BackupPlace::Bucket(..), _)
+                place @ BackupPlace::Bucket(..)
                     if place.height().is_none()
                         && (options.to_height.is_some()
                             || segments::start(&place)?.is_some()

@@ -1,0 +1,127 @@
+//! Opens the connections of a client: directly or through a proxy, with or without TLS.
+
+use super::{ca_file::CaFile, forwarded::Forwarded, proxy_variables::proxy_for, tls::TlsConnector};
+use crate::{Result, resolver::AddressResolver};
+use std::{fmt, sync::Arc, time::Duration};
+use ureq::{
+    Agent,
+    http::Uri,
+    unversioned::transport::{
+        ConnectProxyConnector, ConnectionDetails, Connector, TcpConnector, Transport,
+    },
+};
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+/// A handshake or a proxy takes some more round trips.
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
+/// Connections that several threads leave open for their next requests.
+const IDLE_CONNECTIONS_MAX: usize = 8;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct ConnectOptions {
+    /// `None` stands for that of the process.
+    pub ca_file: Option<CaFile>,
+    pub ignores_proxies: bool,
+}
+
+impl ConnectOptions {
+    /// An agent for the server of this URL. It follows no redirect.
+    ///
+    /// # Errors
+    /// If the environment names a proxy that cannot be used.
+    pub fn agent(&self, url: &str) -> Result<Agent> {
+        // The first request reports a malformed URL.
+        let proxy = match url.parse::<Uri>() {
+            Ok(url) if !self.ignores_proxies => proxy_for(&url, |name| std::env::var(name).ok())?,
+            _ => None,
+        };
+        let timeout = match proxy.is_some() || url.starts_with("https:") {
+            true => HANDSHAKE_TIMEOUT,
+            false => CONNECT_TIMEOUT,
+        };
+        let config = Agent::config_builder()
+            .http_status_as_error(false)
+            .max_redirects(0)
+            .proxy(proxy)
+            .max_idle_connections_per_host(IDLE_CONNECTIONS_MAX)
+            .timeout_connect(Some(timeout))
+            .build();
+        let connector = NodeConnector(TlsConnector::new(self.ca_file.clone()));
+        let resolver = AddressResolver::default();
+        Ok(Agent::with_parts(config, connector, resolver))
+    }
+}
+
+/// Marks an error from before the first byte of a request.
+#[derive(Debug)]
+pub(crate) struct NotConnected(ureq::Error);
+
+impl NotConnected {
+    pub fn mark(error: ureq::Error) -> ureq::Error {
+        match Self::cause(&error) {
+            Some(_) => error,
+            None => ureq::Error::Other(Box::new(Self(error))),
+        }
+    }
+
+    /// The error under the mark, if there is one.
+    pub fn cause(error: &ureq::Error) -> Option<&ureq::Error> {
+        match error {
+            ureq::Error::Other(other) => other.downcast_ref().map(|Self(cause)| cause),
+            _ => None,
+        }
+    }
+}
+
+impl fmt::Display for NotConnected {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+impl std::error::Error for NotConnected {}
+
+type Opened = std::result::Result<Box<dyn Transport>, ureq::Error>;
+
+#[derive(Debug)]
+struct NodeConnector(TlsConnector);
+
+impl NodeConnector {
+    fn open(&self, details: &ConnectionDetails) -> Opened {
+        let Some(proxy) = details.config.proxy() else {
+            return self.open_with(&TcpConnector::default(), details);
+        };
+        if details.needs_tls() {
+            return self.open_with(&ConnectProxyConnector::default(), details);
+        }
+        let resolver = details.resolver;
+        let of_proxy = ConnectionDetails {
+            uri: proxy.uri(),
+            addrs: resolver.resolve(proxy.uri(), details.config, details.timeout)?,
+            current_time: Arc::clone(&details.current_time),
+            run_connector: Arc::clone(&details.run_connector),
+            register_shutdown: Arc::clone(&details.register_shutdown),
+            ..*details
+        };
+        let to_proxy = self.open_with(&TcpConnector::default(), &of_proxy)?;
+        Ok(Box::new(Forwarded::new(to_proxy, proxy, details.uri)))
+    }
+
+    fn open_with(&self, plain: &impl Connector, details: &ConnectionDetails) -> Opened {
+        let opened = plain.connect(details, None)?;
+        let opened = opened.ok_or(ureq::Error::ConnectionFailed)?;
+        self.0.secure(details, Box::new(opened))
+    }
+}
+
+impl Connector for NodeConnector {
+    type Out = Box<dyn Transport>;
+
+    fn connect(
+        &self,
+        details: &ConnectionDetails,
+        _: Option<()>,
+    ) -> std::result::Result<Option<Self::Out>, ureq::Error> {
+        self.open(details).map(Some).map_err(NotConnected::mark)
+    }
+}
