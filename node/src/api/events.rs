@@ -21,7 +21,7 @@ use axum::{
         sse::{Event, KeepAlive},
     },
 };
-use futures_util::stream;
+use futures_util::{StreamExt, stream};
 use ledger::{
     block::CommittedBlock,
     hash::Address,
@@ -34,12 +34,16 @@ use std::{convert::Infallible, sync::Arc, time::Duration};
 use tokio::sync::{broadcast, watch};
 
 /// A comment line is sent after this long without an event, so that a dead connection is noticed.
+/// Proxies close a silent one, nginx after 60 s.
 const KEEP_ALIVE: Duration = Duration::from_secs(15);
 /// A client whose filter selects nothing gets the id of a block this often. So it knows where to continue, even if the node then removes old
 /// blocks.
 const ID_INTERVAL: u64 = 100;
 /// The header with the id of the last event that the client has seen. Browsers send it by themselves.
 const LAST_EVENT_ID: &str = "last-event-id";
+
+/// Tells nginx to pass each event on at once, not when its buffer is full.
+const UNBUFFERED: (&str, &str) = ("x-accel-buffering", "no");
 
 /// The bytes of `key` in a query string. Keys need not be text, so the decoded text is not enough.
 fn key_prefix(query: &str) -> Option<Vec<u8>> {
@@ -177,7 +181,10 @@ pub(super) async fn events(
         let event = listener.next().await?;
         Some((Ok::<_, Infallible>(event), listener))
     });
-    Ok(Sse::new(stream).keep_alive(KeepAlive::new().interval(KEEP_ALIVE)))
+    // Some proxies and browsers hold the head of an answer back until its body begins.
+    let stream = stream::iter([Ok(Event::default().comment("open"))]).chain(stream);
+    let stream = Sse::new(stream).keep_alive(KeepAlive::new().interval(KEEP_ALIVE));
+    Ok(([UNBUFFERED], stream))
 }
 
 impl Listener {

@@ -53,6 +53,9 @@ const SHORT_SLOW_AFTER: Duration = Duration::from_millis(250);
 /// Longest time from a request's head to its answer, without waiting clients and event streams.
 const REQUEST_TIME_MAX: Duration = Duration::from_secs(30);
 
+/// How the page that sends a request is related to its target. Scripts cannot set this header.
+const FETCH_SITE: header::HeaderName = header::HeaderName::from_static("sec-fetch-site");
+
 /// The limits that all requests share.
 pub(super) struct Limits {
     requests: Arc<Semaphore>,
@@ -194,7 +197,14 @@ fn check_headers(api: &Api, request: &Request) -> Result<Page, ApiError> {
         .and_then(|authority| authority.parse::<Authority>().ok());
     let is_allowed = origins::is_listed(&api.config.allow_origins, origin)
         || api.config.testnet.has_origin(origin);
-    let is_own = |page: &Authority| *page == host || (!is_allowed && is_listed(api, page.host()));
+    // A proxy may have replaced the host. Browsers say whether the page is the node's own, but only
+    // over TLS and on loopback, where no name can be rebound. Elsewhere the listed names decide.
+    let site = only_value(request.headers(), &FETCH_SITE)?;
+    let is_behind_proxy = |page: &Authority| match site {
+        Some(site) => site == "same-origin",
+        None => !is_allowed && is_listed(api, page.host()),
+    };
+    let is_own = |page: &Authority| *page == host || is_behind_proxy(page);
     if authority.as_ref().is_some_and(is_own) {
         return Ok(Page::Own);
     }
@@ -202,7 +212,7 @@ fn check_headers(api: &Api, request: &Request) -> Result<Page, ApiError> {
     let Some(value) = value.filter(|_| is_allowed) else {
         return Err(ApiError::forbidden(
             "pages of other origins cannot use this node",
-            "add the origin of the page, such as http://localhost:3000, to `allow_origins` under [http] in the node's tintype.toml",
+            "add the origin of the page, such as http://localhost:3000, to `allow_origins` under [http] in the node's tintype.toml; for the explorer of another node, run `tintype remote add` here",
         ));
     };
     if request.headers().contains_key(header::AUTHORIZATION) {

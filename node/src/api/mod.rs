@@ -34,6 +34,7 @@ mod past;
 mod pending;
 mod picture_bodies;
 mod pictures;
+mod proxied;
 mod query;
 mod records;
 mod routes;

@@ -1,6 +1,6 @@
 //! Opens the API to web pages of other origins (CORS), for apps in the browser.
 //!
-//! Only origins that the operator lists are allowed, with scheme, host and port. `*` allows all pages, except those without an origin
+//! Only origins that the operator lists, or those of the listed nodes, are allowed. `*` allows all pages, except those without an origin
 //! (`null`), such as local files and sandboxed frames. Nothing that needs the API token is open to other origins.
 
 use axum::{

@@ -1,7 +1,7 @@
 //! The HTTP server: accepts connections, with limits that apply before a request is read.
 
 use super::{
-    Api, ApiConfig, routes,
+    Api, ApiConfig, proxied, routes,
     slots::{Client, SlotPool, limit_address},
 };
 use crate::handle::Handle;
@@ -70,16 +70,17 @@ pub async fn serve(
         };
         // Answers are small: send them without delay.
         let _ = stream.set_nodelay(true);
-        let address = limit_address(peer.ip());
-        let mut slot = connections.acquire(address);
-        let client = Client {
-            address,
-            connection: slot.requests().clone(),
-        };
+        let mut slot = connections.acquire(limit_address(peer.ip()));
+        let requests = slot.requests().clone();
         let service = service.clone();
         let answer = service_fn(move |mut request: hyper::Request<hyper::body::Incoming>| {
-            let active = client.connection.begin();
-            request.extensions_mut().insert(client.clone());
+            let active = requests.begin();
+            let sender = Client {
+                address: limit_address(proxied::client_address(peer.ip(), request.headers())),
+                connection: requests.clone(),
+            };
+            request.extensions_mut().insert(sender);
+            proxied::escape_key(request.uri_mut());
             let answer = service.call(request);
             async move {
                 let answer = answer.await;

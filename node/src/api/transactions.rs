@@ -22,7 +22,6 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use ledger::{hash::TxId, state::Preview, transaction::TransactionError, units::Height};
-use std::time::Duration;
 use tokio::time::Instant;
 use utoipa::openapi::{ArrayBuilder, Ref, RefOr, Schema, schema::AnyOfBuilder};
 
@@ -267,7 +266,7 @@ pub(super) async fn lookup(
             let mut slot = api.limits.waits.acquire(client.address);
             let mut closing = api.closing.clone();
             tokio::select! {
-                status = api.node.wait_for(id, Duration::from_secs(seconds)) => status,
+                status = api.node.wait_for(id, super::proxied::wait_time(seconds)) => status,
                 // Too many clients wait: answer this one early, it can ask again.
                 () = slot.evicted() => api.node.transaction(&id),
                 _ = closing.wait_for(|closing| *closing) => {

@@ -126,7 +126,7 @@ impl Default for P2p {
 pub struct Http {
     /// Address on which the API listens. Port 0 chooses a free port.
     pub address: SocketAddr,
-    /// Host names that the API answers to, besides `localhost` and IP addresses. Web pages of these hosts can use the API, too.
+    /// Host names that the API answers to, besides `localhost` and IP addresses.
     pub allowed_hosts: Vec<String>,
     /// Origins whose web pages can use the API, such as `http://localhost:3000`. `*` allows all.
     pub allow_origins: Vec<String>,

@@ -32,11 +32,35 @@ export function unreachable(node, cause) {
   return new TintypeError('unreachable', `cannot reach ${node || 'the node'}: ${why}`, `check that the node is running and reachable${allows}`);
 }
 
+const REDIRECTS_MAX = 5;
+
+/**
+ * Fetches a URL, and follows only redirects that keep the host, TLS and the method. Browsers do not
+ * show where a redirect leads, so there it follows none.
+ * @type {(node: string, url: string, options?: RequestInit, redirects?: number) => Promise<Response>}
+ */
+async function fetchOnHost(node, url, options, redirects = 0) {
+  const response = await fetch(url, { ...options, redirect: 'manual' }).catch((cause) => {
+    const error = unreachable(node, cause);
+    if (/certificate/.test(error.message)) error.help = 'check its certificate; set NODE_EXTRA_CA_CERTS for a private authority';
+    throw error;
+  });
+  const location = response.status >= 300 && response.status < 400 && response.headers.get('location');
+  if (!location && response.type !== 'opaqueredirect') {
+    return redirects > 0 ? Object.defineProperty(response, 'redirected', { value: true }) : response;
+  }
+  await response.body?.cancel();
+  if (location && URL.canParse(location, url) && redirects < REDIRECTS_MAX && (!options?.body || response.status >= 307)) {
+    const [from, to] = [new URL(url), new URL(location, url)];
+    const isSafe = to.hostname === from.hostname && ['https:', from.protocol].includes(to.protocol);
+    if (isSafe) return fetchOnHost(node, to.href, options, redirects + 1);
+  }
+  throw new TintypeError('bad_answer', `${node} redirects to ${location || 'another URL'}`, "if you trust that address, use it as the node's URL");
+}
+
 /** Requests a path. The response is successful. @type {(node: string, path: string, options?: RequestInit) => Promise<Response>} */
 export async function open(node, path, options) {
-  const response = await fetch(node + path, options).catch((cause) => {
-    throw unreachable(node, cause);
-  });
+  const response = await fetchOnHost(node, node + path, options);
   if (response.ok) return response;
   const text = await response.text().catch(() => '');
   let document;
@@ -44,6 +68,7 @@ export async function open(node, path, options) {
     document = parseJson(text);
   } catch {
     // Not a node's answer.
+    if (response.status === 413) throw new TintypeError('too_large', `the request is too large for the proxy at ${node}`, 'raise its limit');
   }
   const { code = 'bad_answer', message = `${node} answered with HTTP status ${response.status}`, help } = document?.error ?? {};
   throw new TintypeError(code, message, help, document?.absence && { absence: document.absence });

@@ -42,8 +42,8 @@ const LASTING_FAILURES_MAX = 8;
 
 /** Transactions on their way at the same time. Nodes accept 4096 of one account. */
 const WINDOW = 2000;
-/** Hex digits in one request, before its last transaction. Nodes accept 4 MiB. */
-const REQUEST_DIGITS_MAX = 2_000_000;
+/** Hex digits in one request, before its last transaction. By default, nginx passes on 1 MiB. */
+const REQUEST_DIGITS_MAX = 480_000;
 /** Hex digits of a transaction. Larger ones would not fit into a request. */
 const TRANSACTION_DIGITS_MAX = 2 ** 21;
 /**

@@ -4,14 +4,17 @@ from __future__ import annotations
 
 import http.client
 import json
+import os
 import re
+import ssl
 import time
 from collections.abc import Iterator
 from contextlib import suppress
+from functools import lru_cache
 from typing import Any
 from urllib.parse import SplitResult, quote, urlencode, urlsplit
 
-from .errors import InputError, UnreachableError, bad_answer, error_from
+from .errors import InputError, RefusedError, UnreachableError, bad_answer, error_from
 
 CONNECT_SECONDS = 2.0
 REQUEST_SECONDS = 10.0
@@ -51,13 +54,28 @@ def parse_url(text: str) -> SplitResult:
     raise InputError("malformed", "this is not the address of a node", help)
 
 
+@lru_cache(maxsize=1)
+def _trusting(ca_file: str) -> ssl.SSLContext:
+    """Trusts the certificates in this file besides those of the system."""
+    context = ssl.create_default_context()
+    try:
+        context.load_verify_locations(ca_file)
+    except OSError as error:
+        message = f"cannot use the CA file {ca_file}: {error}"
+        raise InputError("malformed", message, "set TINTYPE_CA_FILE to a PEM file with certificates") from error
+    return context
+
+
 class Node:
-    """Sends requests to one node. Many threads can share it, and it uses connections again."""
+    """Sends requests to one node. Many threads can share it, and it uses connections again. It
+    follows no redirect."""
 
     def __init__(self, url: str) -> None:
         self._idle: list[http.client.HTTPConnection] = []
         self._parts = parse_url(url)
         self.url = self._parts.geturl()
+        ca_file = os.environ.get("TINTYPE_CA_FILE")
+        self._tls = _trusting(ca_file) if ca_file and self._parts.scheme == "https" else None
 
     def __del__(self) -> None:
         for connection in self._idle:
@@ -100,7 +118,7 @@ class Node:
             self._idle.append(connection)
         else:
             connection.close()
-        return response.status, self._decoded(content, response.status)
+        return response.status, self._decoded(content, response)
 
     def lines(self, path: str, seconds: float) -> Iterator[str]:
         """The lines of an answer that does not end by itself. Raises `UnreachableError` after so many seconds without a
@@ -109,7 +127,7 @@ class Node:
         try:
             response = self._send(connection, path, None, seconds)
             if response.status != 200:
-                raise error_from(self._decoded(response.read(ANSWER_BYTES_MAX), response.status), response.status)
+                raise error_from(self._decoded(response.read(ANSWER_BYTES_MAX), response), response.status)
             for line in response:
                 yield line.decode(errors="replace").rstrip("\r\n")
         except (OSError, http.client.HTTPException) as error:
@@ -125,8 +143,10 @@ class Node:
 
     def _new_connection(self) -> http.client.HTTPConnection:
         """A connection that is not open yet."""
-        kind = http.client.HTTPSConnection if self._parts.scheme == "https" else http.client.HTTPConnection
-        return kind(str(self._parts.hostname), self._parts.port, timeout=CONNECT_SECONDS)
+        host, port = str(self._parts.hostname), self._parts.port
+        if self._parts.scheme == "https":
+            return http.client.HTTPSConnection(host, port, timeout=CONNECT_SECONDS, context=self._tls)
+        return http.client.HTTPConnection(host, port, timeout=CONNECT_SECONDS)
 
     def _send(
         self, connection: http.client.HTTPConnection, path: str, body: bytes | None, seconds: float
@@ -139,15 +159,23 @@ class Node:
         connection.request(method, self._parts.path.rstrip("/") + path, body, headers)
         return connection.getresponse()
 
-    def _decoded(self, content: bytes | bytearray, status: int) -> Any:
+    def _decoded(self, content: bytes | bytearray, response: http.client.HTTPResponse) -> Any:
+        status, location = response.status, response.getheader("Location")
+        if 300 <= status < 400 and location:
+            help = "if you trust that address, use it as the node's URL"
+            raise bad_answer(status, f"{self.url} redirects to {location}", help)
         try:
             return json.loads(content)
         except (ValueError, RecursionError):
+            if status == 413:
+                help = "send less at once, or raise the limit (nginx: `client_max_body_size 8m`)"
+                raise RefusedError("too_large", f"the request is too large for the proxy at {self.url}", help) from None
             message = f"{self.url} did not answer with JSON (HTTP status {status})"
             raise bad_answer(status, message, "check that this is the URL of a running node") from None
 
     def _unreachable(self, error: Exception) -> UnreachableError:
         reason = str(error) or type(error).__name__
-        return UnreachableError(
-            "unreachable", f"cannot reach {self.url}: {reason}", "check that the node is running and reachable"
-        )
+        help = "check that the node is running and reachable"
+        if isinstance(error, ssl.SSLCertVerificationError):
+            help = "check the certificate's names and dates; set TINTYPE_CA_FILE for a private authority"
+        return UnreachableError("unreachable", f"cannot reach {self.url}: {reason}", help)

@@ -62,7 +62,8 @@ Future = concurrent.futures.Future[TransactionStatus]
 VALID_BLOCKS_MIN = 100
 VALID_BLOCKS_SPREAD = 16_384
 UNDECIDED_MAX = 2000
-BODY_BYTES_MAX = 4 << 20
+# Below the 1 MiB that nginx passes on by default.
+BODY_BYTES_MAX = 900 << 10
 TRANSACTION_BYTES_MAX = 1 << 20
 SUBMIT_SECONDS = 5.0
 # How long a node may hold the request that waits for a block. Without progress, the next node is asked.

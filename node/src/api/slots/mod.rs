@@ -1,8 +1,8 @@
 //! Shares limited resources between clients: connections, waiting requests, event streams and memory for request bodies.
 //!
 //! Each resource is a [`SlotPool`] with a limit. A new client always gets a slot. When the pool is full, the oldest slot of the address
-//! that has the most is evicted, so a client that opens very many loses its own. Clients behind one proxy share an address, and so do all
-//! clients on this machine: among them the oldest slot is evicted.
+//! that has the most is evicted, so a client that opens very many loses its own. All clients on this machine share an address, and so do
+//! those behind a proxy, unless it runs here and names them. Among them the oldest slot is evicted.
 
 use crate::fair_queue::FairQueue;
 use axum::{extract::FromRequestParts, http::request::Parts};

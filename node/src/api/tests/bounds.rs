@@ -24,7 +24,7 @@ async fn a_client_with_very_many_event_streams_loses_its_own() {
     let listen = async |client| {
         let response = api.get_from(client, "/v1/events").await;
         assert_eq!(response.status(), 200);
-        response.into_body().into_data_stream()
+        response.into_body().into_data_stream().skip(1)
     };
     let mut other = listen(OTHER).await;
     let mut flood = Vec::new();

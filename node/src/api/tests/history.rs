@@ -174,7 +174,7 @@ async fn events(
     let request = request.body(Body::empty()).unwrap();
     let response = api.router.clone().oneshot(request).await.unwrap();
     assert_eq!(response.status(), StatusCode::OK, "{query}");
-    let mut body = response.into_body().into_data_stream();
+    let mut body = response.into_body().into_data_stream().skip(1);
     let mut events = Vec::new();
     while events.len() < count {
         let text = String::from_utf8(body.next().await.unwrap().unwrap().to_vec()).unwrap();

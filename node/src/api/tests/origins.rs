@@ -104,3 +104,19 @@ async fn a_star_allows_all_pages_except_those_without_an_origin() {
         assert_eq!(response.status().as_u16(), status, "{origin}");
     }
 }
+
+#[tokio::test]
+async fn the_own_page_works_behind_a_proxy_and_listed_hosts_open_nothing_else() {
+    let api = test_api();
+    for (origin, site, status) in [
+        ("https://unlisted.example", "same-origin", 200),
+        ("https://unlisted.example", "cross-site", 403),
+        ("https://node.example:8443", "same-site", 403),
+        ("null", "same-origin", 403),
+    ] {
+        let headers = [("origin", origin), ("sec-fetch-site", site)];
+        let response = send(&api, Method::GET, "/v1/status", &headers).await;
+        assert_eq!(response.status().as_u16(), status, "{origin} {site}");
+        assert_eq!(header(&response, "access-control-allow-origin"), "");
+    }
+}

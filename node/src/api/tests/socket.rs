@@ -145,8 +145,14 @@ async fn events_arrive_as_they_happen_and_end_when_the_node_stops() {
     let api = serve_api().await;
     let mut stream = TcpStream::connect(api.address).await.unwrap();
     let request = b"GET /v1/events HTTP/1.1\r\nhost: localhost\r\n\r\n";
-    let head = exchange(&mut stream, request, "\r\n\r\n").await;
-    assert!(head.contains("content-type: text/event-stream"), "{head}");
+    let head = exchange(&mut stream, request, ": open\n\n").await;
+    for part in [
+        "content-type: text/event-stream",
+        "x-accel-buffering: no",
+        ": open",
+    ] {
+        assert!(head.contains(part), "{head}");
+    }
     let block = api.node.commit();
     let text = exchange(&mut stream, b"", "\n\n").await;
     assert!(text.contains("event: block"), "{text}");
@@ -178,6 +184,7 @@ async fn a_slow_listener_is_told_that_it_lagged() {
     }
     let mut read =
         async || String::from_utf8(body.next().await.unwrap().unwrap().to_vec()).unwrap();
+    assert_eq!(read().await, ": open\n\n");
     let first = read().await;
     assert!(
         first.contains("event: lagged") && first.contains("\"missed\":6"),
