@@ -52,6 +52,7 @@ def serve(program: Program) -> None:
     program.cleanup.callback(server.shutdown)
     program.env |= {
         "AWS_ENDPOINT": f"http://127.0.0.1:{server.server_port}",
+        "HOME": str(program.folder),
         "AWS_ALLOW_HTTP": "true",
         "AWS_REGION": "us-east-1",
         "AWS_ACCESS_KEY_ID": "test",

@@ -1,32 +1,45 @@
 //! A bucket on an S3 server. It lists, downloads and uploads objects, and knows nothing about snapshots.
 //!
 //! All asynchronous code is in this module. Its runtime has one thread and runs only during the calls below. The server and the credentials
-//! come from the environment, as for other S3 clients (`AWS_ENDPOINT`, `AWS_REGION`, `AWS_ACCESS_KEY_ID`, ...). Requests have timeouts and
+//! come from the environment and from `~/.aws` (`s3_settings`). Requests have timeouts and
 //! are retried a few times. At most [`IN_FLIGHT_MAX`] run at the same time.
 //!
 //! Callers must verify all data from a bucket. This module only limits the size of objects.
 
-use super::location::Location;
+use super::{location::Location, s3_settings};
 use crate::failure::{Exit, Failure, Result};
+use client::{BAD_CERTIFICATE_CODE, CaFile};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use object_store::{
-    ClientConfigKey, ObjectStore, ObjectStoreExt, RetryConfig,
-    aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey},
+    Certificate, ClientOptions, ObjectStore, ObjectStoreExt, RetryConfig,
+    aws::{AmazonS3, AmazonS3Builder},
     client::HttpError,
     path::Path,
 };
-use std::{error::Error, ops::ControlFlow, time::Duration};
+use std::{
+    error::Error,
+    fs::File,
+    io::{self, Read},
+    ops::ControlFlow,
+    time::Duration,
+};
 use tokio::runtime::{Builder, Runtime};
 
 /// Concurrent requests.
 const IN_FLIGHT_MAX: usize = 8;
 /// How often, and for how long, a request is retried. An unreachable server is reported after about 20 s.
 const RETRIES_MAX: usize = 3;
-const RETRY_TIMEOUT: Duration = Duration::from_secs(60);
+const RETRY_TIMEOUT: Duration = Duration::from_secs(20);
+/// The longest time for one attempt, unless `AWS_TIMEOUT` gives another.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
+// A silent server gets no second attempt, which would double the time until it is reported.
+const _: () = assert!(RETRY_TIMEOUT.as_secs() < REQUEST_TIMEOUT.as_secs());
+/// The largest file with profiles. One profile has some hundred bytes.
+const PROFILES_BYTES_MAX: u64 = 4 << 20;
 /// Characters of a server's error that are shown.
 const ANSWER_CHARS_MAX: usize = 400;
 
-const HELP: &str = "check AWS_ENDPOINT, AWS_REGION, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY \
+const HELP: &str = "check AWS_ENDPOINT, AWS_REGION, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE \
     (without credentials, those of the EC2 instance are requested from 169.254.169.254)";
 
 #[derive(Debug)]
@@ -54,10 +67,9 @@ impl Bucket {
             retry_timeout: RETRY_TIMEOUT,
             ..RetryConfig::default()
         };
-        let builder = AmazonS3Builder::from_env()
+        let builder = configured_builder()?
             .with_bucket_name(&location.bucket)
             .with_retry(retry);
-        check_encryption(&builder)?;
         let store = builder.build().map_err(|e| invalid(&e))?;
         let folder = Path::parse(&location.prefix).map_err(|e| invalid(&e))?;
         let runtime = Builder::new_current_thread().enable_all().build();
@@ -114,8 +126,19 @@ impl Bucket {
                 Ok(Vec::from(found.bytes().await.map_err(failed)?))
             }
         };
-        let all = stream::iter(names.iter().map(get)).buffered(IN_FLIGHT_MAX);
-        self.runtime.block_on(all.collect())
+        let mut all = stream::iter(names.iter().map(get)).buffered(IN_FLIGHT_MAX);
+        let mut results = Vec::with_capacity(names.len());
+        self.runtime.block_on(async {
+            while let Some(result) = all.next().await {
+                // Each further object would wait for the same server again.
+                if matches!(&result, Err(failure) if failure.exit == Exit::Unreachable) {
+                    results.resize(names.len(), result);
+                    break;
+                }
+                results.push(result);
+            }
+        });
+        results
     }
 
     /// Uploads objects concurrently. Each is stored completely or not at all.
@@ -159,6 +182,11 @@ impl Bucket {
         let mut message = format!("cannot {doing} s3://{}/{path}: {short}", self.name);
         if let Some(cause) = is_connection_error.then(|| root_cause(error).to_string()) {
             message.push_str(&format!(": {cause}"));
+            if cause.contains("invalid peer certificate") {
+                return Failure::new(Exit::Unreachable, BAD_CERTIFICATE_CODE, message).help(
+                    "check the certificate's names and dates; give a private authority with --ca-file or AWS_CA_BUNDLE",
+                );
+            }
         }
         // For listings, the library returns the HTTP status only as text.
         let status = |codes: &[&str]| codes.iter().any(|c| text.contains(&format!("code: {c}")));
@@ -178,18 +206,37 @@ impl Bucket {
     }
 }
 
-/// Rejects a server without TLS, unless the user allows it. The library would only report a "builder error".
-fn check_encryption(builder: &AmazonS3Builder) -> Result {
-    use AmazonS3ConfigKey::{Client, Endpoint, S3Endpoint};
-    let value = |key| builder.get_config_value(&key);
-    let endpoint = value(S3Endpoint).or_else(|| value(Endpoint));
-    let is_allowed = value(Client(ClientConfigKey::AllowHttp)).is_some_and(|v| v == "true");
-    match endpoint.filter(|url| url.starts_with("http://") && !is_allowed) {
-        None => Ok(()),
-        Some(url) => Err(
-            Failure::usage(format!("AWS_ENDPOINT {url} is not encrypted"))
-                .help("use https, or set AWS_ALLOW_HTTP=true"),
-        ),
+/// A builder with the settings of the environment, the profile and `--ca-file`.
+fn configured_builder() -> Result<AmazonS3Builder> {
+    let variables = std::env::vars_os()
+        .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
+    let variables = s3_settings::resolve(variables.collect(), read_profiles)?;
+    let bundle = variables.get("AWS_CA_BUNDLE").map(CaFile::read).transpose();
+    let mut options = ClientOptions::new().with_timeout(REQUEST_TIMEOUT);
+    for ca_file in [bundle, CaFile::of_process()] {
+        let ca_file = ca_file.map_err(|error| Failure::usage(error.message).help(error.help))?;
+        for der in ca_file.iter().flat_map(CaFile::certificates) {
+            let certificate = Certificate::from_der(der)
+                .map_err(|error| Failure::usage(format!("cannot use a certificate: {error}")))?;
+            options = options.with_root_certificate(certificate);
+        }
+    }
+    let mut builder = AmazonS3Builder::new().with_client_options(options);
+    for (name, value) in variables {
+        if name.starts_with("AWS_")
+            && let Ok(key) = name.to_ascii_lowercase().parse()
+        {
+            builder = builder.with_config(key, value);
+        }
+    }
+    Ok(builder)
+}
+
+fn read_profiles(path: &std::path::Path) -> io::Result<String> {
+    let text = io::read_to_string(File::open(path)?.take(PROFILES_BYTES_MAX + 1))?;
+    match text.len() as u64 > PROFILES_BYTES_MAX {
+        true => Err(io::ErrorKind::FileTooLarge.into()),
+        false => Ok(text),
     }
 }
 

@@ -41,6 +41,8 @@ pub mod rehearsal;
 pub mod replay;
 pub mod report;
 pub mod restore_report;
+#[cfg(any(feature = "s3", test))]
+mod s3_settings;
 mod segments;
 mod sources;
 pub mod stored;

@@ -52,6 +52,7 @@ pub const S3_HELP: &str = "\
 S3 object stores:
   s3://BUCKET/PREFIX is the newest snapshot under this prefix, s3://BUCKET/PREFIX@HEIGHT the one at HEIGHT.
   Set the server and credentials with AWS_ENDPOINT, AWS_REGION, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+  What they leave open comes from the profile AWS_PROFILE in ~/.aws.
   Set AWS_ALLOW_HTTP=true for a server without TLS.
   Requires a build with `cargo build --release --features s3`.";
 

@@ -2,7 +2,7 @@
 
 use crate::{
     program::Program,
-    server::{BUCKET, Server},
+    server::{BUCKET, KEY, SECRET, Server},
 };
 
 /// The commands need a trusted block, but fail before they use it.
@@ -34,4 +34,28 @@ fn errors_of_a_bucket_are_reported() {
     program.is_http_allowed = false;
     let message = program.fails(&inside, 2, "usage");
     assert!(message.contains("not encrypted"), "{message}");
+}
+
+#[test]
+fn a_profile_signs_the_requests() {
+    let (dir, server) = (tempfile::tempdir().unwrap(), Server::start());
+    let mut program = Program::new(dir.path(), &server);
+    let profiles = format!(
+        "[right]\naws_access_key_id = {KEY}\naws_secret_access_key = {SECRET}\n\
+         [wrong]\naws_access_key_id = {KEY}\naws_secret_access_key = else\n\
+         [company]\nsso_session = work\n"
+    );
+    std::fs::create_dir(program.path(".aws")).unwrap();
+    std::fs::write(program.path(".aws/credentials"), profiles).unwrap();
+    let verify = format!("snapshot verify s3://{BUCKET}/nothing --trust {TRUST}");
+    for (profile, exit, code, why) in [
+        ("right", 3, "not_found", "no snapshot"),
+        ("wrong", 1, "access_denied", "SignatureDoesNotMatch"),
+        ("company", 2, "usage", "sso_session"),
+        ("missing", 2, "usage", "no AWS profile"),
+    ] {
+        program.profile = Some(profile);
+        let message = program.fails(&verify, exit, code);
+        assert!(message.contains(why), "{profile}: {message}");
+    }
 }

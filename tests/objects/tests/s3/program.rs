@@ -13,6 +13,8 @@ pub struct Program {
     endpoint: String,
     pub secret: &'static str,
     pub is_http_allowed: bool,
+    /// The profile to use in place of the variables for the keys.
+    pub profile: Option<&'static str>,
 }
 
 impl Program {
@@ -22,6 +24,7 @@ impl Program {
             endpoint: server.url.clone(),
             secret: SECRET,
             is_http_allowed: true,
+            profile: None,
         }
     }
 
@@ -34,11 +37,19 @@ impl Program {
             endpoint: format!("http://{}", listener.local_addr().unwrap()),
             secret: SECRET,
             is_http_allowed: true,
+            profile: None,
         }
     }
 
     /// Starts a command with `--json`. The arguments are separated by spaces.
     pub fn start(&self, line: &str) -> Child {
+        let credentials = match self.profile {
+            Some(name) => vec![("AWS_PROFILE", name)],
+            None => vec![
+                ("AWS_ACCESS_KEY_ID", KEY),
+                ("AWS_SECRET_ACCESS_KEY", self.secret),
+            ],
+        };
         Command::new(env!("CARGO_BIN_EXE_tintype-with-s3"))
             // Inherited variables, such as `AWS_ENDPOINT_URL` or a proxy, could lead to a real
             // server. Without keys, the program would ask a cloud's metadata address for some.
@@ -47,9 +58,10 @@ impl Program {
             .arg("--json")
             .env("TINTYPE_DIR", &self.dir)
             .env("AWS_ENDPOINT", &self.endpoint)
-            .env("AWS_ALLOW_HTTP", self.is_http_allowed.to_string())
-            .env("AWS_ACCESS_KEY_ID", KEY)
-            .env("AWS_SECRET_ACCESS_KEY", self.secret)
+            .env("AWS_ALLOW_HTTP", u8::from(self.is_http_allowed).to_string())
+            .env("AWS_METADATA_ENDPOINT", &self.endpoint)
+            .env("HOME", &self.dir)
+            .envs(credentials)
             .env("TMPDIR", std::env::temp_dir())
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
