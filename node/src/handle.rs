@@ -6,8 +6,8 @@
 use crate::past::Past;
 pub use crate::replica::Refusal;
 pub use api_types::{
-    Backfill, ChartSample, Event, FailedSnapshot, Origin, Snapshot, Status, SyncProgress, Upgrade,
-    VotesIncluded,
+    Absence, Backfill, ChartSample, Event, FailedSnapshot, Origin, Outages, Snapshot, Status,
+    SyncProgress, Upgrade, VotesIncluded,
 };
 use ledger::{
     block::{CertifiedHeader, CommittedBlock},
@@ -234,6 +234,14 @@ pub trait Backend: Send + Sync + 'static {
     /// Figures of the last hour, oldest first.
     fn charts(&self) -> Vec<ChartSample> {
         Vec::new()
+    }
+    /// Which validators are absent, if this node knows.
+    fn absence(&self) -> Absence {
+        Absence::default()
+    }
+    /// The times in which this node has seen validators absent.
+    fn outages(&self) -> Outages {
+        Outages::default()
     }
     /// Returns a receiver for all events from now on.
     fn subscribe(&self) -> broadcast::Receiver<Event>;

@@ -79,7 +79,8 @@ impl BlockEvent {
 /// A problem that an operator must look at.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Alarm {
-    /// `diverged`, `peer_differs`, `equivocation`, `votes_missing`, `not_voting`, `stands_still` or `cannot_follow`.
+    /// `diverged`, `peer_differs`, `equivocation`, `votes_missing`, `not_voting`, `stands_still`, `cannot_follow`, `needs_upgrade`
+    /// or `validator_absent`. `validator_back` is no problem: it says that an absence has ended.
     pub alarm: String,
     #[schema(value_type = u64)]
     pub height: Height,

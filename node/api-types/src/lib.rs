@@ -3,6 +3,7 @@
 //! Hashes, keys and signatures are lower-case hex. Heights, amounts and other quantities are numbers. Later versions may add fields, so
 //! clients must ignore fields they do not know.
 
+mod absence;
 mod events;
 mod lists;
 mod network;
@@ -17,6 +18,7 @@ mod to_sign;
 mod transactions;
 mod upgrade;
 
+pub use absence::{Absence, AbsentValidator, FaultTolerance, Outage, Outages, StatusWithAbsence};
 pub use events::{Alarm, BlockEvent, Event, Lagged};
 pub use lists::{Accounts, ListedAccount, ListedSpace, SpaceSummary, Spaces};
 pub use network::{ChartSample, Charts, Network, NetworkNode};

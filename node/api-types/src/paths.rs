@@ -7,6 +7,8 @@ pub const GENESIS: &str = "/v1/genesis";
 pub const NETWORK: &str = "/v1/network";
 /// Figures of the last hour.
 pub const CHARTS: &str = "/v1/charts";
+/// The times in which validators were absent.
+pub const OUTAGES: &str = "/v1/outages";
 pub const EVENTS: &str = "/v1/events";
 /// Accepts transactions with `POST`. With `?dry_run=true` it only says what one would do.
 pub const TRANSACTIONS: &str = "/v1/transactions";

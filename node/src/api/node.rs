@@ -1,4 +1,4 @@
-//! Health, readiness, metrics, status and genesis of the node.
+//! Health, readiness, metrics, status, outages and genesis of the node.
 
 use super::{
     Api,
@@ -76,13 +76,25 @@ pub(super) async fn metrics(State(api): State<Api>) -> Result<impl IntoResponse,
 }
 
 #[utoipa::path(get, path = types::paths::STATUS, tag = "node", summary = "Show the state of the node", responses(
-    (status = 200, description = "The state of the node", body = types::Status),
+    (status = 200, description = "The state of the node", body = types::StatusWithAbsence),
 ))]
 pub(super) async fn status(
     State(api): State<Api>,
     Query(NoQuery {}): Query<NoQuery>,
-) -> ApiResult<types::Status> {
-    api.read(|node| Ok(Json(node.status()))).await
+) -> ApiResult<types::StatusWithAbsence> {
+    let read = api.read(|node| Ok((node.status(), node.absence())));
+    let (status, absence) = read.await?;
+    Ok(Json(types::StatusWithAbsence { status, absence }))
+}
+
+#[utoipa::path(get, path = types::paths::OUTAGES, tag = "node", summary = "List the times in which validators were absent", responses(
+    (status = 200, description = "The outages that this node has observed, newest first", body = types::Outages),
+))]
+pub(super) async fn outages(
+    State(api): State<Api>,
+    Query(NoQuery {}): Query<NoQuery>,
+) -> ApiResult<types::Outages> {
+    api.read(|node| Ok(Json(node.outages()))).await
 }
 
 #[utoipa::path(get, path = types::paths::NETWORK, tag = "node", summary = "List the other nodes", responses(

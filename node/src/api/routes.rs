@@ -75,6 +75,7 @@ fn reading_routes() -> OpenApiRouter<Api> {
         .routes(routes!(node::genesis))
         .routes(routes!(node::network))
         .routes(routes!(node::charts))
+        .routes(routes!(node::outages))
         .routes(routes!(lists::accounts))
         .routes(routes!(query::account))
         .routes(routes!(history::account))

@@ -87,6 +87,11 @@ impl NodeDir {
         self.0.join("charts.json")
     }
 
+    /// The times in which validators were absent.
+    pub fn outages(&self) -> PathBuf {
+        self.0.join("outages.json")
+    }
+
     /// The folder of the snapshots.
     pub fn snapshots(&self) -> PathBuf {
         self.0.join("snapshots")

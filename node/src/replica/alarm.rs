@@ -51,6 +51,16 @@ pub enum Alarm {
         height: Height,
         why: NotVoting,
     },
+    /// No vote of another validator arrives, not even late.
+    ValidatorAbsent {
+        validator: Address,
+        /// Its name, or else its address.
+        name: String,
+        /// The first height at which its vote was missed.
+        height: Height,
+        /// What this means for the chain, as text for the operator.
+        outlook: String,
+    },
     /// No block has become final for a long time.
     Stalled {
         /// The height that is being decided.
@@ -76,6 +86,19 @@ pub enum Alarm {
 }
 
 impl Alarm {
+    /// Every name that [`Self::name`] returns.
+    pub const NAMES: [&str; 9] = [
+        "diverged",
+        "peer_differs",
+        "equivocation",
+        "votes_missing",
+        "not_voting",
+        "validator_absent",
+        "stands_still",
+        "cannot_follow",
+        "needs_upgrade",
+    ];
+
     /// The alarm's name in the API.
     pub const fn name(&self) -> &'static str {
         match self {
@@ -84,6 +107,7 @@ impl Alarm {
             Self::Equivocation { .. } => "equivocation",
             Self::VotesMissing { .. } => "votes_missing",
             Self::NotVoting { .. } => "not_voting",
+            Self::ValidatorAbsent { .. } => "validator_absent",
             Self::Stalled { .. } => "stands_still",
             Self::CannotFollow { .. } => "cannot_follow",
             Self::NeedsUpgrade { .. } => "needs_upgrade",
@@ -96,6 +120,7 @@ impl Alarm {
             Self::PeerDiffers { peer, .. } => Some(peer.address()),
             Self::Equivocation { validator, .. }
             | Self::VotesMissing { validator, .. }
+            | Self::ValidatorAbsent { validator, .. }
             | Self::NotVoting { validator, .. } => Some(*validator),
             Self::Diverged { .. }
             | Self::Stalled { .. }
@@ -143,6 +168,15 @@ impl fmt::Display for Alarm {
                  restart the node"
             ),
             Self::NotVoting { why, .. } => write!(f, "this validator does not vote yet: {why}"),
+            Self::ValidatorAbsent {
+                name,
+                height,
+                outlook,
+                ..
+            } => write!(
+                f,
+                "validator {name} is absent since height {height}. {outlook}"
+            ),
             Self::Stalled {
                 height,
                 waiting_for,
@@ -185,6 +219,9 @@ impl From<Alarm> for api_types::Alarm {
             } => (height, peer.to_string(), Some(own_root), Some(other_root)),
             Alarm::Equivocation { validator, height }
             | Alarm::VotesMissing {
+                validator, height, ..
+            }
+            | Alarm::ValidatorAbsent {
                 validator, height, ..
             }
             | Alarm::NotVoting {

@@ -2,18 +2,16 @@
 
 use super::{
     health::Health,
-    monitoring::{
-        charts::Charts,
-        metrics::{self, NodeFigures},
-    },
+    monitoring::charts::Charts,
     sync::SyncContext,
     transactions::{TransactionTracker, pictured::PicturedBodies},
     upgrades::Upgrades,
 };
 use crate::{
     handle::{
-        Backend, Backfill, BlockName, BoxFuture, ChartSample, Event, FailedSnapshot, HistoryPage,
-        Position, ReadError, Refusal, Snapshot, Status, TransactionStatus, Upgrade,
+        Absence, Backend, Backfill, BlockName, BoxFuture, ChartSample, Event, FailedSnapshot,
+        HistoryPage, Outages, Position, ReadError, Refusal, Snapshot, Status, TransactionStatus,
+        Upgrade,
     },
     past::Past,
     replica::Answers,
@@ -396,18 +394,19 @@ impl Backend for FullNode {
         self.events.subscribe()
     }
 
+    fn absence(&self) -> Absence {
+        self.health.absence.absence()
+    }
+
+    fn outages(&self) -> Outages {
+        self.health.absence.outages()
+    }
+
     fn metrics(&self) -> String {
         let state = self.context.chain.newest_state();
-        let figures = NodeFigures {
-            protocol: state.map_or(0, |state| state.protocol_version()),
-            protocol_supported: self.upgrades.software.chain_protocol,
-            transactions_total: self.context.chain.transactions_total(),
-            snapshots: self.context.snapshots.figures(),
-            attestations_agreed: self.context.chain.attestations_agreed(),
-            alarms_total: self.health.alarms.total(),
-            gossip_dropped: self.context.network.metrics().gossip_dropped,
-        };
-        metrics::text(&self.status(), &figures)
+        let protocol = state.map_or(0, |state| state.protocol_version());
+        let supported = self.upgrades.software.chain_protocol;
+        self.health.metrics(&self.status(), protocol, supported)
     }
 
     fn submit(

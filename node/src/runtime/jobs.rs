@@ -38,6 +38,7 @@ pub enum Job {
     StoreApprovals,
     StoreValidators,
     StoreCharts,
+    StoreOutages,
     ReadPast,
     FollowSpaces,
     KeepDiskFree,
@@ -67,6 +68,7 @@ impl Job {
             Self::StoreApprovals => ("cannot store the approvals of an upgrade", DISK),
             Self::StoreValidators => ("cannot store a validator set", DISK),
             Self::StoreCharts => ("cannot save the figures of the last hour", DISK),
+            Self::StoreOutages => ("cannot save the list of outages", DISK),
             Self::ReadPast => (
                 "cannot read the folder `past`",
                 "Copy it from another node, and restart this one",

@@ -5,7 +5,10 @@ use super::{
     chain_view::{ChainView, ChainViewInit, validator_sets::peers_of},
     identity::Identity,
     jobs::{Job, Jobs},
-    monitoring::{alarms::Alarms, vote_inclusion::VoteInclusion},
+    monitoring::{
+        absence::AbsenceWatch, alarms::Alarms, instruments::Instruments,
+        vote_inclusion::VoteInclusion,
+    },
     recovery::{FolderState, RecoveredNode},
     replica_thread::{
         self, EffectHandler, Owners, ReplicaHandle, ReplicaRequest, ReplicaThread,
@@ -113,6 +116,7 @@ impl Node {
         let chain = ChainView::new(&id.genesis, &dir.validators(), init, &jobs)?;
         // These are preferred until there is a state, which may have other validators.
         network.prefer(peers_of([chain.genesis_validators()]));
+        let (own, validators) = (public_key.address(), chain.next_validators());
         let owners = Owners {
             replica,
             chain: Arc::new(chain),
@@ -121,7 +125,9 @@ impl Node {
             snapshots,
             alarms: Arc::new(Alarms::new(&id.public_key, &id.genesis, events.clone())),
             evidence: Arc::new(EvidenceFolder::new(&dir.evidence(), &jobs)),
-            vote_inclusion: Arc::new(VoteInclusion::new(public_key.address())),
+            vote_inclusion: Arc::new(VoteInclusion::new(own)),
+            absence: Arc::new(AbsenceWatch::open(dir.outages(), own, &validators, &jobs)),
+            instruments: Arc::new(Instruments::new(&config.software.version)),
             network: network.clone(),
             events,
         };
@@ -280,7 +286,7 @@ impl Node {
         };
         let now = replica_thread::now();
         let (replica, first) = Replica::start(config, start, now, &mut self.journal)?;
-        let effects = EffectHandler::new(self.owners, self.key, chain_id, incarnation);
+        let effects = EffectHandler::new(self.owners, self.key, self.id, incarnation);
         let thread = ReplicaThread::new(replica, self.journal, self.requests, effects, stop);
         let (result_sender, replica_result) = oneshot::channel();
         let thread = std::thread::Builder::new()

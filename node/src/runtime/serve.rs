@@ -5,7 +5,6 @@ use super::{
     disk::DiskWatch,
     full_node::FullNode,
     health::Health,
-    identity::Identity,
     jobs::{Job, Jobs},
     monitoring::{charts::Charts, diagnostics::Diagnostics},
     network::{self, GossipThreads, PeerService, peer_heads::PeerHeads},
@@ -17,7 +16,7 @@ use super::{
 };
 use crate::{
     api::{self, ApiConfig},
-    config::{Config, NodeDir, RunInfo, TestnetNodes},
+    config::{Config, RunInfo, TestnetNodes},
     handle::Handle,
 };
 use ledger::{keys::SecretKey, light::Checkpoint, state::State, store::DirLock, units::Height};
@@ -56,13 +55,13 @@ pub async fn serve(
     let jobs = node.jobs.clone();
     let (transactions, pictured) = (owners.transactions.clone(), owners.pictured.clone());
     let context = Arc::new(create_sync_context(&node, banned_peers));
-    let health = Health::new(&context, &owners.alarms, &owners.vote_inclusion);
+    let health = create_health(&context, owners);
     let charts = Arc::new(Charts::open(node.dir.charts()));
     let backend = create_backend(&node, &context, &health, spaces.as_ref(), &charts);
     let peers = Arc::new(create_peer_service(&node, &context, &backend));
 
     let http = listener.local_addr().map_err(unbound)?;
-    announce(&node.dir, http, &network, &node.id)?;
+    announce(&node, http, &network)?;
 
     let (replica_starts, until_running) = mpsc::channel();
     let (stop_sender, stopping) = watch::channel(false);
@@ -134,7 +133,7 @@ fn start_watch(
         let committed = || owners.chain.transactions_total();
         let latency = || owners.transactions.take_latency();
         let samples = charts.watch(&node, committed, latency, &results);
-        tokio::join!(health.watch(), samples);
+        tokio::join!(health.watch(&*node), samples);
     })
 }
 
@@ -183,19 +182,25 @@ fn create_sync_context(node: &Node, banned_peers: BannedPeers) -> SyncContext {
     }
 }
 
+fn create_health(context: &Arc<SyncContext>, owners: &Owners) -> Arc<Health> {
+    Health::new(
+        context,
+        &owners.alarms,
+        &owners.absence,
+        &owners.instruments,
+        &owners.vote_inclusion,
+    )
+}
+
 /// Writes the node's addresses to its folder, where the command line finds them, and logs them.
-fn announce(
-    dir: &NodeDir,
-    http: SocketAddr,
-    network: &Network,
-    id: &Identity,
-) -> Result<(), NodeError> {
+fn announce(node: &Node, http: SocketAddr, network: &Network) -> Result<(), NodeError> {
     let listening = network.listening();
     let p2p_address = listening.first().map(ToString::to_string);
     let p2p_address = p2p_address.unwrap_or_default();
     let run_info = RunInfo::of_this_process(format!("http://{http}"), p2p_address.clone());
-    dir.write_run_info(&run_info)?;
-    tracing::info!(%http, p2p = p2p_address, chain = %id.chain_id, "running");
+    node.dir.write_run_info(&run_info)?;
+    let (chain, version) = (node.id.chain_id, &node.config.software.version);
+    tracing::info!(%http, p2p = p2p_address, %chain, version, "running");
     Ok(())
 }
 
@@ -249,6 +254,8 @@ fn create_peer_service(node: &Node, context: &SyncContext, backend: &Handle) -> 
         pictured: Arc::clone(&owners.pictured),
         evidence: Arc::clone(&owners.evidence),
         alarms: Arc::clone(&owners.alarms),
+        absence: Arc::clone(&owners.absence),
+        instruments: Arc::clone(&owners.instruments),
         upgrades: Arc::clone(&node.upgrades),
         heads: Arc::clone(&context.heads),
         diagnostics: Arc::clone(&context.diagnostics),

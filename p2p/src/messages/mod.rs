@@ -78,6 +78,8 @@ pub enum Request {
     Light { height: Height },
     /// Passes on approvals of an upgrade, up to [`APPROVALS_SENT_MAX`].
     Approvals(Vec<Payload>),
+    /// The validators whose votes the peer misses.
+    Absence,
 }
 
 /// The answer to the [`Request`] of the same name, or [`Response::Pruned`]. The maximum encoded size is
@@ -108,6 +110,8 @@ pub enum Response {
     },
     /// The peer has received the approvals.
     Approvals,
+    /// The peer's report; `None` if it does not know from the votes who is absent.
+    Absence(Option<Payload>),
 }
 
 /// A node's report about itself. Nothing in it is verified.
@@ -145,6 +149,7 @@ impl Request {
     pub(crate) const fn added_in(&self) -> Option<u32> {
         match self {
             Self::Approvals(_) => Some(5),
+            Self::Absence => Some(6),
             _ => None,
         }
     }
@@ -153,6 +158,7 @@ impl Request {
     pub(crate) fn answer_bytes_max(&self) -> u32 {
         match self {
             Self::Root { .. } | Self::Approvals(_) => 1 << 10,
+            Self::Absence => 16 << 10,
             Self::Status => 64 << 10,
             Self::Light { .. } => 128 << 10,
             Self::Bodies { .. }
@@ -170,6 +176,7 @@ impl Request {
             Self::Approvals(approvals) => approvals.len() <= APPROVALS_SENT_MAX,
             Self::Bodies { ids } => ids.len() <= BODIES_ASKED_MAX && ids.is_sorted_by(|a, b| a < b),
             Self::Status
+            | Self::Absence
             | Self::Proposal { .. }
             | Self::Manifest { .. }
             | Self::Chunk { .. }
@@ -193,6 +200,7 @@ impl Request {
             | (Self::Chunk { .. }, Response::Chunk(_))
             | (Self::Root { .. }, Response::Root(_))
             | (Self::Light { .. }, Response::Light(_))
+            | (Self::Absence, Response::Absence(_))
             | (Self::Approvals(_), Response::Approvals) => true,
             (Self::Blocks { .. } | Self::Root { .. }, Response::Pruned { .. }) => true,
             _ => false,

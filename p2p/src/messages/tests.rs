@@ -72,6 +72,8 @@ fn every_request_keeps_its_number_and_fields() {
         ),
         (Request::Root { height: at }, height.clone()),
         (Request::Light { height: at }, height),
+        (Request::Approvals(vec![]), "00".repeat(8)),
+        (Request::Absence, String::new()),
     ];
     for (number, (request, fields)) in questions.into_iter().enumerate() {
         let found = hex(&codec::encode(&WireRequest::Node(request.clone())));
@@ -119,6 +121,8 @@ fn every_response_keeps_its_number_and_fields() {
         ),
         (Response::Light(one()), some.to_owned()),
         (Response::Pruned { earliest: at }, height),
+        (Response::Approvals, String::new()),
+        (Response::Absence(one()), some.to_owned()),
     ];
     for (number, (response, fields)) in answers.into_iter().enumerate() {
         let found = hex(&codec::encode(&WireResponse::Node(response.clone())));

@@ -24,8 +24,8 @@ use std::collections::{BTreeMap, HashMap};
 const ROUNDS_AHEAD_MAX: u32 = 2;
 /// How many rounds back they count. A late precommit can still decide an earlier round.
 const ROUNDS_BEHIND_MAX: u32 = 10;
-/// How many heights back votes count. They can still prove that a validator has double-signed.
-const HEIGHTS_BEHIND_MAX: u64 = 64;
+/// How many heights back votes count. They can still prove that a validator is present, or has double-signed.
+pub const HEIGHTS_BEHIND_MAX: u64 = 64;
 /// Different messages of one signer for one round and step.
 const DIFFERENT_MAX: usize = 2;
 /// Sets of votes that are remembered for one height, which is several hundred rounds. If there are more, the oldest rounds are forgotten.

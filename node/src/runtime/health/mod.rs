@@ -1,5 +1,6 @@
 //! Checks whether this node works as it should, and reports what prevents it: in its status, its log, and by alarms.
 
+mod figures;
 mod obstacle;
 mod stalled;
 #[cfg(test)]
@@ -7,13 +8,16 @@ mod tests;
 
 use super::{
     lock,
-    monitoring::{alarms::Alarms, diagnostics::WentBack, vote_inclusion::VoteInclusion},
+    monitoring::{
+        absence::AbsenceWatch, alarms::Alarms, diagnostics::WentBack, instruments::Instruments,
+        vote_inclusion::VoteInclusion,
+    },
     network::peer_heads::PeerHistory,
     replica_thread::now,
     sync::SyncContext,
 };
 use crate::{
-    handle::VotesIncluded,
+    handle::{Backend, VotesIncluded},
     replica::{Alarm, WaitingFor},
 };
 use obstacle::{Observations, obstacle};
@@ -30,6 +34,8 @@ const NOT_VOTING_MIN: Duration = Duration::from_secs(10);
 pub struct Health {
     context: Arc<SyncContext>,
     pub alarms: Arc<Alarms>,
+    pub absence: Arc<AbsenceWatch>,
+    instruments: Arc<Instruments>,
     vote_inclusion: Arc<VoteInclusion>,
     /// The last obstacle that was logged.
     logged: Mutex<Option<String>>,
@@ -41,11 +47,15 @@ impl Health {
     pub fn new(
         context: &Arc<SyncContext>,
         alarms: &Arc<Alarms>,
+        absence: &Arc<AbsenceWatch>,
+        instruments: &Arc<Instruments>,
         vote_inclusion: &Arc<VoteInclusion>,
     ) -> Arc<Self> {
         Arc::new(Self {
             context: Arc::clone(context),
             alarms: Arc::clone(alarms),
+            absence: Arc::clone(absence),
+            instruments: Arc::clone(instruments),
             vote_inclusion: Arc::clone(vote_inclusion),
             logged: Mutex::default(),
             not_voting_since: Mutex::default(),
@@ -53,12 +63,13 @@ impl Health {
     }
 
     /// Checks the node's health until the task is aborted.
-    pub async fn watch(&self) -> Infallible {
+    pub async fn watch(&self, node: &dyn Backend) -> Infallible {
         if let Some(why) = self.before_genesis() {
             tracing::warn!("{why}");
         }
         loop {
             tokio::time::sleep(CHECK_EVERY).await;
+            self.check_absence(node);
             self.check();
         }
     }
@@ -185,7 +196,11 @@ impl Health {
         let not_voting = self.not_voting_alarm().map(|alarm| alarm.to_string());
         let problems = problems.chain(votes_missing).chain(not_voting);
         let problems = problems.chain(self.alarms.own_equivocation());
-        problems.chain(self.context.jobs.problems()).collect()
+        let problems = problems.chain(self.context.jobs.problems());
+        let absent = self.absence.alarms();
+        problems
+            .chain(absent.iter().map(Alarm::to_string))
+            .collect()
     }
 
     fn votes_missing(&self) -> Option<Alarm> {

@@ -7,7 +7,7 @@ use ledger::hash::Address;
 const NAMED_MAX: usize = 8;
 
 /// What a height waits for, as part of a sentence. `name` returns a validator's name, if it has one.
-pub fn text<'a>(waiting: &WaitingFor, name: impl Fn(&Address) -> Option<&'a str>) -> String {
+pub fn text(waiting: &WaitingFor, name: impl Fn(&Address) -> Option<String>) -> String {
     let WaitingFor {
         round,
         step,
@@ -16,10 +16,7 @@ pub fn text<'a>(waiting: &WaitingFor, name: impl Fn(&Address) -> Option<&'a str>
         power_needed,
         ..
     } = waiting;
-    let one = |validator: &Address| match name(validator) {
-        Some(name) => name.to_owned(),
-        None => validator.to_bech32(),
-    };
+    let one = |validator: &Address| name(validator).unwrap_or_else(|| validator.to_bech32());
     let mut names = missing
         .iter()
         .take(NAMED_MAX)
@@ -61,8 +58,8 @@ mod tests {
             power_needed: Power(3),
         };
         let name = |a: &Address| match a.0[0] {
-            0 => Some("node0"),
-            1 => Some("node1"),
+            0 => Some("node0".into()),
+            1 => Some("node1".into()),
             _ => None,
         };
         assert_eq!(

@@ -59,6 +59,21 @@ async fn network(
     Network::start(config).await.unwrap()
 }
 
+fn health(context: SyncContext, alarms: Alarms, dir: &NodeDir) -> Arc<Health> {
+    let (own, validators) = (
+        context.id.public_key.address(),
+        context.chain.next_validators(),
+    );
+    let absence = AbsenceWatch::open(dir.outages(), own, &validators, &context.jobs);
+    Health::new(
+        &Arc::new(context),
+        &Arc::new(alarms),
+        &Arc::new(absence),
+        &Arc::new(Instruments::new("0")),
+        &Arc::new(VoteInclusion::new(own)),
+    )
+}
+
 async fn node() -> Node {
     let folder = tempfile::tempdir().unwrap();
     let dir = NodeDir::new(folder.path());
@@ -113,10 +128,9 @@ async fn node() -> Node {
         jobs: jobs.clone(),
         banned_peers: BannedPeers::default(),
     };
-    let inclusion = VoteInclusion::new(key.public_key().address());
     Node {
         _folder: folder,
-        health: Health::new(&Arc::new(context), &Arc::new(alarms), &Arc::new(inclusion)),
+        health: health(context, alarms, &dir),
         evidence: EvidenceFolder::new(&dir.evidence(), &jobs),
         events,
         peer,
@@ -210,7 +224,7 @@ async fn the_alarm_is_raised_as_long_as_the_chain_stands_still() {
     node.health.alarms.forget_recent();
     node.wait_for(waiting);
     assert_eq!(node.alarms(), ["stands_still"]);
-    assert_eq!(node.health.alarms.total(), 2);
+    assert_eq!(node.health.alarms.totals().values().sum::<u64>(), 2);
 }
 
 /// For a minute, one block a second comes without this validator's vote.

@@ -5,13 +5,13 @@
 
 use crate::runtime::lock;
 use crate::{handle::Event, replica::Alarm};
-use ledger::{genesis::Genesis, hash::Address, keys::PublicKey, units::Height};
+use api_types::Outage;
+use ledger::{
+    genesis::Genesis, hash::Address, keys::PublicKey, state::ValidatorNames, units::Height,
+};
 use std::{
     collections::BTreeMap,
-    sync::{
-        Mutex,
-        atomic::{AtomicU64, Ordering},
-    },
+    sync::Mutex,
     time::{Duration, Instant},
 };
 use tokio::sync::broadcast;
@@ -23,9 +23,10 @@ const REMEMBERED_MAX: usize = 1024;
 
 pub struct Alarms {
     own: Address,
-    names: BTreeMap<Address, String>,
+    names: Mutex<ValidatorNames>,
     events: broadcast::Sender<Event>,
-    total: AtomicU64,
+    /// How many alarms were reported, by their name.
+    totals: Mutex<BTreeMap<&'static str, u64>>,
     recent: Mutex<RecentAlarms>,
     /// When this node's own key was last seen to sign two conflicting messages, and at which height.
     own_equivocation: Mutex<Option<(Instant, Height)>>,
@@ -37,12 +38,11 @@ pub struct Alarms {
 
 impl Alarms {
     pub fn new(own: &PublicKey, genesis: &Genesis, events: broadcast::Sender<Event>) -> Self {
-        let name = |v: &ledger::genesis::GenesisValidator| (v.public_key.address(), v.name.clone());
         Self {
             own: own.address(),
-            names: genesis.validators.iter().map(name).collect(),
+            names: Mutex::new(ValidatorNames::of_genesis(genesis)),
             events,
-            total: AtomicU64::new(0),
+            totals: Mutex::new(Alarm::NAMES.map(|name| (name, 0)).into()),
             recent: Mutex::default(),
             own_equivocation: Mutex::default(),
             diverged: Mutex::default(),
@@ -70,9 +70,9 @@ impl Alarms {
         if !lock(&self.recent).is_due(alarm.name(), subject, Instant::now()) {
             return;
         }
-        self.total.fetch_add(1, Ordering::Relaxed);
-        let who = self.names.get(&subject);
-        tracing::error!(who, "ALARM: {alarm}");
+        *lock(&self.totals).entry(alarm.name()).or_default() += 1;
+        let who = self.name_of(&subject);
+        tracing::error!(who, alarm = alarm.name(), "ALARM: {alarm}");
         if matches!(alarm, Alarm::Equivocation { .. })
             && subject == self.own
             && let Some(problem) = self.own_equivocation()
@@ -83,9 +83,32 @@ impl Alarms {
         let _ = self.events.send(Event::Alarm(alarm.into()));
     }
 
-    /// How many alarms were reported.
-    pub fn total(&self) -> u64 {
-        self.total.load(Ordering::Relaxed)
+    /// Reports the end of an outage. The validator's next one is reported at once.
+    pub fn end_absence(&self, outage: &Outage, is_validator: bool) {
+        let (address, height) = (outage.address, outage.to_height.unwrap_or_default());
+        lock(&self.recent).0.remove(&("validator_absent", address));
+        let who = outage.name.clone().unwrap_or_else(|| address.to_bech32());
+        let end = match is_validator {
+            true => "votes again",
+            false => "was removed",
+        };
+        let from = outage.from_height;
+        let message =
+            format!("validator {who} {end}, after an absence from height {from} to {height}");
+        tracing::info!(who, alarm = "validator_back", "{message}");
+        let _ = self.events.send(Event::Alarm(api_types::Alarm {
+            alarm: "validator_back".into(),
+            height,
+            message,
+            own_root: None,
+            other_root: None,
+            subject: address.to_string(),
+        }));
+    }
+
+    /// How many alarms were reported, for each name.
+    pub fn totals(&self) -> BTreeMap<&'static str, u64> {
+        lock(&self.totals).clone()
     }
 
     /// Why this node disagrees with the chain, if it does.
@@ -114,9 +137,13 @@ impl Alarms {
         *lock(&self.recent) = RecentAlarms::default();
     }
 
-    /// The name that the genesis has for a validator.
-    pub fn name_of(&self, validator: &Address) -> Option<&str> {
-        self.names.get(validator).map(String::as_str)
+    pub fn name_of(&self, validator: &Address) -> Option<String> {
+        lock(&self.names).get(validator).map(Into::into)
+    }
+
+    /// Replaces the names of the genesis, or earlier ones, with those of the newest state.
+    pub fn set_names(&self, names: ValidatorNames) {
+        *lock(&self.names) = names;
     }
 }
 

@@ -80,7 +80,11 @@ struct HeadRequests(HashMap<Peer, JoinHandle<()>>);
 impl HeadRequests {
     fn ask(&mut self, service: &Arc<PeerService>, peer: Peer) {
         if self.0.get(&peer).is_none_or(JoinHandle::is_finished) {
-            let task = tokio::spawn(ask_head(Arc::clone(service), peer));
+            let service = Arc::clone(service);
+            let task = tokio::spawn(async move {
+                ask_head(Arc::clone(&service), peer).await;
+                ask_absence(&service, peer).await;
+            });
             self.0.insert(peer, task);
         }
     }
@@ -180,6 +184,20 @@ async fn ask_head(service: Arc<PeerService>, peer: Peer) {
         block,
         proven,
     });
+}
+
+/// Asks a validator who is absent, if this node does not know it from the votes. An older program
+/// is not asked, and counts as one that does not know.
+async fn ask_absence(service: &PeerService, peer: Peer) {
+    let reporter = peer.public_key().address();
+    if service.absence.needs_report(&reporter)
+        && let Ok(Response::Absence(report)) = service.network.request(peer, Request::Absence).await
+    {
+        let report = report.as_ref().map(|report| &report.0[..]);
+        if service.absence.record_report(reporter, report).is_err() {
+            service.network.penalize(peer, Fault::Malformed);
+        }
+    }
 }
 
 /// Compares a peer's proven header with this node's last one, and records if the chain went back.

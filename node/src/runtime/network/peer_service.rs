@@ -7,14 +7,19 @@ use crate::{
         chain_view::ChainView,
         identity::Identity,
         jobs::Jobs,
-        monitoring::{alarms::Alarms, diagnostics::Diagnostics},
+        monitoring::{
+            absence::AbsenceWatch,
+            alarms::Alarms,
+            diagnostics::Diagnostics,
+            instruments::{DropReason, Instruments},
+        },
         replica_thread::{ReplicaHandle, evidence::EvidenceFolder},
         snapshots::SnapshotService,
         transactions::pictured::PicturedBodies,
         upgrades::Upgrades,
     },
 };
-use p2p::Network;
+use p2p::{Gossip, Network, Verdict};
 use std::sync::Arc;
 
 pub struct PeerService {
@@ -26,10 +31,29 @@ pub struct PeerService {
     pub pictured: Arc<PicturedBodies>,
     pub evidence: Arc<EvidenceFolder>,
     pub alarms: Arc<Alarms>,
+    pub absence: Arc<AbsenceWatch>,
+    pub instruments: Arc<Instruments>,
     pub upgrades: Arc<Upgrades>,
     pub heads: Arc<PeerHeads>,
     pub jobs: Jobs,
     pub diagnostics: Arc<Diagnostics>,
     /// Answers the questions that clients of the HTTP interface may ask, too.
     pub backend: Handle,
+}
+
+impl PeerService {
+    /// Counts a message that goes no further, and tells the network whether its peer is at fault.
+    pub(super) fn drop_gossip(&self, gossip: &Gossip, reason: DropReason) {
+        self.instruments.count_dropped(reason);
+        self.network
+            .verdict(gossip.id, gossip.from, verdict_of(reason));
+    }
+}
+
+/// No honest peer forwards what is malformed or forged. All else depends on how far a node is.
+pub(super) const fn verdict_of(reason: DropReason) -> Verdict {
+    match reason {
+        DropReason::Malformed | DropReason::Forged => Verdict::Reject,
+        _ => Verdict::Ignore,
+    }
 }

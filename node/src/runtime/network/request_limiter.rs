@@ -58,6 +58,7 @@ fn cost(request: &Request) -> Duration {
         // Up to 2 MB of ids, copied on the replica's thread.
         Request::Proposal { .. } => Duration::from_millis(5),
         Request::Status
+        | Request::Absence
         | Request::Manifest { .. }
         | Request::Root { .. }
         | Request::Light { .. } => Duration::from_micros(200),

@@ -75,6 +75,9 @@ pub async fn answer(
             let found = proposal(service, peer, (height, round, block)).await;
             reply.send(Response::Proposal(found));
         }
+        Request::Absence => reply.send(Response::Absence(
+            service.absence.own_report().map(Into::into),
+        )),
         Request::Approvals(all) => {
             let service = Arc::clone(service);
             let _ =

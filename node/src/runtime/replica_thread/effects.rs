@@ -8,7 +8,11 @@ use crate::{
     replica::{Alarm, Committed, Effect, Timer, message::Message},
     runtime::{
         chain_view::ChainView,
-        monitoring::{alarms::Alarms, vote_inclusion::VoteInclusion},
+        identity::Identity,
+        monitoring::{
+            absence::AbsenceWatch, alarms::Alarms, changes, instruments::Instruments,
+            vote_inclusion::VoteInclusion,
+        },
         snapshots::SnapshotService,
         transactions::{TransactionTracker, pictured::PicturedBodies},
     },
@@ -18,7 +22,7 @@ use ledger::{
     block::CertifiedHeader,
     codec,
     envelope::{Attestation, AttestedRoot},
-    hash::{ChainId, Domain, Hash, StateRoot, TxId, hash},
+    hash::{Domain, Hash, StateRoot, TxId, hash},
     keys::SecretKey,
     units::Height,
 };
@@ -27,7 +31,7 @@ use std::{
     cmp::Reverse,
     collections::{BinaryHeap, HashSet},
     sync::Arc,
-    time::Instant,
+    time::{Duration, Instant},
 };
 use tokio::{runtime::Handle as Tokio, sync::broadcast};
 
@@ -48,6 +52,8 @@ pub struct Owners {
     pub alarms: Arc<Alarms>,
     pub evidence: Arc<EvidenceFolder>,
     pub vote_inclusion: Arc<VoteInclusion>,
+    pub absence: Arc<AbsenceWatch>,
+    pub instruments: Arc<Instruments>,
     pub network: Network,
     pub events: broadcast::Sender<Event>,
 }
@@ -74,7 +80,7 @@ pub struct EffectHandler {
     pub envelopes: EnvelopeSender,
     fetches: BlockFetches,
     key: SecretKey,
-    chain_id: ChainId,
+    id: Arc<Identity>,
     /// Hashes of the consensus messages that were sent. A repeated message is published as a new edition; otherwise peers would ignore it
     /// as known.
     sent: HashSet<Hash>,
@@ -82,7 +88,9 @@ pub struct EffectHandler {
 
 impl EffectHandler {
     /// `incarnation` counts the node's starts.
-    pub fn new(owners: Owners, key: SecretKey, chain_id: ChainId, incarnation: u64) -> Self {
+    pub fn new(owners: Owners, key: SecretKey, id: Arc<Identity>, incarnation: u64) -> Self {
+        let chain_id = id.chain_id;
+        owners.absence.start(&owners.chain.next_validators());
         let network = owners.network.clone();
         let replica = owners.replica.clone();
         Self {
@@ -91,7 +99,7 @@ impl EffectHandler {
             fetches: BlockFetches::new(Tokio::current(), network, replica, chain_id),
             owners,
             key,
-            chain_id,
+            id,
             sent: HashSet::new(),
         }
     }
@@ -146,6 +154,7 @@ impl EffectHandler {
             chain,
             transactions,
             alarms,
+            instruments,
             network,
             events,
             ..
@@ -157,22 +166,44 @@ impl EffectHandler {
         if let Some(validators) = chain.record_validators(&executed.state) {
             network.prefer(validators);
         }
-        if let Some(version) = block
-            .transactions
-            .first()
-            .and_then(|t| t.approved_protocol())
-        {
-            tracing::info!(%height, version, "the chain has switched to a new protocol");
-        }
+        self.observe(committed);
         chain.publish(committed);
         self.owners.pictured.record_block(committed);
         self.record_vote_inclusion(committed);
         let ids: Vec<TxId> = executed.outcomes.iter().map(|(id, _)| *id).collect();
-        transactions.record_committed(ids.iter());
+        for wait in transactions.record_committed(ids.iter()) {
+            instruments.finality.observe(wait.as_secs_f64());
+        }
         let event = BlockEvent::new(&block.header, committed.certificate.round, ids);
         let _ = events.send(Event::Block(event));
         chain.record_own_root(height, root, alarms);
         self.take_snapshot(committed);
+    }
+
+    /// Reports a block to what monitors the chain. Call this before the block is published.
+    fn observe(&self, committed: &Committed) {
+        let Owners {
+            chain,
+            absence,
+            instruments,
+            ..
+        } = &self.owners;
+        let (certificate, after) = (&committed.certificate, &committed.executed.state);
+        absence.record_block(certificate, after.next_validators());
+        instruments.rounds_failed.inc_by(certificate.round.0.into());
+        if let Some(parent) = chain.head() {
+            let interval_ms = committed
+                .block
+                .header
+                .time
+                .0
+                .saturating_sub(parent.header.time.0);
+            let interval = Duration::from_millis(interval_ms);
+            instruments.block_interval.observe(interval.as_secs_f64());
+        }
+        if let Some(before) = chain.newest_state() {
+            changes::log(&before, after, &self.id.genesis);
+        }
     }
 
     /// Checks whether the parent's certificate contains this validator's vote.
@@ -224,7 +255,7 @@ impl EffectHandler {
     /// Publishes this node's state root at a height.
     fn attest(&self, height: Height, root: StateRoot) {
         let claim = AttestedRoot { height, root };
-        let attestation = Attestation::new(&self.key, &self.chain_id, claim);
+        let attestation = Attestation::new(&self.key, &self.id.chain_id, claim);
         let bytes = codec::encode(&attestation);
         if let Err(error) = self.owners.network.publish(Channel::Attestations, bytes) {
             tracing::warn!(%error, "cannot publish this node's state root");
@@ -235,6 +266,9 @@ impl EffectHandler {
         if matches!(message, Message::Proposal(..)) {
             // Send the waiting transactions first: the proposal may contain them, and peers should not have to ask for them.
             self.envelopes.send();
+        }
+        if let Message::Vote(signed) = message {
+            self.owners.absence.record_own_vote(&signed.vote);
         }
         let bytes = codec::encode(message);
         if self.sent.len() >= SENT_MAX {

@@ -45,11 +45,12 @@ pub struct ReplicaThread {
 impl ReplicaThread {
     pub fn new(
         replica: Replica,
-        journal: DiskJournal,
+        mut journal: DiskJournal,
         requests: Receiver<ReplicaRequest>,
         effects: EffectHandler,
         stop: Arc<AtomicBool>,
     ) -> Self {
+        journal.measure(&effects.owners.instruments);
         Self {
             replica,
             journal,

@@ -3,14 +3,10 @@
 use super::Spaces;
 use crate::{
     handle::{
-        Backend, BlockName, BoxFuture, Event, ReadError, Refusal, Snapshot, Status,
-        TransactionStatus,
+        Absence, Backend, BlockName, BoxFuture, Event, Outages, ReadError, Refusal, Snapshot,
+        Status, TransactionStatus,
     },
-    runtime::{
-        health::Health,
-        monitoring::metrics::{self, NodeFigures},
-        sync::SyncContext,
-    },
+    runtime::{health::Health, sync::SyncContext},
 };
 use ::snapshot::{chunk::ChunkId, manifest::Manifest};
 use ledger::{
@@ -158,17 +154,18 @@ impl Backend for SpacesNode {
         self.events.subscribe()
     }
 
+    fn absence(&self) -> Absence {
+        self.health.absence.absence()
+    }
+
+    fn outages(&self) -> Outages {
+        self.health.absence.outages()
+    }
+
     fn metrics(&self) -> String {
-        let figures = NodeFigures {
-            protocol: self.head().map_or(0, |head| head.header.protocol_version),
-            protocol_supported: ledger::protocol::NEWEST,
-            transactions_total: 0,
-            snapshots: self.context.snapshots.figures(),
-            attestations_agreed: 0,
-            alarms_total: self.health.alarms.total(),
-            gossip_dropped: self.context.network.metrics().gossip_dropped,
-        };
-        metrics::text(&self.status(), &figures)
+        let protocol = self.head().map_or(0, |head| head.header.protocol_version);
+        let supported = ledger::protocol::NEWEST;
+        self.health.metrics(&self.status(), protocol, supported)
     }
 
     fn submit(

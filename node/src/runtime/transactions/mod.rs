@@ -130,18 +130,26 @@ impl TransactionTracker {
         self.waiters.wake(&ended);
     }
 
-    /// Records that transactions are in a block. Call this after the index has them.
-    pub fn record_committed<'a>(&self, ids: impl Iterator<Item = &'a TxId> + Clone) {
+    /// Records that transactions are in a block. Call this after the index has them. Returns how
+    /// long those have waited that were pending.
+    pub fn record_committed<'a>(
+        &self,
+        ids: impl Iterator<Item = &'a TxId> + Clone,
+    ) -> Vec<Duration> {
+        let mut waits = Vec::new();
         {
             let (mut tracked, now) = (lock(&self.tracked), Instant::now());
             for id in ids.clone() {
                 if let Some(since) = tracked.remove(id) {
-                    tracked.waited.0 += now.saturating_duration_since(since);
+                    let wait = now.saturating_duration_since(since);
+                    tracked.waited.0 += wait;
                     tracked.waited.1 += 1;
+                    waits.push(wait);
                 }
             }
         }
         self.waiters.wake(ids);
+        waits
     }
 
     pub fn status(&self, id: &TxId) -> TransactionStatus {

@@ -17,6 +17,7 @@ use crate::{
     replica::Input,
     runtime::{
         lock,
+        monitoring::instruments::DropReason,
         replica_thread::{ReplicaRequest, ReportAccepted},
     },
 };
@@ -80,29 +81,30 @@ impl EnvelopeFilter {
         }
     }
 
-    /// Whether an envelope is worth verifying: it has a transaction that can be in a block after `state`, and is within its sender's
+    /// Checks that an envelope is worth verifying: it has a transaction that can be in a block after `state`, and is within its sender's
     /// budget. `forwarder` is the address that pays for it. `None` if a validator has signed it.
-    fn admits(
+    fn admit(
         &self,
         envelope: &Envelope,
         contents_cost: Duration,
         forwarder: Option<IpAddr>,
         state: &State,
-    ) -> bool {
+    ) -> Result<(), DropReason> {
         let now = Instant::now();
         // Even reading the transactions has a cost.
         let reading_cost = contents_cost / PRECHECK_COST_DIVISOR;
         if forwarder.is_some_and(|address| !self.admits_other(address, reading_cost, now)) {
-            return false;
+            return Err(DropReason::OverBudget);
         }
         let mut transactions = envelope.transactions.iter().map(|t| &t.transaction);
         if !transactions.any(|transaction| is_admissible(transaction, state)) {
-            return false;
+            return Err(DropReason::Inadmissible);
         }
-        match forwarder {
+        let is_admitted = match forwarder {
             Some(address) => self.admits_other(address, ENVELOPE_COST + contents_cost, now),
             None => self.admits_validator(&envelope.id, &envelope.signature, now),
-        }
+        };
+        is_admitted.then_some(()).ok_or(DropReason::OverBudget)
     }
 
     /// Whether a validator's envelope is worth checking. Its cost is charged later.
@@ -168,11 +170,11 @@ fn is_admissible(transaction: &Transaction, state: &State) -> bool {
 pub fn check(service: &PeerService, filter: &Arc<EnvelopeFilter>, gossip: Gossip) {
     let verdict = |verdict| service.network.verdict(gossip.id, gossip.from, verdict);
     let Ok(envelope) = Envelope::decode(&gossip.data) else {
-        return verdict(Verdict::Reject);
+        return service.drop_gossip(&gossip, DropReason::Malformed);
     };
     let newest = service.chain.newest_state();
     let Some(state) = newest.filter(|_| service.replica.is_running()) else {
-        return verdict(Verdict::Ignore);
+        return service.drop_gossip(&gossip, DropReason::NotReady);
     };
     let claimed = envelope.claim();
     // A false claim to be a validator is detected below, and no node forwards it.
@@ -180,11 +182,11 @@ pub fn check(service: &PeerService, filter: &Arc<EnvelopeFilter>, gossip: Gossip
     let from_validator = state.next_validators().get(&origin.address()).is_some();
     let contents_cost = contents_cost(claimed.transactions.len(), gossip.data.len());
     let forwarder = (!from_validator).then(|| service.network.address_of(gossip.from));
-    if !filter.admits(claimed, contents_cost, forwarder, &state) {
-        return verdict(Verdict::Ignore);
+    if let Err(reason) = filter.admit(claimed, contents_cost, forwarder, &state) {
+        return service.drop_gossip(&gossip, reason);
     }
     let Ok(envelope) = envelope.verify_origin(&service.id.chain_id) else {
-        return verdict(Verdict::Reject);
+        return service.drop_gossip(&gossip, DropReason::Forged);
     };
     let transactions: Vec<_> = envelope
         .transactions
@@ -206,6 +208,7 @@ pub fn check(service: &PeerService, filter: &Arc<EnvelopeFilter>, gossip: Gossip
     let Ok(transactions) = checked else {
         // This is the fault of the origin, which has signed the envelope, and not of the peer that forwarded it.
         verdict(Verdict::Ignore);
+        service.instruments.count_dropped(DropReason::Forged);
         of_validator
             .into_iter()
             .for_each(|envelope| envelope.charge_for_rejected(0, Instant::now()));
@@ -223,11 +226,14 @@ pub fn check(service: &PeerService, filter: &Arc<EnvelopeFilter>, gossip: Gossip
         epoch: envelope.epoch,
         from_validator,
     };
-    service.replica.send(ReplicaRequest::Gossip {
+    let request = ReplicaRequest::Gossip {
         input,
         report_accepted,
         permit: gossip.permit,
-    });
+    };
+    if !service.replica.send(request) {
+        service.instruments.count_dropped(DropReason::QueueFull);
+    }
 }
 
 #[cfg(test)]

@@ -18,12 +18,13 @@ use super::{
 use crate::replica::{
     Input, Now,
     filter::MessageFilter,
-    message::Message,
+    message::{Message, SignedVote},
     signature_cache::SignatureCache,
     signer::{SignerError, signer},
 };
 use crate::runtime::{
     lock,
+    monitoring::instruments::DropReason,
     replica_thread::{ReplicaRequest, now},
 };
 use ledger::{
@@ -32,7 +33,7 @@ use ledger::{
     state::entries::ValidatorSets,
     units::{Height, Round},
 };
-use p2p::{Channel, Gossip, GossipPermit, VERDICT_TIMEOUT, Verdict};
+use p2p::{Channel, Gossip, VERDICT_TIMEOUT, Verdict};
 use std::{
     convert::Infallible,
     io,
@@ -156,32 +157,18 @@ impl GossipThreads {
             Channel::Attestations => self.attestations.enqueue(gossip),
         };
         if let Err(gossip) = left_out {
-            service
-                .network
-                .verdict(gossip.id, gossip.from, Verdict::Ignore);
+            service.drop_gossip(&gossip, DropReason::QueueFull);
         }
     }
 }
 
-/// Passes a consensus message to the replica, together with the message's permit.
-fn pass_to_replica(service: &PeerService, input: Input, permit: GossipPermit) {
-    if service.replica.is_running() {
-        service.replica.send(ReplicaRequest::Gossip {
-            input,
-            report_accepted: None,
-            permit,
-        });
-    }
-}
-
 fn check_consensus(service: &PeerService, checker: &mut MessageChecker, gossip: Gossip) {
-    let verdict = |verdict| service.network.verdict(gossip.id, gossip.from, verdict);
     let Ok(message) = Message::decode(&gossip.data) else {
-        return verdict(Verdict::Reject);
+        return service.drop_gossip(&gossip, DropReason::Malformed);
     };
     let newest = service.chain.newest_state();
     let Some(state) = newest.filter(|_| service.replica.is_running()) else {
-        return verdict(Verdict::Ignore);
+        return service.drop_gossip(&gossip, DropReason::NotReady);
     };
     let from = gossip.from.public_key();
     let chain_position = ChainPosition {
@@ -190,10 +177,46 @@ fn check_consensus(service: &PeerService, checker: &mut MessageChecker, gossip: 
         sets: state.validators(),
         now: now(),
     };
-    let (decision, useful) = checker.check(&message, from, &chain_position);
-    verdict(decision);
-    if useful {
-        pass_to_replica(service, Input::Message { from, message }, gossip.permit);
+    let timing = match checker.check(&message, from, &chain_position) {
+        Ok(timing) => timing,
+        Err(reason) => return service.drop_gossip(&gossip, reason),
+    };
+    service
+        .network
+        .verdict(gossip.id, gossip.from, timing.verdict());
+    if let Message::Vote(SignedVote { vote, .. }) = &message
+        && timing != MessageTiming::FarAhead
+    {
+        let is_direct = from.address() == vote.validator;
+        service.absence.record_vote(vote, is_direct);
+    }
+    let request = ReplicaRequest::Gossip {
+        input: Input::Message { from, message },
+        report_accepted: None,
+        permit: gossip.permit,
+    };
+    if !service.replica.send(request) {
+        service.instruments.count_dropped(DropReason::QueueFull);
+    }
+}
+
+/// When a consensus message has arrived that the replica needs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum MessageTiming {
+    InTime,
+    /// The vote no longer counts, but it shows that its signer is present, or has voted twice.
+    Late,
+    /// The validators of its height are not known yet, so it is not verified. The replica only
+    /// needs to know that somebody is so far ahead.
+    FarAhead,
+}
+
+impl MessageTiming {
+    const fn verdict(self) -> Verdict {
+        match self {
+            Self::InTime => Verdict::Accept,
+            Self::Late | Self::FarAhead => Verdict::Ignore,
+        }
     }
 }
 
@@ -212,67 +235,69 @@ struct MessageChecker {
 }
 
 impl MessageChecker {
-    /// Returns the verdict on a consensus message, and whether the replica needs it.
+    /// Decides whether the replica needs a consensus message.
     fn check(
         &mut self,
         message: &Message,
         from: PublicKey,
         at: &ChainPosition<'_>,
-    ) -> (Verdict, bool) {
+    ) -> Result<MessageTiming, DropReason> {
         let about = message.height();
         let is_past = about < at.current_height;
         let set = if is_past && matches!(message, Message::Vote(_)) {
             &at.sets.current
         } else if is_past {
-            return (Verdict::Ignore, false);
+            return Err(DropReason::Late);
         } else if about == at.current_height {
             &at.sets.next
         } else if about == at.current_height.next() {
             &at.sets.after_next
         } else {
-            // The validators of that height are not known yet. The replica only needs to know that somebody is so far ahead.
-            return (Verdict::Ignore, self.filter.accepts_hint(from, at.now));
+            let is_hint = self.filter.accepts_hint(from, at.now);
+            return is_hint
+                .then_some(MessageTiming::FarAhead)
+                .ok_or(DropReason::Ahead);
         };
         let position = (at.current_height, at.round);
         if !self.filter.is_wanted(message, position, at.now) {
-            return (Verdict::Ignore, false);
+            return Err(DropReason::Superfluous);
         }
         let verified = &mut self.verified;
         let is_valid = |content, key: &_, signature: &_| verified.is_valid(content, key, signature);
-        match signer(message, set, is_valid) {
-            Err(SignerError::NotAllowed | SignerError::Unproven) => {
-                return (Verdict::Ignore, false);
-            }
-            Err(SignerError::Forged) => return (Verdict::Reject, false),
-            Ok(_) if is_past => {
-                // The vote comes too late to count, but it may prove that its signer has voted twice.
-                self.filter.record_passed(message, position, at.now);
-                return (Verdict::Ignore, true);
-            }
-            Ok(_) => {}
-        }
+        signer(message, set, is_valid).map_err(|error| match error {
+            SignerError::NotAllowed => DropReason::UnknownSigner,
+            SignerError::Unproven => DropReason::Unproven,
+            SignerError::Forged => DropReason::Forged,
+        })?;
         self.filter.record_passed(message, position, at.now);
-        (Verdict::Accept, true)
+        Ok(match is_past {
+            true => MessageTiming::Late,
+            false => MessageTiming::InTime,
+        })
     }
 }
 
 /// Checks an attested state root. Only validators' attestations count, since anybody can create keys at no cost. Each validator may
 /// attest one root for each height, so that it cannot make others check and forward more.
 fn check_attestation(service: &PeerService, gossip: &Gossip) {
-    let verdict = |verdict| service.network.verdict(gossip.id, gossip.from, verdict);
     let Ok(attestation) = Attestation::decode(&gossip.data) else {
-        return verdict(Verdict::Reject);
+        return service.drop_gossip(gossip, DropReason::Malformed);
     };
     let Attestation { claim, node, .. } = attestation.claim();
     let (node, height) = (*node, claim.height);
     let chain = &service.chain;
-    if !chain.is_validator(&node) || !chain.needs_attestation(&node, height) {
-        return verdict(Verdict::Ignore);
+    if !chain.is_validator(&node) {
+        return service.drop_gossip(gossip, DropReason::UnknownSigner);
+    }
+    if !chain.needs_attestation(&node, height) {
+        return service.drop_gossip(gossip, DropReason::Superfluous);
     }
     let Ok(Attestation { claim, .. }) = attestation.verify(&service.id.chain_id) else {
-        return verdict(Verdict::Reject);
+        return service.drop_gossip(gossip, DropReason::Forged);
     };
-    verdict(Verdict::Accept);
+    service
+        .network
+        .verdict(gossip.id, gossip.from, Verdict::Accept);
     chain.record_attestation(node, claim, &service.alarms);
 }
 

@@ -3,6 +3,7 @@
 
 use super::*;
 use crate::replica::message::{CompactBlock, SignedProposal, SignedVote, VoteSet};
+use crate::runtime::network::peer_service::verdict_of;
 use ledger::{
     block::{Header, transaction_ids_hash},
     certificate::{BlockProposal, Certificate, SignedContent, Vote, VoteKind},
@@ -43,7 +44,10 @@ fn check_with(checker: &mut MessageChecker, message: &Message) -> (Verdict, bool
             unix: TimestampMs(1_000_000),
         },
     };
-    checker.check(message, key(9).public_key(), &at)
+    match checker.check(message, key(9).public_key(), &at) {
+        Ok(timing) => (timing.verdict(), true),
+        Err(reason) => (verdict_of(reason), false),
+    }
 }
 
 fn check_message(message: &Message) -> (Verdict, bool) {

@@ -1,13 +1,17 @@
 //! The replica's journal on disk: the write-ahead log and the block log.
 
-use crate::replica::{Journal, JournalError};
+use crate::{
+    replica::{Journal, JournalError},
+    runtime::monitoring::instruments::Instruments,
+};
 use ledger::{
     block::CommittedBlock,
     codec,
     store::{Log, Prepender, StoreError, Wal},
     units::Height,
 };
-use std::path::PathBuf;
+use prometheus_client::metrics::histogram::Histogram;
+use std::{path::PathBuf, time::Instant};
 
 /// The write-ahead log and the block log.
 pub struct DiskJournal {
@@ -15,11 +19,28 @@ pub struct DiskJournal {
     wal: Option<Wal>,
     wal_dir: PathBuf,
     log: Log,
+    wal_syncs: Option<Histogram>,
+    log_syncs: Option<Histogram>,
+    /// Whether the write-ahead log has records to sync. Other syncs would flatter its histogram.
+    has_appended: bool,
 }
 
 impl DiskJournal {
     pub fn new(wal: Option<Wal>, wal_dir: PathBuf, log: Log) -> Self {
-        Self { wal, wal_dir, log }
+        Self {
+            wal,
+            wal_dir,
+            log,
+            wal_syncs: None,
+            log_syncs: None,
+            has_appended: false,
+        }
+    }
+
+    /// Records from now on how long syncs take.
+    pub fn measure(&mut self, instruments: &Instruments) {
+        self.wal_syncs = Some(instruments.fsync("wal"));
+        self.log_syncs = Some(instruments.fsync("ledger"));
     }
 
     /// The highest height at which this node may have signed anything.
@@ -42,8 +63,21 @@ fn failed(error: &StoreError) -> JournalError {
     JournalError(error.to_string())
 }
 
+fn timed(
+    histogram: Option<&Histogram>,
+    sync: impl FnOnce() -> Result<(), StoreError>,
+) -> Result<(), JournalError> {
+    let begun = Instant::now();
+    sync().map_err(|e| failed(&e))?;
+    if let Some(histogram) = histogram {
+        histogram.observe(begun.elapsed().as_secs_f64());
+    }
+    Ok(())
+}
+
 impl Journal for DiskJournal {
     fn append(&mut self, height: Height, record: &[u8]) -> Result<(), JournalError> {
+        self.has_appended = true;
         match &mut self.wal {
             Some(wal) => wal.append(height, record).map_err(|e| failed(&e)),
             None => Ok(()),
@@ -51,8 +85,10 @@ impl Journal for DiskJournal {
     }
 
     fn sync(&mut self) -> Result<(), JournalError> {
+        let has_appended = std::mem::take(&mut self.has_appended);
+        let histogram = self.wal_syncs.as_ref().filter(|_| has_appended);
         match &mut self.wal {
-            Some(wal) => wal.sync().map_err(|e| failed(&e)),
+            Some(wal) => timed(histogram, || wal.sync()),
             None => Ok(()),
         }
     }
@@ -75,7 +111,7 @@ impl Journal for DiskJournal {
         self.log
             .append(height, &hash, &codec::encode(block))
             .map_err(|e| failed(&e))?;
-        self.log.sync().map_err(|e| failed(&e))?;
+        timed(self.log_syncs.as_ref(), || self.log.sync())?;
         match &mut self.wal {
             Some(wal) => wal.advance(height.next()).map_err(|e| failed(&e)),
             None => Ok(()),
