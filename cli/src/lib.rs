@@ -48,9 +48,12 @@ pub fn main() -> ExitCode {
         Ok(cli) => cli,
         Err(error) => return print_parse_result(&error, arguments.iter().any(|a| a == "--json")),
     };
+    let context = cli.context();
+    if let commands::Command::Node(args) = &cli.command {
+        node_log::json::choose(args.log_format, &context.dir);
+    }
     // macOS allows 256 at first, which is too few for a benchmark or a large testnet.
     node::runtime::allow_many_files();
-    let context = cli.context();
     let signals = if cli.command.handles_signals() {
         Ok(())
     } else {
@@ -63,7 +66,9 @@ pub fn main() -> ExitCode {
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
-            context.out.failure(&failure);
+            if !node_log::json::log_failure(&failure) || context.out.is_json() {
+                context.out.failure(&failure);
+            }
             ExitCode::from(failure.exit as u8)
         }
     }

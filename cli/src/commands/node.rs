@@ -50,6 +50,9 @@ pub struct NodeArgs {
     /// Follow only this space, and update it with each snapshot (repeatable); same as `spaces` under `[sync]` in tintype.toml
     #[arg(long, value_name = "NAME", conflicts_with = "backfill")]
     pub space: Vec<String>,
+    /// The format of the log on standard error; same as `log_format` in tintype.toml
+    #[arg(long, value_name = "FORMAT", env = "TINTYPE_LOG_FORMAT")]
+    pub log_format: Option<node_log::json::FormatChoice>,
 }
 
 pub fn run(context: &Context, args: &NodeArgs) -> Result {

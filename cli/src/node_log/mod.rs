@@ -1,6 +1,8 @@
 //! A node's log on standard error. Peers can cause log lines, so the volume is bounded: each call site may write 100 lines at once and then
 //! one every five seconds, and long lines are cut.
 
+pub mod json;
+
 use crate::{
     failure::{Failure, Result},
     log_level,
@@ -41,10 +43,14 @@ pub fn start(dir: &NodeDir) -> Result {
         .map_err(|e| Failure::failed("bad_config", format!("invalid log_level {level:?}: {e}")))?;
     let lines = tracing_subscriber::fmt::layer()
         .with_writer(TruncatedStderr)
-        .with_ansi(io::stderr().is_terminal())
+        .with_ansi(io::stderr().is_terminal() && !json::is_chosen())
         // On a full disk, log lines are lost. Reporting this on standard error, which is the same file, would panic in the thread that
         // logs.
         .log_internal_errors(false);
+    let lines = match json::is_chosen() {
+        true => lines.json().flatten_event(true).boxed(),
+        false => lines.boxed(),
+    };
     tracing_subscriber::registry()
         .with(lines.with_filter(filter.and(LineLimit::default())))
         .init();
@@ -79,11 +85,13 @@ impl<S: Subscriber> Filter<S> for LineLimit {
         };
         if let Some(count @ 1..) = skipped {
             let target = metadata.target();
+            let note = format!("(skipped {count} lines of {target} like the next one)");
             // A filter cannot log. If the write fails, the line is lost like any other.
-            let _ = writeln!(
-                io::stderr(),
-                "(skipped {count} lines of {target} like the next one)"
-            );
+            if json::is_chosen() {
+                json::write("WARN", &note, &[]);
+            } else {
+                let _ = writeln!(io::stderr(), "{note}");
+            }
         }
         skipped.is_some()
     }
@@ -144,6 +152,7 @@ impl Write for TruncatedStderr {
 
 fn truncated(event: &[u8]) -> std::borrow::Cow<'_, [u8]> {
     match event.get(..LINE_BYTES_MAX) {
+        Some(_) if json::is_chosen() => json::shortened(event).into(),
         Some(start) if event.len() > LINE_BYTES_MAX => [start, b"... (cut)\n"].concat().into(),
         _ => event.into(),
     }
