@@ -1,0 +1,152 @@
+# Prometheus alerts for Tintype. They expect one job for each chain, as in prometheus.yml.
+# Test changes with `promtool test rules alerts.test.yml`.
+groups:
+  - name: tintype
+    rules:
+      - alert: TintypeValidatorAbsent
+        expr: max by (job, validator, address) (tintype_validator_absent) == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "Validator {{ $labels.validator }} does not vote"
+          runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypevalidatorabsent
+
+      - alert: TintypeNoSpareValidator
+        expr: |
+          min by (job) (tintype_spare_validators) == 0
+          and max by (job) (tintype_absent_validators) > 0
+          and min by (job) (tintype_spare_power) >= 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "One more failure can stop the chain {{ $labels.job }}"
+          runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypenosparevalidator
+
+      - alert: TintypeQuorumLost
+        expr: min by (job) (tintype_spare_power) < 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Too many validators of {{ $labels.job }} are absent for a block to become final"
+          runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypequorumlost
+
+      - alert: TintypeChainStalled
+        expr: |
+          # Nodes that follow some spaces get no blocks, and have no `tintype_blocks_behind`.
+          min by (job) (tintype_stands_still_seconds and tintype_blocks_behind) > 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "No node of {{ $labels.job }} gets blocks"
+          runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypechainstalled
+
+      - alert: TintypeValidatorMissesVotes
+        expr: |
+          max by (job, validator, address) (
+            rate(tintype_validator_missed_votes_total[5m])
+            / on (job, instance) group_left rate(tintype_block_interval_seconds_count[5m])
+          ) > 0.5
+          and max by (job, validator, address) (tintype_validator_absent) == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Validator {{ $labels.validator }} misses more than half of its votes"
+          runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypevalidatormissesvotes
+
+      - alert: TintypeValidatorNotVoting
+        expr: tintype_validator == 1 and tintype_voting == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is a validator, but does not vote"
+          runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypevalidatornotvoting
+
+      - alert: TintypeAbsenceUnknown
+        expr: max by (job) (tintype_absence_known) == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "No node of {{ $labels.job }} knows which validators are absent"
+          runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypeabsenceunknown
+
+      - alert: TintypeNodeDown
+        expr: up{job=~"tintype.*"} == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer"
+          runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypenodedown
+
+      - alert: TintypeNodeBehind
+        expr: tintype_blocks_behind > 100
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is more than 100 blocks behind"
+          runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypenodebehind
+
+      - alert: TintypeNodeNotReady
+        expr: tintype_ready == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not follow the chain"
+          runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypenodenotready
+
+      - alert: TintypeDiverged
+        expr: tintype_diverged == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} computes another state than the chain"
+          runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypediverged
+
+      - alert: TintypeRootsDiffer
+        expr: increase(tintype_alarms_by_kind_total{kind="peer_differs"}[30m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "A validator has signed another state root than {{ $labels.instance }}"
+          runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintyperootsdiffer
+
+      - alert: TintypeDoubleSigning
+        expr: increase(tintype_alarms_by_kind_total{kind="equivocation"}[30m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has evidence that a validator signed conflicting messages"
+          runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypedoublesigning
+
+      - alert: TintypeNeedsUpgrade
+        expr: tintype_needs_upgrade == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "The program of {{ $labels.instance }} is too old for the chain"
+          runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypeneedsupgrade
+
+      - alert: TintypeJobFailing
+        expr: tintype_jobs_failing > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A background job of {{ $labels.instance }} fails"
+          runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypejobfailing
+
+      - alert: TintypeDiskLow
+        expr: tintype_disk_free_bytes < tintype_disk_reserve_bytes
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The volume {{ $labels.volume }} of {{ $labels.instance }} is almost full"
+          runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypedisklow
+
+      - alert: TintypeDiskFilling
+        expr: predict_linear(tintype_disk_free_bytes[6h], 4 * 86400) < 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The volume {{ $labels.volume }} of {{ $labels.instance }} will be full within four days"
+          runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypediskfilling
+
+      - alert: TintypeDiskSlow
+        expr: histogram_quantile(0.99, rate(tintype_fsync_seconds_bucket[5m])) > 0.25
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Syncs of {{ $labels.folder }} on {{ $labels.instance }} are slow"
+          runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypediskslow

@@ -1,0 +1,14 @@
+# An example configuration of Prometheus. Use one job for each chain, with a name that begins with
+# `tintype`: the alerts and the board compare the nodes of a job.
+global:
+  scrape_interval: 15s
+  evaluation_interval: 15s
+
+rule_files:
+  - alerts.yml
+
+scrape_configs:
+  - job_name: tintype
+    static_configs:
+      # Each node's `[http] address`. A node accepts a host name only if `allowed_hosts` lists it.
+      - targets: ["127.0.0.1:26001", "127.0.0.1:26003", "127.0.0.1:26005", "127.0.0.1:26007"]
