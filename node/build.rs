@@ -5,17 +5,15 @@
 #[path = "build/compact.rs"]
 mod compact;
 
-use compact::compact;
+use compact::{compact_script, compact_style};
 use std::{
     env, fs,
     path::{Path, PathBuf},
 };
 
 /// The folders with their paths on the web, and the kinds of files that pages need.
-const FOLDERS: [(&str, &str); 2] = [
-    ("explorer", "/explorer"),
-    ("clients/javascript/src", "/client"),
-];
+const FOLDERS: [(&str, &str); 2] = [("explorer", "/explorer"), CLIENT];
+const CLIENT: (&str, &str) = ("clients/javascript/src", "/client");
 const ENDINGS: [&str; 4] = ["html", "js", "css", "svg"];
 /// Folders that no page needs.
 const LEFT_OUT: [&str; 2] = ["tests", "node_modules"];
@@ -29,8 +27,13 @@ fn main() {
     files.sort();
     let line = |(path, file): &(String, PathBuf)| {
         let content = fs::read_to_string(file).unwrap();
-        let is_code = path.ends_with(".js") || path.ends_with(".css");
-        let content = if is_code { compact(&content) } else { content };
+        let content = match path.rsplit_once('.') {
+            // Scripts import each other by their places in the repository.
+            Some((_, "js")) => compact_script(&content)
+                .replace(&format!("../{}/", CLIENT.0), &format!("..{}/", CLIENT.1)),
+            Some((_, "css")) => compact_style(&content),
+            _ => content,
+        };
         format!("({path:?}, {content:?}.as_bytes()),\n")
     };
     let lines: String = files.iter().map(line).collect();

@@ -3,7 +3,7 @@
 // The first view needs only a part of the files. The others are loaded right after it, and not when somebody wants them: the node may be
 // gone by then.
 
-import * as forms from '/client/identity.js';
+import * as forms from '../clients/javascript/src/identity.js';
 import { measure } from './drawings/drawing.js';
 import { h, render } from './lib/element.js';
 import { Names } from './lib/names.js';
@@ -217,7 +217,7 @@ export class Page {
   #content() {
     const view = this.#views[this.context.route.page];
     if (this.#chain?.trust === 'other') return otherChain(this.#chain, this.#named);
-    if (this.#loaded.error) return failure(this.#loaded.error, this.#chain);
+    if (this.#loaded.error) return failure(this.#loaded.error, this.context);
     if (!view && this.#chain) return notFound();
     if (!view && this.#isIncomplete) return heading('This page is not complete', 'Its node stopped while it was loading. Open the page of another node.');
     if (!view || (view.load && !this.#loaded.data)) return heading('Loading…');

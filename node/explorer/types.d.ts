@@ -2,7 +2,7 @@
 
 type Content = import('./lib/element.js').Content;
 type Chain = import('./lib/chain.js').Chain;
-type Client = import('/client/client.js').Client;
+type Client = import('../clients/javascript/src/client.js').Client;
 type Names = import('./lib/names.js').Names;
 type Summary = import('./network/network.js').Summary;
 type NetworkNode = import('./network/nodes.js').NetworkNode;

@@ -44,5 +44,20 @@ export function measure(page) {
  */
 export const unitFor = (things, squares) => 10 ** Math.max(Math.ceil(Math.log10(things / squares)), 0);
 
+/** The top of a scale: 1, 2 or 5 times a power of ten. @type {(most: number) => number} */
+export function roundUp(most) {
+  const unit = 10 ** Math.floor(Math.log10(Math.max(most, 1)));
+  return unit * ([1, 2, 5].find((digit) => digit * unit >= most) ?? 10);
+}
+
+/**
+ * A line across a chart, with its value on the left.
+ * @type {(value: string, left: number, right: number, y: number) => Content}
+ */
+export const level = (value, left, right, y) => [
+  h('path', { class: 'grid', d: `M${left} ${y}H${right}` }),
+  h('text', { class: 'scale', x: left - 6, y: y + 4, 'text-anchor': 'end' }, value),
+];
+
 /** The class that gives a node its color. @type {(number: number | undefined) => string} */
 export const colorOf = (number) => (number === undefined || number < 0 ? 'color-none' : `color-${number % 8}`);

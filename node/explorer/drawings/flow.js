@@ -3,7 +3,7 @@
 import { h } from '../lib/element.js';
 import { link } from '../lib/routes.js';
 import { count, counted } from '../lib/text.js';
-import { colorOf, drawing, unitFor } from './drawing.js';
+import { colorOf, drawing, roundUp, unitFor } from './drawing.js';
 
 const HEIGHT = 282;
 /** While nothing waits, the drawing is lower. */
@@ -27,7 +27,7 @@ export const isQuiet = ({ nodes, speed }) => speed.transactions < 1 && nodes.eve
 /** @type {(summary: Summary) => Content} */
 export function flow(summary) {
   const { nodes, last } = summary;
-  const waiting = nodes.filter((node) => node.url !== null && node.since === null);
+  const waiting = nodes.filter((node) => node.isSeen && node.since === null);
   const most = Math.max(...waiting.map((node) => node.waiting), 0);
   const label = last
     ? `${counted(most, 'transaction')} waiting. Block ${count(last.height)} has ${counted(last.transactions, 'transaction')}.`
@@ -70,12 +70,12 @@ function drawWaiting(nodes, most, bottom) {
 /** @type {(summary: Summary, width: number, bottom: number) => Content} */
 function drawBars({ bars, nodes, agreement }, width, bottom) {
   const shown = bars.slice(0, Math.max(Math.floor((width + 4) / BAR), 1));
-  const most = Math.max(...shown.map((bar) => bar.transactions), 10);
+  const most = roundUp(Math.max(...shown.map((bar) => bar.transactions), 10));
   const colors = new Map(nodes.map((node) => [node.address ?? '', colorOf(node.number)]));
   /** Where there is room for the next label. */
   let free = -Infinity;
   // The bars move to the right as new ones come.
-  return shown.map((bar, index) => {
+  const drawn = shown.map((bar, index) => {
     const snapshot = agreement.heights.find((height) => height >= bar.from && height <= bar.to);
     // A label is in the middle below its mark, or begins or ends there if it would be cut off.
     const x = index * BAR;
@@ -98,6 +98,12 @@ function drawBars({ bars, nodes, agreement }, width, bottom) {
       hasLabel && h('text', { class: 'soft', x: 6, y: bottom + 26, 'text-anchor': anchor }, text),
     );
   });
+  const left = WAITING_WIDTH + 14;
+  return [
+    h('path', { class: 'grid', d: `M${left} ${TOP}h${width}` }),
+    h('text', { class: 'scale', x: left + width, y: TOP - 4, 'text-anchor': 'end' }, counted(most, 'transaction')),
+    drawn,
+  ];
 }
 
 /** @type {(bar: any) => string} */

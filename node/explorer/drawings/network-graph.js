@@ -1,7 +1,7 @@
 // The nodes of the network, and what moves between them.
 //
-// The ring around a validator shows how often its votes are in the last certificates. Squares are blocks on their way from their proposers,
-// and dots are the votes that came back. All of them were really there.
+// A ring means that a validator votes, as the nodes say. Squares are blocks on their way from their
+// proposers, and dots are the votes that came back. All of them were really there.
 
 import { h } from '../lib/element.js';
 import { duration, shortened } from '../lib/text.js';
@@ -12,12 +12,9 @@ const PROPOSES_MAX_MS = 3000;
 
 /** What each node is doing, in a few words. @type {(node: NetworkNode, summary: Summary) => string} */
 export function activity(node, { certificate, speed, now, last }) {
-  const ago = node.since === null || !node.isSinceKnown ? '' : ` ${duration(now - node.since)}`;
-  const { sync } = node;
+  const { sync, absence } = node;
   switch (node.condition) {
     case 'votes':
-    case 'unreachable':
-      if (!node.isValidator) return 'follows';
       // On a fast chain this would change too often to be read.
       return certificate?.proposer === node.address && speed.blocks < 3 && last && now < last.arrived + PROPOSES_MAX_MS
         ? 'proposes'
@@ -29,25 +26,19 @@ export function activity(node, { certificate, speed, now, last }) {
     case 'behind':
       return `${node.behind} blocks behind`;
     case 'down':
-      return `down${ago}`;
-    case 'slow':
-      return `silent${ago}`;
-    case 'silent':
-      return 'votes missing';
+    case 'absent':
+      return `${node.condition} ${duration(now - absence.absent_since)}`;
+    case 'lost':
+      return 'no answer';
     case 'diverged':
       return 'left the chain';
-    case 'unknown':
-      return '';
     default:
       return node.condition;
   }
 }
 
 /** @type {(node: NetworkNode) => boolean} */
-export const isFailing = ({ condition }) => ['down', 'slow', 'silent', 'diverged', 'outdated'].includes(condition);
-
-/** Whether the page knows a node only by its votes. @type {(node: NetworkNode) => boolean} */
-export const isUnseen = ({ url, condition }) => url === null || condition === 'unreachable';
+export const isFailing = ({ condition }) => ['down', 'absent', 'lost', 'diverged', 'outdated'].includes(condition);
 
 /**
  * Where the nodes are: on an ellipse, and a single one that is no validator in the middle.
@@ -102,8 +93,7 @@ const line = (a, b, isBroken) => h('path', { class: isBroken ? 'link broken' : '
 /** @type {(node: NetworkNode, at: Point, radius: number, doing: string | null, isLeft: boolean) => Content} */
 function drawNode(node, { x, y }, radius, doing, isLeft) {
   const size = node.isValidator ? radius : radius * 0.7;
-  const around = 2 * Math.PI * size;
-  const share = isFailing(node) ? 0 : (node.share ?? 1);
+  const hasRing = node.isValidator ? node.isVoting : node.condition === 'follows';
   const side = { x: x + (isLeft ? -1 : 1) * (size + 12), 'text-anchor': isLeft ? 'end' : 'start' };
   return h(
     'g',
@@ -111,18 +101,8 @@ function drawNode(node, { x, y }, radius, doing, isLeft) {
       key: node.name,
       class: `node ${colorOf(node.number)} ${isFailing(node) ? 'failing' : ''} ${doing === 'proposes' ? 'proposing' : ''}`,
     },
-    node.share !== null &&
-      h('title', null, `${node.name} signed ${Math.round(100 * node.share)} % of the last blocks, compared with the average`),
     h('circle', { class: 'disc', cx: x, cy: y, r: size }),
-    share > 0 &&
-      h('circle', {
-        class: 'ring',
-        cx: x,
-        cy: y,
-        r: size,
-        'stroke-dasharray': `${around * share} ${around}`,
-        transform: `rotate(-90 ${x} ${y})`,
-      }),
+    hasRing && h('circle', { class: 'ring', cx: x, cy: y, r: size }),
     h('text', { class: 'number', x, y: y + 4, 'text-anchor': 'middle' }, node.number),
     doing !== null && [
       h('text', { ...side, y: y - 3 }, shortened(node.name, 13)),

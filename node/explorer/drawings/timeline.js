@@ -3,9 +3,9 @@
 import { h } from '../lib/element.js';
 import { link, parse } from '../lib/routes.js';
 import { count, counted, moment } from '../lib/text.js';
-import { drawing } from './drawing.js';
+import { drawing, roundUp } from './drawing.js';
 
-const HEIGHT = 40;
+const [HEIGHT, TOP] = [52, 16];
 
 /**
  * @param {number[]} heights of the snapshots
@@ -13,7 +13,7 @@ const HEIGHT = 40;
  * @param {number} current the height that is shown
  */
 export function timeline(heights, moments, current) {
-  const most = Math.max(...heights.map((height) => moments.get(height)?.waiting ?? 0), 8);
+  const most = roundUp(Math.max(...heights.map((height) => moments.get(height)?.waiting ?? 0), 8));
   const timeOf = (/** @type {number | undefined} */ height) => {
     const time = moments.get(height ?? 0)?.time;
     return time ? moment(time) : '';
@@ -30,9 +30,9 @@ export function timeline(heights, moments, current) {
       // As far apart as the steps of the slider.
       const step = (width - 16) / Math.max(heights.length - 1, 1);
       const wide = Math.min(Math.max(step - 3, 1.5), 14);
-      return heights.map((height, column) => {
+      const bars = heights.map((height, column) => {
         const number = moments.get(height)?.waiting ?? undefined;
-        const size = Math.max(((HEIGHT - 6) * (number ?? 0)) / most, 3);
+        const size = Math.max(((HEIGHT - TOP) * (number ?? 0)) / most, 3);
         const middle = 8 + column * step;
         const bar = { x: middle - wide / 2, y: HEIGHT - size, width: wide, height: size, rx: Math.min(2.5, size / 2) };
         const title = [`block ${count(height)}`, timeOf(height), number !== undefined && `${counted(number, 'transaction')} waiting`];
@@ -44,6 +44,8 @@ export function timeline(heights, moments, current) {
           h('rect', { class: column === index ? 'bar current' : 'bar', ...bar }),
         );
       });
+      const top = h('text', { class: 'scale', x: 0, y: TOP - 4 }, counted(most, 'transaction'));
+      return [h('path', { class: 'grid', d: `M0 ${TOP}H${width}` }), top, bars];
     }),
     h('input', {
       type: 'range',

@@ -4,12 +4,12 @@
 // The id of the chain is its hash. If the address of the page named this id (`/#chain=ID`), a lying node cannot deceive the checks. It can
 // still deceive the person, because the page itself comes from a node.
 
-import { Client } from '/client/client.js';
-import { hasCryptography } from '/client/hash.js';
-import { invalid } from '/client/error.js';
-import * as forms from '/client/identity.js';
-import { LightClient, trustBlock, trustGenesis } from '/client/light.js';
-import { open, parseJson, request } from '/client/http.js';
+import { Client } from '../../clients/javascript/src/client.js';
+import { hasCryptography } from '../../clients/javascript/src/hash.js';
+import { invalid } from '../../clients/javascript/src/error.js';
+import * as forms from '../../clients/javascript/src/identity.js';
+import { LightClient, trustBlock, trustGenesis } from '../../clients/javascript/src/light.js';
+import { open, parseJson, request } from '../../clients/javascript/src/http.js';
 import { Names } from './names.js';
 
 /**
@@ -43,7 +43,7 @@ export class Chain {
   }
 
   #light;
-  #fetchBlock = (/** @type {number} */ height) => this.client.get(`/v1/light/${height}`);
+  #fetchBlock = (/** @type {number} */ height, query = '') => this.client.get(`/v1/light/${height}${query}`);
 
   /**
    * Opens the chain of these nodes. `named` is the id in the address of the page.
@@ -70,7 +70,7 @@ export class Chain {
 
   /**
    * Checks a header and its votes, and returns it. Null if nothing can be verified here. A false header is an error.
-   * @type {(header: any, certificate: any) => Promise<import('/client/light.js').Header | null>}
+   * @type {(header: any, certificate: any) => Promise<import('../../clients/javascript/src/light.js').Header | null>}
    */
   async verified(header, certificate) {
     return this.#light && this.#light.verify(header, certificate, this.#fetchBlock);
@@ -88,7 +88,7 @@ export class Chain {
 
   /**
    * The certificate of a block: the validators that voted for it, and the round. It is checked if the hash of the block is verified.
-   * @type {(block: import('/client/client.js').Block) => Promise<{ round: number, signatures: { validator: string }[] }>}
+   * @type {(block: import('../../clients/javascript/src/client.js').Block) => Promise<{ round: number, signatures: { validator: string }[] }>}
    */
   certificate({ height, hash, verified }) {
     return this.client.ask(async (node) => {

@@ -3,10 +3,10 @@
 //
 // Nothing here is verified. A node could hide a difference by calling two parts equal, and no proof would show this.
 
-import { bytes, decode, hash as place, list, option, struct, u16, u32, u64 } from '/client/codec.js';
-import { account, record, space, stateKey } from '/client/formats.js';
-import { toText } from '/client/hex.js';
-import { request } from '/client/http.js';
+import { bytes, decode, hash as place, list, option, struct, u16, u32, u64 } from '../../clients/javascript/src/codec.js';
+import { account, record, space, stateKey } from '../../clients/javascript/src/formats.js';
+import { toText } from '../../clients/javascript/src/hex.js';
+import { request } from '../../clients/javascript/src/http.js';
 
 /** @typedef {{ node: string, height: number }} State the URL of a node, and a height */
 /** @typedef {{ kind: string, name: any, before: any, after: any }} Difference `before` and `after` are null if there is no such entry */
@@ -25,7 +25,7 @@ const range = struct({
 });
 /** Parts with more entries are split further. */
 const READ_ENTRIES_MAX = 64;
-/** @type {Record<string, import('/client/codec.js').Codec<any>>} */
+/** @type {Record<string, import('../../clients/javascript/src/codec.js').Codec<any>>} */
 const VALUES = { account, space, record };
 /** Entries that this page does not read, by their kinds. */
 const OTHERS = ['parameters', 'validators', 'approvals', '', '', '', 'open changes', 'pictures', 'impersonator'];
@@ -46,7 +46,7 @@ export async function differences(a, b, max) {
   return found;
 }
 
-/** @type {(state: State, below: Prefix) => Promise<import('/client/codec.js').Value<typeof parts>>} */
+/** @type {(state: State, below: Prefix) => Promise<import('../../clients/javascript/src/codec.js').Value<typeof parts>>} */
 async function partsBelow({ node, height }, { bits, length }) {
   return decode(parts, (await request(node, `/v1/states/${height}/parts?prefix=${bits}&bits=${length}`)).parts_hex);
 }

@@ -1,10 +1,11 @@
 // The names of accounts and nodes. They belong to addresses and public keys.
 //
 // The genesis names some accounts and validators. A node chooses its own name, so it cannot take one that somebody else has.
+// Only a validator can take over a name, from a node that is no validator: it has replaced that one.
 
 import { short } from './text.js';
 
-/** @typedef {{ name: string | null, address?: string | null, public_key?: string | null }} Named */
+/** @typedef {{ name: string | null, address?: string | null, public_key?: string | null, isValidator?: boolean }} Named */
 /** @typedef {Record<'formatAddress' | 'formatPublicKey', (hex: string) => string>} Forms */
 
 export class Names {
@@ -26,7 +27,9 @@ export class Names {
     for (const named of all) {
       const { name, address, public_key } = named;
       if (!name) continue;
-      const owner = this.#owners.get(name) ?? named;
+      const before = this.#owners.get(name);
+      const hasLeft = before?.public_key && !all.some((one) => one.isValidator && one.public_key === before.public_key);
+      const owner = !before || (named.isValidator && hasLeft) ? named : before;
       const isSame = owner === named || (address && owner.address === address) || (public_key && owner.public_key === public_key);
       if (!isSame) continue;
       this.#owners.set(name, { ...named, ...owner });

@@ -1,10 +1,10 @@
 // Pictures: which transactions waited where in the whole network (docs/pictures.md).
 
-import { bool, decode, fixed, hash as id, list, struct, u32, u64 } from '/client/codec.js';
-import { invalid } from '/client/error.js';
-import { report } from '/client/formats.js';
-import { hash, Tag } from '/client/hash.js';
-import { verifyProof } from '/client/proof.js';
+import { bool, decode, fixed, hash as id, list, struct, u32, u64 } from '../../clients/javascript/src/codec.js';
+import { invalid } from '../../clients/javascript/src/error.js';
+import { report } from '../../clients/javascript/src/formats.js';
+import { hash, Tag } from '../../clients/javascript/src/hash.js';
+import { verifyProof } from '../../clients/javascript/src/proof.js';
 
 const picture = struct({ height: u64, reports: list(struct({ node: id, is_validator: bool, pages: list(id), is_complete: bool })) });
 const certified = struct({ newest: picture, earlier: list(struct({ height: u64, hash: id, absent: list(id) })), is_requested: bool });

@@ -2,7 +2,7 @@
 
 import { h } from './element.js';
 import { atHeight, link } from './routes.js';
-import { count, counted, firstOf, listed, shortened, size } from './text.js';
+import { count, counted, firstOf, listed, short, shortened, size } from './text.js';
 
 /**
  * @typedef {{ sender: string, operations: any[], outcome?: string | null, status?: string }} Transaction `outcome` is a code, or missing if
@@ -80,11 +80,15 @@ const OPERATIONS = {
     !operation.isShort && [' = ', value(operation.value, operation.value_hex)],
   ],
   delete: (operation) => ['deleted', 'delete', ' ', record(operation.space, operation.key, operation.key_hex)],
-  approve_validator: ({ public_key, power }, names) => {
-    const who = h('a', { href: link('nodes'), title: names.forms.formatPublicKey(public_key) }, foreign(names.ofKey(public_key)));
-    return power === 0
-      ? ['approved', 'approve', ' that ', who, ' leaves the validators']
-      : ['approved', 'approve', ' ', who, ' as a validator', power === 1 ? '' : ` with power ${count(power)}`];
+  approve_validator: ({ public_key, power, name, replaces }, names) => {
+    /** @type {(key: string, text: string) => Content} */
+    const node = (key, text) => h('a', { href: link('nodes'), title: names.forms.formatPublicKey(key) }, foreign(text));
+    // The old and the new key can have the same name, and anybody can suggest one.
+    const key = short(names.forms.formatPublicKey(public_key));
+    const who = node(public_key, name ? `${shortened(name, 40)} (${key})` : replaces ? key : names.ofKey(public_key));
+    if (power === 0) return ['approved', 'approve', ' that ', who, ' leaves the validators'];
+    const role = replaces ? [' in place of ', node(replaces, names.ofKey(replaces))] : ' as a validator';
+    return ['approved', 'approve', ' ', who, role, power === 1 ? '' : ` with power ${count(power)}`];
   },
   approve_parameters: () => ['approved', 'approve', ' other parameters of the chain'],
   report_waiting: ({ height, transactions }) => [
@@ -110,9 +114,27 @@ export function describe(operation, names, isWaiting) {
  */
 export const isUpgrade = ({ kind, space, key, value }) => kind === 'put' && space === '' && key === 'upgrade' && /^\d{1,10}$/.test(value);
 
+/**
+ * The change in an approval that names or replaces a validator, which is a put without a space, too.
+ * A waiting or failed one may have any value.
+ * @type {(operation: any) => any}
+ */
+function validatorChange({ kind, space, key, value }) {
+  if (kind !== 'put' || space !== '' || key !== 'validator') return null;
+  try {
+    const { public_key, power, name, replaces } = JSON.parse(value);
+    const areKeys = [public_key, replaces ?? public_key].every((one) => typeof one === 'string' && /^[0-9a-f]{64}$/.test(one));
+    return areKeys && Number.isInteger(power) && { public_key, power, name: name && `${name}`, replaces };
+  } catch {
+    return null;
+  }
+}
+
 /** @type {(operation: any, names: Names) => [string, string, ...Content[]]} */
 function wordsFor(operation, names) {
   if (isUpgrade(operation)) return ['approves', 'approve', ` protocol ${operation.value}`];
+  const change = validatorChange(operation);
+  if (change) return OPERATIONS.approve_validator(change, names);
   return OPERATIONS[operation.kind]?.(operation, names) ?? ['did', 'do', ' something that this page does not know'];
 }
 

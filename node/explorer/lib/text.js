@@ -54,5 +54,8 @@ export function duration(ms) {
   return `${count(seconds / 86_400)} days`;
 }
 
+/** The time of day, in the time zone of the browser: 14:05:30. @type {(ms: number) => string} */
+export const clock = (ms) => new Date(ms).toTimeString().slice(0, 8);
+
 /** The date and the time, in the time zone of the browser. @type {(ms: number) => string} */
 export const moment = (ms) => new Date(ms).toLocaleString('en-GB', { dateStyle: 'medium', timeStyle: 'medium' });

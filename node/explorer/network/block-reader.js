@@ -2,11 +2,10 @@
 //
 // Under load there are more blocks and transactions than anybody can read. Then this is a sample.
 
-import { Client } from '/client/client.js';
-import { hasCryptography } from '/client/hash.js';
-import { formatAddress } from '/client/identity.js';
-import { LightClient, trustGenesis } from '/client/light.js';
-import { short, shortened } from '../lib/text.js';
+import { Client } from '../../clients/javascript/src/client.js';
+import { hasCryptography } from '../../clients/javascript/src/hash.js';
+import { LightClient, trustGenesis } from '../../clients/javascript/src/light.js';
+import { shortened } from '../lib/text.js';
 import { isReport } from './network.js';
 
 /** Blocks before the newest one that are read at the start. Under load they are large. */
@@ -25,12 +24,8 @@ const WAITING_MAX = 16;
 const FIRST_MS = 30;
 /** Longer values are cut off. The page of the transaction shows them in full. */
 const VALUE_LENGTH_MAX = 200;
-
-/**
- * Calls a validator without a name by its address.
- * @type {(validator: import('./network.js').Validator) => import('./network.js').Validator}
- */
-export const named = (validator) => ({ ...validator, name: validator.name ?? short(formatAddress(validator.address)) });
+/** Enough for two keys, a power and a name. */
+const APPROVAL_LENGTH_MAX = 500;
 
 export class BlockReader {
   #network;
@@ -51,8 +46,6 @@ export class BlockReader {
   #isOpening = false;
   /** @type {LightClient | null} */
   #light = null;
-  /** The names of the validators in the genesis, by their public keys. @type {Map<string, string>} */
-  #names = new Map();
 
   /**
    * @param {import('./network.js').Network} network
@@ -103,7 +96,7 @@ export class BlockReader {
     }
   }
 
-  /** @type {(block: import('/client/events.js').BlockEvent) => void} */
+  /** @type {(block: import('../../clients/javascript/src/events.js').BlockEvent) => void} */
   #add(block) {
     const now = Date.now();
     this.#network.committed(block, block.height > this.#oldHeight ? now : Math.min(block.time, now));
@@ -190,15 +183,11 @@ export class BlockReader {
    */
   async #verify(header, certificate) {
     if (!hasCryptography()) return;
-    if (!this.#light) {
-      const genesis = await this.#client.get('/v1/genesis');
-      this.#light = new LightClient(await trustGenesis(genesis));
-      this.#names = new Map(genesis.validators.map(({ name, public_key }) => [public_key, name]));
-    }
+    this.#light ??= new LightClient(await trustGenesis(await this.#client.get('/v1/genesis')));
     const light = this.#light;
-    const verified = await light.verify(header, certificate, (height) => this.#client.get(`/v1/light/${height}`));
+    const verified = await light.verify(header, certificate, (height, query = '') => this.#client.get(`/v1/light/${height}${query}`));
     if (light !== this.#light) return;
-    this.#network.validators = light.newest.validators.map((one) => named({ ...one, name: this.#names.get(one.public_key) ?? null }));
+    this.#network.validators = light.newest.validators;
     // The newest blocks are opened first.
     const height = Math.max(verified.height, this.#network.verified?.height ?? 0);
     this.#network.verified = { height, chain: verified.chain };
@@ -210,7 +199,8 @@ export class BlockReader {
 function shorten({ id, height, index, sender, operations, outcome }) {
   const cut = operations.map((operation) => {
     const { value, value_hex = '' } = operation;
-    return value === undefined
+    // An approval has no space, and its value is parsed.
+    return value === undefined || (operation.space === '' && value_hex.length <= 2 * APPROVAL_LENGTH_MAX)
       ? operation
       : { ...operation, value: value && shortened(value, VALUE_LENGTH_MAX), value_hex: value_hex.slice(0, 2 * VALUE_LENGTH_MAX) };
   });

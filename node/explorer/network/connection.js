@@ -19,7 +19,7 @@ const isVisible = () => document.visibilityState === 'visible';
 export function watch(show) {
   const watchAlone = async () => {
     const { Watcher } = await import('./watcher.js');
-    const watcher = new Watcher(location.origin, show);
+    const watcher = new Watcher(show);
     document.addEventListener('visibilitychange', () => (watcher.isWatched = isVisible()));
   };
   if (worker && !hasFailed) {

@@ -1,4 +1,5 @@
 // The first line of the first page: how the network is, and how many more failures it can bear.
+// That figure is the one that the nodes serve (`fault_tolerance`), or unknown.
 
 import { asSentence, counted, listed } from '../lib/text.js';
 
@@ -8,8 +9,6 @@ import { asSentence, counted, listed } from '../lib/text.js';
 /** An idle chain pauses for a second or more between its blocks. */
 const PAUSE_MAX_MS = 12_000;
 const SHORT_PAUSE_MS = 3000;
-/** Blocks that arrive later than this after a failure show that the chain goes on. */
-const LATE_MS = 1000;
 /** Without a block for this time, a chain with too few validators has stopped. An idle chain makes a block each second. */
 const STOP_MS = 1500;
 
@@ -18,8 +17,8 @@ const TROUBLES = {
   diverged: ['has left the chain', 'have left the chain'],
   outdated: ['needs a newer program', 'need a newer program'],
   down: ['is down', 'are down'],
-  slow: ['does not answer', 'do not answer'],
-  silent: ['does not vote', 'do not vote'],
+  absent: ['does not vote', 'do not vote'],
+  lost: ['does not answer this page', 'do not answer this page'],
   joining: ['is catching up', 'are catching up'],
   behind: ['is behind', 'are behind'],
   starting: ['is starting', 'are starting'],
@@ -43,13 +42,13 @@ export function headline(summary) {
 }
 
 /** @type {(summary: Summary) => Part[]} */
-function describeChain({ nodes, failuresToBear, validatorsNeeded, last, now, problems }) {
+function describeChain({ nodes, tolerance, validatorsNeeded, last, now, problems }) {
   const reachable = nodes.filter(({ url }) => url !== null);
   const failures = reachable.map(({ since }) => since ?? 0);
   // What the nodes say that have answered. One that votes or follows has the newest blocks.
   const standsStill = reachable.some((node) => node.standsStill);
   const isRecent = !last || now < last.arrived + SHORT_PAUSE_MS;
-  const isRunning = isRecent && !standsStill && reachable.some(({ condition }) => condition === 'votes' || condition === 'follows');
+  const isRunning = isRecent && !standsStill && reachable.some(({ condition }) => ['votes', 'follows', 'running'].includes(condition));
   const connecting = standsStill
     ? [{ text: 'The chain stands still.', isWrong: true }]
     : [{ text: isRunning ? 'The chain is running.' : 'Connecting to the network…' }];
@@ -63,25 +62,29 @@ function describeChain({ nodes, failuresToBear, validatorsNeeded, last, now, pro
     return [{ text: isOne ? 'This node does not answer.' : 'No node answers.', isWrong: true }];
   }
   const validators = nodes.filter(({ isValidator }) => isValidator);
-  const failing = validators.filter(({ isVoting }) => !isVoting);
-  const troubles = describe(failing);
-  const lastFailure = Math.max(...failing.map(({ since }) => since ?? 0));
-  const goesOn = last && last.arrived > lastFailure + LATE_MS && now < last.arrived + SHORT_PAUSE_MS;
-  // Right after the start, not all nodes were asked.
-  const isUnsure = failuresToBear === null || validators.some(({ condition }) => condition === 'unknown');
-  if (failuresToBear === -1 && !goesOn) {
-    if (isUnsure) return connecting;
-    const hasStopped = now > Math.max(last?.arrived ?? 0, lastFailure) + STOP_MS;
-    const why = { text: `. ${shortage(validators.length - failing.length, validators.length, validatorsNeeded)}` };
-    return [...(hasStopped ? [{ text: 'The chain has stopped. ', isWrong: true }] : []), ...troubles, why];
+  // Without a node that tells them, the validators are not known yet.
+  if (!last || validators.length === 0) return connecting;
+  const absent = validators.filter(({ isVoting }) => isVoting === false);
+  const idle = now - last.arrived;
+  if (tolerance && tolerance.spare_power < 0) {
+    const why = { text: `. ${shortage(validators.length - absent.length, validators.length, validatorsNeeded)}` };
+    return [...(idle > STOP_MS ? [{ text: 'The chain has stopped. ', isWrong: true }] : []), ...describe(absent), why];
   }
-  if (last && now - last.arrived > PAUSE_MAX_MS) {
-    const why = { text: problems[0] ? ` ${asSentence(problems[0])}` : '' };
-    return [{ text: 'The chain stands still.', isWrong: true }, why];
+  // The votes of a chain that stands still are old, and say nothing about the next failure.
+  if (idle > PAUSE_MAX_MS || (standsStill && !isRecent)) {
+    const troubles = describe(validators);
+    const why = troubles.length > 0 ? [...troubles, { text: '.' }] : [{ text: asSentence(problems[0]) }];
+    return [{ text: 'The chain stands still. ', isWrong: true }, ...why];
   }
-  if (isUnsure) return connecting;
-  if (failing.length > 0) return [{ text: 'The chain is running. ' }, ...troubles, { text: more(failuresToBear) }];
-  return [{ text: `The chain is running. ${spare(failuresToBear, validators.length)}` }];
+  const others = describe(validators.filter((node) => !absent.includes(node)));
+  const also = others.length > 0 ? [{ text: ' ' }, ...others, { text: '.' }] : [];
+  const running = [{ text: 'The chain is running.' }, ...also];
+  if (!tolerance) return [...running, { text: ' How many validators may fail is unknown.' }];
+  // Where the powers differ, it can depend on who fails.
+  const stops = validators.every(({ isVoting, power }) => !isVoting || power > tolerance.spare_power);
+  if (absent.length > 0) return [...running, { text: ' ' }, ...describe(absent), { text: more(tolerance.spare_validators, stops) }];
+  // The nodes need some blocks to miss a validator's votes.
+  return [...running, { text: ` ${also.length > 0 ? 'By the last votes, it' : 'It'} ${spare(tolerance.spare_validators, stops, validators.length)}.` }];
 }
 
 /** Why there is no block, by the number of validators that can vote. @type {(voting: number, all: number, needed: number) => string} */
@@ -90,18 +93,17 @@ function shortage(voting, all, needed) {
   return `${voting === 0 ? 'None' : `Only ${voting}`} of ${all} validators can vote, and a block needs ${needed}.`;
 }
 
-/** @type {(failures: number) => string} */
-function more(failures) {
-  // There are too few, but blocks came a moment ago.
-  if (failures < 0) return '.';
-  if (failures === 0) return ', and any further failure would stop it.';
-  return `, and ${inWords(failures)} more ${failures === 1 ? 'failure' : 'failures'} would not stop it.`;
+/** @type {(failures: number, anyStops: boolean) => string} */
+function more(failures, anyStops) {
+  if (failures > 0) return `, and ${inWords(failures)} more ${failures === 1 ? 'failure' : 'failures'} would not stop it.`;
+  return anyStops ? ', and any further failure would stop it.' : ', and one more failure could stop it.';
 }
 
-/** @type {(failures: number, validators: number) => string} */
-function spare(failures, validators) {
-  if (failures > 0) return `It would survive the failure of ${inWords(failures)} ${failures === 1 ? 'validator' : 'validators'}.`;
-  return validators === 1 ? 'It depends on a single validator.' : `It needs all ${validators} validators.`;
+/** @type {(failures: number, anyStops: boolean, validators: number) => string} */
+function spare(failures, anyStops, validators) {
+  if (failures > 0) return `would survive the failure of ${inWords(failures)} ${failures === 1 ? 'validator' : 'validators'}`;
+  if (validators === 1) return 'depends on a single validator';
+  return anyStops ? `needs all ${validators} validators` : 'could stop if one validator fails';
 }
 
 /** "node1 is down", "node1 and node2 are down". @type {(nodes: NetworkNode[]) => Part[]} */

@@ -3,16 +3,17 @@
 
 import { Blocks } from './blocks.js';
 import { Certificates } from './certificates.js';
-import { describeNodes } from './nodes.js';
-import { failuresToBear, validatorsNeeded } from './quorum.js';
+import { describeNodes, findWitness } from './nodes.js';
+import { validatorsNeeded } from './quorum.js';
 import { Roots } from './roots.js';
 
 /**
- * A node whose API this page can use. `status` is its last answer, and `failed` the time at which it stopped answering. `votesSince` is the
- * time since which it says that it votes. `isConnected` is what another node says, and `null` if none has said it.
+ * A node whose API this page can use. `status` is its last answer, and `failed` the time at which it stopped answering. `isConnected` is
+ * what another node says, and `null` if none has said it.
  * @typedef {{ name: string, url: string, public_key: string | null, address: string | null, isConnected: boolean | null }} Listed
- * @typedef {Listed & { isNew: boolean, status: any, failed: number | null, isSlow: boolean, behind: number, votesSince: number | null }} Endpoint
- * @typedef {{ name: string | null, address: string, public_key: string, power: number }} Validator
+ * @typedef {Listed & { isNew: boolean, status: any, failed: number | null, behind: number,
+ *   barrier: import('./access.js').Barrier | null }} Endpoint
+ * @typedef {{ address: string, public_key: string, power: number }} Validator
  * @typedef {{ count: number, from: number, isNewChain: boolean }} Reset the last of `count` times
  *   that the chain went back from a height
  * @typedef {ReturnType<Network['summary']> & { isHeld?: boolean }} Summary `isHeld` means that the lists do not move
@@ -38,6 +39,8 @@ export class Network {
   endpoints = [];
   /** @type {Validator[]} */
   validators = [];
+  /** By their public keys. @type {Map<string, string | null>} */
+  validatorNames = new Map();
   blocks = new Blocks();
   certificates = new Certificates();
   roots = new Roots();
@@ -73,41 +76,61 @@ export class Network {
     // The first list comes right after the page was opened. Nodes in later ones have just been added.
     const isNew = this.#hasList;
     this.#hasList ||= nodes.some(({ public_key }) => public_key !== null);
-    const added = nodes.filter(({ url }) => !this.has(url) && !this.#aliases.has(url));
-    const endpoints = added.map((node) => ({ ...node, isNew, status: null, failed: null, isSlow: false, behind: 0, votesSince: null }));
+    const added = nodes.filter(({ url }) => !this.find(url) && !this.#aliases.has(url));
+    const endpoints = added.map((node) => ({ ...node, isNew, status: null, failed: null, behind: 0, barrier: null }));
     this.endpoints.push(...endpoints);
     return endpoints;
   }
 
-  /** @type {(url: string) => boolean} */
-  has(url) {
-    return this.endpoints.some((endpoint) => endpoint.url === url);
+  /** Forgets the nodes that the page's own one has stopped listing. @param {Listed[]} nodes */
+  keepOnly(nodes) {
+    this.endpoints = this.endpoints.filter(({ url }, index) => index === 0 || nodes.some((node) => node.url === url));
+  }
+
+  /**
+   * Takes the names from a node's list of validators, and the list itself until one is verified.
+   * @param {(Validator & { name: string | null })[]} validators
+   */
+  nameValidators(validators) {
+    this.validatorNames = new Map(validators.map(({ public_key, name }) => [public_key, name]));
+    if (!this.verified) this.validators = validators;
+  }
+
+  /** @type {(url: string) => Endpoint | undefined} */
+  find(url) {
+    return this.endpoints.find((endpoint) => endpoint.url === url);
   }
 
   /** @type {(url: string) => boolean} */
   hasFailed(url) {
-    return this.endpoints.some((endpoint) => endpoint.url === url && endpoint.failed !== null);
+    return this.find(url)?.failed !== null;
   }
 
-  /** The URLs of all nodes. Those that answer come first. */
+  get answering() {
+    return this.endpoints.filter(({ status, failed }) => status && failed === null);
+  }
+
+  /**
+   * The nodes to ask: those that answer, or else all. A client asks each of them for what the first
+   * one lacks, and one behind a firewall would hold up every search.
+   */
   get urls() {
-    const failing = this.endpoints.filter(({ failed }) => failed !== null);
-    return [...this.endpoints.filter(({ failed }) => failed === null), ...failing].map(({ url }) => url);
+    const { answering } = this;
+    return (answering.length > 0 ? answering : this.endpoints).map(({ url }) => url);
   }
 
   /** @type {(url: string, status: any, now: number) => void} */
   answered(url, status, now) {
-    const endpoint = this.endpoints.find((one) => one.url === url);
+    const endpoint = this.find(url);
     if (!endpoint) return;
     if (this.chain && this.chain.id !== status.chain_id) {
       // A testnet can begin a new chain at the same address. But if the old one goes on, another program has taken the address of a dead node.
-      const goesOn = this.endpoints.some((other) => other !== endpoint && other.status && other.failed === null);
-      if (goesOn || endpoint !== this.endpoints[0]) return this.failed(url, false, now);
+      const goesOn = this.answering.some((other) => other !== endpoint);
+      if (goesOn || endpoint !== this.endpoints[0]) return this.failed(url, now, 'foreign');
       this.wentBack(true);
     }
     const behind = Math.max(this.height - status.height, 0);
-    const votesSince = status.voting && !status.sync ? (endpoint.votesSince ?? now) : null;
-    Object.assign(endpoint, { name: status.name, status, failed: null, isSlow: false, behind, votesSince });
+    Object.assign(endpoint, { status, failed: null, behind, barrier: null });
     // The page may have been opened by another name of the same node, such as `localhost`.
     const first = this.endpoints.find((one) => one.status?.public_key === status.public_key);
     if (first !== endpoint) {
@@ -125,7 +148,7 @@ export class Network {
     this.reset = { count: (this.reset?.count ?? 0) + 1, from, isNewChain };
     if (isNewChain) this.chain = null;
     // A node that is down would keep its old height.
-    for (const endpoint of this.endpoints) endpoint.status &&= { ...endpoint.status, height: 0 };
+    for (const endpoint of this.endpoints) endpoint.status &&= { ...endpoint.status, height: 0, fault_tolerance: null };
     this.pending = [];
     this.problem = null;
     this.#readable = { since: 0, blocks: [], certificate: null };
@@ -137,16 +160,13 @@ export class Network {
     this.verified = null;
   }
 
-  /**
-   * `isSlow` means that nothing refused the request, but that no answer came in time.
-   * @type {(url: string, isSlow: boolean, now: number) => void}
-   */
-  failed(url, isSlow, now) {
-    const endpoint = this.endpoints.find((one) => one.url === url);
-    if (endpoint) Object.assign(endpoint, { failed: endpoint.failed ?? now, isSlow, votesSince: null });
+  /** @type {(url: string, now: number, barrier?: Endpoint['barrier']) => void} */
+  failed(url, now, barrier = null) {
+    const endpoint = this.find(url);
+    if (endpoint) Object.assign(endpoint, { failed: endpoint.failed ?? now, barrier });
   }
 
-  /** A block became final. @type {(block: import('/client/events.js').BlockEvent, now: number) => void} */
+  /** A block became final. @type {(block: import('../../clients/javascript/src/events.js').BlockEvent, now: number) => void} */
   committed(block, now) {
     this.blocks.add(block, now);
   }
@@ -170,9 +190,15 @@ export class Network {
    * as if they were behind.
    */
   get height() {
-    const heights = this.endpoints.flatMap(({ status, failed }) => (status && failed === null ? [status.height] : []));
+    const heights = this.answering.map(({ status }) => status.height);
     heights.sort((a, b) => b - a);
     return Math.max(this.blocks.last?.height ?? 0, heights[Math.floor((heights.length - 1) / 3)] ?? 0);
+  }
+
+  /** The first block that an answering node keeps. It rises while the nodes prune. */
+  get earliest() {
+    const heights = this.answering.flatMap(({ status }) => status.earliest_block ?? []);
+    return heights.length > 0 ? Math.min(...heights) : 1;
   }
 
   /** What the pages show. It is small, because it is copied to each tab several times a second. @param {number} now */
@@ -182,17 +208,18 @@ export class Network {
     if (now >= this.#readable.since + READING_MS || speed.blocks < 2) {
       this.#readable = { since: now, blocks: this.blocks.newest(30), certificate: this.certificates.last };
     }
-    const nodes = describeNodes(this, speed.blocks, now);
-    const total = this.validators.reduce((sum, { power }) => sum + power, 0);
-    const voting = nodes.filter(({ isVoting }) => isVoting).map(({ power }) => power);
+    const witness = findWitness(this.answering, speed.blocks);
+    const nodes = describeNodes(this, witness?.status.absent_validators, speed.blocks, now);
     return {
       now,
       // Otherwise the page would say less than the node has written into it.
-      isKnown: (this.blocks.last && total > 0 && this.roots.hasHistory) || now > this.#start + START_MAX_MS || this.reset !== null,
+      isKnown: (this.blocks.last && this.validators.length > 0 && this.roots.hasHistory) || now > this.#start + START_MAX_MS || this.reset !== null,
       chain: this.chain,
       height: this.height,
       nodes,
-      failuresToBear: total > 0 ? failuresToBear(voting, total) : null,
+      /** @type {import('./nodes.js').Tolerance | undefined} */
+      tolerance: witness && { ...witness.status.fault_tolerance, url: witness.url },
+      earliest: this.earliest,
       validatorsNeeded: validatorsNeeded(this.validators.map(({ power }) => power)),
       last: this.blocks.last && { ...this.blocks.last, arrived: this.blocks.arrived },
       speed,
@@ -200,7 +227,7 @@ export class Network {
       blocks: this.#readable.blocks,
       certificate: this.#readable.certificate,
       movement: this.certificates.moving(now),
-      problems: [...new Set(this.endpoints.flatMap(({ status, failed }) => (failed === null ? (status?.problems ?? []) : [])))],
+      problems: [...new Set(this.answering.flatMap(({ status }) => status.problems))],
       urls: this.urls,
       transactions: [...this.pending.filter(({ id }) => !this.#transactions.some((one) => one.id === id)), ...this.#transactions],
       agreement: this.roots.compare(nodes),

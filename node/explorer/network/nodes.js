@@ -1,60 +1,69 @@
-// What each node is doing, from its own answers and from the certificates.
+// What each node is doing. Who is absent is what one node serves (`absent_validators`), and never
+// follows from what this browser can reach. The rest comes from each node's own answers.
 
+import { formatAddress } from '../../clients/javascript/src/identity.js';
 import { short } from '../lib/text.js';
 
 /**
- * - `votes`: a validator that takes part. `follows`: another node that has the newest blocks
+ * - `votes`: a validator that is not absent. `follows`: another node that has the newest blocks
  * - `joining`, `behind`: it fetches the state or blocks. `starting`: it is not ready
- * - `down`: nothing answers at its address. `slow`: no answer comes in time, as from a suspended process
- * - `silent`: its votes are in none of the last certificates, although it may answer
- * - `unreachable`: this page cannot ask it, but it votes, or other nodes are connected to it. So only the way from this browser is closed
+ * - `absent`: the validators miss its votes. `down`: also, it has stopped answering
+ * - `lost`: it has stopped answering this page, which may be the fault of the way to it
  * - `diverged`: its state is not that of the chain, or it has another problem that an operator must look at
  * - `outdated`: its program lacks the rules of the chain's protocol
- * - `unknown`: it was not asked yet
- * @typedef {'votes' | 'follows' | 'joining' | 'behind' | 'starting' | 'down' | 'slow' | 'silent' | 'unreachable' | 'diverged'
- *   | 'outdated' | 'unknown'} Condition
+ * - `running`: it answers, or a node is connected to it. Nothing more is known
+ * - `unknown`: not even that
+ * @typedef {'votes' | 'follows' | 'joining' | 'behind' | 'starting' | 'absent' | 'down' | 'lost' | 'diverged' | 'outdated' | 'running'
+ *   | 'unknown'} Condition
  */
 /**
- * `number` is its place in all lists, and decides its color. `since` is the time at which it failed. `share` is how often its votes are in the
- * last certificates, where 1 is the average.
+ * `number` is its place in all lists, and decides its color. `since` is the time at which it
+ * stopped answering. `isVoting` is null if that is unknown, and `absence` its entry among the
+ * `absent_validators`. `isSeen` means that it has answered this page.
  * @typedef {{ number: number, name: string, address: string | null, public_key: string | null, url: string | null, power: number,
- *   isValidator: boolean, isVoting: boolean, standsStill: boolean, condition: Condition, since: number | null, isSinceKnown: boolean, share: number | null, height: number,
- *   behind: number, waiting: number, peers: number, sync: any, fetched: any, problems: string[], version: string | null,
- *   round: number | null }} NetworkNode
+ *   isValidator: boolean, isVoting: boolean | null, absence: any, standsStill: boolean, condition: Condition, since: number | null,
+ *   isSeen: boolean, barrier: Endpoint['barrier'], height: number, behind: number, waiting: number, peers: number, sync: any,
+ *   fetched: any, problems: string[], version: string | null, round: number | null }} NetworkNode
  */
+/**
+ * The `fault_tolerance` that the node at `url` serves.
+ * @typedef {{ total_power: number, absent_power: number, spare_power: number,
+ *   spare_validators: number, source: 'votes' | 'reports', url: string }} Tolerance
+ */
+/** @typedef {import('./network.js').Endpoint} Endpoint */
+/** @typedef {import('./network.js').Validator} Validator */
 
-/** A vote that arrives later than this after a node failed was not on its way already. */
-const LATE_MS = 1500;
 /** A node that was just added answers after this time. */
 const NEW_MS = 10_000;
-/** After this many certificates, a validator knows that its votes do not count. */
-const CERTIFICATES_MIN = 20;
 
 /** Whether a node has seen no new block for some seconds. @type {(status: any) => boolean} */
 const isStanding = (status) => (status?.stands_still_seconds ?? null) !== null;
 
-/** @type {(network: import('./network.js').Network, blocksPerSecond: number, now: number) => NetworkNode[]} */
-export function describeNodes({ endpoints, validators, certificates }, blocksPerSecond, now) {
-  // The list of a testnet also has the node that the page comes from, perhaps at an address that refuses this page.
-  const isDouble = (endpoint) => !endpoint.status && endpoints.some((other) => other.status && other.name === endpoint.name);
-  /** @type {{ endpoint: import('./network.js').Endpoint | null, validator?: import('./network.js').Validator, name: string }[]} */
-  const nodes = endpoints
-    .filter((endpoint) => !isDouble(endpoint))
-    .map((endpoint) => {
-      const key = endpoint.status?.public_key ?? endpoint.public_key;
-      const validator = validators.find((one) => one.public_key === key);
-      return { endpoint, validator, name: endpoint.name || validator?.name || 'this node' };
-    });
-  const others = validators.filter((validator) => !nodes.some((node) => node.validator === validator));
-  nodes.push(...others.map((validator) => ({ endpoint: null, validator, name: validator.name ?? short(validator.address) })));
-  nodes.sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
-  return nodes.map(({ endpoint, validator, name }, number) => {
+/** Its answer is a moment old. @type {(endpoint: Endpoint, blocksPerSecond: number) => boolean} */
+const isBehind = ({ behind }, blocksPerSecond) => behind > 3 + 2 * blocksPerSecond;
+
+/**
+ * The node whose word on absence is shown: the page's own one, unless it does not know or has lost
+ * the chain. A node that is cut off misses the votes of all others.
+ * @type {(answering: Endpoint[], blocksPerSecond: number) => Endpoint | undefined}
+ */
+export function findWitness(answering, blocksPerSecond) {
+  const knowing = answering.filter((one) => one.status.fault_tolerance && !isBehind(one, blocksPerSecond));
+  return knowing.find(({ status }) => !isStanding(status)) ?? knowing[0];
+}
+
+/**
+ * @type {(network: import('./network.js').Network, absent: any[] | undefined,
+ *   blocksPerSecond: number, now: number) => NetworkNode[]}
+ */
+export function describeNodes(network, absent, blocksPerSecond, now) {
+  return pair(network).map(({ endpoint, validator, name }, number) => {
     const status = endpoint?.status;
-    const condition = endpoint
-      ? conditionOf(endpoint, validator, certificates, blocksPerSecond, now)
-      : validator && certificates.misses(validator.address)
-        ? 'silent'
-        : 'votes';
+    const absence = absent?.find(({ address }) => address === validator?.address);
+    const isVoting = validator && absent ? !absence : null;
+    const trouble = endpoint && troubleOf(endpoint, isVoting, blocksPerSecond, now);
+    const answers = status && endpoint.failed === null;
+    const rest = answers && !validator ? 'follows' : answers || endpoint?.isConnected ? 'running' : 'unknown';
     return {
       number,
       name,
@@ -63,68 +72,70 @@ export function describeNodes({ endpoints, validators, certificates }, blocksPer
       url: endpoint?.url ?? null,
       power: validator?.power ?? 0,
       isValidator: validator !== undefined,
-      isVoting: condition === 'votes' || (condition === 'unreachable' && validator !== undefined),
-      standsStill: isStanding(status),
-      condition,
+      isVoting,
+      absence,
+      standsStill: Boolean(answers) && isStanding(status),
+      condition: trouble ?? (absence ? 'absent' : isVoting ? 'votes' : rest),
       since: endpoint?.failed ?? null,
-      // The page may have been opened long after the node failed.
-      isSinceKnown: Boolean(status),
-      share: validator ? (certificates.share(validator.address, validators.length) ?? reportedShare(status, endpoints)) : null,
+      isSeen: Boolean(status),
+      barrier: endpoint?.barrier ?? null,
       height: status?.height ?? 0,
       behind: endpoint?.behind ?? 0,
       waiting: status?.mempool ?? 0,
       peers: status?.peers ?? 0,
       sync: status?.sync ?? null,
       fetched: status?.fetched ?? null,
-      problems: status?.problems ?? [],
+      problems: answers ? status.problems : [],
       version: status?.version ?? null,
       round: status?.round ?? null,
     };
   });
 }
 
-/** How often the certificates have a validator's vote, as the nodes say. @type {(status: any) => number | null} */
-const included = (status) => {
-  const { certificates = 0, included: count = 0 } = status?.votes_included ?? {};
-  return certificates >= CERTIFICATES_MIN ? count / certificates : null;
-};
-
-/** Like `share`, before this page has seen enough certificates. @type {(status: any, endpoints: any[]) => number | null} */
-function reportedShare(status, endpoints) {
-  const own = included(status);
-  const all = endpoints.map((endpoint) => included(endpoint.status)).filter((share) => share !== null);
-  const average = all.reduce((sum, share) => sum + share, 0) / all.length;
-  return own === null || average === 0 ? null : Math.min(own / average, 1);
+/**
+ * Each node once, with what this page has of it, in the order of the names.
+ * @type {(network: import('./network.js').Network) => { endpoint?: Endpoint, validator?: Validator, name: string }[]}
+ */
+function pair({ endpoints, validators, validatorNames }) {
+  const nameOf = (/** @type {Validator | undefined} */ one) => one && validatorNames.get(one.public_key);
+  /** A remote that did not answer when it was added has only a name. @type {(endpoint: Endpoint, key: string, name: any) => boolean} */
+  const is = ({ status, public_key, name: listed }, key, name) => {
+    const own = status?.public_key ?? public_key;
+    return own ? own === key : listed === name;
+  };
+  // The list may also have the node that the page comes from, at an address that refuses this page.
+  const isDouble = (/** @type {Endpoint} */ one) =>
+    !one.status && endpoints.some(({ status }) => status && is(one, status.public_key, status.name));
+  const asked = endpoints
+    .filter((endpoint) => !isDouble(endpoint))
+    .map((endpoint) => {
+      const validator = validators.find((one) => is(endpoint, one.public_key, nameOf(one)));
+      return { endpoint, validator, name: nameOf(validator) || endpoint.name || endpoint.status?.name || 'this node' };
+    });
+  const others = validators
+    .filter((validator) => !asked.some((node) => node.validator === validator))
+    .map((validator) => ({ validator, name: nameOf(validator) ?? short(formatAddress(validator.address)) }));
+  return [...asked, ...others].sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
 }
 
 /**
- * What a node is doing that this page can ask, or should be able to ask.
- * @type {(endpoint: import('./network.js').Endpoint, validator: import('./network.js').Validator | undefined, certificates:
- *   import('./certificates.js').Certificates, blocksPerSecond: number, now: number) => Condition}
+ * What is wrong with a node, as its answers or their lack show.
+ * @type {(endpoint: Endpoint, isVoting: boolean | null, blocksPerSecond: number, now: number) => Condition | undefined}
  */
-function conditionOf({ isNew, status, failed, isSlow, isConnected, behind, votesSince }, validator, certificates, blocksPerSecond, now) {
+function troubleOf(endpoint, isVoting, blocksPerSecond, now) {
+  const { isNew, status, failed, barrier, isConnected } = endpoint;
   if (failed !== null) {
+    // That a node has never answered may be due to a firewall, unless its peer has lost it, too.
+    if (!status && (barrier || isConnected !== false)) return undefined;
     if (!status && isNew && now < failed + NEW_MS) return 'starting';
-    const wasSeen = status || isConnected === false;
-    if (validator && certificates.misses(validator.address, failed)) return wasSeen ? 'down' : 'silent';
-    if (validator && certificates.hasSignedSince(validator.address, failed + LATE_MS)) return 'unreachable';
-    // Perhaps only this browser cannot reach a node that never answered. Other nodes know whether it runs.
-    if (wasSeen || isSlow) return isSlow ? 'slow' : 'down';
-    return isConnected ? 'unreachable' : 'unknown';
+    return isVoting === false && !isConnected ? 'down' : 'lost';
   }
-  if (!status) return 'unknown';
+  if (!status) return undefined;
   if (status.alarm) return 'diverged';
   // The status has only the text of the alarm `needs_upgrade`.
   if (status.problems.some((problem) => problem.includes('needs protocol'))) return 'outdated';
   if (status.sync) return 'joining';
-  // Its answer is a moment old.
-  if (behind > 3 + 2 * blocksPerSecond) return 'behind';
+  if (isBehind(endpoint, blocksPerSecond)) return 'behind';
   // When the chain stands still, no node is ready.
-  if (!status.ready && !status.stands_still_seconds) return 'starting';
-  if (!validator) return 'follows';
-  // A validator that does not vote for long says why.
-  if (!status.voting) return status.problems.length > 0 ? 'silent' : 'starting';
-  const { certificates: checked = 0, included = 0 } = status.votes_included ?? {};
-  const isMissing = (checked >= CERTIFICATES_MIN && included === 0) || certificates.misses(validator.address, votesSince ?? now);
-  return isMissing ? 'silent' : 'votes';
+  return status.ready || isStanding(status) || isVoting === false ? undefined : 'starting';
 }

@@ -30,6 +30,11 @@ export class Roots {
     if (entry) entry.certified = root;
   }
 
+  /** Forgets a height whose block is pruned. @param {number} height */
+  remove(height) {
+    this.#heights.delete(height);
+  }
+
   /** Null if the node does not have one. @type {(url: string, height: number, root: string | null) => void} */
   add(url, height, root) {
     this.#heights.get(height)?.roots.set(url, root);
@@ -45,11 +50,11 @@ export class Roots {
     return [...this.#heights].findLast(([height, { roots }]) => height <= latest && !roots.has(url))?.[0];
   }
 
-  /** Compares the nodes that this page can ask. @type {(nodes: { number: number, url: string | null, condition?: string }[]) => Comparison} */
+  /** Compares the nodes that this page can ask. @type {(nodes: { number: number, url: string | null, isSeen: boolean }[]) => Comparison} */
   compare(nodes) {
     const all = [...this.#heights];
-    const rows = nodes.flatMap(({ number, url, condition }) => {
-      if (url === null || condition === 'unreachable') return [];
+    const rows = nodes.flatMap(({ number, url, isSeen }) => {
+      if (url === null || !isSeen) return [];
       const cells = all.map(([, { certified, roots }]) => {
         const root = roots.get(url);
         return !root || !certified ? 'none' : root === certified ? 'same' : 'differs';

@@ -46,9 +46,11 @@ export class Samples {
     return this.isOwn ? this.#own : this.#kept;
   }
 
-  /** The time from the first sample to the last one. */
-  get duration_ms() {
-    return (this.#samples.at(-1)?.time ?? 0) - (this.#samples[0]?.time ?? 0);
+  /** The time of the first point, and that of the one which will come next. */
+  get period() {
+    const times = this.#samples.map(({ time }) => time);
+    const [before = 0, last = before] = times.slice(-2);
+    return [times[1] ?? last, 2 * last - before];
   }
 
   /**

@@ -3,9 +3,10 @@
 // It must cost the nodes little, whatever the load. It asks for the status of each node some times a second, follows the blocks of one of
 // them, and opens a few blocks in a second at most.
 
-import { Client } from '/client/client.js';
-import { open, parseJson } from '/client/http.js';
-import { BlockReader, named } from './block-reader.js';
+import { Client } from '../../clients/javascript/src/client.js';
+import { open, parseJson, request } from '../../clients/javascript/src/http.js';
+import { findBarrier, HOME, isLoopback } from './access.js';
+import { BlockReader } from './block-reader.js';
 import { Network } from './network.js';
 import { Repeater } from './repeater.js';
 import { readRoots } from './root-reader.js';
@@ -13,6 +14,8 @@ import { readRoots } from './root-reader.js';
 const STATUS_MS = 400;
 /** A node that takes longer does not answer. */
 const ANSWER_MAX_MS = 2500;
+/** A node that the page may not ask is tried again only after this time. */
+const BARRED_MS = 3000;
 const NODES_MS = 1000;
 /** An idle chain pauses for a second between its blocks. */
 const PAUSE_MS = 1500;
@@ -32,14 +35,11 @@ export class Watcher {
   /** @type {any} */
   #timer = null;
 
-  /**
-   * @param {string} origin the URL of the node that the page comes from
-   * @param {(summary: Summary) => void} publish
-   */
-  constructor(origin, publish) {
+  /** @param {(summary: Summary) => void} publish */
+  constructor(publish) {
     this.#publish = publish;
     this.#blocks = new BlockReader(this.#network, this.#client, this.#repeater, () => this.#changed());
-    this.#addNodes([{ name: '', url: origin, public_key: null, address: null, isConnected: null }]);
+    this.#addNodes([{ name: '', url: HOME, public_key: null, address: null, isConnected: null }]);
     this.#repeater.repeat(NODES_MS, () => this.#readNodes());
     this.#repeater.repeat(ROOTS_MS, () => readRoots(this.#network, this.#client));
     this.#repeater.repeat(PUBLISH_MAX_MS, async () => this.#changed());
@@ -66,15 +66,19 @@ export class Watcher {
     this.#timer ??= setTimeout(publish, Math.max(this.#published + PUBLISH_MIN_MS - Date.now(), 0));
   }
 
-  /** Reads the nodes of a testnet. Also reads the validators, until they are known from verified blocks. */
+  /** Reads the other nodes and the names of the validators, and these until they are verified. */
   async #readNodes() {
-    const { validators } = await this.#client.get('/v1/validators');
-    if (!this.#network.verified) this.#network.validators = validators.map(named);
-    const { nodes } = await this.#client.get('/v1/network');
-    const known = nodes.map(({ name, http, public_key = null, address = null, connected = null }) => {
-      return { name: `${name}`, url: new URL(http).origin, public_key, address, isConnected: connected };
-    });
-    this.#addNodes(known.filter(({ url }) => /^https?:/.test(url)));
+    this.#network.nameValidators((await this.#client.get('/v1/validators')).validators);
+    const [source] = this.#network.urls;
+    // Another host has its own names and addresses for the nodes. Those of a testnet have one list.
+    if (source === HOME || isLoopback(source)) {
+      const { nodes } = await request(source, '/v1/network');
+      const listed = nodes.map(({ name, http, public_key = null, address = null, connected = null }) => {
+        return { name: `${name}`, url: http, public_key, address, isConnected: connected };
+      });
+      if (source === HOME) this.#network.keepOnly(listed);
+      this.#addNodes(listed.filter(({ url }) => /^https?:/i.test(url)));
+    }
     await this.#readPending();
   }
 
@@ -92,14 +96,16 @@ export class Watcher {
     this.#client.nodes = this.#network.urls;
   }
 
-  /** Returns false once the node is known by another URL. @type {(url: string) => Promise<boolean>} */
+  /** Returns false once the node is removed, or known by another URL. @type {(url: string) => Promise<boolean>} */
   async #readStatus(url) {
     const [before, chain] = [this.#network.urls.join(), this.#network.chain?.id];
     try {
       const response = await open(url, '/v1/status', { signal: AbortSignal.timeout(ANSWER_MAX_MS) });
       this.#network.answered(url, parseJson(await response.text()), Date.now());
     } catch (/** @type {any} */ error) {
-      this.#network.failed(url, /time|abort/i.test(error.message), Date.now());
+      // An error with a status of HTTP has reached the page, so nothing is in the way.
+      const isBarred = error.code === 'unreachable' && !this.#network.find(url)?.status;
+      this.#network.failed(url, Date.now(), isBarred ? await findBarrier(url) : null);
     }
     if (chain && chain !== this.#network.chain?.id) this.#blocks.startAgain();
     if (!chain) this.#changed();
@@ -108,6 +114,7 @@ export class Watcher {
       this.#blocks.useOtherNode();
       this.#changed();
     }
-    return this.#network.has(url);
+    if (this.#network.find(url)?.barrier) await this.#repeater.pause(BARRED_MS);
+    return this.#network.find(url) !== undefined;
   }
 }

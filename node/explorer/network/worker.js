@@ -5,7 +5,7 @@ import { Watcher } from './watcher.js';
 /** @type {Set<MessagePort>} */
 const visibleTabs = new Set();
 
-const watcher = new Watcher(location.origin, (summary) => {
+const watcher = new Watcher((summary) => {
   for (const port of visibleTabs) port.postMessage(summary);
 });
 

@@ -2,13 +2,16 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { chart } from '../drawings/chart.js';
 import { activity } from '../drawings/network-graph.js';
 import { textOf } from '../lib/element.js';
 import { Names } from '../lib/names.js';
+import { findBarrier } from '../network/access.js';
 import { headline } from '../network/headline.js';
 import { Network } from '../network/network.js';
-import { failuresToBear, validatorsNeeded } from '../network/quorum.js';
+import { validatorsNeeded } from '../network/quorum.js';
 import { Samples } from '../network/samples.js';
+import { nodes } from '../views/nodes.js';
 import { now } from '../views/now.js';
 
 const START = 1_000_000;
@@ -18,8 +21,8 @@ function testnet(size) {
   const network = new Network();
   const names = Array.from({ length: size }, (_, index) => `node${index}`);
   network.add(names.map((name) => listed(name)));
-  network.validators = names.map((name, index) => ({ name, address: `a${index}`, public_key: `k${index}`, power: 1 }));
-  for (const name of names) network.answered(urlOf(name), statusOf(name), START);
+  network.nameValidators(names.map((name, index) => ({ name, address: `a${index}`, public_key: `k${index}`, power: 1 })));
+  for (const name of names) network.answered(urlOf(name), statusOf(name, figure(size)), START);
   network.committed(blockOf(10), START);
   return network;
 }
@@ -40,8 +43,25 @@ const statusOf = (/** @type {string} */ name, changes = {}) => ({
   mempool: 0,
   peers: 3,
   problems: [],
+  ...figure(4),
   ...changes,
 });
+
+/** What a node says about validators with the power 1. @type {(size: number, ...absent: number[]) => any} */
+function figure(size, ...absent) {
+  const spare_power = size - absent.length - Math.floor((2 * size) / 3) - 1;
+  return {
+    absent_validators: absent.map((index) => ({ address: `a${index}`, absent_since: START - 240_000, absent_since_height: 3 })),
+    fault_tolerance: { total_power: size, absent_power: absent.length, spare_power, spare_validators: Math.max(spare_power, 0), source: 'votes' },
+  };
+}
+
+const UNKNOWN = { absent_validators: null, fault_tolerance: null };
+const BY_VOTES = 'By the last votes, it would survive the failure of one validator.';
+const FINE = 'The chain is running. It would survive the failure of one validator.';
+
+/** @type {(network: Network, name: string, changes: any) => void} */
+const says = (network, name, changes) => network.answered(urlOf(name), statusOf(name, changes), START);
 
 const blockOf = (/** @type {number} */ height, changes = {}) => ({
   height,
@@ -63,124 +83,145 @@ const sentence = (network, after_ms) =>
 /** @type {(network: Network, after_ms: number) => string[]} */
 const conditions = (network, after_ms) => network.summary(START + after_ms).nodes.map(({ condition }) => condition);
 
+/** @type {(network: Network, outages?: any) => string} */
+const nodesPage = (network, outages = { outages: [] }) =>
+  textOf(nodes.show(/** @type {any} */ ({ network: network.summary(START), names: new Names(), local: {} }), outages));
+
 /** @type {(network: Network, name: string, at: number) => void} */
-const kill = (network, name, at) => network.failed(urlOf(name), false, START + at);
+const kill = (network, name, at) => network.failed(urlOf(name), START + at);
 
 test('the first line says how many more failures the network can bear', () => {
   assert.equal(sentence(testnet(4), 100), 'The chain is running. It would survive the failure of one validator.');
   assert.equal(sentence(testnet(7), 100), 'The chain is running. It would survive the failure of two validators.');
   assert.equal(sentence(testnet(3), 100), 'The chain is running. It needs all 3 validators.');
   assert.equal(sentence(testnet(1), 100), 'The chain is running. It depends on a single validator.');
-  assert.deepEqual([failuresToBear([1, 1, 1, 1], 4), failuresToBear([1, 1, 1], 4), failuresToBear([1, 1], 4)], [1, 0, -1]);
-  assert.equal(failuresToBear([5, 1, 1, 1, 1, 1], 10), 0, 'the strongest validator can stop it alone');
   assert.equal(validatorsNeeded([5, 1, 1, 1, 1, 1]), 3);
 });
 
 test('one node after the other fails, until the chain stops', () => {
   const network = testnet(4);
   kill(network, 'node2', 200);
+  assert.equal(sentence(network, 300), `The chain is running. node2 does not answer this page. ${BY_VOTES}`);
+  network.add([listed('node2', false)]);
+  says(network, 'node0', figure(4, 2));
   assert.equal(sentence(network, 300), 'The chain is running. node2 is down, and any further failure would stop it.');
-  network.failed(urlOf('node0'), true, START + 400);
-  const why = 'node2 is down and node0 does not answer. Only 2 of 4 validators can vote, and a block needs 3.';
-  assert.equal(sentence(network, 500), why, 'one more block may be on its way');
-  for (const name of ['node1', 'node3']) {
-    network.answered(urlOf(name), statusOf(name, { ready: false, stands_still_seconds: 2 }), START + 1900);
-  }
-  assert.equal(sentence(network, 2000), `The chain has stopped. ${why}`);
-  network.answered(urlOf('node0'), statusOf('node0'), START);
-  network.answered(urlOf('node2'), statusOf('node2', { sync: { mode: 'blocks' } }), START);
-  network.committed(blockOf(11), START + 1000);
-  assert.equal(sentence(network, 1000), 'The chain is running. node2 is catching up, and any further failure would stop it.');
-  for (const name of ['node0', 'node1', 'node2', 'node3']) kill(network, name, 2000);
-  assert.equal(sentence(network, 2100), 'No node answers.');
+  kill(network, 'node0', 400);
+  const standing = { ready: false, stands_still_seconds: 3 };
+  for (const name of ['node1', 'node3']) says(network, name, { ...standing, ...figure(4, 2) });
+  assert.equal(sentence(network, 4000), 'The chain stands still. node2 is down and node0 does not answer this page.');
+  says(network, 'node1', { ...standing, ...figure(4, 0, 2) });
+  const why = 'node2 is down and node0 does not answer this page. Only 2 of 4 validators can vote, and a block needs 3.';
+  assert.equal(sentence(network, 11_000), `The chain has stopped. ${why}`);
+  says(network, 'node0', figure(4, 2));
+  says(network, 'node2', { ...UNKNOWN, sync: { mode: 'blocks' } });
+  network.committed(blockOf(11), START + 12_000);
+  assert.equal(sentence(network, 12_000), 'The chain is running. node2 is catching up, and any further failure would stop it.');
+  for (const name of ['node0', 'node1', 'node2', 'node3']) kill(network, name, 13_000);
+  assert.equal(sentence(network, 13_100), 'No node answers.');
+  assert.equal(network.summary(START).tolerance, undefined, 'the last word of a dead node does not count');
 });
 
 test('a validator with much voting power can stop the chain alone', () => {
   const network = testnet(6);
   network.validators[0].power = 5;
-  kill(network, 'node0', 0);
-  assert.equal(sentence(network, 2000), 'The chain has stopped. node0 is down. The others do not have enough voting power.');
+  says(network, 'node0', { fault_tolerance: { spare_power: 3, spare_validators: 0 } });
+  assert.equal(sentence(network, 100), 'The chain is running. It could stop if one validator fails.');
+  says(network, 'node0', { ...figure(6, 1), fault_tolerance: { spare_power: 2, spare_validators: 0 } });
+  assert.equal(sentence(network, 100), 'The chain is running. node1 does not vote, and one more failure could stop it.');
+  says(network, 'node0', { ...figure(6, 0), fault_tolerance: { spare_power: -2, spare_validators: 0 } });
+  assert.equal(sentence(network, 2000), 'The chain has stopped. node0 does not vote. The others do not have enough voting power.');
 });
 
-test('a validator that only this browser cannot reach is not counted as failed', () => {
+test('a page that knows only its own node says at once who is absent', () => {
   const network = testnet(4);
-  kill(network, 'node2', 0);
-  network.certificates.add({ height: 11, round: 0, proposer: 'a0', signers: ['a0', 'a1', 'a2'], arrived: START + 5000 });
-  network.committed(blockOf(11), START + 5000);
-  assert.equal(network.summary(START + 5000).failuresToBear, 1);
+  network.endpoints.splice(1);
+  assert.equal(sentence(network, 100), FINE);
+  says(network, 'node0', figure(4, 3));
+  assert.equal(sentence(network, 100), 'The chain is running. node3 does not vote, and any further failure would stop it.');
+  const shown = nodesPage(network);
+  assert.match(shown, /power of 4, 1 is absent, and 0 more may fail. node0 knows this from the votes/);
+  assert.match(shown, /node3absent 4 minabsent since block 3.*tintype remote add node3 URL/);
+  kill(network, 'node0', 200);
+  assert.equal(sentence(network, 300), 'This node does not answer.');
 });
 
-test('a page that is opened after the chain has stopped says so at once', () => {
-  const network = new Network();
-  const names = ['node0', 'node1', 'node2', 'node3'];
-  network.add(names.map((name, index) => listed(name, index < 2)));
-  network.validators = names.map((name, index) => ({ name, address: `a${index}`, public_key: `k${index}`, power: 1 }));
-  network.committed(blockOf(9), START - 60_000);
-  network.answered(urlOf('node0'), statusOf('node0'), START);
-  assert.equal(sentence(network, 5), 'Connecting to the network…', 'the node may not have noticed yet');
-  const status = { ready: false, stands_still_seconds: 60 };
-  for (const name of names.slice(0, 2)) network.answered(urlOf(name), { ...statusOf(name), ...status }, START);
-  assert.equal(sentence(network, 10), 'The chain stands still.');
-  for (const name of names.slice(2)) kill(network, name, 20);
-  network.committed(blockOf(10), START - 60_000);
-  assert.equal(sentence(network, 30), 'node2 and node3 are down. Only 2 of 4 validators can vote, and a block needs 3.');
-  assert.equal(sentence(network, 2000), 'The chain has stopped. node2 and node3 are down. Only 2 of 4 validators can vote, and a block needs 3.');
+test('what no node tells is unknown, whatever the certificates have', () => {
+  const network = testnet(4);
+  network.endpoints.splice(1);
+  // Nodes of earlier releases lack the fields.
+  for (const fields of [UNKNOWN, { absent_validators: undefined, fault_tolerance: undefined }]) {
+    says(network, 'node0', fields);
+    network.certificates.add({ height: 11, round: 0, proposer: 'a0', signers: ['a0', 'a1', 'a2', 'a3'], arrived: START });
+    assert.equal(sentence(network, 100), 'The chain is running. How many validators may fail is unknown.');
+    assert.deepEqual(conditions(network, 100), ['running', 'unknown', 'unknown', 'unknown']);
+    assert.match(nodesPage(network), /Who is absent is unknown/);
+  }
+});
+
+test('a node that is cut off, or does not know, leaves the word to another', () => {
+  const network = testnet(4);
+  says(network, 'node1', figure(4, 0));
+  for (const status of [UNKNOWN, { ...figure(4, 1, 2, 3), stands_still_seconds: 20 }]) {
+    says(network, 'node0', status);
+    assert.equal(sentence(network, 100), 'The chain is running. node0 does not vote, and any further failure would stop it.');
+  }
+  says(network, 'node0', { height: 1 });
+  assert.equal(sentence(network, 100), 'The chain is running. node0 is behind, and any further failure would stop it.');
+});
+
+test('nodes that this browser may not ask are not down, and the page says what helps', async () => {
+  const network = testnet(4);
+  network.endpoints.splice(1);
+  // The page's node need not be connected to each one. A remote may have been added without its key.
+  network.add([listed('node1', false), { ...listed('node2', null), public_key: null }, listed('node3')]);
+  network.failed(urlOf('node1'), START, 'refused');
+  network.failed(urlOf('node2'), START, await findBarrier(urlOf('node2'), 'https://node0'));
+  kill(network, 'node3', 0);
+  assert.equal(sentence(network, 100), FINE);
+  assert.deepEqual(conditions(network, 100), ['votes', 'votes', 'votes', 'votes']);
+  assert.deepEqual(network.urls, [urlOf('node0')]);
+  assert.match(nodesPage(network), /node1 at .* allow_origins.*node2 at .* uses HTTP.*node3 at .* does not answer this browser/);
 });
 
 test('a page that is opened after a node died names it at once', () => {
   const network = new Network();
   const names = ['node0', 'node1', 'node2', 'node3'];
   network.add(names.map((name) => listed(name, name !== 'node3')));
-  network.validators = names.map((name, index) => ({ name, address: `a${index}`, public_key: `k${index}`, power: 1 }));
-  for (const name of names.slice(0, 3)) network.answered(urlOf(name), statusOf(name), START);
+  network.nameValidators(names.map((name, index) => ({ name, address: `a${index}`, public_key: `k${index}`, power: 1 })));
+  says(network, 'node0', figure(4, 3));
   kill(network, 'node3', 0);
   network.committed(blockOf(10), START);
   assert.equal(sentence(network, 1), 'The chain is running. node3 is down, and any further failure would stop it.');
 });
 
-test('a page that reaches only its own node knows from it which others run', () => {
-  const network = new Network();
-  const names = ['node0', 'node1', 'node2', 'node3'];
-  // The chain does not know the names of validators that were added later.
-  network.add([...names, 'node4'].map((name) => listed(name)));
-  network.validators = names.map((name, index) => ({ name, address: `a${index}`, public_key: `k${index}`, power: 1 }));
-  network.validators[3].name = null;
-  network.answered(urlOf('node0'), statusOf('node0'), START);
-  for (const name of [...names, 'node4'].slice(1)) kill(network, name, 0);
-  network.committed(blockOf(10), START);
-  const fine = 'The chain is running. It would survive the failure of one validator.';
-  assert.equal(sentence(network, 1), fine);
-  assert.deepEqual(
-    network.summary(START).nodes.map(({ name, isValidator }) => [name, isValidator]),
-    [...names.map((name) => [name, true]), ['node4', false]],
-  );
-  const sign = (/** @type {number} */ height, /** @type {string[]} */ signers) => {
-    const arrived = START + 1000 * (height - 10);
-    network.certificates.add({ height, round: 0, proposer: 'a0', signers, arrived });
-    network.committed(blockOf(height), arrived);
-  };
-  sign(12, ['a0', 'a1', 'a2']);
-  sign(13, ['a0', 'a2', 'a3']);
-  assert.equal(sentence(network, 3000), fine);
-  assert.deepEqual(conditions(network, 3000), ['votes', 'unreachable', 'unreachable', 'unreachable', 'unreachable']);
-  for (let height = 14; height < 40; height++) sign(height, ['a0', 'a1', 'a2']);
-  assert.deepEqual(conditions(network, 30_000), ['votes', 'unreachable', 'unreachable', 'silent', 'unreachable']);
+test('an added validator has the name that the chain gives it, and a removed remote goes', () => {
+  const network = testnet(4);
+  const added = { address: 'a4', public_key: 'k4', power: 1 };
+  const named = [...network.validators, { ...added, name: 'oslo' }];
+  Object.assign(network, { verified: { height: 10 }, validators: [...network.validators, added] });
+  network.nameValidators(named);
+  network.add([listed('node5')]);
+  const names = () => network.summary(START).nodes.slice(4).map(({ name }) => name);
+  assert.deepEqual(names(), ['node5', 'oslo']);
+  network.keepOnly([]);
+  assert.deepEqual(names(), ['oslo']);
 });
 
-test('a node that answers while its votes reach nobody does not count', () => {
-  const network = testnet(4);
-  for (let height = 11; height < 40; height++) {
-    network.certificates.add({ height, round: 0, proposer: 'a0', signers: ['a0', 'a1', 'a2'], arrived: START + height });
-  }
-  assert.equal(sentence(network, 100), 'The chain is running. node3 does not vote, and any further failure would stop it.');
-  // After a failure, it counts again until enough blocks have come without its vote.
-  kill(network, 'node3', 200);
-  network.answered(urlOf('node3'), statusOf('node3'), START + 300);
-  assert.equal(sentence(network, 400), 'The chain is running. It would survive the failure of one validator.');
-  for (const changes of [{ votes_included: { certificates: 50, included: 0 } }, { voting: false, problems: ['it has lost its data'] }]) {
-    network.answered(urlOf('node3'), statusOf('node3', changes), START + 400);
-    assert.equal(conditions(network, 400)[3], 'silent');
-  }
+test('past outages are listed with their times and blocks', () => {
+  const outages = [
+    { name: 'node3', address: 'a3', from: START - 240_000, to: null, from_height: 1300, to_height: null },
+    { name: null, address: 'a9', from: START - 900_000, to: START - 870_000, from_height: 700, to_height: 951 },
+  ];
+  const shown = nodesPage(testnet(4), { url: urlOf('node1'), outages });
+  assert.match(shown, /as node1 recorded them.*node3.*1970.*4 min so farfrom 1,300a9.*1970.*30 s700 to 951/);
+  assert.match(nodesPage(testnet(4), { error: { code: 'not_found' } }), /OutagesUnknown/);
+});
+
+test('a chart has a scale of values with their unit, and one of times', () => {
+  const start = new Date(2030, 0, 1, 9, 58).getTime();
+  const points = [130, 170].map((value, index) => ({ time: start + 60_000 * index, value }));
+  const drawn = chart('block time', points, 150, (value) => `${value} ms`, 'color-0', [start, start + 1_500_000]);
+  assert.equal(textOf(drawn), ['200 ms', '0', '10:00', '10:10', '10:20', '150 ms', 'block time'].join(''));
 });
 
 test('a node with a false height does not make the others look as if they were behind', () => {
@@ -189,18 +230,6 @@ test('a node with a false height does not make the others look as if they were b
   network.answered(urlOf('node0'), statusOf('node0'), START);
   assert.equal(network.height, 10);
   assert.equal(sentence(network, 100), 'The chain is running. It would survive the failure of one validator.');
-});
-
-test('where only one node can be asked, the votes in the blocks show how the others are', () => {
-  const network = testnet(4);
-  network.endpoints.splice(1);
-  assert.equal(sentence(network, 100), 'The chain is running. It would survive the failure of one validator.');
-  for (let height = 11; height < 40; height++) {
-    network.certificates.add({ height, round: 0, proposer: 'a0', signers: ['a0', 'a1', 'a2'], arrived: START });
-  }
-  assert.equal(sentence(network, 100), 'The chain is running. node3 does not vote, and any further failure would stop it.');
-  kill(network, 'node0', 200);
-  assert.equal(sentence(network, 300), 'This node does not answer.');
 });
 
 test('nobody proposes while no block comes', () => {
@@ -231,7 +260,8 @@ test('a node keeps its place, also if it is known by two addresses or has begun 
   assert.deepEqual(network.add([{ ...listed('node0'), url: 'http://localhost' }]), [], 'it is not asked twice');
   const other = statusOf('node0', { chain_id: 'd', height: 1 });
   network.answered(urlOf('node0'), other, START);
-  assert.equal(sentence(network, 100), 'The chain is running. node0 is down, and any further failure would stop it.', 'the others go on');
+  assert.equal(sentence(network, 100), `The chain is running. node0 does not answer this page. ${BY_VOTES}`, 'the others go on');
+  assert.equal(network.summary(START).nodes[0].barrier, 'foreign');
   for (const name of ['node1', 'node2', 'node3']) kill(network, name, 100);
   network.answered(urlOf('node0'), other, START);
   assert.equal(network.summary(START).last, undefined);
@@ -302,6 +332,7 @@ test('a node that lacks the rules of the chain needs a newer program', () => {
   const network = testnet(4);
   const problems = ['the chain was upgraded: block 11 needs protocol version 7'];
   network.answered(urlOf('node2'), statusOf('node2', { ready: false, problems }), START);
+  says(network, 'node0', figure(4, 2));
   assert.equal(sentence(network, 100), 'The chain is running. node2 needs a newer program, and any further failure would stop it.');
 });
 

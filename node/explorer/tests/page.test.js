@@ -58,7 +58,7 @@ test('a search suggests names that contain the text, and finds nodes', async (t)
 
 test('while a page opens, it says no less than before, and shows no old block as the newest', async (t) => {
   await newestPicture();
-  const page = await open(t, '/nodes', { isAlone: true });
+  const page = await open(t, null, { isAlone: true });
   // The node writes this into the page.
   await page.route(`${testnet.url}/`, async (route) => {
     const response = await route.fetch();
@@ -92,12 +92,12 @@ test('while a page opens, it says no less than before, and shows no old block as
 });
 
 test('a search that is sent before the chain is known is answered later', async (t) => {
-  const page = await open(t, '', { isAlone: true });
+  const page = await open(t, null, { isAlone: true });
   await page.route('**/v1/genesis', async (route) => {
     await new Promise((resolve) => setTimeout(resolve, 500));
     await route.continue();
   });
-  await page.reload();
+  await page.goto(testnet.url);
   await page.getByRole('searchbox').fill('alice');
   await page.keyboard.press('Enter');
   await shows(page, 'alice', 'h1');
@@ -168,7 +168,7 @@ test('stored text cannot become markup, or hide what it says', async (t) => {
   await page.getByRole('link', { name: shownKey, exact: true }).first().click();
   await shows(page, `${space} / ${shownKey}`, 'h1');
   await shows(page, '<script>alert(1)</script> ⟨202E⟩gnp.exe', 'pre');
-  await alterAnswers(page, (answer, { pathname }) => pathname === '/v1/status' && (answer.name += '<b>\u2067'));
+  await alterAnswers(page, (answer, { pathname }) => pathname === '/v1/validators' && answer.validators.forEach((one) => (one.name += '<b>\u2067')));
   await page.goto(`${testnet.url}/#/nodes`);
   await shows(page, 'node1<b>⟨2067⟩');
   assert.equal(await page.locator('main :is(img, script, b)').count(), 0);
@@ -195,8 +195,10 @@ test('lying nodes do not deceive a page that knows the chain', async (t) => {
     await t.test(`${address.slice(0, 9)}: ${lie}`, async () => {
       await page.unrouteAll({ behavior: 'ignoreErrors' });
       await alterAnswers(page, lie);
-      // The browser remembers the id of the chain.
-      await openAnew(page, address);
+      await page.goto(`${testnet.url}/#/verification`);
+      await shows(page, 'This page verifies', 'h1');
+      // The first page believes a node only while it opens. The browser remembers the id of the chain.
+      await (address === '/' ? openAnew(page, address) : page.goto(`${testnet.url}/#${address}`));
       await shows(page, shown);
       await shows(page, /✓|✗/, '#trust');
       assert.equal(await page.getByText('777', { exact: true }).count(), 0);
@@ -204,7 +206,7 @@ test('lying nodes do not deceive a page that knows the chain', async (t) => {
   }
   await page.unrouteAll({ behavior: 'ignoreErrors' });
   await page.route('**/v1/accounts/**', (route) => route.fulfill({ status: 404, json: { error: { code: 'not_found', message: 'no' } } }));
-  await openAnew(page, `/account/${bob}`);
+  await page.goto(`${testnet.url}/#/account/${bob}`);
   await shows(page, 'The nodes say that there is no such thing', 'h1');
   await shows(page, 'not verified');
   await shows(await open(t, `chain=${other}`), 'This node belongs to another chain', 'h1');
@@ -240,14 +242,14 @@ test('each address names the chain, so that others also verify it', async (t) =>
 
 test('without cryptography, the page works and says that nothing is verified', async (t) => {
   const [from, to] = [await newestPicture(), await newestPicture(true)];
-  const page = await open(t, '', { isAlone: true });
+  const page = await open(t, null, { isAlone: true });
   await page.addInitScript(() => Object.defineProperty(Crypto.prototype, 'subtle', { value: undefined }));
   for (const [address, title] of [
     [`/account/${bob}`, 'bob'],
     [`/changes/${from}/${to}`, `What changed between blocks ${from} and ${to}`],
     [`/snapshot/${to}`, `The whole system at block ${to}`],
   ]) {
-    await openAnew(page, address);
+    await page.goto(`${testnet.url}/#${address}`);
     await shows(page, title, 'h1');
     await shows(page, 'not verified');
   }
@@ -279,7 +281,7 @@ test('a joining node fills chunk by chunk', async (t) => {
 
 test('a node that joined faster than one can see is shown with its chunks', async (t) => {
   await newestPicture(true);
-  const page = await open(t, '');
+  const page = await open(t, null);
   // The new node allows the pages of other nodes, and not that of the tests' server.
   await page.goto(testnet.nodes[0].http);
   await testnet.run('testnet', 'add', '--sync', 'snapshot');
@@ -310,19 +312,28 @@ test('the page shows which nodes failed, and outlives its own', async (t) => {
   const page = await open(t, '');
   await shows(page, 'would survive', 'h1');
   await testnet.run('testnet', 'kill', 'node0');
-  await shows(page, 'node0 is down, and any further failure would stop it.', 'h1');
+  await shows(page, /node0 (does not answer this page|is down)/, 'h1');
   const { height } = await alice.send({ kind: 'transfer', to: bob, amount: 5 });
   await shows(page, 'alice sent 5 to bob', '.live');
   await page.goto(`${testnet.url}/#/block/${height}`);
   await shows(page, `Block ${height}`, 'h1');
   await shows(page, 'alice sent 5 to bob');
   await page.goBack();
+  await shows(page, 'node0 is down, and any further failure would stop it.', 'h1');
+  // This page can ask only node2, as on a single host without remotes.
+  const single = await open(t, null, { isAlone: true });
+  await single.route('**/v1/network', (route) => route.fulfill({ json: { nodes: [] } }));
+  await single.goto(testnet.nodes[2].http);
+  await shows(single, 'node0 does not vote, and any further failure would stop it.', 'h1');
+  await single.getByRole('link', { name: 'Nodes' }).click();
+  await shows(single, /node0.*so far/, '[aria-label=Outages]');
+  await single.close();
   await testnet.run('testnet', 'kill', 'node1');
-  await shows(page, 'The chain has stopped. node0 and node1 are down. Only 2 of 4 validators can vote, and a block needs 3.', 'h1');
+  await shows(page, /The chain (stands still|has stopped)\. .*node1/, 'h1');
   const { id } = await testnet.run('tx', 'transfer', 'alice', 'bob', '77', '--no-wait');
   await page.locator('.live tr').filter({ hasText: 'alice wants to send 77 to bob' }).filter({ hasText: 'waiting' }).waitFor();
   await page.goto(`${testnet.url}/#/account/${bob}`);
-  await shows(page, 'The chain has stopped.', '.alarm');
+  await shows(page, /The chain (stands still|has stopped)/, '.alarm');
   await shows(page, /Waiting for a block.*alice wants to send 77 to bob/s);
   await page.goto(`${testnet.url}/#/transaction/${id}`);
   await shows(page, 'alice wants to send 77 to bob', 'h1');

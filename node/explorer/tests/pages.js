@@ -34,7 +34,7 @@ export function useTestnet(...flags) {
 /**
  * Opens a page in a new profile. Each error of the page fails the test.
  * @param {import('node:test').TestContext} t
- * @param {string} address the part after the `#`
+ * @param {string | null} address the part after the `#`, or null for an empty tab
  * @param {{ isAlone?: boolean }} [options] `isAlone` keeps all requests in the page, so that a test can change the answers
  */
 export async function open(t, address, { isAlone = false } = {}) {
@@ -50,7 +50,7 @@ export async function open(t, address, { isAlone = false } = {}) {
   const errors = [];
   page.on('pageerror', (error) => errors.push(error));
   t.after(() => assert.deepEqual(errors, []));
-  await page.goto(`${testnet.url}/#${address}`);
+  if (address !== null) await page.goto(`${testnet.url}/#${address}`);
   return page;
 }
 

@@ -1,14 +1,17 @@
 // Serves the page from this folder, so that a change needs no new build of the node. See README.md.
 
+import { createHash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { createServer, request } from 'node:http';
 import { pipeline } from 'node:stream';
 import { pathToFileURL } from 'node:url';
 
 const TYPES = { html: 'text/html; charset=utf-8', css: 'text/css', js: 'text/javascript', svg: 'image/svg+xml' };
+const [, SCRIPT] = /<script>(.*)<\/script>/.exec(await readFile(new URL('../index.html', import.meta.url), 'utf8')) ?? [];
 /** The same as that of the nodes, but for all ports of this machine. */
 const POLICY =
-  "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self' http://127.0.0.1:*; frame-ancestors 'none'; base-uri 'none'; form-action 'none'";
+  `default-src 'none'; script-src 'self' 'sha256-${createHash('sha256').update(SCRIPT).digest('base64')}'; ` +
+  "style-src 'self'; img-src 'self' data:; connect-src 'self' http://127.0.0.1:*; frame-ancestors 'none'; base-uri 'none'; form-action 'none'";
 
 /**
  * Starts the server. It passes requests for the API to the first node.
@@ -20,8 +23,8 @@ export async function startServer(nodes, port = 0) {
     const path = new URL(incoming.url ?? '/', 'http://localhost').pathname;
     response.setHeader('Content-Security-Policy', POLICY);
     if (path.startsWith('/v1/')) return forward(incoming, response, nodes[0].http);
-    const file =
-      path === '/' ? '../index.html' : path.replace(/^\/explorer\//, '../').replace(/^\/client\//, '../../clients/javascript/src/');
+    const file = path === '/' ? '../index.html' : `../..${path}`;
+    if (!/^\/($|explorer\/|clients\/)/.test(path)) return response.writeHead(404).end();
     try {
       const content = await readFile(new URL(file, import.meta.url));
       response.setHeader('Content-Type', TYPES[file.split('.').at(-1)]).end(content);

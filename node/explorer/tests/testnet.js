@@ -29,6 +29,7 @@ export async function startTestnet(...flags) {
   nodes.push(...started.nodes.map(({ name, http }) => ({ name, http })));
   return {
     run,
+    dir,
     nodes,
     url: server.url,
     /** @type {string} */

@@ -58,6 +58,22 @@ test('a node cannot take the name of somebody else', () => {
   assert.deepEqual(names.find('ALI'), [{ name: 'alice', address: ALICE }]);
 });
 
+test('a validator takes over the name of the one that it has replaced, and of no other', () => {
+  const [old, added] = [ALICE, BOB].map((address) => ({ name: 'rome', address, public_key: `k${address}`, isValidator: true }));
+  const known = new Names();
+  known.add([old, added]);
+  assert.equal(known.of(BOB), 'bbbbbbbb');
+  known.add([{ ...old, isValidator: false }, added]);
+  assert.deepEqual([known.of(ALICE), known.of(BOB), known.find('rome')[0].address], ['rome', 'rome', BOB]);
+});
+
+test('approvals that name or replace a validator are sentences', () => {
+  const approve = (/** @type {any} */ change) => say([{ kind: 'put', space: '', key: 'validator', key_hex: '', value: JSON.stringify(change) }]);
+  assert.equal(approve({ public_key: NODE, power: 2, name: 'oslo', replaces: null }), 'alice approved oslo (cccccccc) as a validator with power 2');
+  assert.equal(approve({ public_key: NODE, power: 1, name: null, replaces: BOB }), 'alice approved cccccccc in place of bob');
+  for (const wrong of [null, { public_key: 'x', power: 1 }, { public_key: NODE }]) assert.match(approve(wrong), /^alice wrote/);
+});
+
 test('characters that hide or reorder text are made visible', () => {
   assert.equal(visible('a\u202eb\u0000c\u200bd\u2067e\ufeff\u00ad'), 'a⟨202E⟩b⟨0000⟩c⟨200B⟩d⟨2067⟩e⟨FEFF⟩⟨00AD⟩');
   assert.equal(visible('\ud800 \u{e0041}\u2028'), '⟨D800⟩ ⟨E0041⟩⟨2028⟩');

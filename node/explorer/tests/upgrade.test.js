@@ -44,7 +44,7 @@ test('an open page follows the switch, and verifies blocks on both sides', async
 
 test('a page that lacks the protocol names it, and accuses no node', async (t) => {
   const { height } = await alice.send({ kind: 'transfer', to: bob, amount: 1 });
-  const page = await open(t, '', { isAlone: true });
+  const page = await open(t, null, { isAlone: true });
   await alterAnswers(page, ({ header }) => {
     if (header) header.protocol_version = 99;
   });

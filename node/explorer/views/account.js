@@ -1,6 +1,6 @@
 // An account: its balance, and what it sent and received.
 
-import { formatAddress, formatPublicKey } from '/client/identity.js';
+import { formatAddress, formatPublicKey } from '../../clients/javascript/src/identity.js';
 import { h } from '../lib/element.js';
 import { link, text } from '../lib/routes.js';
 import { count } from '../lib/text.js';

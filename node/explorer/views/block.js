@@ -4,7 +4,7 @@ import { h } from '../lib/element.js';
 import { link, text } from '../lib/routes.js';
 import { account } from '../lib/sentences.js';
 import { count, counted, listed } from '../lib/text.js';
-import { accounts, block as blockLink, card, empty, facts, hash, heading, proof, time, transactions } from './parts.js';
+import { accounts, block as blockLink, card, empty, facts, hash, heading, isCutOff, proof, time, transactions } from './parts.js';
 
 /** More transactions are shown on demand. */
 const SHOWN = 100;
@@ -19,6 +19,7 @@ export const block = {
 
   show({ chain, names, network, local, redraw }, found) {
     const { height, proposer, signers, round } = found;
+    const isFirst = height <= network.earliest && isCutOff(network.earliest, chain);
     const all = found.transactions_detail ?? [];
     const shown = all.slice(0, local.shown ?? SHOWN);
     const more = () => {
@@ -39,7 +40,7 @@ export const block = {
       h(
         'p',
         { class: 'pager' },
-        height > 1 && h('a', { href: link('block', height - 1) }, `← ${count(height - 1)}`),
+        height > 1 && !isFirst && h('a', { href: link('block', height - 1) }, `← ${count(height - 1)}`),
         height < network.height && h('a', { href: link('block', height + 1) }, `${count(height + 1)} →`),
       ),
       card(
@@ -58,7 +59,7 @@ export const block = {
         facts([
           ['hash', hash(found.hash)],
           ['state root', hash(found.state_root)],
-          ['block before', height > 1 ? blockLink(height - 1) : 'the genesis'],
+          ['block before', isFirst ? 'not kept' : height > 1 ? blockLink(height - 1) : 'the genesis'],
           ['protocol', count(found.protocol_version)],
           ['failed rounds', round > 0 ? count(round) : null],
         ]),

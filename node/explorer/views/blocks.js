@@ -3,20 +3,21 @@
 import { h } from '../lib/element.js';
 import { link, text } from '../lib/routes.js';
 import { account } from '../lib/sentences.js';
-import { count, counted, moment } from '../lib/text.js';
-import { block as blockLink, card, heading, rows } from './parts.js';
+import { clock, count, counted } from '../lib/text.js';
+import { block as blockLink, card, firstKept, heading, rows } from './parts.js';
 
 const LENGTH = 50;
 
 /** @type {View} */
 export const blocks = {
   /** Older blocks. The newest ones are known. */
-  async load({ route, chain }) {
+  async load({ route, chain, network: { earliest } }) {
     const to = Number(text(route.names[0]));
     if (!to) return [];
+    if (to < earliest) throw { code: 'pruned', message: `block ${count(to)} is older than those of the nodes` };
     const found = [];
     const stop = new AbortController();
-    for await (const event of chain.client.events({ from: Math.max(to - LENGTH + 1, 1), signal: stop.signal })) {
+    for await (const event of chain.client.events({ from: Math.max(to - LENGTH + 1, earliest), signal: stop.signal })) {
       if (event.event === 'block') found.unshift(event);
       if (event.height >= to) break;
     }
@@ -24,7 +25,8 @@ export const blocks = {
     return found;
   },
 
-  show({ network, names }, older) {
+  show(context, older) {
+    const { network, names } = context;
     const shown = older.length > 0 ? older : network.blocks;
     const [first, last] = [shown[0], shown[shown.length - 1]];
     if (!first) return heading('There are no blocks yet');
@@ -44,7 +46,9 @@ export const blocks = {
           'p',
           { class: 'pager' },
           !isLive && h('a', { href: link('blocks') }, '← newest'),
-          last.height > 1 && h('a', { href: link('blocks', last.height - 1) }, 'older →'),
+          last.height > network.earliest
+            ? h('a', { href: link('blocks', last.height - 1) }, 'older →')
+            : h('span', { class: 'soft' }, firstKept(context)),
         ),
       ),
     ];
@@ -69,6 +73,6 @@ function row({ height, proposer, round, time, transactions }, names) {
     { key: height },
     h('td', { class: 'height' }, blockLink(height)),
     h('td', { class: 'what' }, account(proposer, names), content, round > 0 && `, after ${counted(round, 'failed round')}`),
-    h('td', { class: 'number when' }, moment(time).split(', ')[1]),
+    h('td', { class: 'number when' }, clock(time)),
   );
 }

@@ -5,7 +5,7 @@ import { differences } from '../lib/differences.js';
 import { link, text } from '../lib/routes.js';
 import { account, record, space, value } from '../lib/sentences.js';
 import { count } from '../lib/text.js';
-import { toText } from '/client/hex.js';
+import { toText } from '../../clients/javascript/src/hex.js';
 import { card, columns, command, empty, heading, proof } from './parts.js';
 
 /** The first differences. More are searched on demand. */

@@ -5,7 +5,7 @@
 import { h } from '../lib/element.js';
 import { link } from '../lib/routes.js';
 import { count } from '../lib/text.js';
-import { card, empty, transactions } from './parts.js';
+import { card, empty, isCutOff, transactions } from './parts.js';
 
 const LENGTH = 25;
 /** The most that a node returns at once. */
@@ -32,7 +32,8 @@ export const history = {
         const older = await client.history(of, { limit: OLDER, before: next, verify: false, past });
         // The list is also loaded after each block. So another load may have added these in the meantime.
         if (local.past.next === next) {
-          local.past = { ...local.past, transactions: [...local.past.transactions, ...older.transactions], next: older.next };
+          const all = [...local.past.transactions, ...older.transactions];
+          local.past = { ...local.past, transactions: all, next: older.next, from_height: older.from_height };
         }
       }
       local.wantsOlder = false;
@@ -44,19 +45,21 @@ export const history = {
   },
 
   /** @type {(context: Context, past: any, title: string) => Content} */
-  show({ names, local, reload, route }, { error, transactions: found, next, to_height }, title) {
+  show({ chain, names, local, reload, route }, { error, transactions: found, next, from_height, to_height }, title) {
     if (!found) return card('list', title, null, empty(`The node cannot say this: ${error.message}.`));
     const more = () => {
       local.wantsOlder = true;
       reload();
     };
     const last = route.at === undefined ? to_height : Math.min(route.at, to_height);
+    const isCut = !next && isCutOff(from_height, chain);
     const note = [`up to block ${count(last)} · `, h('a', { href: link('verification') }, 'as a node tells it')];
     return card(
       'list',
       title,
       note,
-      found.length > 0 ? transactions(found, names) : empty('There is none.'),
+      found.length > 0 ? transactions(found, names) : !isCut && empty('There is none.'),
+      isCut && h('p', { class: 'caption' }, `This history begins at block ${count(from_height)}. The node does not keep older transactions.`),
       next && h('button', { onclick: more }, 'Show older ones'),
       error && h('p', { class: 'problem' }, `The node did not answer this: ${error.message}.`),
     );
@@ -65,7 +68,8 @@ export const history = {
 
 /** Adds the newest transactions to those that are known. @type {(known: Past | undefined, newest: Past) => Past} */
 function update(known, newest) {
-  if (!known?.isLong) return newest;
+  // Once the known ones are pruned, the new ones cannot be joined to them.
+  if (!known?.isLong || known.transactions[0].height < newest.from_height) return newest;
   const fresh = newest.transactions.findIndex(({ id }) => id === known.transactions[0].id);
   // With too many new ones, some would be missing in between. Then the list stays as it is.
   if (fresh < 0) return { ...known, error: undefined };

@@ -3,7 +3,7 @@
 import { h } from '../lib/element.js';
 import { link } from '../lib/routes.js';
 import { asSentence, count } from '../lib/text.js';
-import { command, hash, heading, proof } from './parts.js';
+import { command, firstKept, hash, heading, proof } from './parts.js';
 
 /** @type {() => Content} */
 export const notFound = () => heading('There is no such page', h('a', { href: link('') }, 'Go to the first page'));
@@ -18,8 +18,9 @@ const TITLES = {
   ambiguous_prefix: 'Several have these first digits',
 };
 
-/** @type {(error: any, chain: Chain | null) => Content} */
-export function failure({ code, message, help, details }, chain) {
+/** @type {(error: any, context: Context) => Content} */
+export function failure({ code, message, help, details }, context) {
+  const { chain } = context;
   if (details?.protocol) {
     return heading(`This page does not know protocol ${details.protocol}`, 'Reload it from a node whose program supports this protocol.');
   }
@@ -29,6 +30,7 @@ export function failure({ code, message, help, details }, chain) {
   return heading(
     h('span', { class: code === 'verification_failed' ? 'bad' : null }, title),
     `${asSentence(`${message}`)} ${asSentence(`${help ?? ''}`)}`,
+    (code === 'pruned' || (code === 'not_found' && !isProven)) && firstKept(context),
     code === 'not_found' && chain && proof(isProven, chain),
   );
 }

@@ -1,52 +1,104 @@
-// The nodes in detail.
+// The nodes in detail: how they are, which of them this page cannot ask, and their outages.
 
 import { colorOf } from '../drawings/drawing.js';
-import { activity, isFailing, isUnseen } from '../drawings/network-graph.js';
+import { activity, isFailing } from '../drawings/network-graph.js';
 import { h } from '../lib/element.js';
 import { link } from '../lib/routes.js';
 import { foreign } from '../lib/sentences.js';
 import { asSentence, count, counted } from '../lib/text.js';
+import { HOME } from '../network/access.js';
 import { agreement } from './agreement.js';
-import { card, columns, heading } from './parts.js';
+import { outages } from './outages.js';
+import { card, columns, command, heading } from './parts.js';
 
 /** @type {View} */
 export const nodes = {
-  show({ network }) {
+  isLive: () => true,
+
+  load: ({ network }) => outages.load(network),
+
+  show(context, past) {
+    const { network } = context;
     const { nodes: all, validatorsNeeded } = network;
     const validators = all.filter(({ isValidator }) => isValidator);
-    const unseen = all.filter(isUnseen).length;
     return [
-      heading(counted(all.length, 'node'), `${validatorsNeeded} of ${counted(validators.length, 'validator')} must vote for each block.`),
-      unseen > 0 &&
-        h(
-          'p',
-          { class: 'soft' },
-          `This page can ask only some of the nodes. What it says about ${unseen === 1 ? 'the other one' : `the ${unseen} others`} comes from the votes in the blocks.`,
-        ),
-      card('list', 'Nodes', 'votes in blocks: how many of the last blocks have the vote of the node, compared with the average', table(network)),
+      heading(
+        counted(all.length, 'node'),
+        `${validatorsNeeded} of ${counted(validators.length, 'validator')} must vote for each block.`,
+        describeTolerance(network),
+      ),
+      card('list', 'Nodes', null, table(network)),
+      unseen(all),
+      outages.show(context, past),
       agreement(network),
     ];
   },
 };
 
+/** @type {(network: Summary) => string} */
+function describeTolerance({ tolerance, nodes }) {
+  if (!tolerance) return 'Who is absent is unknown: no node that this page can ask tells it.';
+  const { total_power, absent_power, spare_power, source, url } = tolerance;
+  const spare = spare_power < 0 ? `which is ${count(-spare_power)} too much` : `and ${count(spare_power)} more may fail`;
+  const name = nodes.find((node) => node.url === url)?.name;
+  const from = source === 'votes' ? 'the votes that it gets' : 'the reports of validators';
+  return `Of a voting power of ${count(total_power)}, ${count(absent_power)} is absent, ${spare}. ${name} knows this from ${from}.`;
+}
+
+/**
+ * Why the page cannot ask a node, and what helps.
+ * @type {(node: NetworkNode) => Content}
+ */
+function barrierOf({ name, url, barrier }) {
+  if (!url) return ["has no known address. To watch it, run this in the folder of the page's node: ", command(`tintype remote add ${name} URL`)];
+  const why = {
+    insecure: 'uses HTTP, which browsers forbid to a page over HTTPS. Add it with an https:// address.',
+    policy: 'was added after this page was loaded. Close all tabs of the page, and open it again.',
+    local: "is known by an address on the host of the page's node. Add it with one that this browser can reach.",
+    foreign: 'has another chain.',
+    refused: [
+      'answers, but does not allow this page. If the node runs, allow it in its folder with ',
+      command(`tintype remote add NAME ${HOME}`),
+      `, or add ${new URL(HOME).origin} to allow_origins under [http] in its tintype.toml.`,
+    ],
+  };
+  return ['at ', h('code', null, url), ' ', barrier ? why[barrier] : 'does not answer this browser, or has a certificate that it does not trust.'];
+}
+
+/** @type {(nodes: NetworkNode[]) => Content} */
+function unseen(nodes) {
+  const lines = nodes
+    .filter(({ url, since, isSeen, barrier }) => url === null || barrier || (since !== null && !isSeen))
+    .map((node) => h('p', null, foreign(node.name), ' ', barrierOf(node)));
+  return lines.length > 0 && card('text', 'Nodes that this page cannot ask', 'they may run and vote all the same', lines);
+}
+
+/** @type {(node: NetworkNode) => Content} */
+const votes = ({ isVoting, absence }) =>
+  absence ? h('span', { class: 'bad' }, `absent since block ${count(absence.absent_since_height)}`) : isVoting ? 'yes' : 'unknown';
+
 const TITLES = [
   { text: 'Node' },
   { text: 'Status' },
-  ...['Votes in blocks', 'Power', 'Block', 'Waiting', 'Peers', 'Version'].map((text) => ({ text, isNumber: true })),
+  { text: 'Votes' },
+  ...['Power', 'Block', 'Waiting', 'Peers', 'Version'].map((text) => ({ text, isNumber: true })),
 ];
 
 /** @type {(network: Summary) => Content} */
 function table(network) {
+  // Each node has a problem for each absent validator, which has a row of its own.
+  const repeats = (/** @type {string} */ problem) =>
+    network.nodes.some(({ name, absence }) => absence && problem.startsWith(`validator ${name} is absent`));
   const rows = network.nodes.map((node) => {
-    const { name, address, url, isValidator, share, power, height, waiting, peers, version, problems } = node;
-    const isKnown = url !== null && height > 0;
-    const doing = [activity(node, network), node.condition === 'unreachable' && ', not reachable from here'];
+    const { name, address, isValidator, power, height, waiting, peers, version } = node;
+    const problems = node.problems.filter((problem) => !repeats(problem));
+    const isKnown = height > 0;
     return {
       key: name,
       cells: [
         [h('span', { class: `dot ${colorOf(node.number)}` }), address ? h('a', { href: link('account', address) }, foreign(name)) : foreign(name)],
-        h('span', { class: isFailing(node) ? 'bad' : null }, doing),
-        isValidator && (share === null ? '–' : `${Math.round(100 * share)} %`),
+        h('span', { class: isFailing(node) ? 'bad' : null }, activity(node, network)),
+        isValidator && votes(node),
         isValidator ? count(power) : 'none',
         isKnown && count(height),
         isKnown && count(waiting),

@@ -4,11 +4,12 @@ import { chart } from '../drawings/chart.js';
 import { chunkGrid } from '../drawings/chunk-grid.js';
 import { colorOf } from '../drawings/drawing.js';
 import { flow, isQuiet } from '../drawings/flow.js';
-import { isUnseen, networkGraph } from '../drawings/network-graph.js';
+import { networkGraph } from '../drawings/network-graph.js';
 import { h } from '../lib/element.js';
 import { link } from '../lib/routes.js';
 import { account } from '../lib/sentences.js';
 import { count, counted, duration, listed, rough, size } from '../lib/text.js';
+import { isLoopback } from '../network/access.js';
 import { headline } from '../network/headline.js';
 import { agreement } from './agreement.js';
 import { blockTable } from './blocks.js';
@@ -47,7 +48,7 @@ export const now = {
         'Waiting, then final',
         legend(network),
         flow(network),
-        isQuiet(network) && network.failuresToBear !== -1 && invitation,
+        isQuiet(network) && (network.tolerance?.spare_power ?? 0) >= 0 && invitation,
       ),
       h('div', { class: 'column wide' }, agreement(network), liveTransactions(context), hasRoom && latestBlocks(context)),
       h('div', { class: 'column narrow' }, joining(network), charts(context), !hasRoom && latestBlocks(context)),
@@ -86,18 +87,19 @@ function legend({ bars }) {
 function composition({ nodes }) {
   const validators = nodes.filter(({ isValidator }) => isValidator).length;
   const others = nodes.length - validators;
-  const unseen = nodes.filter(isUnseen).length;
+  const unseen = nodes.filter(({ isSeen }) => !isSeen).length;
   return [
     counted(validators, 'validator'),
     others > 0 && `, ${counted(others, 'other node')}`,
-    unseen > 0 ? ` · ${unseen} cannot be asked from here` : ' · ring: share of the last votes',
+    ' · ',
+    h('a', { href: link('nodes') }, unseen > 0 ? `${unseen} cannot be asked from here →` : 'outages →'),
   ];
 }
 
 /** @type {(context: Context) => Content} */
 function lastBlock({ network, names }) {
   const { certificate, nodes } = network;
-  const down = nodes.filter(({ condition, isValidator }) => condition === 'down' && isValidator);
+  const down = nodes.filter(({ condition, url }) => condition === 'down' && url && isLoopback(url));
   if (down.length > COMMANDS_MAX)
     return h('p', { class: 'caption' }, 'If they run on your machine, start them again: ', command('tintype testnet'));
   if (down.length > 0)
@@ -173,7 +175,8 @@ function charts({ samples, network: { last, now, speed, nodes } }) {
   const idle = last ? now - last.arrived : 0;
   const hasPaused = idle > PAUSE_MAX_MS;
   const milliseconds = (value) => (value < 1000 ? `${rough(value)} ms` : value < 100_000 ? `${rough(value / 1000)} s` : duration(value));
-  const period = samples.duration_ms > HOUR_MIN_MS ? 'hour' : duration(samples.duration_ms);
+  const { period } = samples;
+  const length = period[1] - period[0];
   // A sample without transactions has no latency.
   const latencies = samples.points((sample) => sample.latency_ms ?? -1);
   const known = latencies.filter(({ value }) => value >= 0);
@@ -181,7 +184,7 @@ function charts({ samples, network: { last, now, speed, nodes } }) {
   const memory = samples.points((sample) => sample.memory_bytes ?? 0);
   return card(
     'charts',
-    samples.isOwn ? 'Since you opened this page' : `The last ${period}`,
+    samples.isOwn ? 'Since you opened this page' : `The last ${length > HOUR_MIN_MS ? 'hour' : duration(length)}`,
     null,
     chart(
       'transactions/s',
@@ -189,16 +192,18 @@ function charts({ samples, network: { last, now, speed, nodes } }) {
       hasPaused ? 0 : speed.transactions,
       rough,
       'color-0',
+      period,
     ),
-    chart('block time', samples.blockTimes(), hasPaused || speed.blocks === 0 ? idle : 1000 / speed.blocks, milliseconds, 'color-1'),
-    known.length > 0 && chart('until final', known, latency, milliseconds, 'color-4'),
+    chart('block time', samples.blockTimes(), hasPaused || speed.blocks === 0 ? idle : 1000 / speed.blocks, milliseconds, 'color-1', period),
+    known.length > 0 && chart('until final', known, latency, milliseconds, 'color-4', period),
     chart(
       'waiting',
       samples.points((sample) => sample.mempool),
       Math.max(...nodes.map(({ waiting }) => waiting), 0),
       count,
       'color-3',
+      period,
     ),
-    !samples.isOwn && chart('memory', memory, memory.at(-1)?.value ?? null, size, 'color-2'),
+    !samples.isOwn && chart('memory', memory, memory.at(-1)?.value ?? null, size, 'color-2', period),
   );
 }

@@ -43,6 +43,19 @@ export const empty = (...content) => h('p', { class: 'empty' }, content);
 /** @type {(ms: number) => Content} */
 export const time = (ms) => h('time', { datetime: new Date(ms).toISOString() }, moment(ms));
 
+/**
+ * Whether the blocks before a height are not kept, as opposed to the chain beginning there.
+ * @type {(first: number, chain: Chain) => boolean}
+ */
+export const isCutOff = (first, { genesis }) => first > Number(genesis.continues?.height ?? 0) + 1;
+
+/**
+ * Says where the blocks of the nodes begin, if they lack older ones.
+ * @type {(context: Context) => Content}
+ */
+export const firstKept = ({ network: { earliest }, chain }) =>
+  chain && isCutOff(earliest, chain) && ['The nodes keep the blocks from ', block(earliest), ' on, and know nothing of older ones.'];
+
 /** Whether an answer was verified in this browser, and against what. @type {(isVerified: boolean, chain: Chain) => Content} */
 export function proof(isVerified, { trust }) {
   if (isVerified && trust === 'verified') return h('span', { class: 'good' }, '✓ verified here');

@@ -1,13 +1,13 @@
 // Finds pages by a height, a hash, an address, a public key, a name, a space or a key.
 
-import { hash as sha256, hasCryptography, Tag } from '/client/hash.js';
-import { plainHex } from '/client/hex.js';
-import { formatAddress, formatPublicKey, parseAddress, parsePublicKey } from '/client/identity.js';
+import { hash as sha256, hasCryptography, Tag } from '../../clients/javascript/src/hash.js';
+import { plainHex } from '../../clients/javascript/src/hex.js';
+import { formatAddress, formatPublicKey, parseAddress, parsePublicKey } from '../../clients/javascript/src/identity.js';
 import { h } from '../lib/element.js';
 import { link, text } from '../lib/routes.js';
 import { foreign } from '../lib/sentences.js';
 import { asSentence, count, short, shortened } from '../lib/text.js';
-import { card, empty, heading, rows as table } from './parts.js';
+import { card, empty, firstKept, heading, rows as table } from './parts.js';
 
 /** @typedef {{ what: string, name: string, href: string, isPartial?: boolean }} Result `isPartial` means that the name only contains the query */
 
@@ -104,14 +104,18 @@ export const results = {
     return found;
   },
 
-  show({ route }, found) {
+  show(context, found) {
     const rows = found.map(({ what, name, href }) =>
       h('tr', { key: href }, h('td', { class: 'soft kind' }, what), h('td', { class: 'what' }, h('a', { href }, foreign(name)))),
     );
-    const query = text(route.names[0]);
+    const query = text(context.route.names[0]);
     const mistake = found.length === 0 && mistakeIn(query);
     return [
-      heading(found.length > 0 ? 'Found' : 'Nothing was found', ['for “', foreign(shortened(query, 80)), '”'], mistake && asSentence(mistake)),
+      heading(
+        found.length > 0 ? 'Found' : 'Nothing was found',
+        ['for “', foreign(shortened(query, 80)), '”'],
+        mistake ? asSentence(mistake) : found.length === 0 && firstKept(context),
+      ),
       found.length > 0
         ? card('list', 'Results', null, table('Results', rows))
         : empty(

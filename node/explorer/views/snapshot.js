@@ -4,6 +4,7 @@ import { caption, drawPicture, legend } from '../drawings/picture.js';
 import { timeline } from '../drawings/timeline.js';
 import { conflicts, isCity, trafficMap } from '../drawings/traffic-map.js';
 import { h } from '../lib/element.js';
+import { unless } from '../lib/errors.js';
 import { holders, readPicture } from '../lib/picture.js';
 import { atHeight, link, text } from '../lib/routes.js';
 import { firstSupply, moneyAt } from '../lib/supply.js';
@@ -23,15 +24,12 @@ export const snapshot = {
   /** A picture grows for some blocks after its height. */
   isLive: (data) => Boolean(data && !data.picture?.complete && data.heights.at(-1) === data.height),
 
-  async load({ route, chain, local }) {
+  async load({ route, chain, network, local }) {
     const { client } = chain;
     const height = Number(text(route.names[0]));
     const [{ heights, kept: states }, picture, header] = await Promise.all([
-      readSnapshots(client),
-      readPicture(chain, height).catch((error) => {
-        if (error.code === 'not_found') return null;
-        throw error;
-      }),
+      readSnapshots(client, network.earliest),
+      readPicture(chain, height).catch(unless('not_found')),
       chain.header(height),
     ]);
     // Nodes keep the whole state of a height only for some time.

@@ -12,14 +12,14 @@ const SHOWN = 20;
 const EXPLANATIONS = [
   'At regular heights, every node saves the whole state. New nodes start from it.',
   'At the same heights, all nodes report which accepted transactions are in no block yet. Together this is a picture of the whole system at one moment.',
-  'Nodes keep the files of the newest snapshots only. The pictures of the last 128 remain.',
+  'Nodes keep the files of the newest snapshots only. The pictures of the last 128 remain, unless their blocks are pruned.',
 ];
 
 /** @type {View} */
 export const snapshots = {
   isLive: () => true,
 
-  load: ({ chain }) => readSnapshots(chain.client),
+  load: ({ chain, network }) => readSnapshots(chain.client, network.earliest),
 
   show({ chain, redraw, local }, { kept, heights }) {
     if (heights.length === 0) {

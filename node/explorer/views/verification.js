@@ -3,6 +3,7 @@
 import { h } from '../lib/element.js';
 import { chainIn, link } from '../lib/routes.js';
 import { count } from '../lib/text.js';
+import { HOME } from '../network/access.js';
 import { card, command, facts, hash, heading } from './parts.js';
 
 /** The note at the top of every page. @type {(chain: Chain | null, network: any) => Content} */
@@ -84,7 +85,7 @@ const explanations = {
       'To change this, open the address that ',
       command('tintype testnet'),
       ' prints, or add the id of the chain to the address: ',
-      command(`${location.origin}/#chain=ID`),
+      command(`${HOME}/#chain=ID`),
     ),
   ],
   unverified: () => [
@@ -94,7 +95,7 @@ const explanations = {
       'Browsers allow cryptography only over HTTPS and from this machine. Connect to the node through SSH, and open the page again:',
     ),
     h('p', null, command(`ssh -L ${location.port || 80}:127.0.0.1:${location.port || 80} ${location.hostname}`)),
-    h('p', null, command(`http://127.0.0.1:${location.port || 80}/#chain=${chainIn(location.hash) ?? 'ID'}`)),
+    h('p', null, command(`http://127.0.0.1:${location.port || 80}${location.pathname}#chain=${chainIn(location.hash) ?? 'ID'}`)),
     !chainIn(location.hash) && h('p', null, 'ID is the id of the chain. Take it from somebody whom you trust, and not from this page.'),
   ],
   other: () => null,

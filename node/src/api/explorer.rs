@@ -2,8 +2,8 @@
 //!
 //! # Trust
 //! Anybody can store text on the chain that looks like a page. The page shows it as text only, and its content security policy allows no
-//! script but its own. It may send requests only to its node and, in a testnet, to other programs on this machine, because the other nodes
-//! run there.
+//! script but its own. It may send requests only to its node, to the node's remotes and, in a testnet, to other programs on this machine,
+//! because the other nodes run there.
 
 use super::{Api, error::ApiError};
 use axum::{
@@ -14,7 +14,7 @@ use axum::{
 use flate2::{Compression, write::GzEncoder};
 use ledger::units::TimestampMs;
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     io::Write,
     sync::LazyLock,
     time::{Duration, SystemTime, UNIX_EPOCH},
@@ -25,6 +25,8 @@ const FILES: &[(&str, &[u8])] = include!(concat!(env!("OUT_DIR"), "/explorer_fil
 const PAGE: &str = "/explorer/index.html";
 /// What the page says until its scripts know more.
 const CONNECTING: &str = "Connecting to the network…";
+/// The SHA-256 hash of the script in the page, which adds the last slash to a proxy's path prefix.
+const INLINE_SCRIPT: &str = "sha256-JF8BtRXqEQE3RWTP/8YVm/G0vx8yoPkQ1MzUArndXMY=";
 
 /// See [`is_recent`].
 const RECENT: Duration = Duration::from_secs(3);
@@ -67,6 +69,11 @@ pub(super) async fn file(
     // The page itself is not always the same, and too small to compress.
     let is_compressed = accepts_gzip && path != PAGE;
     let mut response = match path {
+        PAGE if uri.path() == PAGE => {
+            // Its links are relative to `/`.
+            let page = page_with_news(&api, file.content).await;
+            page.replace("=\"explorer/", "=\"").into_response()
+        }
         PAGE => page_with_news(&api, file.content).await.into_response(),
         _ if is_compressed => file.compressed.as_slice().into_response(),
         _ => file.content.into_response(),
@@ -83,7 +90,9 @@ pub(super) async fn file(
     headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-cache"));
     headers.append(header::VARY, HeaderValue::from_static("accept-encoding"));
     // Workers have a policy of their own, so every file has it.
-    let policy = HeaderValue::from_static(content_policy(&api));
+    // Origins are plain ASCII. Otherwise the page may do nothing.
+    let policy = HeaderValue::try_from(content_policy(&api))
+        .unwrap_or(HeaderValue::from_static("default-src 'none'"));
     headers.insert(header::CONTENT_SECURITY_POLICY, policy);
     let no_referrer = HeaderValue::from_static("no-referrer");
     headers.insert(header::REFERRER_POLICY, no_referrer);
@@ -120,17 +129,28 @@ fn content_type(path: &str) -> &'static str {
 
 /// What the page may load, and whom it may ask. The policy of a testnet allows all ports, because nodes can get other ones while the page is
 /// open.
-fn content_policy(api: &Api) -> &'static str {
-    macro_rules! policy {
-        ($others:literal) => {
-            concat!(
-                "default-src 'none'; script-src 'self'; worker-src 'self'; style-src 'self'; img-src 'self' data:; ",
-                "connect-src 'self'", $others, "; frame-ancestors 'none'; base-uri 'none'; form-action 'none'"
-            )
-        };
-    }
-    match api.config.testnet.nodes().is_empty() {
-        true => policy!(""),
-        false => policy!(" http://127.0.0.1:*"),
+fn content_policy(api: &Api) -> String {
+    let listed = &api.config.testnet;
+    let mut sources = BTreeSet::from(["'self'".to_owned()]);
+    sources.extend(listed.is_testnet().then(|| "http://127.0.0.1:*".to_owned()));
+    sources.extend(listed.remote_origins().iter().map(|origin| source(origin)));
+    let sources = Vec::from_iter(sources).join(" ");
+    format!(
+        "default-src 'none'; script-src 'self' '{INLINE_SCRIPT}'; worker-src 'self'; \
+         style-src 'self'; img-src 'self' data:; connect-src {sources}; frame-ancestors 'none'; \
+         base-uri 'none'; form-action 'none'"
+    )
+}
+
+/// An origin as a policy can name it. Its grammar has no IPv6 addresses and no underscores, so for
+/// such hosts it names only the scheme and the port.
+fn source(origin: &str) -> String {
+    match origin.split_once("://") {
+        Some((scheme, host)) if host.contains(['[', '_']) => {
+            let port = host.rsplit_once(':').filter(|_| !host.ends_with(']'));
+            let port = port.map(|(_, port)| format!(":{port}")).unwrap_or_default();
+            format!("{scheme}://*{port}")
+        }
+        _ => origin.to_owned(),
     }
 }

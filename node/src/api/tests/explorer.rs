@@ -1,16 +1,20 @@
 //! The page at `/` and its files.
 
-use super::test_api;
+use super::{config, test_api, test_api_with};
+use crate::{
+    api::ApiConfig,
+    config::{NodeDir, TestnetNodes},
+};
 use axum::{
     body::{Body, to_bytes},
     http::{Request, StatusCode},
 };
-use compact::compact;
+use compact::{compact_script, compact_style};
 use flate2::{
     Compression,
     read::{GzDecoder, GzEncoder},
 };
-use std::io::Read;
+use std::{io::Read, sync::Arc};
 use tower::ServiceExt;
 
 #[path = "../../../build/compact.rs"]
@@ -33,28 +37,65 @@ fn the_whole_explorer_is_small() {
 }
 
 #[test]
-fn compact_files_lack_only_comments_and_indentation() {
-    let source = r#"// Head.
-/** @type {any} */ (window).x = 1;
-/**
- * Describes `one.
- */
-const url = 'http://a/b'; // stays
-  /*/ not yet */ const one = `${two ? `a` : '/* b */'}`;
-
-  return 4
-    / 2 /* stays */;
-"#;
-    let expected = r"(window).x = 1;
-const url = 'http://a/b'; // stays
-const one = `${two ? `a` : '/* b */'}`;
-return 4
-/ 2 /* stays */;
-";
-    assert_eq!(compact(source), expected);
-    for text in ["a = `\n  // text`;\n", "a = 'b\\\n  // text';\n"] {
-        assert_eq!(compact(text), text, "a text over several lines");
+fn compact_scripts_lack_only_what_means_nothing() {
+    for (source, expected) in [
+        (
+            "// Head.\n/** `a' */ (window).x = 1; /*/ b */",
+            "(window).x=1;",
+        ),
+        (
+            "const url = 'http://a/ \\' b'; // c",
+            "const url='http://a/ \\' b';",
+        ),
+        (
+            "`a, ${ b ? `c; ` : { d, } }; /* e */\n f`",
+            "`a, ${b?`c; `:{d}}; /* e */\n f`",
+        ),
+        ("`$\\\\{ a \\${ b`", "`$\\\\{ a \\${ b`"),
+        (
+            "return /[/' ]\\/, }/g.test(a) / 2 / (b)",
+            "return/[/' ]\\/, }/g.test(a)/ 2/(b)",
+        ),
+        (
+            "a = b - -c + ++d\ne()\n  .f([g,],);",
+            "a=b- -c+ ++d\ne().f([g]);",
+        ),
+        (
+            "class A {\n  get #b() {\n    c;\n  }\n}",
+            "class A{get #b(){c}}",
+        ),
+    ] {
+        assert_eq!(compact_script(source), expected);
     }
+}
+
+#[test]
+fn compact_styles_keep_the_space_that_means_something() {
+    let source = "/* a */\nb :is(c, d) {\n  top: calc(1px - 2px);\n  content: ';  }';\n}\n";
+    let expected = "b :is(c,d){top:calc(1px - 2px);content:';  }'}";
+    assert_eq!(compact_style(source), expected);
+}
+
+#[tokio::test]
+async fn the_page_may_ask_the_remotes_and_no_other_host() {
+    let folder = tempfile::tempdir().unwrap();
+    let remotes = r#"{"remotes": [
+        {"name": "rome", "url": "https://rome.example/chain"},
+        {"name": "oslo", "url": "http://[fd00::1]:26001"}]}"#;
+    std::fs::write(folder.path().join("remotes.json"), remotes).unwrap();
+    let config = ApiConfig {
+        testnet: Arc::new(TestnetNodes::new(&NodeDir::new(folder.path()))),
+        ..config()
+    };
+    let request = Request::get("/").header("host", "localhost");
+    let request = request.body(Body::empty()).unwrap();
+    let api = test_api_with(config, true);
+    let answer = api.router.clone().oneshot(request).await.unwrap();
+    let policy = answer.headers()["content-security-policy"]
+        .to_str()
+        .unwrap();
+    let allowed = "connect-src 'self' http://*:26001 https://rome.example;";
+    assert!(policy.contains(allowed), "{policy}");
 }
 
 #[tokio::test]
