@@ -19,7 +19,7 @@ mod report;
 
 use ledger::{
     hash::{Domain, Hash, hash},
-    store::{BlockEntry, Index, RecordedOutcome, StoreError},
+    store::{BlockEntry, Index, IndexEntry, IndexKey, StoreError},
     units::Height,
 };
 use report::{Rounds, number, resident_bytes};
@@ -36,12 +36,13 @@ fn id(height: u64, position: u32) -> Hash {
 }
 
 fn block(height: u64) -> BlockEntry {
-    let outcome = RecordedOutcome { code: 0, found: 0 };
     let positions = 0..BLOCK_TRANSACTIONS;
     BlockEntry {
         height: Height(height),
         hash: id(height, u32::MAX),
-        transactions: positions.map(|p| (id(height, p), p, outcome)).collect(),
+        keys: positions
+            .map(|p| (IndexKey::of(&id(height, p)), p))
+            .collect(),
     }
 }
 
@@ -53,7 +54,7 @@ fn main() {
 
 fn measure(entries: u64) -> Result<(), StoreError> {
     let dir = tempfile::tempdir().unwrap_or_else(|error| panic!("{error}"));
-    let (index, _) = Index::open(&dir.path().join("index"))?;
+    let index = Index::open(&dir.path().join("index"))?;
     let before = resident_bytes();
     let (mut put, mut limit) = (Rounds::default(), Rounds::default());
     let mut height = 0;
@@ -62,8 +63,12 @@ fn measure(entries: u64) -> Result<(), StoreError> {
     for _ in 0..(entries / each).max(1) {
         let blocks: Vec<BlockEntry> = (1..=BLOCKS_AT_ONCE).map(|n| block(height + n)).collect();
         height += BLOCKS_AT_ONCE;
-        put.measure(|| index.append_blocks(&blocks).and_then(|()| index.flush()))?;
-        let bytes = vec![1; 56 * each as usize];
+        put.measure(|| {
+            index.append_blocks(&blocks)?;
+            while index.merge(Height::GENESIS, u64::MAX, || false)? {}
+            index.flush()
+        })?;
+        let bytes = vec![1; 24 * each as usize];
         limit
             .measure(|| file.write_all(&bytes).and_then(|()| file.sync_data()))
             .unwrap_or_else(|error| panic!("{error}"));
@@ -71,14 +76,20 @@ fn measure(entries: u64) -> Result<(), StoreError> {
     put.report("index", entries, "put", ("entries", each));
     limit.report("index", entries, "limit", ("entries", each));
     let (mut read, mut missed) = (Rounds::default(), Rounds::default());
+    let find = |id: &Hash| {
+        index.find(
+            &IndexEntry::all_of(&(IndexKey::of(id)..=IndexKey::of(id))),
+            1,
+        )
+    };
     for number in 0..READS {
         let hash = hash(Domain::TransactionId, &number.to_be_bytes());
         let pick = u64::from_be_bytes(hash.0[..8].try_into().unwrap_or_default());
         let wanted = id(1 + pick % height, number as u32 % BLOCK_TRANSACTIONS);
-        let found = read.measure(|| index.transaction(&wanted))?;
-        assert!(found.is_some());
-        let nowhere = missed.measure(|| index.transaction(&hash))?;
-        assert!(nowhere.is_none());
+        let found = read.measure(|| find(&wanted))?;
+        assert!(!found.is_empty());
+        let nowhere = missed.measure(|| find(&hash))?;
+        assert!(nowhere.is_empty());
     }
     read.report("index", entries, "get", ("reads", 1));
     missed.report("index", entries, "get none", ("reads", 1));

@@ -38,13 +38,13 @@ impl HashPrefix {
         &self.bytes
     }
 
-    /// Whether `hash` starts with this prefix.
-    pub fn matches(&self, hash: &Hash) -> bool {
-        self.matches_bytes(hash.as_bytes())
+    pub const fn digits(&self) -> usize {
+        self.digits
     }
 
-    pub(crate) fn matches_bytes(&self, hash: &[u8]) -> bool {
-        let whole = self.digits / 2;
+    /// Whether `hash` starts with this prefix.
+    pub fn matches(&self, hash: &Hash) -> bool {
+        let (hash, whole) = (hash.as_bytes(), self.digits / 2);
         hash.get(..whole) == self.bytes.get(..whole)
             && (self.digits.is_multiple_of(2)
                 || hash.get(whole).map(|byte| byte >> 4)

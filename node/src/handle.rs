@@ -169,6 +169,10 @@ pub trait Backend: Send + Sync + 'static {
     fn snapshot_header(&self) -> Option<CertifiedHeader> {
         None
     }
+    /// The first header from `height` on that this node keeps without its block.
+    fn kept_header(&self, _height: Height) -> Result<Option<LightBlock>, ReadError> {
+        Ok(None)
+    }
     /// A block's header with everything that a light client needs to verify it.
     fn light_block(&self, name: &BlockName) -> Result<LightBlock, ReadError> {
         light_block_of(self, name)
@@ -282,10 +286,18 @@ pub fn light_block_of<B: Backend + ?Sized>(
             header: committed.block.header,
             certificate: committed.certificate,
         },
-        Err(pruned @ ReadError::Pruned { .. }) => backend
-            .snapshot_header()
-            .filter(is_requested)
-            .ok_or(pruned)?,
+        Err(pruned @ ReadError::Pruned { .. }) => {
+            match (backend.snapshot_header().filter(is_requested), name) {
+                (Some(header), _) => header,
+                (None, BlockName::Height(height)) => {
+                    let kept = backend.kept_header(*height)?;
+                    return kept
+                        .filter(|kept| kept.header.height == *height)
+                        .ok_or(pruned);
+                }
+                (None, _) => return Err(pruned),
+            }
+        }
         Err(why) => return Err(why),
     };
     let header = &certified.header;
@@ -293,6 +305,20 @@ pub fn light_block_of<B: Backend + ?Sized>(
     let unknown = || ReadError::Unknown(format!("the validator set of height {}", header.height));
     let validators = validators.ok_or_else(unknown)?;
     Ok(LightBlock::new(certified, validators))
+}
+
+/// The light block of `height`. If that is pruned, the next one that the node has.
+pub fn light_block_or_later(
+    backend: &dyn Backend,
+    height: Height,
+) -> Result<LightBlock, ReadError> {
+    match backend.light_block(&BlockName::Height(height)) {
+        Err(ReadError::Pruned { earliest }) => match backend.kept_header(height)? {
+            Some(kept) if kept.header.height < earliest => Ok(kept),
+            _ => backend.light_block(&BlockName::Height(earliest)),
+        },
+        found => found,
+    }
 }
 
 pub type Handle = Arc<dyn Backend>;

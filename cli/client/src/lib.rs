@@ -36,7 +36,7 @@ pub use pictures::{
     get_picture_reports, get_picture_transactions, get_pictures, open_until, pictures_with,
     waiting_by_prefix,
 };
-pub use proof_checker::{ProofChecker, light_block};
+pub use proof_checker::{ProofChecker, light_block, light_block_or_later};
 pub use records::{SpaceRecords, get_records};
 pub use sender::{Options, Progress, Sender};
 

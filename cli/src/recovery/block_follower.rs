@@ -1,7 +1,7 @@
 //! Appends a chain's blocks to a backup. Each is verified as the child of the one before.
 
 use super::{
-    blocks::{check_alone, fetch_after, fetch_header, fetch_page, from_any},
+    blocks::{check_alone, fetch_after, fetch_header, fetch_header_or_later, fetch_page, from_any},
     place::BackupPlace,
     segments::{self, BlockSegment},
     trust::{Trust, forked, invalid_snapshot},
@@ -86,7 +86,7 @@ impl BlockFollower {
             ))
         })?;
         trust.prove(&place.name(), &theirs, known, |height| {
-            fetch_header(nodes, height)
+            fetch_header_or_later(nodes, height)
         })?;
         if theirs.header.height != height
             || tail

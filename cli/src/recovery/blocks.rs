@@ -2,7 +2,7 @@
 
 use super::trust::invalid_snapshot;
 use crate::failure::{Exit, Failure, Result};
-use client::{Client, light_block, paths};
+use client::{Client, light_block, light_block_or_later, paths};
 use ledger::{
     block::{CommittedBlock, Header},
     codec,
@@ -38,6 +38,16 @@ pub fn from_any<T>(nodes: &[Client], mut ask: impl FnMut(&Client) -> Result<T>) 
 
 pub fn fetch_header(nodes: &[Client], height: Height) -> Result<LightBlock> {
     from_any(nodes, |node| Ok(light_block(node, &height.to_string())?))
+}
+
+/// Like [`fetch_header`]. If all nodes have pruned it, returns the next header that one has.
+pub fn fetch_header_or_later(nodes: &[Client], height: Height) -> Result<LightBlock> {
+    fetch_header(nodes, height).or_else(|failure| {
+        let later = nodes
+            .iter()
+            .filter_map(|node| light_block_or_later(node, height).ok());
+        later.min_by_key(|block| block.header.height).ok_or(failure)
+    })
 }
 
 /// Requests an encoded list.

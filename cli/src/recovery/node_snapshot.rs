@@ -1,7 +1,7 @@
 //! A snapshot on a running node, read through its API. The manifest and every chunk are verified.
 
 use super::{
-    blocks::fetch_header,
+    blocks::fetch_header_or_later,
     trust::{Trust, manifest_failure},
 };
 use crate::{
@@ -63,7 +63,9 @@ impl NodeSnapshot {
                 claimed.height_claimed()
             )));
         }
-        let (block, fetch) = (claimed.light_block(), |height| fetch_header(&nodes, height));
+        let (block, fetch) = (claimed.light_block(), |height| {
+            fetch_header_or_later(&nodes, height)
+        });
         let mut headers = trust.prove(&what, &block, known, fetch)?;
         // Whoever restores may have only the genesis. The nodes may lack the headers for that.
         if let Trust::Blocks(..) = trust

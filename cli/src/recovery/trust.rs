@@ -15,6 +15,7 @@ use snapshot::{
     archive::ArchiveError,
     manifest::{Manifest, ManifestError, UntrustedManifest},
 };
+use std::cell::RefCell;
 use std::path::Path;
 
 #[derive(Clone, Debug)]
@@ -37,6 +38,8 @@ pub fn read_genesis(path: &Path) -> Result<StoredGenesis> {
 
 impl Trust {
     /// Verifies a header, and returns those in between that this took. `what` names the snapshot.
+    ///
+    /// For a pruned height, `fetch` may return the next header that there is.
     pub fn prove(
         &self,
         what: &str,
@@ -69,7 +72,14 @@ impl Trust {
                 )
             }
         };
-        root.verify(target, &Clock::TIMELESS, known, fetch).map_err(|error| match error {
+        let fetch = RefCell::new(fetch);
+        let exact = |height| match fetch.borrow_mut()(height)? {
+            later if later.header.height > height => Err(Failure::not_found("it is pruned")),
+            block => Ok(block),
+        };
+        let or_later = |height| fetch.borrow_mut()(height).ok();
+        let path = root.verify_across_gaps(target, &Clock::TIMELESS, known, exact, or_later);
+        path.map_err(|error| match error {
             FollowError::Light { source, .. } => manifest_failure(what, &source.into()),
             FollowError::Fetch { source, .. } if source.exit == Exit::Unreachable => source,
             FollowError::Fetch { height, source } => {

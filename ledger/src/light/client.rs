@@ -7,7 +7,8 @@
 
 use super::{
     Checkpoint, Clock, FollowError, LightBlock, LightError, TrustedHeader, follow,
-    follow::fetch_half_way, verify_alone, verify_skipping,
+    follow::{fetch_half_way, follow_with},
+    verify_alone, verify_skipping,
 };
 use crate::{
     genesis::{Genesis, GenesisError},
@@ -17,6 +18,9 @@ use std::collections::BTreeMap;
 
 /// Headers that lead to another one, by height. Whoever has them needs no node to verify it.
 pub type HeaderPath = BTreeMap<Height, LightBlock>;
+
+/// The most headers that are taken in the place of missing ones: two for each change of validators.
+const KEPT_HEADERS_MAX: usize = 4096;
 
 /// Where trust begins.
 #[derive(Clone, Debug)]
@@ -47,9 +51,22 @@ impl TrustRoot {
         target: &LightBlock,
         clock: &Clock,
         known: &HeaderPath,
-        mut fetch: impl FnMut(Height) -> Result<LightBlock, E>,
+        fetch: impl FnMut(Height) -> Result<LightBlock, E>,
     ) -> Result<HeaderPath, FollowError<E>> {
-        let mut used = HeaderPath::new();
+        self.verify_across_gaps(target, clock, known, fetch, |_| None)
+    }
+
+    /// Like [`TrustRoot::verify`], with a node that may have pruned its blocks. If a header is
+    /// missing, `fetch_or_later` is asked for the first one that the node has from a height on.
+    pub fn verify_across_gaps<E>(
+        &self,
+        target: &LightBlock,
+        clock: &Clock,
+        known: &HeaderPath,
+        mut fetch: impl FnMut(Height) -> Result<LightBlock, E>,
+        mut fetch_or_later: impl FnMut(Height) -> Option<LightBlock>,
+    ) -> Result<HeaderPath, FollowError<E>> {
+        let (mut used, mut kept) = (HeaderPath::new(), HeaderPath::new());
         let mut get = |height: Height| {
             let block = known
                 .get(&height)
@@ -74,7 +91,17 @@ impl TrustRoot {
                 trusted
             }
         };
-        match follow(trusted.clone(), target.clone(), clock, &mut get) {
+        let between = |low: Height, high| match fetch_half_way(low, high, &mut get) {
+            Err(gone @ FollowError::Fetch { .. }) if kept.len() < KEPT_HEADERS_MAX => {
+                let is_between =
+                    |block: &LightBlock| (low.next()..high).contains(&block.header.height);
+                let block = fetch_or_later(low.next()).filter(is_between).ok_or(gone)?;
+                kept.insert(block.header.height, block.clone());
+                Ok(block)
+            }
+            half_way => half_way,
+        };
+        match follow_with(trusted.clone(), target.clone(), clock, between) {
             // The header half-way is gone, but other known ones may do.
             Err(FollowError::Fetch { .. }) if !known.is_empty() => {
                 let (nearer, steps) = approach(trusted, target, known);
@@ -83,6 +110,7 @@ impl TrustRoot {
             }
             followed => drop(followed?),
         }
+        used.extend(kept);
         Ok(used)
     }
 }
@@ -170,6 +198,31 @@ mod tests {
             )
         };
         (1..30).map(block).collect()
+    }
+
+    #[test]
+    fn the_headers_around_each_change_lead_across_pruned_blocks() {
+        let (all, clock, none) = (chain(1), &Clock::TIMELESS, HeaderPath::new());
+        let (root, target) = (
+            TrustRoot::Block(all[&Height(2)].checkpoint()),
+            &all[&Height(29)],
+        );
+        let verify = |kept: &[u64], chain: &HeaderPath| {
+            let mut node: HeaderPath = chain.clone();
+            node.retain(|height, _| kept.contains(&height.0));
+            node.insert(Height(2), all[&Height(2)].clone());
+            let fetch = |h| node.get(&h).cloned().ok_or(());
+            let or_later = |h| node.range(h..).next().map(|(_, block)| block.clone());
+            root.verify_across_gaps(target, clock, &none, fetch, or_later)
+        };
+        let path = verify(&[9, 10, 19, 20, 28], &all).unwrap();
+        root.verify(target, clock, &path, |_| Err(())).unwrap();
+        let missing = verify(&[28], &all);
+        assert!(
+            matches!(missing, Err(FollowError::Fetch { .. })),
+            "{missing:?}"
+        );
+        verify(&[9, 10, 19, 20, 28], &chain(50)).unwrap_err();
     }
 
     #[test]

@@ -7,6 +7,9 @@
 //! because the first one names the validators of the second. So every honest chain can be followed, with at most `log2(distance)`
 //! headers for each time that more than two thirds of the validators change.
 //!
+//! A pruned node lacks the header half-way, but keeps the two around each change of the validators.
+//! [`TrustRoot::verify_across_gaps`](super::TrustRoot::verify_across_gaps) steps through those.
+//!
 //! # Assumptions
 //! - **The trusting period.** Of the validators of a trusted header, those with less than a third of the power are faulty *until
 //!   the trusting period after the header's time is over*. Later they have nothing to lose, and may sell or leak their keys. So
@@ -94,10 +97,21 @@ impl<E> FollowError<E> {
 ///
 /// The error names the height at which it failed.
 pub fn follow<E>(
-    mut trusted: TrustedHeader,
+    trusted: TrustedHeader,
     target: LightBlock,
     clock: &Clock,
     mut fetch: impl FnMut(Height) -> Result<LightBlock, E>,
+) -> Result<FollowReport, FollowError<E>> {
+    let half_way = |low, high| fetch_half_way(low, high, &mut fetch);
+    follow_with(trusted, target, clock, half_way)
+}
+
+/// Like [`follow`]. `between` returns any header that is strictly between two heights.
+pub(super) fn follow_with<E>(
+    mut trusted: TrustedHeader,
+    target: LightBlock,
+    clock: &Clock,
+    mut between: impl FnMut(Height, Height) -> Result<LightBlock, FollowError<E>>,
 ) -> Result<FollowReport, FollowError<E>> {
     let age_ms = clock.now.0.saturating_sub(trusted.time().0);
     if age_ms > clock.trusting_period_ms {
@@ -124,8 +138,7 @@ pub fn follow<E>(
                 trusted = next;
             }
             Err(LightError::TooFar { .. }) if height > trusted.base.next() => {
-                let between = fetch_half_way(trusted.base, height, &mut fetch)?;
-                pending.extend([block, between]);
+                pending.extend([block, between(trusted.base, height)?]);
             }
             Err(source) => return Err(FollowError::Light { height, source }),
         }

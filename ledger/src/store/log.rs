@@ -6,7 +6,8 @@
 //!
 //! A block is durable when [`Log::sync`] has returned after its [`Log::append`]. Do not acknowledge it before.
 //!
-//! Earlier blocks can be added in front of the log, one segment at a time: see [`super::prepend`].
+//! Earlier blocks can be added in front of the log, one segment at a time: see [`super::prepend`]. The oldest
+//! segments can be removed: see [`Pruner`].
 //!
 //! The log cannot detect that blocks at its very end are missing (see [`super::records`]). So its owner compares
 //! [`OpenReport::last`] with the last decision in the WAL.
@@ -14,6 +15,7 @@
 use super::error::{IoContext, StoreError};
 use super::format::{FileHeader, FileKind, RecordKind, SegmentRef};
 use super::prepend::Prepender;
+use super::prune::{Pruner, SegmentLimits};
 use super::records::{FailureLatch, RecordFile};
 use super::scan::TornTail;
 use super::segments::{
@@ -48,6 +50,7 @@ impl Default for LogOptions {
 pub struct Log {
     reader: LogReader,
     options: LogOptions,
+    segment_blocks_max: u64,
     active: Option<RecordFile>,
     durable: Option<Height>,
     latch: FailureLatch,
@@ -88,6 +91,7 @@ impl Log {
         let log = Self {
             reader,
             options,
+            segment_blocks_max: u64::MAX,
             active,
             durable,
             latch: FailureLatch::default(),
@@ -128,8 +132,10 @@ impl Log {
 
     fn append_checked(&mut self, height: u64, hash: &Hash, payload: &[u8]) -> Result<Location> {
         let full = self.options.segment_bytes_max.min(SEGMENT_BYTES_LIMIT);
+        let has_room =
+            |active: &RecordFile| height - active.header().first < self.segment_blocks_max;
         let mut active = match self.active.take() {
-            Some(active) if takes_more(&active, full) => active,
+            Some(active) if has_room(&active) && takes_more(&active, full) => active,
             before => self.begin_segment(before, height)?,
         };
         let appended = active.append(RecordKind::Block, height, &[hash.as_bytes(), payload]);
@@ -230,6 +236,15 @@ impl Log {
     /// [`Log::reset_to`] while it exists.
     pub fn prepender(&self) -> Prepender {
         Prepender::new(self.reader.clone())
+    }
+
+    /// Returns a remover of the oldest segments, which can run on another thread. New segments keep
+    /// to `limits` from now on. Use only one at a time, and neither a [`Prepender`] nor
+    /// [`Log::reset_to`] while it removes anything.
+    pub fn pruner(&mut self, limits: SegmentLimits) -> Pruner {
+        self.options.segment_bytes_max = self.options.segment_bytes_max.min(limits.bytes);
+        self.segment_blocks_max = limits.blocks.max(1);
+        Pruner::new(self.reader.clone())
     }
 
     /// Returns a reader for other threads.

@@ -4,7 +4,7 @@
 //! |---|---|---|---|
 //! |[`log`] | `ledger/` | yes: everything else follows from it | [`Log::set_aside_damage`] keeps the blocks before it |
 //! |[`wal`] | `wal/` | yes: a validator must not forget what it has signed | the validator counts as wiped |
-//! |[`index`] | `index/` | no: derived from the log | set aside and rebuilt |
+//! |[`index`] | `index/` | no: derived from the log | rebuilt |
 //!
 //! The log and the WAL consist of record files ([`records`]). Only that module writes, scans, checks and truncates them.
 //!
@@ -26,6 +26,7 @@ pub mod frames;
 pub mod index;
 pub mod log;
 pub mod prepend;
+mod prune;
 pub mod records;
 mod remains;
 mod salvage;
@@ -38,11 +39,10 @@ pub mod wal;
 pub use disk::DirLock;
 pub use error::StoreError;
 pub use format::PAYLOAD_BYTES_MAX;
-pub use index::{
-    BlockEntry, Index, IndexFolder, IndexState, PrefixMatch, RecordedOutcome, TxLocation,
-};
+pub use index::{BlockEntry, Index, IndexEntry, IndexFolder, IndexKey};
 pub use log::{Log, LogOptions};
 pub use prepend::Prepender;
+pub use prune::{FinishedSegment, Pruner, SegmentLimits};
 pub use remains::LogRemains;
 pub use scan::TornTail;
 pub use segments::{BlockRecord, Blocks, Location, LogReader, OpenReport};

@@ -277,6 +277,13 @@ impl LogReader {
         self.tables().clear();
     }
 
+    /// Closes the files of removed segments, so that their space is free.
+    pub(super) fn drop_tables_below(&self, first: u64) {
+        let is_removed = |(segment, _): &mut (SegmentRef, _)| segment.first < first;
+        // Closing takes time, so it comes after the lock is released.
+        let _removed: Vec<_> = self.tables().extract_if(.., is_removed).collect();
+    }
+
     /// Finds the block at `height`.
     fn find(&self, height: u64) -> Result<Option<BlockPosition>> {
         let (segment, after) = {
@@ -424,7 +431,14 @@ pub(super) fn list(dir: &Path) -> Result<(Segments, Option<u64>)> {
     let mut last: Option<SegmentInfo> = None;
     for first in names(dir)? {
         let path = segment_path(dir, first);
-        let file = File::open(&path).at("open", &path)?;
+        let file = match File::open(&path) {
+            // A running node has pruned it, and so all before it.
+            Err(_) if names(dir)?.first().is_some_and(|oldest| *oldest > first) => {
+                (segments, last) = (Segments::default(), None);
+                continue;
+            }
+            opened => opened.at("open", &path)?,
+        };
         let header = FileHeader::read(&file, &path, FileKind::LogSegment)?;
         let bytes = file.metadata().at("read the length of", &path)?.len();
         check_name(&path, first, &header)?;

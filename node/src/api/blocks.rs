@@ -3,11 +3,11 @@
 use super::{
     Api,
     error::{ApiError, ApiResult},
-    extract::{self, DetailsQuery, HASH_DIGITS, NoQuery, Path, Query},
+    extract::{self, DetailsQuery, HASH_DIGITS, LightQuery, NoQuery, Path, Query},
     past,
     types::{self, TransactionContent, TransactionDetail},
 };
-use crate::handle::{BlockName, ReadError};
+use crate::handle::{BlockName, ReadError, light_block_or_later};
 use axum::{Json, extract::State};
 use ledger::{block::CommittedBlock, state::legacy::transaction_id, units::Height};
 
@@ -106,7 +106,7 @@ fn named<T>(name: &str, find: impl Fn(&BlockName) -> Result<T, ReadError>) -> Re
 }
 
 #[utoipa::path(get, path = types::paths::LIGHT, tag = "chain", summary = "Show what a light client needs of a block",
-    params(("name" = String, Path, description = "A height, 8 or more hex digits of a hash, or `latest`", pattern = "^([0-9]+|latest|(0[xX])?[0-9a-fA-F]{8,64})$")),
+    params(("name" = String, Path, description = "A height, 8 or more hex digits of a hash, or `latest`", pattern = "^([0-9]+|latest|(0[xX])?[0-9a-fA-F]{8,64})$"), LightQuery),
     responses(
         (status = 200, description = "What a light client needs to verify the block's header", body = types::LightBlock),
         (status = "4XX", description = "The request is invalid, nothing was found, or the node no longer keeps it", body = types::ErrorDocument),
@@ -114,11 +114,14 @@ fn named<T>(name: &str, find: impl Fn(&BlockName) -> Result<T, ReadError>) -> Re
 pub(super) async fn light(
     State(api): State<Api>,
     Path(name): Path,
-    Query(NoQuery {}): Query<NoQuery>,
+    Query(LightQuery { or_later }): Query<LightQuery>,
 ) -> ApiResult<types::LightBlock> {
     api.read(move |node| {
         past::check_begun(node)?;
-        let block = named(&name, |name| node.light_block(name))?;
+        let block = named(&name, |name| match name {
+            BlockName::Height(height) if or_later => light_block_or_later(node, *height),
+            name => node.light_block(name),
+        })?;
         Ok(Json(types::LightBlock {
             height: block.header.height,
             hash: block.header.hash(),

@@ -152,6 +152,16 @@ pub(super) struct DetailsQuery {
     pub details: bool,
 }
 
+#[derive(Clone, Copy, Debug, Default, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(super) struct LightQuery {
+    /// If the height is pruned, answer with the next header that the node has.
+    #[serde(default)]
+    #[param(required = false)]
+    pub or_later: bool,
+}
+
 /// Whether to send a transaction, or only to say what it would do.
 #[derive(Clone, Copy, Debug, Default, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]

@@ -23,6 +23,7 @@ use ledger::{
     hash::{Address, Hash, StateRoot, TxId, ValidatorSetHash},
     hash_prefix::HashPrefix,
     keys::PublicKey,
+    light::LightBlock,
     state::{
         FailedOperation, Preview, State, StateView,
         entries::{Account, Key},
@@ -249,6 +250,11 @@ impl Backend for FullNode {
 
     fn validator_set(&self, hash: &ValidatorSetHash) -> Option<ValidatorSet> {
         self.context.chain.validator_set(hash)
+    }
+
+    fn kept_header(&self, height: Height) -> Result<Option<LightBlock>, ReadError> {
+        let kept = self.context.chain.kept_headers.at_or_after(height);
+        kept.map_err(|error| ReadError::Failed(format!("cannot read a kept header: {error}")))
     }
 
     fn snapshot_header(&self) -> Option<CertifiedHeader> {

@@ -19,6 +19,7 @@ mod lock;
 mod monitoring;
 mod network;
 mod open_node;
+mod pruning;
 mod recovery;
 mod replica_thread;
 mod serve;

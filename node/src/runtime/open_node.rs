@@ -9,6 +9,7 @@ use super::{
         absence::AbsenceWatch, alarms::Alarms, instruments::Instruments,
         vote_inclusion::VoteInclusion,
     },
+    pruning::{self, Pruning, PruningThread},
     recovery::{FolderState, RecoveredNode},
     replica_thread::{
         self, EffectHandler, Owners, ReplicaHandle, ReplicaRequest, ReplicaThread,
@@ -89,6 +90,8 @@ impl Node {
         // Such a chain can only be joined by a snapshot, and this mode asks for every block.
         let continues = recovered.genesis.continues.is_some();
         config.sync.backfill |= continues && config.sync.mode == SyncMode::Blocks;
+        // Pruning would remove what a backfill fetches.
+        config.sync.backfill &= config.ledger.keeps_all();
         let public_key = recovered.key.public_key();
         let id = Identity::new(config.name.clone(), public_key, recovered.genesis);
         let (replica, requests) = ReplicaHandle::new();
@@ -202,6 +205,7 @@ impl Node {
             })
             .transpose()
             .map_err(NodeError::os("cannot start the backfill thread"))?;
+        let pruning = self.start_pruning()?;
         let stop = Arc::new(AtomicBool::new(false));
         let replica = self.owners.replica.clone();
         let sync = self.config.sync.clone();
@@ -218,9 +222,26 @@ impl Node {
         stop.store(true, Ordering::Release);
         replica.send(ReplicaRequest::Wake);
         end_backfill.send_replace(true);
-        let join_threads = move || (thread.join(), backfill.map(JoinHandle::join));
+        let join_threads = move || {
+            drop(pruning);
+            (thread.join(), backfill.map(JoinHandle::join))
+        };
         let _ = tokio::task::spawn_blocking(join_threads).await;
         result
+    }
+
+    fn start_pruning(&mut self) -> Result<PruningThread, NodeError> {
+        let limits = self.config.ledger;
+        let pruning = Pruning {
+            limits,
+            log: self.journal.pruner(pruning::segment_limits(limits)),
+            chain: Arc::clone(&self.owners.chain),
+            snapshots: Arc::clone(&self.owners.snapshots),
+            jobs: self.jobs.clone(),
+        };
+        pruning
+            .start()
+            .map_err(NodeError::os("cannot start the pruning thread"))
     }
 
     /// Certifies the first block of a restored chain, if that is still to do.

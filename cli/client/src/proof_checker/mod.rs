@@ -358,7 +358,8 @@ impl<'a> ProofChecker<'a> {
         };
         let fetch = |height: Height| self.light_block(height);
         let block = LightBlock::new(certified, set);
-        match root.verify(&block, &clock, &HeaderPath::new(), fetch) {
+        let or_later = |height| light_block_or_later(self.client?, height).ok();
+        match root.verify_across_gaps(&block, &clock, &HeaderPath::new(), fetch, or_later) {
             Ok(_) => {
                 let state = VerifiedState::block(block.checkpoint(), &block.header);
                 state.ok_or_else(|| CheckError::Unproven("the genesis has no header".into()))
@@ -426,7 +427,23 @@ pub(crate) fn now() -> TimestampMs {
 
 /// Requests a block's header, certificate and validators.
 pub fn light_block(client: &Client, name: &str) -> Result<LightBlock> {
-    let block: api_types::LightBlock = client.get(&paths::light(&name))?;
+    get_light_block(client, &paths::light(&name))
+}
+
+/// Like [`light_block`]. If the node has pruned that height, returns the next header that it has.
+pub fn light_block_or_later(client: &Client, height: Height) -> Result<LightBlock> {
+    let path = paths::light(&height);
+    match get_light_block(client, &path) {
+        // Earlier releases refuse the parameter.
+        Err(pruned) if pruned.code == "pruned" => {
+            get_light_block(client, &format!("{path}?or_later=true")).map_err(|_| pruned)
+        }
+        found => found,
+    }
+}
+
+fn get_light_block(client: &Client, path: &str) -> Result<LightBlock> {
+    let block: api_types::LightBlock = client.get(path)?;
     Ok(LightBlock {
         header: block.header,
         certificate: block.certificate,

@@ -24,7 +24,7 @@ use crate::{
 };
 use ::node::config::NodeDir;
 use clap::Subcommand;
-use client::{Client, light_block, paths};
+use client::{Client, light_block_or_later, paths};
 pub use completeness::CompletenessArgs;
 use export::ExportArgs;
 pub use fork::{fork_plan, fork_text};
@@ -269,8 +269,9 @@ impl CheckedSnapshot {
                 &claimed.light_block(),
                 &HeaderPath::new(),
                 |height| {
-                    Ok(light_block(client, &height.to_string())
-                        .inspect_err(|_| lacks_header = true)?)
+                    let block = light_block_or_later(client, height);
+                    lacks_header |= !block.as_ref().is_ok_and(|b| b.header.height == height);
+                    Ok(block?)
                 },
             );
             match path.and_then(|path| trust.verify(&what, claimed, &path)) {

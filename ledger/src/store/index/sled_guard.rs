@@ -2,13 +2,13 @@
 
 use super::super::error::IoContext;
 use super::super::{Result, StoreError, disk};
-use super::CACHE_BYTES;
-use std::fs;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::{Duration, Instant};
 
+/// sled would use up to 1 GiB. The database is read only once, when it is opened.
+const CACHE_BYTES: u64 = 2 << 20;
 /// How long a dropped database may take to release its file.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 const CLOSE_POLL_INTERVAL: Duration = Duration::from_millis(10);
@@ -73,17 +73,14 @@ fn is_disk_problem(error: &io::Error) -> bool {
     ) || matches!(error.raw_os_error(), Some(23 | 24))
 }
 
-/// Moves the index to `DIR.damaged-N` and returns the new path. Does nothing if the folder is empty.
-pub(super) fn set_aside(dir: &Path) -> Result<Option<PathBuf>> {
-    if fs::read_dir(dir)
-        .at("list the folder", dir)?
-        .next()
-        .is_none()
-    {
-        return Ok(None);
+/// Deletes the files of sled in a folder. The folder stays, since it may be a mount point.
+pub(super) fn remove_database(dir: &Path) -> Result<()> {
+    for name in disk::names(dir)? {
+        if name == "blobs" {
+            disk::remove_dir(&dir.join(name))?;
+        } else if name == "db" || name.starts_with("conf") || name.starts_with("snap.") {
+            disk::remove_file(&dir.join(name))?;
+        }
     }
-    let aside = disk::free_name(dir, "damaged")?;
-    disk::rename(dir, &aside)?;
-    disk::fsync_dir(disk::parent_of(dir))?;
-    Ok(Some(aside))
+    disk::fsync_dir(dir)
 }

@@ -8,6 +8,7 @@ mod log;
 mod log_crashes;
 mod log_damage;
 mod prepend;
+mod prune;
 mod records;
 mod records_faults;
 mod volume;

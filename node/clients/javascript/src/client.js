@@ -358,7 +358,7 @@ export class Client {
     if (!this.#canVerify()) return null;
     if (!header || !certificate) throw new TintypeError('unverified', 'the answer has no certificate', 'ask for another height');
     const light = await this.#startLight();
-    const verified = await light[past ? 'verifyWithPast' : 'verify'](header, certificate, (needed) => request(node, `/v1/light/${needed}`));
+    const verified = await light[past ? 'verifyWithPast' : 'verify'](header, certificate, (needed, query = '') => request(node, `/v1/light/${needed}${query}`));
     if (height != null && Number(height) !== verified.height) throw invalid('it is for another height than requested');
     return verified;
   }

@@ -12,7 +12,10 @@ import { isValidSignature } from './keys.js';
 /** @typedef {Value<typeof certificate>} Certificate */
 /** @typedef {Value<typeof validators>} Validators */
 /** @typedef {Value<typeof lightBlock>} LightBlock */
-/** @typedef {(height: number) => Promise<LightBlock>} FetchBlock requests the light block of a height */
+/**
+ * Requests the light block of a height. `query` belongs at the end of the path.
+ * @typedef {(height: number, query?: string) => Promise<LightBlock>} FetchBlock
+ */
 /**
  * A verified block, or the genesis, which has the height 0. The genesis of a restored chain has its first block at `baseHeight`,
  * and `continues` names the block before it.
@@ -213,7 +216,12 @@ async function follow(from, block, fetchBlock) {
   const base = from.baseHeight ?? from.header.height;
   if (block.header.height <= base + 1) throw invalid('the first validators of the chain did not sign it');
   const halfWay = Math.floor((base + block.header.height) / 2);
-  const between = await fetchAt(halfWay, fetchBlock);
+  const between = await fetchAt(halfWay, fetchBlock).catch(async (error) => {
+    // A pruned node keeps the headers around each change of the validators.
+    const kept = error.code === 'pruned' && (await fetchBlock(base + 1, '?or_later=true').catch(() => null));
+    if (kept && kept.header?.height > base && kept.header.height < block.header.height) return normalize(lightBlock, kept);
+    throw error;
+  });
   return follow(await follow(from, between, fetchBlock), block, fetchBlock);
 }
 

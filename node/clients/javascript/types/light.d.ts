@@ -4,7 +4,7 @@ export type Header = Value<typeof header>;
 export type Certificate = Value<typeof certificate>;
 export type Validators = Value<typeof validators>;
 export type LightBlock = Value<typeof lightBlock>;
-export type FetchBlock = (height: number) => Promise<LightBlock>;
+export type FetchBlock = (height: number, query?: string) => Promise<LightBlock>;
 export type Trusted = {
     hash: string;
     header: Pick<Header, 'chain' | 'height' | 'time' | 'validators' | 'next_validators'>;

@@ -61,7 +61,7 @@ class Client:
         if not urls:
             raise InputError("malformed", "give the URL of at least one node")
         self.nodes = [Node(url) for url in urls]
-        self.checker = ProofChecker(trust, self._light_block)
+        self.checker = ProofChecker(trust, self._light_block, self._light_block_or_later)
         self._min_height = checked_height(min_height, "min_height") or 0
         self._floor = HeightFloor(self.checker)
         self._first = 0
@@ -319,6 +319,14 @@ class Client:
 
     def _light_block(self, height: int) -> LightBlock:
         return self.ask(lambda node: read_light_block(node, height))
+
+    def _light_block_or_later(self, height: int) -> LightBlock | None:
+        path = api_path("light", height, or_later="true")
+        try:
+            return self.ask(lambda node: read_unproven(LightBlock, node.get(path)))
+        except Error:
+            # Earlier releases refuse the parameter. The caller reports the block that is missing.
+            return None
 
 
 def _head_from(node: Node, floor: int) -> BlockMark:

@@ -127,8 +127,14 @@ class TrustedHeader:
         return self._from_verified(block)
 
 
-def follow(trusted: TrustedHeader, target: LightBlock, fetch: Callable[[int], LightBlock]) -> TrustedHeader:
-    """Verifies a block that may be far ahead. `fetch` returns the blocks that are needed in between."""
+def follow(
+    trusted: TrustedHeader,
+    target: LightBlock,
+    fetch: Callable[[int], LightBlock],
+    fetch_or_later: Callable[[int], LightBlock | None] | None = None,
+) -> TrustedHeader:
+    """Verifies a block that may be far ahead. `fetch` returns the blocks that are needed in between. If it raises
+    `Unproven`, `fetch_or_later` is asked for the first block that a pruned node has from a height on."""
     pending = [target]
     while pending:
         block = pending[-1]
@@ -143,7 +149,13 @@ def follow(trusted: TrustedHeader, target: LightBlock, fetch: Callable[[int], Li
             base = max(trusted.height, trusted.base_height)
             if block.header.height <= base + 1:
                 raise
-            pending.append(_fetch_at((base + block.header.height) // 2, fetch))
+            try:
+                pending.append(_fetch_at((base + block.header.height) // 2, fetch))
+            except Unproven:
+                kept = fetch_or_later(base + 1) if fetch_or_later else None
+                if kept is None or not base < kept.header.height < block.header.height:
+                    raise
+                pending.append(kept)
     return trusted
 
 

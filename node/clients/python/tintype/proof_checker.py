@@ -81,14 +81,21 @@ class ProofChecker:
     What does not exist raises `RefusedError` with the code `not_found`. Its details say whether this is `verified`.
     """
 
-    def __init__(self, trust: Genesis | Checkpoint | None, fetch: Callable[[int], LightBlock] | None = None) -> None:
+    def __init__(
+        self,
+        trust: Genesis | Checkpoint | None,
+        fetch: Callable[[int], LightBlock] | None = None,
+        fetch_or_later: Callable[[int], LightBlock | None] | None = None,
+    ) -> None:
         """`fetch` returns the light block of a height. It is needed once the validators have changed. Without it, a
-        checkpoint verifies only answers of its own height."""
+        checkpoint verifies only answers of its own height. `fetch_or_later` returns the first light block that a
+        pruned node has from a height on."""
         if not isinstance(trust, Genesis | Checkpoint | None):
             help = "use `Genesis.load(path)` or `Checkpoint.parse(text)`"
             raise wrong_type("`trust`", "Genesis or Checkpoint", trust, help)
         self.trust = trust
         self._fetch = fetch
+        self._fetch_or_later = fetch_or_later
         # Verified headers: the one that trust starts from, and the newest one.
         self._trusted: tuple[TrustedHeader, ...] = ()
         self._past: Past | None = None
@@ -275,7 +282,7 @@ class ProofChecker:
         validators = trusted.validators
         if header.validators != validators_hash(validators):
             validators = self._light_block(header.height).validators
-        verified = follow(trusted, LightBlock(header, certificate, validators), self._light_block)
+        verified = follow(trusted, LightBlock(header, certificate, validators), self._light_block, self._fetch_or_later)
         if verified.height > self._trusted[-1].height:
             self._trusted = (self._trusted[0], verified)
 

@@ -6,8 +6,10 @@
 mod attestations;
 mod disputed;
 pub mod failed_operations;
+mod fetched_blocks;
 pub mod history;
 pub mod index;
+pub mod kept_headers;
 pub mod paged_reads;
 mod recent_states;
 mod state_dropper;
@@ -22,8 +24,10 @@ use crate::{
 };
 use attestations::Attestations;
 use failed_operations::FailedOperations;
+use fetched_blocks::FetchedBlocks;
 use history::History;
 use index::{IndexedBlock, TransactionIndex};
+use kept_headers::KeptHeaders;
 use ledger::{
     block::{CertifiedHeader, CommittedBlock},
     envelope::AttestedRoot,
@@ -31,7 +35,7 @@ use ledger::{
     hash::{StateRoot, TxId, ValidatorSetHash},
     keys::PublicKey,
     state::{FailedOperation, State, StateView, entries::Key},
-    store::{BlockRecord, LogReader, StoreError},
+    store::{BlockRecord, Index, LogReader, StoreError},
     transaction::VerifiedTransaction,
     units::Height,
     validators::ValidatorSet,
@@ -60,6 +64,8 @@ pub struct ChainView {
     /// `None` if it is switched off.
     history: Option<History>,
     validator_sets: ValidatorSetStore,
+    pub kept_headers: KeptHeaders,
+    pub fetched_blocks: FetchedBlocks,
     recent: Mutex<RecentStates>,
     failed_operations: Mutex<FailedOperations>,
     attestations: Mutex<Attestations>,
@@ -104,6 +110,8 @@ impl ChainView {
             index: init.index,
             history: init.history,
             validator_sets: ValidatorSetStore::new(validators_dir, validators, jobs),
+            kept_headers: KeptHeaders::new(validators_dir),
+            fetched_blocks: FetchedBlocks::default(),
             recent: Mutex::new(RecentStates::new(init.state, init.head)),
             failed_operations: Mutex::new(init.failed_operations),
             attestations: Mutex::default(),
@@ -130,7 +138,7 @@ impl ChainView {
         let Committed {
             block, executed, ..
         } = &**committed;
-        let indexed = IndexedBlock::new(block, &executed.state, &executed.outcomes);
+        let indexed = IndexedBlock::new(block, &executed.outcomes);
         lock(&self.failed_operations).record(executed);
         // Wait without the lock: checking votes needs it too.
         self.index.wait_for_room();
@@ -254,6 +262,16 @@ impl ChainView {
     pub fn is_indexed_from_first_block(&self) -> bool {
         let first = self.blocks.first();
         first.is_some() && self.index.begins_at() == first
+    }
+
+    /// The transaction index, and the history's if there is one.
+    pub fn indexes(&self) -> impl Iterator<Item = &Index> {
+        std::iter::once(self.index.disk()).chain(self.history.as_ref().map(History::disk))
+    }
+
+    /// Indexes the blocks again that the transaction index has lost through damage.
+    pub fn repair_index(&self, stop: &AtomicBool) -> Result<(), NodeError> {
+        self.index.repair(stop)
     }
 
     /// Indexes blocks that were put before the first block of the log.

@@ -1,7 +1,7 @@
 //! Answers peers' requests.
 
 use super::{PeerService, approvals, request_limiter::RequestPermit};
-use crate::{handle::BlockName, runtime::jobs::Job};
+use crate::{handle::light_block_or_later, runtime::jobs::Job};
 use ::snapshot::{chunk::ChunkId, manifest::ManifestId};
 use ledger::{
     codec,
@@ -11,7 +11,7 @@ use ledger::{
     units::{Height, Round},
 };
 use p2p::{BODIES_BYTES_MAX, Payload, Peer, Reply, Request, Response};
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc, time::Instant};
 
 /// An answer gets no further block once it has this many bytes.
 const BLOCKS_BYTES_MAX: usize = 4 << 20;
@@ -107,10 +107,11 @@ async fn proposal(
     Some(codec::encode(&message).into())
 }
 
+/// The header of `height`, or the next one if that is pruned.
 async fn light_block(service: &Arc<PeerService>, height: Height) -> Option<Payload> {
     let service = Arc::clone(service);
     let read = move || {
-        let block = service.backend.light_block(&BlockName::Height(height));
+        let block = light_block_or_later(&*service.backend, height);
         block.ok().map(|block| codec::encode(&block).into())
     };
     tokio::task::spawn_blocking(read).await.unwrap_or_default()
@@ -160,6 +161,7 @@ fn blocks(service: &PeerService, from: Height, max: u32) -> Result<Response, Sto
     if from < earliest {
         return Ok(Response::Pruned { earliest });
     }
+    service.chain.fetched_blocks.record(from, Instant::now());
     let mut payloads: Vec<Payload> = Vec::new();
     let mut bytes = 0;
     for i in 0..u64::from(max) {

@@ -34,6 +34,12 @@ impl SnapshotService {
             .unwrap_or_default()
     }
 
+    /// Like [`Self::oldest_height`], without the snapshots that stay only while they are fetched.
+    pub fn oldest_kept_height(&self) -> Height {
+        let kept = self.store.manifests().into_iter().take(self.kept_count());
+        kept.map(|m| m.height()).min().unwrap_or_default()
+    }
+
     /// The certified header of the snapshot at a height.
     pub fn header(&self, height: Height) -> Option<CertifiedHeader> {
         let manifests = self.store.manifests();

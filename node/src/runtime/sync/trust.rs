@@ -4,7 +4,7 @@
 //! No peer is penalized for sending another block, since the operator may have made a mistake.
 
 use super::SyncContext;
-use crate::runtime::{NodeError, chain_view::ChainView, replica_thread};
+use crate::runtime::{NodeError, chain_view::ChainView, jobs::Job, replica_thread};
 use futures_util::{
     future::join_all,
     stream::{FuturesUnordered, StreamExt},
@@ -19,6 +19,8 @@ use ledger::{
 };
 use p2p::{Peer, Request, Response};
 use std::{
+    cell::Cell,
+    collections::BTreeMap,
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -73,8 +75,13 @@ pub async fn for_node_with_state(
     let head = context.chain.head();
     let head = head.filter(|head| has_expired(head.header.time));
     let Some(own) = head.map(|head| head.header.height) else {
+        let own = context.chain.validators()?;
+        let proven = match is_next_block_gone(context) {
+            true => from_headers(context).await,
+            false => None,
+        };
         return Some(Trust {
-            validators: context.chain.validators()?,
+            validators: proven.map_or(own, |trust| trust.validators),
             height_min,
         });
     };
@@ -107,8 +114,8 @@ pub async fn for_new_node(
     if let Some(checkpoint) = checkpoint {
         return from_checkpoint(context, checkpoint, stopping).await;
     }
-    // On other chains, a node that can verify no snapshot executes the blocks.
-    if context.id.genesis.continues.is_some()
+    // Otherwise, a node that can verify no snapshot executes the blocks.
+    if (context.id.genesis.continues.is_some() || is_next_block_gone(context))
         && let Some(trust) = from_headers(context).await
     {
         return Ok(Some(trust));
@@ -120,8 +127,23 @@ pub async fn for_new_node(
     }))
 }
 
-/// The validators of the newest offered snapshot to which a peer's headers lead from the genesis.
+/// Whether all peers have pruned the block that this node needs next.
+fn is_next_block_gone(context: &SyncContext) -> bool {
+    let next = context.chain.latest().next();
+    let mut peers = context.heads.histories().into_iter();
+    !peers.any(|peer| peer.earliest_block.is_some_and(|first| first <= next))
+}
+
+/// The validators of the newest offered snapshot to which a peer's headers lead from this node's
+/// last block, or from the genesis. These headers are kept, so that others can follow them, too.
 async fn from_headers(context: &SyncContext) -> Option<Trust> {
+    let root = &TrustRoot::Header(match context.chain.head() {
+        Some(head) => {
+            let block = LightBlock::new(head, context.chain.validators()?);
+            TrustedHeader::block(block.checkpoint(), block).ok()?
+        }
+        None => TrustedHeader::genesis(&context.id.genesis).ok()?,
+    });
     let offers = context
         .heads
         .all()
@@ -130,18 +152,29 @@ async fn from_headers(context: &SyncContext) -> Option<Trust> {
             let height = status.snapshots.iter().map(|offer| offer.height).max()?;
             Some(tokio::time::timeout(
                 HEADERS_TIMEOUT,
-                follow_peer(context, peer, height),
+                follow_peer(context, root, peer, height),
             ))
         });
     let proven = join_all(offers).await.into_iter().flatten().flatten();
-    let newest = proven.max_by_key(|block| block.header.height)?;
+    let (newest, path) = proven.max_by_key(|(block, _)| block.header.height)?;
+    let kept = path
+        .values()
+        .try_for_each(|block| context.chain.kept_headers.keep(block));
+    context.jobs.report(Job::StoreValidators, kept);
     Some(Trust {
         validators: newest.validators,
         height_min: Height(1),
     })
 }
 
-async fn follow_peer(context: &SyncContext, peer: Peer, height: Height) -> Option<LightBlock> {
+/// The verified header of `height`, and the headers that lead to it.
+async fn follow_peer(
+    context: &SyncContext,
+    root: &TrustRoot,
+    peer: Peer,
+    height: Height,
+) -> Option<(LightBlock, HeaderPath)> {
+    // A peer that has pruned a header sends the next one that it has.
     let ask = |height| async move {
         let Ok(Response::Light(Some(bytes))) = context
             .network
@@ -152,12 +185,33 @@ async fn follow_peer(context: &SyncContext, peer: Peer, height: Height) -> Optio
         };
         LightBlock::decode(&bytes.0).ok()
     };
-    let root = TrustRoot::Header(TrustedHeader::genesis(&context.id.genesis).ok()?);
-    let (target, mut known) = (ask(height).await?, HeaderPath::new());
-    while known.len() < HEADERS_MAX {
-        match root.verify(&target, &Clock::TIMELESS, &known, |_| Err(())) {
-            Err(FollowError::Fetch { height, .. }) => known.insert(height, ask(height).await?),
-            verified => return verified.ok().map(|_| target),
+    let (target, mut answers) = (ask(height).await?, BTreeMap::<Height, LightBlock>::new());
+    while answers.len() < HEADERS_MAX {
+        // Verifying cannot wait for an answer, so it is repeated with each one.
+        let unasked = Cell::new(None);
+        let or_later = |height| {
+            let answer = answers.get(&height).cloned();
+            unasked.set(unasked.get().or(answer.is_none().then_some(height)));
+            answer
+        };
+        let exact = |height| {
+            or_later(height)
+                .filter(|block| block.header.height == height)
+                .ok_or(())
+        };
+        let verified = root.verify_across_gaps(
+            &target,
+            &Clock::TIMELESS,
+            &HeaderPath::new(),
+            exact,
+            or_later,
+        );
+        match (verified, unasked.into_inner()) {
+            (Ok(path), _) => return Some((target, path)),
+            (Err(FollowError::Fetch { .. }), Some(height)) => {
+                answers.insert(height, ask(height).await?)
+            }
+            (Err(_), _) => return None,
         };
     }
     None
@@ -263,6 +317,9 @@ fn verify_block(
     bytes: &[u8],
 ) -> Result<ValidatorSet, String> {
     let block = LightBlock::decode(bytes).map_err(|e| e.to_string())?;
+    if block.header.height > checkpoint.height {
+        return Err("peers have pruned it: trust a newer block".into());
+    }
     let trusted = TrustedHeader::block(checkpoint, block).map_err(|e| e.to_string())?;
     if trusted.chain() != context.id.chain_id {
         return Err("it belongs to another chain than genesis.json".into());

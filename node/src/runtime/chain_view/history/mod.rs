@@ -2,16 +2,15 @@
 //!
 //! # How
 //! A thread of the lowest priority reads new blocks from the log, and writes their transactions to an index of its own
-//! ([`ledger::store::Index`]). The key of an entry is the start of the place of its account, space or record in the state, then height and
-//! position, counted down. So a history is a range of keys, and the newest transactions come first. Each block's transactions are read from
-//! the log.
+//! ([`ledger::store::Index`]). The key of an entry is the start of the hash of its account, space or record. So a history is a range of
+//! entries. Each block's transactions are read from the log.
 //!
 //! # Bounds
 //! While blocks are large, the thread rests most of the time and lags behind. Up to [`UNINDEXED_BLOCKS_MAX`] newer blocks are then searched
 //! directly, and an answer says which blocks it covers.
 //!
 //! # Trust
-//! An index that is damaged or belongs to another log is set aside and rebuilt.
+//! An index that is damaged or belongs to another log is rebuilt.
 
 use super::index::log_follower::LogFollower;
 use crate::{
@@ -24,9 +23,9 @@ use crate::{
 };
 use ledger::{
     block::CommittedBlock,
-    hash::Hash,
+    hash::{Domain, hash},
     state::{entries::Key, subjects},
-    store::{BlockEntry, Index, IndexFolder, LogReader, RecordedOutcome, StoreError},
+    store::{BlockEntry, Index, IndexFolder, IndexKey, LogReader, StoreError},
     units::Height,
 };
 use std::{
@@ -40,10 +39,6 @@ use std::{
 
 /// The newest blocks that are searched directly if they are not in the index yet.
 const UNINDEXED_BLOCKS_MAX: u64 = 64;
-/// The bytes of a key for height and index.
-const POSITION_BYTES: usize = 12;
-/// The bytes of a place that a key begins with.
-const PLACE_BYTES: usize = 32 - POSITION_BYTES;
 /// How long new blocks wait for others, so that many are written at once.
 const LINGER: Duration = Duration::from_millis(500);
 /// While blocks are larger than this, the thread rests.
@@ -91,21 +86,18 @@ impl History {
         log: LogReader,
         jobs: &Jobs,
     ) -> Result<Self, NodeError> {
-        let (mut disk, mut state) = Index::open(dir)?;
+        let disk = Index::open(dir)?;
         let signals = Arc::new(UpdateSignals::default());
-        let belongs = match state.up_to {
-            Some(up_to) => follower(&disk, &log, &signals.stop, &|_| ()).has_block_of_index(up_to),
-            None => Ok(true),
-        };
-        if !matches!(belongs, Ok(true)) {
-            tracing::warn!("rebuilding the history index from the block log");
-            (disk, state) = disk.start_over()?;
+        if follower(&disk, &log, &signals.stop, &|_| ())
+            .clear_if_foreign()
+            .is_err()
+        {
+            disk.clear()?;
         }
         let thread = {
             let (disk, log, signals) = (disk.clone(), log.clone(), Arc::clone(&signals));
             let results = jobs.clone();
-            let update =
-                move || update_in_background(&disk, &log, &signals, state.is_checked, &results);
+            let update = move || update_in_background(&disk, &log, &signals, &results);
             jobs.spawn("history", update)
                 .map_err(NodeError::os("cannot start the history's thread"))?
         };
@@ -115,6 +107,10 @@ impl History {
             signals,
             thread: Some(thread),
         })
+    }
+
+    pub const fn disk(&self) -> &Index {
+        &self.disk
     }
 
     /// Tells the index that the log has new blocks.
@@ -142,7 +138,7 @@ impl History {
         limit: usize,
     ) -> Result<HistoryPage, ReadError> {
         if self.signals.failed.load(Ordering::Relaxed) {
-            let why = "its history index has failed, and is rebuilt at the next start";
+            let why = "its history index has failed, and is completed at the next start";
             return Err(ReadError::NotReady(why.into()));
         }
         let failed = |error: StoreError| ReadError::Failed(error.to_string());
@@ -150,7 +146,10 @@ impl History {
         let last = self.log.last().unwrap_or_default();
         let indexed = self.disk.up_to();
         let first = self.log.first().unwrap_or_default();
-        let up_to = indexed.unwrap_or(Height(first.0.saturating_sub(1)));
+        // The log may have been pruned past the index.
+        let up_to = indexed
+            .unwrap_or_default()
+            .max(Height(first.0.saturating_sub(1)));
         // The page before may have ended in blocks that are not indexed. So this looks at the blocks up to `before`, not up to the last.
         let end = before.height.min(last);
         let is_near = |height: Height| height.0.saturating_sub(up_to.0) <= UNINDEXED_BLOCKS_MAX;
@@ -164,11 +163,10 @@ impl History {
             height: up_to,
             index: u32::MAX,
         };
-        let start = key(subject, before.previous().min(newest));
-        let prefix = &start.0[..PLACE_BYTES];
-        let listed = self.disk.list_transactions(prefix, &start, limit + 1);
-        let listed = listed.map_err(failed)?.into_iter();
-        found.extend(listed.map(|(_, at)| Position {
+        let end = before.previous().min(newest);
+        let range = key(subject).at(first, 0)..=key(subject).at(end.height, end.index);
+        let listed = self.disk.find(&range, limit + 1).map_err(failed)?;
+        found.extend(listed.into_iter().map(|at| Position {
             height: at.height,
             index: at.position,
         }));
@@ -177,7 +175,8 @@ impl History {
         Ok(HistoryPage {
             next: found.last().copied().filter(|_| has_more),
             positions: found,
-            from: self.disk.from().unwrap_or(first),
+            // Read last: pruning and damage raise it.
+            from: self.disk.from().max(self.log.first()).unwrap_or_default(),
             to,
         })
     }
@@ -223,42 +222,25 @@ impl Drop for History {
     }
 }
 
-/// The key of a transaction in the history of `subject`. Newer ones have lower keys.
-fn key(subject: &Key, at: Position) -> Hash {
-    let mut key = subject.place().0;
-    let (height, index) = (!at.height.0, !at.index);
-    let position = (u128::from(height) << 32 | u128::from(index)).to_be_bytes();
-    let (_, end) = key.split_at_mut(PLACE_BYTES);
-    end.copy_from_slice(&position[16 - POSITION_BYTES..]);
-    Hash(key)
+/// The key of the transactions in the history of `subject`.
+fn key(subject: &Key) -> IndexKey {
+    IndexKey::of(&hash(Domain::Place, &subject.encode()))
 }
 
 /// What the index keeps of a block.
 fn read_entry(payload: &[u8]) -> Result<BlockEntry, String> {
     let block = CommittedBlock::from_log(payload).map_err(|e| e.to_string())?;
     let header = &block.block.header;
-    let mut transactions = Vec::new();
+    let mut keys = Vec::new();
     let all = block.block.transactions.iter().zip(&block.outcomes);
     for (index, (signed, outcome)) in (0..).zip(all) {
-        let at = Position {
-            height: header.height,
-            index,
-        };
-        let recorded = RecordedOutcome {
-            code: u32::from(outcome.code as u16),
-            found: outcome.found,
-        };
         let subjects = subjects(&signed.transaction, outcome);
-        transactions.extend(
-            subjects
-                .iter()
-                .map(|subject| (key(subject, at), index, recorded)),
-        );
+        keys.extend(subjects.iter().map(|subject| (key(subject), index)));
     }
     Ok(BlockEntry {
         height: header.height,
         hash: header.hash().into(),
-        transactions,
+        keys,
     })
 }
 
@@ -278,25 +260,14 @@ fn follower<'a>(
     }
 }
 
-fn update_in_background(
-    disk: &Index,
-    log: &LogReader,
-    signals: &UpdateSignals,
-    is_checked: bool,
-    jobs: &Jobs,
-) {
+fn update_in_background(disk: &Index, log: &LogReader, signals: &UpdateSignals, jobs: &Jobs) {
     background::lower_priority(NICENESS);
-    let checked = if is_checked { Ok(()) } else { disk.check() };
-    let updated = checked.map_err(NodeError::from);
-    if let Err(error) = updated.and_then(|()| update_until_stopped(disk, log, signals)) {
+    if let Err(error) = update_until_stopped(disk, log, signals) {
         jobs.fails(
             Job::WriteHistory,
-            format!("{error}; the next start rebuilds it"),
+            format!("{error}; the next start completes it"),
         );
         signals.failed.store(true, Ordering::Relaxed);
-        if let Err(error) = disk.mark_damaged() {
-            tracing::error!(%error, "cannot mark the history index as damaged: delete its folder before the next start");
-        }
     }
 }
 

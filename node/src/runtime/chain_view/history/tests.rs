@@ -10,7 +10,7 @@ use crate::{
 use ledger::{
     hash::Address,
     state::{entries::Key, subjects},
-    store::LogReader,
+    store::{Log, LogReader, SegmentLimits},
     units::Height,
 };
 use std::fs;
@@ -99,4 +99,32 @@ fn an_index_of_another_chain_is_replaced() {
     let receiver = Key::Account(Address([1; 32]));
     let expected = expected(&Chain::new(BLOCKS), &receiver);
     assert_eq!(read_all(&open(&dir), &receiver, 5), expected);
+}
+
+#[test]
+fn a_history_begins_where_the_pruned_log_does() {
+    let folder = tempfile::tempdir().unwrap();
+    let dir = NodeDir::new(folder.path());
+    let chain = Chain::new(BLOCKS);
+    chain.write(&dir, 1);
+    let (mut log, _) = Log::open(&dir.ledger()).unwrap();
+    let history = History::open(&dir.history(), log.reader(), &Default::default()).unwrap();
+    history.wait_until_indexed();
+    let limits = SegmentLimits {
+        bytes: u64::MAX,
+        blocks: u64::MAX,
+    };
+    log.pruner(limits).remove_below(Height(BLOCKS)).unwrap();
+    let first = log.first().unwrap();
+    let sender = Key::Account(
+        chain.blocks[0].block.transactions[0]
+            .transaction
+            .sender
+            .address(),
+    );
+    let mut kept = expected(&chain, &sender);
+    kept.retain(|at| at.height >= first);
+    let page = history.page(&sender, None, 1000).unwrap();
+    assert!(first > Height(1));
+    assert_eq!((page.positions, page.from, page.next), (kept, first, None));
 }

@@ -5,7 +5,10 @@ use crate::runtime::{
     chain_view::index::IndexedBlock,
     jobs::{Job, Jobs},
 };
-use ledger::store::{Index, StoreError};
+use ledger::{
+    store::{Index, StoreError},
+    units::Height,
+};
 use std::{
     collections::VecDeque,
     sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError},
@@ -38,16 +41,18 @@ struct Waiting {
     stop: bool,
     /// Whether the index has failed. Then nothing is written any more, and the oldest blocks are dropped when there are too many.
     failed: bool,
+    /// The highest block that was dropped for this reason.
+    dropped: Option<Height>,
 }
 
 impl Backlog {
     pub fn push(&self, block: IndexedBlock) {
         let mut waiting = self.waiting();
-        waiting.transactions += block.entry.transactions.len();
+        waiting.transactions += block.transactions.len();
         waiting.blocks.push_back(Arc::new(block));
         if waiting.failed {
             while waiting.transactions > TRANSACTIONS_MAX {
-                waiting.pop();
+                waiting.dropped = waiting.pop().map(|block| block.height);
             }
         }
         // The worker waits for more transactions unless these are enough.
@@ -70,6 +75,11 @@ impl Backlog {
     pub fn wait_until_empty(&self) {
         let some = |w: &mut Waiting| !w.blocks.is_empty();
         drop(self.removed.wait_while(self.waiting(), some).unwrap());
+    }
+
+    /// The highest block that is neither here nor on disk, because the index has failed.
+    pub fn dropped(&self) -> Option<Height> {
+        self.waiting().dropped
     }
 
     /// Returns the first answer that a waiting block gives, beginning with the newest.
@@ -104,7 +114,7 @@ impl Backlog {
         let mut transactions = 0;
         let batch = waiting.blocks.iter().take_while(|block| {
             let more = transactions < BATCH_TRANSACTIONS;
-            transactions += block.entry.transactions.len();
+            transactions += block.transactions.len();
             more
         });
         Some(batch.cloned().collect())
@@ -128,7 +138,7 @@ impl Backlog {
 impl Waiting {
     fn pop(&mut self) -> Option<Arc<IndexedBlock>> {
         let block = self.blocks.pop_front()?;
-        self.transactions -= block.entry.transactions.len();
+        self.transactions -= block.transactions.len();
         Some(block)
     }
 }
@@ -140,16 +150,10 @@ pub struct Worker {
 }
 
 impl Worker {
-    /// `is_checked`: whether the index on disk is known to be complete.
-    pub fn start(
-        backlog: Arc<Backlog>,
-        disk: Index,
-        is_checked: bool,
-        jobs: &Jobs,
-    ) -> std::io::Result<Self> {
+    pub fn start(backlog: Arc<Backlog>, disk: Index, jobs: &Jobs) -> std::io::Result<Self> {
         let (shared, results) = (Arc::clone(&backlog), jobs.clone());
         let thread = jobs.spawn("index", move || {
-            write_in_background(&shared, &disk, is_checked, &results)
+            write_in_background(&shared, &disk, &results)
         })?;
         Ok(Self {
             backlog,
@@ -169,17 +173,13 @@ impl Drop for Worker {
     }
 }
 
-fn write_in_background(backlog: &Backlog, disk: &Index, is_checked: bool, jobs: &Jobs) {
+fn write_in_background(backlog: &Backlog, disk: &Index, jobs: &Jobs) {
     background::lower_priority(NICENESS);
-    let checked = if is_checked { Ok(()) } else { disk.check() };
-    if let Err(error) = checked.and_then(|()| write_batches(backlog, disk)) {
+    if let Err(error) = write_batches(backlog, disk) {
         jobs.fails(
             Job::WriteIndex,
-            format!("{error}; the next start rebuilds it"),
+            format!("{error}; the next start completes it"),
         );
-        if let Err(error) = disk.mark_damaged() {
-            tracing::error!(%error, "cannot mark the index as damaged: delete its folder before the next start");
-        }
         backlog.waiting().failed = true;
         backlog.removed.notify_all();
     }
@@ -188,7 +188,8 @@ fn write_in_background(backlog: &Backlog, disk: &Index, is_checked: bool, jobs: 
 /// Writes batches until it is time to stop.
 fn write_batches(backlog: &Backlog, disk: &Index) -> Result<(), StoreError> {
     while let Some(batch) = backlog.next_batch() {
-        disk.append_blocks(batch.iter().map(|block| &block.entry))?;
+        let entries: Vec<_> = batch.iter().map(|block| block.entry()).collect();
+        disk.append_blocks(&entries)?;
         backlog.remove_written(batch.len());
     }
     Ok(())

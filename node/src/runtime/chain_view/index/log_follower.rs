@@ -2,7 +2,7 @@
 
 use crate::runtime::NodeError;
 use ledger::{
-    store::{BlockEntry, BlockRecord, Index, LogReader, StoreError},
+    store::{BlockEntry, BlockRecord, Index, LogReader},
     units::Height,
 };
 use std::{
@@ -12,8 +12,6 @@ use std::{
 
 /// Entries that are indexed at once while the index catches up with the log.
 const ENTRIES_AT_ONCE: usize = 1 << 16;
-/// Earlier blocks that are indexed at once while the index catches up with the log.
-const EARLIER_BLOCKS_AT_ONCE: u64 = 64;
 /// Indexing more blocks than this is logged, since it takes a while.
 const LOGGED_BLOCKS_MIN: u64 = 1_000;
 
@@ -30,59 +28,44 @@ pub struct LogFollower<'a> {
     pub read_entry: fn(&[u8]) -> Result<BlockEntry, String>,
 }
 
-pub enum Update {
-    Done,
-    /// The index on disk cannot be used, for this reason.
-    Unusable(String),
-}
-
 impl LogFollower<'_> {
-    /// Adds all blocks that the log has and the index lacks. `up_to` is the last block of the index.
-    pub fn update(&self, up_to: Option<Height>) -> Result<Update, NodeError> {
-        let updated = match up_to.map_or(Ok(true), |up_to| self.has_block_of_index(up_to)) {
-            Ok(true) => self
-                .add_later_blocks()
-                .and_then(|()| self.add_earlier_blocks()),
-            Ok(false) => return Ok(Update::Unusable("it belongs to another block log".into())),
-            Err(error) => Err(error),
-        };
-        match updated {
-            Err(NodeError::Store(error @ StoreError::Index { .. })) => {
-                Ok(Update::Unusable(error.to_string()))
-            }
-            other => other.map(|()| Update::Done),
-        }
-    }
-
-    /// Whether the log has the last block of the index. After a fast sync the log may begin above the index, and has none of its blocks.
-    pub fn has_block_of_index(&self, up_to: Height) -> Result<bool, NodeError> {
-        let Some(record) = self.log.read(up_to)? else {
-            return Ok(false);
-        };
-        Ok(self.disk.block_height(&record.block_hash)? == Some(up_to))
-    }
-
-    /// Adds blocks that the log has below the index. This happens after a crash between writing the log and the index, and when earlier
-    /// blocks are fetched.
-    pub fn add_earlier_blocks(&self) -> Result<(), NodeError> {
-        let Some(first) = self.log.first() else {
+    /// Empties the index unless the log has its last block. The index may be of another log, or
+    /// ahead of this one. After a fast sync or pruning, the log may also begin above it.
+    pub fn clear_if_foreign(&self) -> Result<(), NodeError> {
+        let Some((height, hash)) = self.disk.last_block() else {
             return Ok(());
         };
+        if self
+            .log
+            .read(height)?
+            .is_none_or(|record| record.block_hash != hash)
+        {
+            tracing::info!("rebuilding the {} from the block log", self.what);
+            self.disk.clear()?;
+        }
+        Ok(())
+    }
+
+    /// Adds blocks that the log has below the index. This happens after a crash between writing the log and the index, when earlier
+    /// blocks are fetched, and when a part of the index was damaged.
+    pub fn add_earlier_blocks(&self) -> Result<(), NodeError> {
         // From the top down, since blocks can only be added directly below the lowest one.
-        while let Some(from) = self.disk.from().filter(|from| *from > first) {
-            let lowest = Height(from.0.saturating_sub(EARLIER_BLOCKS_AT_ONCE)).max(first);
-            let mut entries: Vec<BlockEntry> = Vec::new();
-            for record in self.log.iter_from(lowest) {
-                let record = record?;
-                if record.height >= from {
+        while let Some(from) = self.disk.from().filter(|_| !self.is_stopped()) {
+            let (mut entries, mut count, started) = (Vec::new(), 0, Instant::now());
+            for height in (1..from.0).rev() {
+                let record = self.log.read(Height(height))?;
+                let Some(record) = record.filter(|_| count < ENTRIES_AT_ONCE) else {
                     break;
-                }
-                entries.push(self.entry(&record)?);
+                };
+                let entry = self.entry(&record)?;
+                count += 1 + entry.keys.len();
+                entries.push(entry);
             }
-            self.disk.prepend_blocks(&entries)?;
-            if self.disk.from() == Some(from) || self.is_stopped() {
-                break; // Without progress, trying again would not change that.
+            if entries.is_empty() {
+                break;
             }
+            self.disk.prepend_blocks(entries.iter().rev())?;
+            (self.after_batch)(started.elapsed());
         }
         Ok(())
     }
@@ -104,7 +87,7 @@ impl LogFollower<'_> {
         for record in self.log.iter_from(first) {
             let entry = self.entry(&record?)?;
             // Empty blocks take memory, too.
-            count += 1 + entry.transactions.len();
+            count += 1 + entry.keys.len();
             waiting.push(entry);
             if count >= ENTRIES_AT_ONCE {
                 self.disk.append_blocks(&waiting)?;

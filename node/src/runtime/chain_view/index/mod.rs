@@ -8,20 +8,23 @@
 //!
 //! Earlier blocks that are fetched later are added below the others ([`TransactionIndex::add_earlier`]).
 //!
-//! The index holds only positions. A block's hash and state root are read from its record in the log.
+//! The index holds only the start of each hash, and its height. The block in the log confirms a hit, and has the rest of the answer.
 //!
 //! # Bounds
 //! The backlog holds [`backlog::TRANSACTIONS_MAX`] transactions. A replica that commits faster than the disk can write waits
 //! ([`TransactionIndex::wait_for_room`]), as it waits for its log.
 //!
 //! # Trust
-//! An index that is damaged, has another format, or belongs to another log is set aside and rebuilt. If the index fails while the node
-//! runs, it is no longer used: the newest blocks are answered from memory, and older transactions are unknown until the next start.
+//! An index that is damaged, has an older format, or belongs to another log is rebuilt. As long as it lacks blocks,
+//! [`TransactionIndex::history_start`] is above them.
 
 mod backlog;
+mod block;
 pub mod log_follower;
 #[cfg(test)]
 mod tests;
+
+pub use block::IndexedBlock;
 
 use crate::handle::{Inclusion, ReadError};
 use crate::runtime::{
@@ -30,83 +33,26 @@ use crate::runtime::{
     jobs::{Job, Jobs},
     lock,
 };
+use block::{BLOCK_POSITION, CachedBlocks};
 use ledger::{
-    block::{Block, CommittedBlock},
-    hash::{BlockHash, Hash, StateRoot, TxId},
+    block::CommittedBlock,
+    hash::{Hash, StateRoot, TxId},
     hash_prefix::HashPrefix,
-    state::{Code, Outcome, State},
     store::{
-        BlockEntry, BlockRecord, Index, IndexFolder, LogReader, PrefixMatch, RecordedOutcome,
-        StoreError, TxLocation,
+        BlockEntry, BlockRecord, Index, IndexEntry, IndexFolder, IndexKey, LogReader, StoreError,
     },
     units::Height,
 };
-use log_follower::{LogFollower, Update};
+use log_follower::LogFollower;
 use std::{
-    collections::HashMap,
+    ops::RangeInclusive,
     sync::{Arc, Mutex, atomic::AtomicBool},
 };
 
-/// Blocks whose hash and state root are kept in memory.
-const ROOTS_MAX: usize = 1024;
-
-/// What the index keeps of a block.
-pub struct IndexedBlock {
-    root: StateRoot,
-    /// The block's transactions in the order of their ids.
-    entry: BlockEntry,
-}
-
-impl IndexedBlock {
-    pub fn new(block: &Block, state: &State, outcomes: &[(TxId, Outcome)]) -> Self {
-        let (height, hash) = (block.header.height, block.hash());
-        Self::from_parts(height, hash, state.root(), outcomes)
-    }
-
-    fn from_parts(
-        height: Height,
-        hash: BlockHash,
-        root: StateRoot,
-        outcomes: &[(TxId, Outcome)],
-    ) -> Self {
-        let transaction = |(position, (id, outcome)): (u32, &(TxId, Outcome))| {
-            let outcome = RecordedOutcome {
-                code: u32::from(outcome.code as u16),
-                found: outcome.found,
-            };
-            (Hash::from(*id), position, outcome)
-        };
-        let mut transactions: Vec<_> = (0..).zip(outcomes).map(transaction).collect();
-        transactions.sort_unstable_by_key(|(id, ..)| *id);
-        let entry = BlockEntry {
-            height,
-            hash: hash.into(),
-            transactions,
-        };
-        Self { root, entry }
-    }
-
-    /// Reads a block from its record in the log.
-    fn from_log(payload: &[u8]) -> Result<Self, String> {
-        let committed = CommittedBlock::from_log(payload).map_err(|e| e.to_string())?;
-        let outcomes = committed.verified_outcomes().map_err(|e| e.to_string())?;
-        let header = &committed.block.header;
-        let (height, hash, root) = (header.height, header.hash(), header.state_root);
-        Ok(Self::from_parts(height, hash, root, &outcomes))
-    }
-
-    fn location(&self, id: &Hash) -> Option<TxLocation> {
-        let transactions = &self.entry.transactions;
-        let at = transactions.binary_search_by_key(id, |(id, ..)| *id).ok()?;
-        let (_, position, outcome) = *transactions.get(at)?;
-        let height = self.entry.height;
-        Some(TxLocation {
-            height,
-            position,
-            outcome,
-        })
-    }
-}
+/// A prefix that this many hashes begin with is ambiguous, without a look at their blocks.
+const CANDIDATES_MAX: usize = 16;
+/// A rebuild merges partitions up to this size at once, so that it does not open too many files.
+const REBUILT_BYTES_MAX: u64 = 256 << 20;
 
 fn follower<'a>(disk: &'a Index, log: &'a LogReader, stop: &'a AtomicBool) -> LogFollower<'a> {
     LogFollower {
@@ -115,7 +61,7 @@ fn follower<'a>(disk: &'a Index, log: &'a LogReader, stop: &'a AtomicBool) -> Lo
         log,
         stop,
         after_batch: &|_| (),
-        read_entry: |payload| IndexedBlock::from_log(payload).map(|block| block.entry),
+        read_entry: block::read_entry,
     }
 }
 
@@ -125,8 +71,7 @@ pub struct TransactionIndex {
     backlog: Arc<Backlog>,
     disk: Index,
     log: LogReader,
-    /// The hashes and state roots of blocks that were recently asked for.
-    roots: Arc<Mutex<HashMap<Height, (BlockHash, StateRoot)>>>,
+    cached: Arc<Mutex<CachedBlocks>>,
     jobs: Jobs,
     /// The thread ends when the last clone is dropped.
     _worker: Arc<Worker>,
@@ -139,25 +84,26 @@ impl TransactionIndex {
         log: LogReader,
         jobs: &Jobs,
     ) -> Result<Self, NodeError> {
-        let (mut disk, mut state) = Index::open(dir)?;
-        let never = AtomicBool::new(false);
-        let update = |disk: &Index, up_to| follower(disk, &log, &never).update(up_to);
-        if let Update::Unusable(reason) = update(&disk, state.up_to)? {
-            tracing::warn!(
-                reason,
-                "rebuilding the transaction index from the block log"
-            );
-            (disk, state) = disk.start_over()?;
-            follower(&disk, &log, &never).add_later_blocks()?;
-        }
+        let (disk, never) = (Index::open(dir)?, AtomicBool::new(false));
+        let merge = |_| {
+            let merged = disk.merge(Height::GENESIS, REBUILT_BYTES_MAX, || false);
+            jobs.report(Job::MergeIndexes, merged);
+        };
+        let follower = LogFollower {
+            after_batch: &merge,
+            ..follower(&disk, &log, &never)
+        };
+        follower.clear_if_foreign()?;
+        follower.add_later_blocks()?;
+        follower.add_earlier_blocks()?;
         let backlog = Arc::new(Backlog::default());
-        let worker = Worker::start(Arc::clone(&backlog), disk.clone(), state.is_checked, jobs)
+        let worker = Worker::start(Arc::clone(&backlog), disk.clone(), jobs)
             .map_err(NodeError::os("cannot start the index's thread"))?;
         Ok(Self {
             backlog,
             disk,
             log,
-            roots: Arc::default(),
+            cached: Arc::default(),
             jobs: jobs.clone(),
             _worker: Arc::new(worker),
         })
@@ -182,14 +128,26 @@ impl TransactionIndex {
     /// before they are in the index.
     pub fn history_start(&self) -> Option<Height> {
         let first = self.log.first()?;
-        Some(self.begins_at().map_or(first, |at| at.max(first)))
+        let indexed = self
+            .begins_at()
+            .max(self.backlog.dropped().map(Height::next));
+        // The first blocks are in memory for a while, and not yet on disk.
+        Some(indexed.map_or(first, |indexed| indexed.max(first)))
     }
 
     /// Whether all blocks above a height are indexed. Then a transaction that the index does not know is in none of them.
     pub fn has_all_above(&self, height: Height) -> bool {
-        // The first blocks are in memory for a while, and not yet on disk.
-        let first = self.begins_at().or_else(|| self.log.first());
-        first.is_some_and(|first| first <= height.next())
+        self.history_start()
+            .is_some_and(|first| first <= height.next())
+    }
+
+    pub const fn disk(&self) -> &Index {
+        &self.disk
+    }
+
+    /// Adds the blocks again that a damaged partition has taken with it.
+    pub fn repair(&self, stop: &AtomicBool) -> Result<(), NodeError> {
+        follower(&self.disk, &self.log, stop).add_earlier_blocks()
     }
 
     /// Adds blocks that were put before the first block of the log.
@@ -197,8 +155,7 @@ impl TransactionIndex {
     /// # Errors
     /// [`StoreError`]; then the next start adds them.
     pub fn add_earlier(&self, records: &[BlockRecord]) -> Result<(), StoreError> {
-        let decode =
-            |record: &BlockRecord| IndexedBlock::from_log(&record.payload).map(|block| block.entry);
+        let decode = |record: &BlockRecord| block::read_entry(&record.payload);
         let entries: Result<Vec<BlockEntry>, String> = records.iter().map(decode).collect();
         match entries {
             Ok(entries) => self.disk.prepend_blocks(&entries),
@@ -210,138 +167,94 @@ impl TransactionIndex {
     }
 
     pub fn committed(&self, id: &TxId) -> Option<Inclusion> {
-        let hash = Hash::from(*id);
         // Search memory first: a block leaves the backlog only when it is on disk.
-        let recent = self.backlog.find(|block| {
-            let block_hash = BlockHash::from(block.entry.hash);
-            Some((block.location(&hash)?, block_hash, block.root))
-        });
-        let (place, block, state_root) = match recent {
-            Some(found) => found,
-            None => {
-                let place = self
-                    .jobs
-                    .record(Job::ReadIndex, self.disk.transaction(&hash))
-                    .ok()??;
-                let (block_hash, root) = self.hash_and_root(place.height)?;
-                (place, block_hash, root)
-            }
-        };
-        Some(Inclusion {
-            height: place.height,
-            block,
-            state_root,
-            index: place.position,
-            outcome: Outcome {
-                code: Code::from_number(u16::try_from(place.outcome.code).ok()?)?,
-                found: place.outcome.found,
-            },
-        })
+        if let Some(recent) = self.backlog.find(|block| block.inclusion(id)) {
+            return Some(recent);
+        }
+        let key = IndexKey::of(&Hash::from(*id));
+        let candidates = self.candidates(&(key..=key)).ok()?;
+        let mut blocks = candidates
+            .iter()
+            .filter_map(|at| self.block(at.height).ok()?);
+        blocks.find_map(|block| block.inclusion(id))
     }
 
     pub fn root(&self, height: Height) -> Option<StateRoot> {
-        let recent = |block: &IndexedBlock| (block.entry.height == height).then_some(block.root);
-        self.backlog
-            .find(recent)
-            .or_else(|| Some(self.hash_and_root(height)?.1))
+        let recent = |block: &IndexedBlock| (block.height == height).then_some(block.root);
+        self.backlog.find(recent).or_else(|| {
+            let record = self.read(height).ok()??;
+            Some(
+                CommittedBlock::logged_header(&record.payload)
+                    .ok()?
+                    .state_root,
+            )
+        })
     }
 
     pub fn transaction_id(&self, prefix: &str) -> Result<TxId, ReadError> {
-        let recent = |block: &IndexedBlock, hash_prefix: &HashPrefix| {
-            let ids = &block.entry.transactions;
-            let from =
-                ids.partition_point(|(id, ..)| id.as_bytes().as_slice() < hash_prefix.lowest());
-            let hits = ids.iter().skip(from).map(|(id, ..)| *id);
-            hits.take_while(|id| hash_prefix.matches(id))
-                .take(2)
-                .collect()
-        };
-        let found = self.by_prefix(prefix, recent, |hash_prefix| {
-            self.disk
-                .find_transaction(hash_prefix)
-                .map(MatchingHash::from)
-        })?;
-        Ok(found.into())
+        let is_transaction = |at: &IndexEntry| at.position != BLOCK_POSITION;
+        self.by_prefix(prefix, is_transaction, IndexedBlock::ids_with)
     }
 
     pub fn block_height(&self, prefix: &str) -> Result<Height, ReadError> {
-        let recent = |block: &IndexedBlock, hash_prefix: &HashPrefix| {
-            let hash = Some(block.entry.hash);
-            hash.filter(|hash| hash_prefix.matches(hash))
-                .into_iter()
-                .collect()
-        };
-        let hash = self.by_prefix(prefix, recent, |hash_prefix| {
-            self.disk.find_block(hash_prefix).map(MatchingHash::from)
-        })?;
-        let recent =
-            |block: &IndexedBlock| (block.entry.hash == hash).then_some(block.entry.height);
-        let found = match self.backlog.find(recent) {
-            Some(height) => Ok(Some(height)),
-            None => self.disk.block_height(&hash),
-        };
-        found
-            .map_err(|e| ReadError::Failed(e.to_string()))?
-            .ok_or_else(|| ReadError::Unknown(prefix.into()))
+        let is_block = |at: &IndexEntry| at.position == BLOCK_POSITION;
+        self.by_prefix(prefix, is_block, |block, prefix| {
+            Vec::from_iter(prefix.matches(&block.hash.into()).then_some(block.height))
+        })
     }
 
-    /// The one hash that begins with the given digits, in memory or on disk. A block that is just being written is in both.
-    fn by_prefix(
+    /// The one thing that `search` finds for the digits, in memory or on disk. A block that is just being written is in both.
+    fn by_prefix<T: Ord + Copy>(
         &self,
-        prefix: &str,
-        recent: impl Fn(&IndexedBlock, &HashPrefix) -> Vec<Hash>,
-        on_disk: impl Fn(&HashPrefix) -> Result<MatchingHash, StoreError>,
-    ) -> Result<Hash, ReadError> {
-        let unknown = || ReadError::Unknown(prefix.into());
-        let hash_prefix: HashPrefix = prefix.parse().map_err(|_| unknown())?;
-        let mut hits = self.backlog.collect(|block| recent(block, &hash_prefix));
-        match on_disk(&hash_prefix).map_err(|e| ReadError::Failed(e.to_string()))? {
-            MatchingHash::Many => return Err(ReadError::Ambiguous(prefix.into())),
-            MatchingHash::One(hash) => hits.push(hash),
-            MatchingHash::None => {}
+        digits: &str,
+        is_wanted: impl Fn(&IndexEntry) -> bool,
+        search: impl Fn(&IndexedBlock, &HashPrefix) -> Vec<T>,
+    ) -> Result<T, ReadError> {
+        let unknown = || ReadError::Unknown(digits.into());
+        let prefix: HashPrefix = digits.parse().map_err(|_| unknown())?;
+        let mut hits = self.backlog.collect(|block| search(block, &prefix));
+        let candidates = self.candidates(&IndexKey::with_prefix(&prefix))?;
+        if candidates.len() == CANDIDATES_MAX {
+            return Err(ReadError::Ambiguous(digits.into()));
+        }
+        for at in candidates.into_iter().filter(is_wanted) {
+            hits.extend(
+                self.block(at.height)?
+                    .iter()
+                    .flat_map(|block| search(block, &prefix)),
+            );
         }
         hits.sort_unstable();
         hits.dedup();
         match hits.as_slice() {
             [] => Err(unknown()),
             [one] => Ok(*one),
-            _ => Err(ReadError::Ambiguous(prefix.into())),
+            _ => Err(ReadError::Ambiguous(digits.into())),
         }
     }
 
-    /// A block's hash and state root. Reading them from the log takes as long as reading the whole block, so the latest answers are kept.
-    fn hash_and_root(&self, height: Height) -> Option<(BlockHash, StateRoot)> {
-        if let Some(known) = lock(&self.roots).get(&height) {
-            return Some(*known);
-        }
-        let record = self
-            .jobs
-            .record(Job::ReadBlocks, self.log.read(height))
-            .ok()??;
-        let header = CommittedBlock::logged_header(&record.payload).ok()?;
-        let found = (header.hash(), header.state_root);
-        let mut roots = lock(&self.roots);
-        if roots.len() >= ROOTS_MAX {
-            roots.clear();
-        }
-        roots.insert(height, found);
-        Some(found)
+    fn candidates(&self, keys: &RangeInclusive<IndexKey>) -> Result<Vec<IndexEntry>, ReadError> {
+        let found = self.disk.find(&IndexEntry::all_of(keys), CANDIDATES_MAX);
+        let found = self.jobs.record(Job::ReadIndex, found);
+        found.map_err(|error| ReadError::Failed(error.to_string()))
     }
-}
 
-/// What the disk has for a hash prefix.
-enum MatchingHash {
-    None,
-    One(Hash),
-    Many,
-}
-
-impl<T> From<PrefixMatch<T>> for MatchingHash {
-    fn from(found: PrefixMatch<T>) -> Self {
-        match found {
-            PrefixMatch::None => Self::None,
-            PrefixMatch::One(hash, _) => Self::One(hash),
-            PrefixMatch::Many => Self::Many,
+    /// A block of the log, unless it is pruned. Clients often ask for many transactions of one.
+    fn block(&self, height: Height) -> Result<Option<Arc<IndexedBlock>>, ReadError> {
+        let cached = lock(&self.cached).get(height);
+        if cached.is_some() && self.log.first() <= Some(height) {
+            return Ok(cached);
         }
+        let Some(record) = self.read(height)? else {
+            return Ok(None);
+        };
+        let block = Arc::new(IndexedBlock::from_log(&record.payload).map_err(ReadError::Failed)?);
+        lock(&self.cached).add(Arc::clone(&block));
+        Ok(Some(block))
+    }
+
+    fn read(&self, height: Height) -> Result<Option<BlockRecord>, ReadError> {
+        let record = self.jobs.record(Job::ReadBlocks, self.log.read(height));
+        record.map_err(|error| ReadError::Failed(error.to_string()))
     }
 }

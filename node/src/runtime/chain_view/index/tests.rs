@@ -15,7 +15,7 @@ use ledger::{
     codec,
     hash::{BlockHash, Hash, StateRoot, TxId},
     state::Outcome,
-    store::{BlockRecord, Log, LogReader},
+    store::{BlockRecord, Log, LogReader, SegmentLimits},
     units::Height,
 };
 use std::{
@@ -85,7 +85,7 @@ fn indexed(folder: &Folder, height: u64) -> IndexedBlock {
     let block = &folder.chain.blocks[usize::try_from(height - 1).unwrap()];
     let header = &block.block.header;
     let outcomes = block.verified_outcomes().unwrap();
-    IndexedBlock::from_parts(header.height, header.hash(), header.state_root, &outcomes)
+    IndexedBlock::from_header(header, outcomes)
 }
 
 #[test]
@@ -136,7 +136,6 @@ fn blocks_that_the_worker_has_written_are_found_on_disk() {
     index.backlog.wait_until_empty();
     folder.assert_all_known(&index, 12);
     assert_eq!(index.disk.up_to(), Some(Height(12)));
-    index.disk.check().unwrap();
 }
 
 /// Asking for many transactions of one block must not read it many times.
@@ -221,7 +220,6 @@ fn blocks_that_are_fetched_later_are_found_at_once() {
         assert_eq!(index.history_start(), Some(part[0].height));
     }
     folder.assert_all_known(&index, 12);
-    index.disk.check().unwrap();
 }
 
 /// The crash came after the blocks were added to the log, and before they were added to the index.
@@ -235,63 +233,116 @@ fn blocks_that_were_fetched_before_a_crash_are_indexed_at_the_next_start() {
     let index = folder.open();
     assert_eq!(index.begins_at(), Some(Height(1)));
     folder.assert_all_known(&index, 12);
-    index.disk.check().unwrap();
+}
+
+fn made_up(height: u64, hash: BlockHash, ids: impl IntoIterator<Item = TxId>) -> IndexedBlock {
+    IndexedBlock {
+        height: Height(height),
+        hash,
+        root: StateRoot::default(),
+        transactions: ids
+            .into_iter()
+            .map(|id| (id, 0, Outcome::APPLIED))
+            .collect(),
+    }
 }
 
 #[test]
-fn an_ambiguous_prefix_is_found_in_memory_and_on_disk() {
-    let empty = Folder::new(0);
-    let index = empty.open();
-    let mut near = [0xAB; 32];
-    let one = BlockHash(near);
-    near[9] = 1;
-    let two = BlockHash(near);
-    let block = |height, hash, id| {
-        let outcomes = [(TxId(id), Outcome::APPLIED)];
-        IndexedBlock::from_parts(Height(height), hash, StateRoot::default(), &outcomes)
+fn an_ambiguous_prefix_is_found_between_memory_and_disk() {
+    let folder = Folder::new(1);
+    let index = folder.open();
+    let (id, on_disk) = folder.expected(1).pop().unwrap();
+    let (mut near_id, mut near_block) = (id, on_disk.block);
+    near_id.0[9] ^= 1;
+    near_block.0[9] ^= 1;
+    // A backlog without a worker keeps its blocks.
+    let index = TransactionIndex {
+        backlog: Arc::default(),
+        ..index
     };
-    index.add(block(1, one, one.0));
-    let check = |index: &TransactionIndex| {
-        let ambiguous = |text: &str| ReadError::Ambiguous(text.into());
-        assert_eq!(index.block_height("abababab"), Err(ambiguous("abababab")));
-        assert_eq!(index.transaction_id("abababab"), Err(ambiguous("abababab")));
-        assert_eq!(index.block_height(&two.to_string()[..20]), Ok(Height(2)));
-        assert_eq!(
-            index.transaction_id(&one.to_string()[..20]),
-            Ok(TxId(one.0))
-        );
-    };
-    index.backlog.wait_until_empty();
-    index.add(block(2, two, two.0));
-    check(&index);
-    index.backlog.wait_until_empty();
-    check(&index);
-    for bad in ["abababa", "xyzxyzxyz", ""] {
+    index.add(made_up(2, near_block, [near_id]));
+    let (id_digits, block_digits) = (id.to_string(), near_block.to_string());
+    let ambiguous = |text: &str| ReadError::Ambiguous(text.into());
+    assert_eq!(
+        index.block_height(&block_digits[..9]),
+        Err(ambiguous(&block_digits[..9]))
+    );
+    assert_eq!(
+        index.transaction_id(&id_digits[..9]),
+        Err(ambiguous(&id_digits[..9]))
+    );
+    assert_eq!(index.block_height(&block_digits[..20]), Ok(Height(2)));
+    assert_eq!(index.transaction_id(&id_digits[..20]), Ok(id));
+    for bad in ["abababa", "xyzxyzxyz", "", &id_digits] {
         assert_eq!(index.block_height(bad), Err(ReadError::Unknown(bad.into())));
     }
 }
 
 #[test]
+fn an_id_that_only_begins_like_a_committed_one_is_unknown() {
+    let folder = Folder::new(1);
+    let (mut id, _) = folder.expected(1).pop().unwrap();
+    id.0[31] ^= 1;
+    assert_eq!(folder.open().committed(&id), None);
+}
+
+#[test]
+fn pruned_transactions_are_unknown_and_the_history_begins_above_them() {
+    let folder = Folder::new(12);
+    let (mut log, _) = Log::open(&folder.dir.ledger()).unwrap();
+    let index =
+        TransactionIndex::open(&folder.dir.index(), log.reader(), &Default::default()).unwrap();
+    folder.assert_all_known(&index, 12);
+    let limits = SegmentLimits {
+        bytes: u64::MAX,
+        blocks: u64::MAX,
+    };
+    log.pruner(limits).remove_below(Height(12)).unwrap();
+    let first = log.first().unwrap();
+    assert!(first > Height(2));
+    assert_eq!(index.history_start(), Some(first));
+    assert!(!index.has_all_above(Height(first.0 - 2)));
+    for (id, committed) in folder.expected(12) {
+        assert_eq!(
+            index.committed(&id),
+            (committed.height >= first).then_some(committed)
+        );
+    }
+}
+
+#[test]
+fn a_damaged_partition_raises_the_start_of_the_history_until_it_is_repaired() {
+    let (folder, earlier) = later_part();
+    let (log, _) = Log::open(&folder.dir.ledger()).unwrap();
+    let index =
+        TransactionIndex::open(&folder.dir.index(), log.reader(), &Default::default()).unwrap();
+    log.prepender().prepend(&earlier).unwrap();
+    index.add_earlier(&earlier).unwrap();
+    for file in fs::read_dir(folder.dir.index().join("sealed")).unwrap() {
+        fs::write(file.unwrap().path(), b"").unwrap();
+    }
+    assert_eq!(index.committed(&folder.expected(1)[0].0), None);
+    assert_eq!(index.history_start(), Some(Height(8)));
+    assert_eq!(index.jobs.problems().len(), 1);
+    index.repair(&Default::default()).unwrap();
+    folder.assert_all_known(&index, 12);
+    assert_eq!(index.jobs.problems(), [""; 0]);
+}
+
+#[test]
 fn a_full_backlog_makes_the_replica_wait() {
     let backlog = Arc::new(Backlog::default());
-    let outcomes: Vec<_> = (0..TRANSACTIONS_MAX as u64)
+    let ids: Vec<_> = (0..TRANSACTIONS_MAX as u64)
         .map(|n| {
             let mut id = Hash::default();
             id.0[..8].copy_from_slice(&n.to_be_bytes());
-            (TxId(id.0), Outcome::APPLIED)
+            TxId(id.0)
         })
         .collect();
-    let block = |outcomes: &[_]| {
-        IndexedBlock::from_parts(
-            Height(1),
-            BlockHash::default(),
-            StateRoot::default(),
-            outcomes,
-        )
-    };
-    backlog.push(block(&outcomes[1..]));
+    let block = |ids: &[TxId]| made_up(1, BlockHash::default(), ids.iter().copied());
+    backlog.push(block(&ids[1..]));
     backlog.wait_for_room();
-    backlog.push(block(&outcomes[..1]));
+    backlog.push(block(&ids[..1]));
     let (done, waited) = mpsc::channel();
     let shared = Arc::clone(&backlog);
     let waiter = std::thread::spawn(move || {

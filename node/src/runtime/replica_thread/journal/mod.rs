@@ -7,7 +7,7 @@ use crate::{
 use ledger::{
     block::CommittedBlock,
     codec,
-    store::{Log, Prepender, StoreError, Wal},
+    store::{Log, Prepender, Pruner, SegmentLimits, StoreError, Wal},
     units::Height,
 };
 use prometheus_client::metrics::histogram::Histogram;
@@ -56,6 +56,11 @@ impl DiskJournal {
     /// Returns a handle that adds earlier blocks before those of the log.
     pub fn prepender(&self) -> Prepender {
         self.log.prepender()
+    }
+
+    /// Returns a handle that removes the oldest blocks of the log.
+    pub fn pruner(&mut self, limits: SegmentLimits) -> Pruner {
+        self.log.pruner(limits)
     }
 }
 

@@ -1,0 +1,184 @@
+//! Keeps the block log and its indexes within the limits of `[ledger]`, and the indexes in few files.
+//!
+//! [`plan`] chooses the segments. First their headers that light clients need are kept, then the
+//! segments go, and then the partitions of the indexes. A crash after any step leaves only more
+//! than is needed, and the next round removes that.
+
+mod plan;
+
+pub use plan::segment_limits;
+
+use super::{
+    background,
+    chain_view::ChainView,
+    jobs::{Job, Jobs},
+    snapshots::SnapshotService,
+};
+use crate::config::Retention;
+use ledger::{
+    block::{CertifiedHeader, CommittedBlock},
+    light::LightBlock,
+    store::{FinishedSegment, Pruner, StoreError},
+    units::Height,
+};
+use plan::{Needed, Stored};
+use std::{
+    io,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    thread::{self, JoinHandle},
+    time::{Duration, Instant},
+};
+
+const INTERVAL: Duration = Duration::from_millis(500);
+/// How long to wait after a failure. A merge that has filled the disk would do so again.
+const RETRY_AFTER: Duration = Duration::from_secs(60);
+/// With the lowest priority it would not keep up on a busy machine.
+const NICENESS: i32 = 10;
+
+/// The work of the thread `pruning`.
+pub struct Pruning {
+    pub limits: Retention,
+    pub log: Pruner,
+    pub chain: Arc<ChainView>,
+    pub snapshots: Arc<SnapshotService>,
+    pub jobs: Jobs,
+}
+
+/// Dropping this stops the thread, and waits for it.
+pub struct PruningThread {
+    stop: Arc<AtomicBool>,
+    thread: Option<JoinHandle<()>>,
+}
+
+impl Drop for PruningThread {
+    fn drop(&mut self) {
+        self.stop.store(true, Ordering::Relaxed);
+        if let Some(thread) = self.thread.take() {
+            thread.thread().unpark();
+            let _ = thread.join();
+        }
+    }
+}
+
+impl Pruning {
+    pub fn start(self) -> io::Result<PruningThread> {
+        let stop = Arc::new(AtomicBool::new(false));
+        let (jobs, stopped) = (self.jobs.clone(), Arc::clone(&stop));
+        let thread = Some(jobs.spawn("pruning", move || self.run(&stopped))?);
+        Ok(PruningThread { stop, thread })
+    }
+
+    fn run(mut self, stop: &AtomicBool) {
+        background::lower_priority(NICENESS);
+        let mut next_merge = Instant::now();
+        while !stop.load(Ordering::Relaxed) {
+            if !self.limits.keeps_all() {
+                let pruned = self.prune(stop);
+                self.jobs.report(Job::Prune, pruned);
+            }
+            if Instant::now() >= next_merge {
+                let merged = self.jobs.record(Job::MergeIndexes, self.merge(stop));
+                let repaired = self
+                    .jobs
+                    .record(Job::RepairIndex, self.chain.repair_index(stop));
+                if merged.is_err() || repaired.is_err() {
+                    next_merge = Instant::now() + RETRY_AFTER;
+                }
+            }
+            thread::park_timeout(INTERVAL);
+        }
+    }
+
+    fn prune(&mut self, stop: &AtomicBool) -> Result<(), StoreError> {
+        let (segments, log_bytes) = self.log.segments();
+        let index_bytes = self.chain.indexes().map(|index| index.bytes());
+        let stored = Stored {
+            segments,
+            log_bytes,
+            index_bytes: index_bytes.sum::<Result<_, _>>()?,
+            latest: self.chain.latest(),
+        };
+        let leased = self.snapshots.oldest_height();
+        let fetched = self.chain.fetched_blocks.lowest(Instant::now());
+        let needed = Needed {
+            by_snapshots: self.snapshots.oldest_kept_height(),
+            by_peers: fetched.map_or(leased, |fetched| fetched.min(leased)),
+        };
+        match stored.cannot_keep_to(self.limits, needed) {
+            true => self
+                .jobs
+                .fails(Job::KeepToLimit, "its snapshots need all blocks after them"),
+            false => self.jobs.works(Job::KeepToLimit),
+        }
+        // Completes a removal that has failed.
+        self.log.remove_below(Height::GENESIS)?;
+        let segments = stored.removable(self.limits, needed).iter();
+        for segment in segments.take_while(|_| !stop.load(Ordering::Relaxed)) {
+            self.keep_headers(segment)?;
+            self.log.remove_below(segment.end)?;
+            tracing::debug!(earliest = %segment.end, bytes = segment.bytes, "pruned old blocks");
+        }
+        let first = self.chain.first_block().unwrap_or_default();
+        self.chain
+            .indexes()
+            .try_for_each(|index| index.remove_below(first))
+    }
+
+    /// Keeps the two headers around each change of the validators. A damaged block must not stop
+    /// the pruning: its header is lost either way.
+    fn keep_headers(&self, segment: &FinishedSegment) -> Result<(), StoreError> {
+        for height in (segment.first.0..segment.end.0).map(Height) {
+            let header = self
+                .payload(height)?
+                .and_then(|bytes| CommittedBlock::logged_header(&bytes).ok());
+            if header.is_some_and(|header| header.validators != header.next_validators) {
+                self.keep_header(height)?;
+                self.keep_header(height.next())?;
+            }
+        }
+        Ok(())
+    }
+
+    fn keep_header(&self, height: Height) -> Result<(), StoreError> {
+        let block = self.payload(height)?.and_then(|bytes| {
+            let CommittedBlock {
+                block, certificate, ..
+            } = CommittedBlock::from_log(&bytes).ok()?;
+            let validators = self.chain.validator_set(&block.header.validators)?;
+            let header = block.header;
+            Some(LightBlock::new(
+                CertifiedHeader {
+                    header,
+                    certificate,
+                },
+                validators,
+            ))
+        });
+        block.map_or(Ok(()), |block| self.chain.kept_headers.keep(&block))
+    }
+
+    fn payload(&self, height: Height) -> Result<Option<Vec<u8>>, StoreError> {
+        match self.chain.block_payload(height) {
+            Err(error) if error.is_damage() => Ok(None),
+            read => read,
+        }
+    }
+
+    fn merge(&self, stop: &AtomicBool) -> Result<(), StoreError> {
+        let first = self.chain.first_block().unwrap_or_default();
+        let bytes_max = plan::partition_bytes_max(self.limits, self.log.segments().1);
+        // Without pruning nothing goes, although a backfill may have moved the first block since.
+        let first = if self.limits.keeps_all() {
+            Height::GENESIS
+        } else {
+            first
+        };
+        for index in self.chain.indexes() {
+            while index.merge(first, bytes_max, || stop.load(Ordering::Relaxed))? {}
+        }
+        Ok(())
+    }
+}

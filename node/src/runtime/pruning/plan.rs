@@ -1,0 +1,178 @@
+//! Decides which segments of the block log to remove. Pure.
+
+use crate::config::Retention;
+use ledger::{
+    store::{FinishedSegment, SegmentLimits},
+    units::Height,
+};
+
+/// A segment or a partition of an index has at most this share of `keep_bytes`.
+const BYTES_SHARE: u64 = 16;
+/// A segment has at most this share of `keep_blocks`.
+const BLOCKS_SHARE: u64 = 8;
+/// Each segment costs a file and two fsyncs.
+const SEGMENT_BYTES_MIN: u64 = 16 << 10;
+const SEGMENT_BLOCKS_MIN: u64 = 8;
+/// Smaller partitions would be too many.
+const PARTITION_BYTES_MIN: u64 = 4 << 20;
+/// Peers that sync hold blocks up to this multiple of the limits. So none can fill the disk.
+const HELD_FACTOR_MAX: u64 = 2;
+
+/// What a node has on disk.
+pub struct Stored {
+    /// Oldest first.
+    pub segments: Vec<FinishedSegment>,
+    pub log_bytes: u64,
+    pub index_bytes: u64,
+    pub latest: Height,
+}
+
+/// The lowest heights that are needed.
+#[derive(Clone, Copy)]
+pub struct Needed {
+    /// By the snapshots that the node keeps, and their pictures. 0 if it has none.
+    pub by_snapshots: Height,
+    /// By peers that fetch a snapshot or blocks.
+    pub by_peers: Height,
+}
+
+pub fn segment_limits(limits: Retention) -> SegmentLimits {
+    let share = |limit: Option<u64>, share| limit.map_or(u64::MAX, |limit| limit / share);
+    SegmentLimits {
+        bytes: share(limits.keep_bytes, BYTES_SHARE).max(SEGMENT_BYTES_MIN),
+        blocks: share(limits.keep_blocks, BLOCKS_SHARE).max(SEGMENT_BLOCKS_MIN),
+    }
+}
+
+/// How large a partition of an index may get. It stays until all its blocks are gone.
+pub fn partition_bytes_max(limits: Retention, log_bytes: u64) -> u64 {
+    let kept = [limits.keep_bytes, limits.keep_blocks.map(|_| log_bytes)];
+    let kept = kept.into_iter().flatten().min();
+    kept.map_or(u64::MAX, |bytes| {
+        (bytes / BYTES_SHARE).max(PARTITION_BYTES_MIN)
+    })
+}
+
+impl Stored {
+    /// The oldest segments, as many as should go.
+    pub fn removable(&self, limits: Retention, needed: Needed) -> &[FinishedSegment] {
+        let stretch = |limit: Option<u64>| limit.map(|limit| limit.saturating_mul(HELD_FACTOR_MAX));
+        let stretched = Retention {
+            keep_bytes: stretch(limits.keep_bytes),
+            keep_blocks: stretch(limits.keep_blocks),
+        };
+        let spared = self.count_above(limits, needed.by_snapshots.min(needed.by_peers));
+        let forced = self.count_above(stretched, needed.by_snapshots);
+        self.segments.split_at(spared.max(forced)).0
+    }
+
+    /// Whether the blocks that snapshots need are more than `keep_bytes` by themselves.
+    pub fn cannot_keep_to(&self, limits: Retention, needed: Needed) -> bool {
+        let older = self
+            .segments
+            .iter()
+            .filter(|segment| segment.first < needed.by_snapshots);
+        let rest = self.log_bytes - older.map(|segment| segment.bytes).sum::<u64>();
+        limits.keep_bytes.is_some_and(|limit| rest > limit)
+    }
+
+    /// How many segments are above the limits, and have only blocks below `needed`.
+    fn count_above(&self, limits: Retention, needed: Height) -> usize {
+        // The indexes shrink with the log. If all of their bytes counted, a new limit on an old
+        // node would take far too many blocks.
+        let with_indexes = |bytes: u64| {
+            let total = u128::from(self.log_bytes) + u128::from(self.index_bytes);
+            u128::from(bytes) * total / u128::from(self.log_bytes.max(1))
+        };
+        let mut bytes = self.log_bytes;
+        let goes = |segment: &&FinishedSegment| {
+            let blocks_after = self.latest.next().0.saturating_sub(segment.end.0);
+            let too_many = limits
+                .keep_blocks
+                .is_some_and(|limit| blocks_after >= limit);
+            let too_large = limits
+                .keep_bytes
+                .is_some_and(|limit| with_indexes(bytes) > limit.into());
+            bytes -= segment.bytes;
+            (too_many || too_large) && segment.end <= needed.min(self.latest)
+        };
+        self.segments.iter().take_while(goes).count()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Blocks 1 to 100, of 10 bytes each. The last segment has those from 91 on.
+    fn stored(index_bytes: u64) -> Stored {
+        let segment = |n: u64| FinishedSegment {
+            first: Height(n * 10 + 1),
+            end: Height(n * 10 + 11),
+            bytes: 100,
+        };
+        Stored {
+            segments: (0..9).map(segment).collect(),
+            log_bytes: 1000,
+            index_bytes,
+            latest: Height(100),
+        }
+    }
+
+    fn first_kept(
+        stored: &Stored,
+        bytes: Option<u64>,
+        blocks: Option<u64>,
+        needed: [u64; 2],
+    ) -> u64 {
+        let limits = Retention {
+            keep_bytes: bytes,
+            keep_blocks: blocks,
+        };
+        let [by_snapshots, by_peers] = needed.map(Height);
+        let removed = stored.removable(
+            limits,
+            Needed {
+                by_snapshots,
+                by_peers,
+            },
+        );
+        removed.last().map_or(1, |segment| segment.end.0)
+    }
+
+    #[test]
+    fn the_stricter_limit_counts_and_the_indexes_count_in_proportion() {
+        let first = |index, bytes, blocks| first_kept(&stored(index), bytes, blocks, [100, 100]);
+        assert_eq!(first(0, None, None), 1);
+        assert_eq!(first(0, None, Some(30)), 71);
+        assert_eq!(first(0, None, Some(31)), 61);
+        assert_eq!(first(0, Some(1000), None), 1);
+        assert_eq!(first(0, Some(500), Some(80)), 51);
+        assert_eq!(first(1000, Some(600), None), 71);
+        assert_eq!(first(0, Some(1), Some(1)), 91);
+    }
+
+    #[test]
+    fn snapshots_hold_their_blocks_always_and_peers_up_to_twice_the_limit() {
+        let first = |needed| first_kept(&stored(0), Some(300), None, needed);
+        assert_eq!(first([0, 100]), 1);
+        assert_eq!(first([20, 100]), 11);
+        assert_eq!(first([21, 100]), 21);
+        assert_eq!(first([100, 55]), 51);
+        assert_eq!(first([100, 1]), 41);
+        let limits = Retention {
+            keep_bytes: Some(300),
+            keep_blocks: None,
+        };
+        let is_hopeless = |height| {
+            stored(0).cannot_keep_to(
+                limits,
+                Needed {
+                    by_snapshots: Height(height),
+                    by_peers: Height(1),
+                },
+            )
+        };
+        assert!(is_hopeless(61) && !is_hopeless(62));
+    }
+}
