@@ -139,7 +139,7 @@ pub(crate) struct Behaviour {
     stale: StaleConnections,
     pub(crate) incoming: IncomingLimiter,
     ping: ping::Behaviour,
-    identify: identify::Behaviour,
+    pub(crate) identify: identify::Behaviour,
     /// Gossip of consensus messages. It has its own streams and queues, so that votes never wait behind transactions.
     pub(crate) consensus: Gossipsub,
     /// Gossip of all other channels.
@@ -194,6 +194,8 @@ fn behaviour(
     let identify = identify::Config::new(protocol_version(chain), keypair.public())
         .with_agent_version(config.software.to_agent())
         .with_push_listen_addr_updates(true)
+        // Peers keep only a few addresses, so those of the interfaces could crowd these out.
+        .with_hide_listen_addrs(!config.advertise.is_empty())
         .with_cache_size(0);
     let protocols = PROTOCOL_VERSIONS
         .rev()

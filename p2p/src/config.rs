@@ -3,7 +3,7 @@
 use crate::versions::Software;
 use ledger::{hash::ChainId, keys::SecretKey};
 use libp2p::Multiaddr;
-use std::time::Duration;
+use std::{net::SocketAddr, time::Duration};
 
 /// The identity, addresses and known peers of this node.
 #[derive(Clone, Debug)]
@@ -14,11 +14,15 @@ pub struct Config {
     pub chain: ChainId,
     /// Addresses to listen on, such as `/ip4/0.0.0.0/tcp/26000`. Port 0 takes any free port.
     pub listen: Vec<Multiaddr>,
-    /// Public addresses of this node, if it cannot find them out itself (behind NAT).
+    /// Public addresses of this node, if it cannot find them out itself (behind NAT). Peers get these
+    /// instead of the listen addresses. See [`crate::can_advertise`].
     pub advertise: Vec<Multiaddr>,
     /// Peers to stay connected to, with or without `/p2p/ID` at the end. Names such as in `/dns4/NAME/tcp/PORT` are
     /// resolved at each dial. The list may contain the node's own address, so that all nodes can share one list.
+    /// `/dnsaddr/NAME` stands for the peers that the TXT records of `_dnsaddr.NAME` list.
     pub peers: Vec<Multiaddr>,
+    /// The name servers for `/dnsaddr`. If there are none, those of `/etc/resolv.conf` are asked.
+    pub name_servers: Vec<SocketAddr>,
     /// Whether this node subscribes to gossip and forwards it. A node that does not costs its peers no bandwidth. Peers
     /// notice it when it sends requests.
     pub receives_gossip: bool,
@@ -36,6 +40,7 @@ impl Config {
             listen: Vec::new(),
             advertise: Vec::new(),
             peers: Vec::new(),
+            name_servers: Vec::new(),
             receives_gossip: true,
             software: Software::default(),
             limits: Limits::default(),

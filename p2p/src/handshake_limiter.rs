@@ -96,6 +96,10 @@ impl HandshakeLimiter {
         self.lock().reserved.insert(peer, addresses);
     }
 
+    pub(crate) fn release(&self, peer: ReservedFor) {
+        self.lock().reserved.remove(&peer);
+    }
+
     /// Removes the reservations of all preferred peers except these.
     pub(crate) fn retain_preferred(&self, peers: &HashSet<PeerId>) {
         self.lock().reserved.retain(|peer, _| match peer {

@@ -21,13 +21,14 @@
 //!   `Refused`.
 //! - **Discovery.** Configured peers are redialled indefinitely. Every peer is asked for the addresses of other peers,
 //!   which are dialled until the target number is reached. So one known address is enough to find the whole network.
+//!   A peer that has moved is dialled at its new address, and a host with a new key under that key.
 //!
 //! # Trust model
 //! The local node, its configuration and the transport's cryptography are trusted. Peers are not:
 //! - Everything that a peer sends is limited in size (before it is allocated), in rate, and in the number of concurrent
 //!   items, per peer and in total. The limits are constants next to the code that enforces them, each with its reason.
 //! - Addresses of other peers are only hints. They are dialled a few at a time and forgotten when they fail, and the
-//!   peer there must have the announced key. DNS names are resolved only for configured peers.
+//!   peer there must have the announced key. DNS names are resolved only in configured addresses.
 //! - Only proven faults count against a peer ([`Fault`], [`Verdict::Reject`]), and floods that no honest peer can
 //!   cause. After too many faults the peer is blocked for some minutes. Slow peers, unreachable peers and peers without
 //!   old data are never blocked. An attacker can create new keys at no cost, so blocking only stops broken or careless
@@ -43,6 +44,7 @@ mod backlog;
 mod behaviour;
 mod commands;
 mod config;
+mod dns;
 mod error;
 mod event;
 mod faults;
@@ -61,6 +63,7 @@ mod task;
 mod transport;
 mod versions;
 
+pub use address_book::ADDRESSES_MAX;
 pub use behaviour::{DUPLICATE_CACHE_TIME, VERDICT_TIMEOUT};
 pub use config::{Config, Limits};
 pub use error::{Error, PublishError, RequestError};
@@ -75,5 +78,5 @@ pub use messages::{
     Response, SNAPSHOTS_OFFERED_MAX, SnapshotOffer, Status,
 };
 pub use metrics::Metrics;
-pub use peer::{Peer, PeerInfo};
+pub use peer::{Peer, PeerInfo, can_advertise};
 pub use versions::{PROTOCOL_VERSION, PROTOCOL_VERSIONS, Software};

@@ -1,10 +1,11 @@
 //! The address book: addresses of peers that other peers have announced. Pure: the caller passes the time and random
 //! numbers.
 //!
-//! All addresses are unverified hints. An entry that was never reached is removed after a few failures. An entry that
-//! was reached stays, and is tried less and less often. A single peer cannot fill the book, because it may add only a
-//! limited number of unreached entries. Nor can peers misuse this node to attack other hosts or to scan their ports:
-//! only a few unverified addresses per host are accepted, and they are dialled slowly.
+//! An announced address is an unverified hint, and is removed after a few failures. The address at
+//! which a peer was reached stays until it is reached at another one, and is tried less and less
+//! often. A single peer cannot fill the book, because it may add only a limited number of unreached
+//! entries. Nor can peers misuse this node to attack other hosts or to scan their ports: only a few
+//! hints per host are accepted, and they are dialled slowly.
 
 use crate::peer::ip;
 use libp2p::{Multiaddr, PeerId};
@@ -26,16 +27,45 @@ const UNREACHED_PAUSE: Duration = Duration::from_secs(1);
 /// peers that it looks for.
 const UNREACHED_PAUSES_ADVANCE_MAX: Duration = Duration::from_secs(16);
 /// The maximum number of addresses of one peer: those of its interfaces, IPv4 and IPv6.
-pub(crate) const ADDRESSES_MAX: usize = 4;
-/// An unreached peer is removed after this many failed dials.
+pub const ADDRESSES_MAX: usize = 4;
+/// A hint is removed after this many failed dials.
 const ATTEMPTS_MAX: u32 = 3;
+/// How much longer the pauses of [`Backoff::slow`] get: up to a minute by default.
+const SLOW_FACTOR: u32 = 12;
 
+struct Hint {
+    address: Multiaddr,
+    attempts: u32,
+}
+
+/// A peer with at least one address.
 struct Entry {
-    addresses: Vec<Multiaddr>,
+    reached_at: Option<Multiaddr>,
+    hints: Vec<Hint>,
     source: PeerId,
-    reached: bool,
     attempts: u32,
     next_try: Instant,
+}
+
+impl Entry {
+    const fn new(source: PeerId, reached_at: Option<Multiaddr>, now: Instant) -> Self {
+        Self {
+            reached_at,
+            hints: Vec::new(),
+            source,
+            attempts: 0,
+            next_try: now,
+        }
+    }
+
+    const fn is_reached(&self) -> bool {
+        self.reached_at.is_some()
+    }
+
+    fn addresses(&self) -> impl Iterator<Item = &Multiaddr> {
+        let hints = self.hints.iter().map(|hint| &hint.address);
+        self.reached_at.iter().chain(hints)
+    }
 }
 
 /// Exponential backoff with jitter. Without jitter, nodes that have lost each other at the same moment would all redial
@@ -51,6 +81,14 @@ impl Backoff {
     pub(crate) fn pause(self, attempts: u32, random: f64) -> Duration {
         let doubled = self.first.saturating_mul(1 << attempts.min(20));
         doubled.min(self.max).mul_f64(0.5 + 0.5 * random)
+    }
+
+    /// A backoff whose pauses grow longer, for what rarely changes.
+    pub(crate) const fn slow(self) -> Self {
+        Self {
+            first: self.first,
+            max: self.max.saturating_mul(SLOW_FACTOR),
+        }
     }
 }
 
@@ -70,8 +108,8 @@ impl AddressBook {
         }
     }
 
-    /// Adds an address of `peer` that `source` has announced. Existing addresses are never replaced, so false ones
-    /// cannot remove correct ones.
+    /// Adds an address of `peer` that `source` has announced. It can replace only a hint that has
+    /// failed, so false addresses cannot remove correct ones.
     pub(crate) fn add_hint(
         &mut self,
         source: PeerId,
@@ -79,76 +117,77 @@ impl AddressBook {
         address: Multiaddr,
         now: Instant,
     ) {
-        if let Some(entry) = self.entries.get(&peer) {
-            let has_room = !entry.reached && entry.addresses.len() < ADDRESSES_MAX;
-            if !has_room || entry.addresses.contains(&address) || !self.make_room_at(&address) {
-                return;
+        let has_room = match self.entries.get(&peer) {
+            Some(entry) if entry.addresses().any(|known| *known == address) => false,
+            Some(entry) => {
+                let is_full = entry.hints.len() >= ADDRESSES_MAX;
+                (!is_full || self.remove_failed_hint(|of, _| *of == peer))
+                    && self.make_room_at(&address)
             }
-            // The entry itself may have been removed to make room.
-            if let Some(entry) = self.entries.get_mut(&peer) {
-                entry.addresses.push(address);
+            None => {
+                let unreached = |entry: &&Entry| !entry.is_reached() && entry.source == source;
+                self.entries.values().filter(unreached).count() < UNREACHED_PER_SOURCE_MAX
+                    && self.make_room_at(&address)
+                    && self.make_room()
             }
-            return;
-        }
-        let unreached = |entry: &&Entry| !entry.reached && entry.source == source;
-        let announced = self.entries.values().filter(unreached).count();
-        if announced >= UNREACHED_PER_SOURCE_MAX
-            || !self.make_room_at(&address)
-            || !self.make_room()
-        {
-            return;
-        }
-        let entry = Entry {
-            addresses: vec![address],
-            source,
-            reached: false,
-            attempts: 0,
-            next_try: now,
         };
-        self.entries.insert(peer, entry);
+        if has_room {
+            let entry = self.entries.entry(peer);
+            let entry = entry.or_insert(Entry::new(source, None, now));
+            entry.hints.push(Hint {
+                address,
+                attempts: 0,
+            });
+        }
     }
 
     /// Records that a peer was reached at an address.
     pub(crate) fn add_reached(&mut self, peer: PeerId, address: Multiaddr, now: Instant) {
-        if !self.entries.contains_key(&peer) && !self.make_room() {
-            return;
+        if self.entries.contains_key(&peer) || self.make_room() {
+            self.entries
+                .insert(peer, Entry::new(peer, Some(address), now));
         }
-        let entry = Entry {
-            addresses: vec![address],
-            source: peer,
-            reached: true,
-            attempts: 0,
-            next_try: now,
-        };
-        self.entries.insert(peer, entry);
     }
 
     /// Records that a peer is connected. Unverified addresses of it are not needed any more.
     pub(crate) fn on_connected(&mut self, peer: &PeerId) {
-        if self.entries.get(peer).is_some_and(|entry| !entry.reached) {
-            self.entries.remove(peer);
+        self.change(peer, |entry| entry.hints.clear());
+    }
+
+    /// Changes an entry, and removes it if it has no address left.
+    fn change(&mut self, peer: &PeerId, change: impl FnOnce(&mut Entry)) {
+        if let Some(entry) = self.entries.get_mut(peer) {
+            change(entry);
+            if entry.addresses().next().is_none() {
+                self.entries.remove(peer);
+            }
         }
     }
 
-    /// Makes room for one more unreached address of a host, by removing an entry that has failed before. Returns false
-    /// if there is none.
+    fn hints(&self) -> impl Iterator<Item = (&PeerId, &Hint)> {
+        let entries = self.entries.iter();
+        entries.flat_map(|(peer, entry)| entry.hints.iter().map(move |hint| (peer, hint)))
+    }
+
+    /// Removes the one of these hints that has failed most often. Returns false if none has failed.
+    fn remove_failed_hint(&mut self, among: impl Fn(&PeerId, &Multiaddr) -> bool) -> bool {
+        let failed = self
+            .hints()
+            .filter(|(peer, hint)| hint.attempts > 0 && among(peer, &hint.address))
+            .max_by_key(|(_, hint)| hint.attempts)
+            .map(|(peer, hint)| (*peer, hint.address.clone()));
+        if let Some((peer, address)) = &failed {
+            self.remove_address(peer, address);
+        }
+        failed.is_some()
+    }
+
+    /// Makes room for one more hint at a host. Returns false if there is none.
     fn make_room_at(&mut self, address: &Multiaddr) -> bool {
         let host = ip(address);
-        let is_here = |address: &&Multiaddr| ip(address) == host;
-        let count_here = |entry: &Entry| entry.addresses.iter().filter(is_here).count();
-        let unreached = || self.entries.iter().filter(|(_, entry)| !entry.reached);
-        if unreached()
-            .map(|(_, entry)| count_here(entry))
-            .sum::<usize>()
-            < UNREACHED_PER_HOST_MAX
-        {
-            return true;
-        }
-        let failed = unreached()
-            .filter(|(_, entry)| entry.attempts > 0 && count_here(entry) > 0)
-            .max_by_key(|(_, entry)| entry.attempts)
-            .map(|(peer, _)| *peer);
-        failed.is_some_and(|peer| self.entries.remove(&peer).is_some())
+        let here = self.hints().filter(|(_, hint)| ip(&hint.address) == host);
+        here.count() < UNREACHED_PER_HOST_MAX
+            || self.remove_failed_hint(|_, address| ip(address) == host)
     }
 
     /// Makes room for one more entry, by removing the one with the most failures, unreached ones first. Returns false
@@ -160,8 +199,8 @@ impl AddressBook {
         let worst = self
             .entries
             .iter()
-            .max_by_key(|(_, entry)| (!entry.reached, entry.attempts))
-            .filter(|(_, entry)| !entry.reached || entry.attempts > 0)
+            .max_by_key(|(_, entry)| (!entry.is_reached(), entry.attempts))
+            .filter(|(_, entry)| !entry.is_reached() || entry.attempts > 0)
             .map(|(peer, _)| *peer);
         worst.is_some_and(|peer| self.entries.remove(&peer).is_some())
     }
@@ -181,39 +220,44 @@ impl AddressBook {
             .filter(|(peer, entry)| entry.next_try <= now && wanted(peer))
             .collect();
         due.sort_by_key(|(_, entry)| entry.attempts);
-        let mut may_dial = |entry: &Entry| {
-            if entry.reached {
-                return true;
-            }
-            let pauses: Duration = entry.addresses.iter().map(|_| UNREACHED_PAUSE).sum();
-            let may = pauses_end + pauses <= now + UNREACHED_PAUSES_ADVANCE_MAX;
-            if may {
+        let attempt = |(peer, entry): (&PeerId, &mut Entry)| {
+            let mut addresses = Vec::from_iter(entry.reached_at.clone());
+            let pauses: Duration = entry.hints.iter().map(|_| UNREACHED_PAUSE).sum();
+            if pauses_end + pauses <= now + UNREACHED_PAUSES_ADVANCE_MAX {
                 pauses_end += pauses;
+                for hint in &mut entry.hints {
+                    hint.attempts += 1;
+                    addresses.push(hint.address.clone());
+                }
             }
-            may
+            if addresses.is_empty() {
+                return None;
+            }
+            entry.next_try = now + self.backoff.pause(entry.attempts, random);
+            entry.attempts = entry.attempts.saturating_add(1);
+            Some((*peer, addresses))
         };
-        let due = due.into_iter().filter(|(_, entry)| may_dial(entry));
-        let dialled = due
-            .take(count)
-            .map(|(peer, entry)| {
-                entry.next_try = now + self.backoff.pause(entry.attempts, random);
-                entry.attempts += 1;
-                (*peer, entry.addresses.clone())
-            })
-            .collect();
+        let dialled = due.into_iter().filter_map(attempt).take(count).collect();
         self.pauses_end = Some(pauses_end);
         dialled
     }
 
     /// Records that a dial has failed.
     pub(crate) fn on_dial_failed(&mut self, peer: &PeerId) {
-        let is_unreachable = |entry: &Entry| !entry.reached && entry.attempts >= ATTEMPTS_MAX;
-        if self.entries.get(peer).is_some_and(is_unreachable) {
-            self.entries.remove(peer);
-        }
+        self.change(peer, |entry| {
+            entry.hints.retain(|hint| hint.attempts < ATTEMPTS_MAX);
+        });
     }
 
-    /// Removes a peer that is of another chain, or has another key than announced.
+    /// Removes an address of a peer, as when another key has answered there.
+    pub(crate) fn remove_address(&mut self, peer: &PeerId, address: &Multiaddr) {
+        self.change(peer, |entry| {
+            entry.reached_at.take_if(|reached| *reached == *address);
+            entry.hints.retain(|hint| hint.address != *address);
+        });
+    }
+
+    /// Removes a peer that is of another chain.
     pub(crate) fn remove(&mut self, peer: &PeerId) {
         self.entries.remove(peer);
     }

@@ -78,12 +78,24 @@ fn only_unreached_peers_are_given_up() {
 }
 
 #[test]
-fn a_hint_does_not_change_a_peer_that_was_reached() {
-    let (mut book, now, reached) = (book(), Instant::now(), PeerId::random());
-    book.add_reached(reached, address(1), now);
-    book.add_hint(PeerId::random(), reached, address(2), now);
-    let due = book.take_due(9, now, 1.0, |_| true);
-    assert_eq!(due, [(reached, vec![address(1)])]);
+fn false_hints_neither_replace_a_reached_address_nor_keep_a_new_one_out() {
+    let (mut book, now, peer) = (book(), Instant::now(), PeerId::random());
+    let dialled = |book: &mut AddressBook, hour: u64| {
+        let due = book.take_due(9, now + Duration::from_secs(hour * 3600), 1.0, |_| true);
+        book.on_dial_failed(&peer);
+        due[0].1.clone()
+    };
+    book.add_reached(peer, address(1), now);
+    for host in 2..100 {
+        book.add_hint(PeerId::random(), peer, address(host), now);
+    }
+    assert_eq!(dialled(&mut book, 0), [1, 2, 3, 4, 5].map(address));
+    book.add_hint(PeerId::random(), peer, address(200), now);
+    book.remove_address(&peer, &address(2));
+    assert_eq!(dialled(&mut book, 1), [1, 3, 4, 200].map(address));
+    dialled(&mut book, 2);
+    assert_eq!(dialled(&mut book, 3), [1, 200].map(address));
+    assert_eq!(dialled(&mut book, 4), [address(1)]);
 }
 
 /// Hostile peers announce new addresses all the time. The node dials only few of them, and still dials a peer that it

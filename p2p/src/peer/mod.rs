@@ -149,6 +149,18 @@ pub(crate) fn is_dialable(address: &Multiaddr) -> bool {
     transport && rest.next().is_none()
 }
 
+/// Whether peers would dial this address if a node advertised it. The node resolves a name itself.
+pub fn can_advertise(address: &Multiaddr) -> bool {
+    let with_ip = |host: &Protocol<'_>| match host {
+        Protocol::Dns(_) | Protocol::Dns4(_) | Protocol::Dns6(_) => {
+            Some(Protocol::Ip4(std::net::Ipv4Addr::LOCALHOST))
+        }
+        _ => ip(address).map(Protocol::from),
+    };
+    let resolved = split_identity(address.clone()).0.replace(0, with_ip);
+    resolved.as_ref().is_some_and(is_dialable)
+}
+
 /// The part of the network from which an address can be reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Scope {

@@ -1,6 +1,10 @@
-//! Dials peers: configured ones indefinitely, and discovered ones up to the target number.
+//! Dials peers: discovered ones up to the target number, and configured ones as `configured` says.
 
-use super::Task;
+use super::{
+    Task,
+    attempts::{Purpose, Resolved, random},
+    configured::Configured,
+};
 use crate::{
     address_book::{AddressBook, Backoff},
     config::Config,
@@ -10,67 +14,29 @@ use crate::{
 use libp2p::{
     Multiaddr, PeerId,
     futures::{StreamExt, future::BoxFuture, stream::FuturesUnordered},
-    multiaddr::Protocol,
     swarm::{ConnectionId, DialError, dial_opts::DialOpts},
 };
 use std::{
     collections::{HashMap, HashSet, hash_map::RandomState},
-    hash::{BuildHasher, Hasher},
-    time::{Duration, Instant},
+    hash::BuildHasher,
+    time::Instant,
 };
 
 /// The maximum number of discovered peers that are dialled at a time.
 const DIALS_AT_ONCE_MAX: usize = 8;
-/// The timeout for DNS lookups.
-const LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);
-/// The maximum number of addresses that are used from one DNS lookup.
-const LOOKUP_ADDRESSES_MAX: usize = 8;
-/// How often a peer is asked for more addresses while too few peers are connected.
-const DISCOVERY_INTERVAL: Duration = Duration::from_secs(15);
-
-/// A configured peer.
-struct Configured {
-    address: Multiaddr,
-    /// The peer id from the address, or learned when the peer was reached.
-    peer: Option<PeerId>,
-    /// Whether the configured address contains the peer id.
-    has_peer_id: bool,
-    attempts: u32,
-    /// Whether a lookup or dial is running.
-    is_busy: bool,
-    next_try: Instant,
-    /// Whether the address turned out to be this node's own.
-    is_self: bool,
-}
-
-/// The reason for a dial.
-enum Purpose {
-    Configured(usize),
-    Discovered(PeerId),
-}
-
-/// The result of resolving a configured peer's address.
-pub(super) struct Resolved {
-    index: usize,
-    addresses: Vec<Multiaddr>,
-}
+/// While too few peers are connected, one is asked for addresses after this many of the longest
+/// pauses between dials: every 15 s by default.
+const PAUSES_PER_DISCOVERY: u32 = 3;
 
 pub(super) struct Dialing {
-    configured: Vec<Configured>,
+    pub(super) configured: Configured,
     /// The preferred peers. They are dialled like other discovered peers.
     preferred: HashSet<PeerId>,
     book: AddressBook,
-    backoff: Backoff,
+    pub(super) backoff: Backoff,
     dials: HashMap<ConnectionId, Purpose>,
-    lookups: FuturesUnordered<BoxFuture<'static, Resolved>>,
+    pub(super) lookups: FuturesUnordered<BoxFuture<'static, Resolved>>,
     next_discovery: Instant,
-}
-
-/// Returns a random number in 0..=1. The standard library's hasher has a new random seed each time, which is good
-/// enough here.
-fn random() -> f64 {
-    let bits = RandomState::new().build_hasher().finish() >> 32;
-    f64::from(u32::try_from(bits).unwrap_or(0)) / f64::from(u32::MAX)
 }
 
 impl Dialing {
@@ -80,26 +46,14 @@ impl Dialing {
             first: config.limits.redial_first,
             max: config.limits.redial_max,
         };
-        let configured = config.peers.iter().cloned().map(|address| {
-            let (address, peer) = split_identity(address);
-            Configured {
-                address,
-                peer,
-                has_peer_id: peer.is_some(),
-                attempts: 0,
-                is_busy: false,
-                next_try: now,
-                is_self: peer == Some(local),
-            }
-        });
         Self {
-            configured: configured.collect(),
+            configured: Configured::new(config, local, now),
             preferred: HashSet::new(),
             book: AddressBook::new(backoff),
             backoff,
             dials: HashMap::new(),
             lookups: FuturesUnordered::new(),
-            next_discovery: now + DISCOVERY_INTERVAL,
+            next_discovery: now + backoff.max * PAUSES_PER_DISCOVERY,
         }
     }
 
@@ -109,7 +63,7 @@ impl Dialing {
     }
 
     pub(super) fn is_configured(&self, peer: &PeerId) -> bool {
-        self.configured.iter().any(|c| c.peer == Some(*peer))
+        self.configured.peers().any(|known| known == *peer)
     }
 
     /// Whether the peer is preferred or configured.
@@ -124,77 +78,14 @@ impl Dialing {
     /// Called when a peer of this chain is connected.
     pub(super) fn on_connected(&mut self, peer: &PeerId) {
         self.book.on_connected(peer);
-        for configured in &mut self.configured {
-            if configured.peer == Some(*peer) {
-                configured.attempts = 0;
-            }
-        }
-    }
-
-    fn pause(&mut self, index: usize, now: Instant) {
-        if let Some(configured) = self.configured.get_mut(index) {
-            configured.is_busy = false;
-            configured.next_try = now + self.backoff.pause(configured.attempts, random());
-            configured.attempts = configured.attempts.saturating_add(1);
-        }
-    }
-}
-
-/// Resolves the DNS name in an address. An address without a name is returned unchanged.
-async fn resolve(index: usize, address: Multiaddr) -> Resolved {
-    let mut parts = address.iter();
-    let (name, wanted): (_, fn(&std::net::SocketAddr) -> bool) = match parts.next() {
-        Some(Protocol::Dns(name)) => (name.into_owned(), |_| true),
-        Some(Protocol::Dns4(name)) => (name.into_owned(), |a| a.is_ipv4()),
-        Some(Protocol::Dns6(name)) => (name.into_owned(), |a| a.is_ipv6()),
-        _ => {
-            return Resolved {
-                index,
-                addresses: vec![address],
-            };
-        }
-    };
-    let rest: Vec<_> = parts.map(|part| part.acquire()).collect();
-    let lookup = tokio::net::lookup_host((name.as_str(), 0));
-    let found = match tokio::time::timeout(LOOKUP_TIMEOUT, lookup).await {
-        Ok(Ok(found)) => found.filter(wanted).take(LOOKUP_ADDRESSES_MAX).collect(),
-        Ok(Err(error)) => {
-            tracing::debug!(name, %error, "cannot resolve the name of a peer");
-            Vec::new()
-        }
-        Err(_) => Vec::new(),
-    };
-    let with_rest = |ip: std::net::IpAddr| {
-        let mut address = Multiaddr::from(ip);
-        rest.iter().for_each(|part| address.push(part.clone()));
-        address
-    };
-    Resolved {
-        index,
-        addresses: found.into_iter().map(|a| with_rest(a.ip())).collect(),
+        self.configured.on_connected(*peer);
     }
 }
 
 impl Task {
     /// Dials all peers whose next attempt is due.
     pub(super) fn dial_due(&mut self, now: Instant) {
-        let busy = self.dialing.configured.iter().filter(|c| c.is_busy);
-        let mut dialled: HashSet<PeerId> = busy.filter_map(|c| c.peer).collect();
-        for (index, configured) in self.dialing.configured.iter_mut().enumerate() {
-            // A peer may be configured with several addresses. A second connection would look as if the peer had lost
-            // the first.
-            let is_connected_or_dialled =
-                |peer| self.connections.contains(&peer) || !dialled.insert(peer);
-            let wanted = !configured.is_self
-                && !configured.is_busy
-                && configured.next_try <= now
-                && !configured.peer.is_some_and(is_connected_or_dialled);
-            if wanted {
-                configured.is_busy = true;
-                let lookup = resolve(index, configured.address.clone());
-                self.dialing.lookups.push(Box::pin(lookup));
-            }
-        }
+        self.resolve_configured(now);
         let discovered = |purpose: &&Purpose| matches!(purpose, Purpose::Discovered(_));
         let dialling = self.dialing.dials.values().filter(discovered).count();
         // Peers that have dialled this node do not count. Otherwise an attacker could be the only peers that it knows.
@@ -217,7 +108,7 @@ impl Task {
                 && !faults.is_blocked(peer)
                 && !dials.values().any(dialled)
                 // Configured peers have their own schedule.
-                && !configured.iter().any(|c| c.peer == Some(*peer))
+                && !configured.dials(peer)
         };
         let count = missing.min(DIALS_AT_ONCE_MAX);
         for (peer, addresses) in book.take_due(count, now, random(), wanted) {
@@ -228,9 +119,11 @@ impl Task {
             self.dial(options, Purpose::Discovered(peer));
         }
         if self.dialing.next_discovery <= now {
-            self.dialing.next_discovery = now + DISCOVERY_INTERVAL;
-            // The order of the map is random, so this asks a random peer.
-            let random_peer = self.connections.listening().next().map(|(peer, _)| peer);
+            self.dialing.next_discovery = now + self.dialing.backoff.max * PAUSES_PER_DISCOVERY;
+            let (peers, order) = (self.connections.listening(), RandomState::new());
+            let random_peer = peers
+                .map(|(peer, _)| peer)
+                .min_by_key(|peer| order.hash_one(peer));
             if let Some(peer) = random_peer {
                 self.ask_for_peers(peer);
             }
@@ -255,8 +148,7 @@ impl Task {
 
     /// Passes the configured and preferred peers to the limiter of incoming connections, which always admits them.
     pub(super) fn reserve_places(&mut self) {
-        let configured = self.dialing.configured.iter();
-        let configured = configured.filter_map(|configured| configured.peer);
+        let configured = self.dialing.configured.peers();
         let peers = configured.chain(self.dialing.preferred.iter().copied());
         let limiter = &mut self.swarm.behaviour_mut().incoming;
         limiter.set_preferred(peers);
@@ -286,39 +178,15 @@ impl Task {
         }
     }
 
-    /// Dials a configured peer whose address was resolved.
     pub(super) fn on_resolved(&mut self, resolved: Resolved) {
-        let Resolved { index, addresses } = resolved;
-        let Some(configured) = self.dialing.configured.get(index) else {
-            return;
-        };
-        if !addresses.is_empty() {
-            let limiter = &self.swarm.behaviour().incoming.handshakes;
-            limiter.reserve(ReservedFor::Configured(index), &addresses);
+        match resolved {
+            Resolved::Target(number, found) => self.on_target_resolved(number, found),
+            Resolved::List(index, found) => self.on_list_resolved(index, found),
+            Resolved::Advertised(index, found) => self.on_advertised_resolved(index, found),
         }
-        let expected = configured.peer.filter(|_| configured.has_peer_id);
-        // Without a peer id, libp2p can dial only one address at a time.
-        let turn = configured.attempts as usize % addresses.len().max(1);
-        let Some(one) = addresses.get(turn).cloned() else {
-            self.dialing.pause(index, Instant::now());
-            return;
-        };
-        // Use a new local port for each dial. With the listener's port, two nodes that dial each other at the same
-        // moment would share one socket, and a lost connection could not be restored for a minute.
-        let options = match expected {
-            Some(peer) => DialOpts::peer_id(peer)
-                .addresses(addresses)
-                .allocate_new_port()
-                .build(),
-            None => DialOpts::unknown_peer_id()
-                .address(one)
-                .allocate_new_port()
-                .build(),
-        };
-        self.dial(options, Purpose::Configured(index));
     }
 
-    fn dial(&mut self, options: DialOpts, purpose: Purpose) {
+    pub(super) fn dial(&mut self, options: DialOpts, purpose: Purpose) {
         let connection = options.connection_id();
         self.dialing.dials.insert(connection, purpose);
         if let Err(error) = self.swarm.dial(options) {
@@ -334,14 +202,7 @@ impl Task {
     ) {
         let now = Instant::now();
         match self.dialing.dials.remove(&connection) {
-            Some(Purpose::Configured(index)) => {
-                // The next attempt is due when the connection is lost.
-                self.dialing.pause(index, now);
-                if let Some(configured) = self.dialing.configured.get_mut(index) {
-                    configured.peer = Some(peer);
-                }
-                self.reserve_places();
-            }
+            Some(Purpose::Configured(number)) => self.on_target_reached(number, peer),
             Some(Purpose::Discovered(_)) => self.dialing.book.add_reached(peer, address, now),
             None => {}
         }
@@ -352,40 +213,23 @@ impl Task {
             return;
         };
         match purpose {
-            Purpose::Configured(index) => {
-                self.dialing.pause(index, Instant::now());
-                let Some(configured) = self.dialing.configured.get_mut(index) else {
-                    return;
-                };
-                let address = &configured.address;
-                match error {
-                    DialError::LocalPeerId { .. } => configured.is_self = true,
-                    DialError::WrongPeerId { obtained, .. } => {
-                        tracing::warn!(%address, %obtained, "a configured peer has another peer id than configured");
-                    }
-                    // The peer is already connected or being dialled.
-                    DialError::DialPeerConditionFalse(_) => {}
-                    _ => tracing::debug!(%address, %error, "cannot reach a configured peer"),
-                }
-            }
+            Purpose::Configured(number) => self.on_target_failed(number, error),
             Purpose::Discovered(peer) => {
                 tracing::debug!(%peer, %error, "cannot reach a discovered peer");
-                match error {
-                    DialError::WrongPeerId { .. } => self.dialing.forget(&peer),
-                    _ => self.dialing.book.on_dial_failed(&peer),
-                }
+                let DialError::WrongPeerId { obtained, address } = error else {
+                    return self.dialing.book.on_dial_failed(&peer);
+                };
+                // The host has a new key, or the address has gone to another host.
+                let address = split_identity(address.clone()).0;
+                self.dialing.book.remove_address(&peer, &address);
+                self.on_address_hint(peer, &address, *obtained, address.clone());
             }
         }
     }
 
-    /// Called when the last connection to a peer has ended. A configured peer is soon dialled again.
+    /// Called when the last connection to a peer has ended.
     pub(super) fn on_disconnected(&mut self, peer: &PeerId, now: Instant) {
         let backoff = self.dialing.backoff;
-        for configured in &mut self.dialing.configured {
-            if configured.peer == Some(*peer) {
-                let pause = backoff.pause(configured.attempts, random());
-                configured.next_try = configured.next_try.min(now + pause);
-            }
-        }
+        self.dialing.configured.on_disconnected(*peer, backoff, now);
     }
 }

@@ -1,5 +1,8 @@
 //! The task that owns the swarm. [`Task::run`] processes all events and commands one at a time. Nothing in here blocks.
 
+mod advertising;
+mod attempts;
+mod configured;
 mod connection_events;
 mod connections;
 mod dialing;
@@ -16,8 +19,8 @@ use crate::{
     faults::Faults,
     gossip::{Channel, GossipLimiter, Verdict},
     metrics::{add, add_bytes, set},
-    peer::split_identity,
 };
+use advertising::Advertised;
 use connection_events::ConnectionEvents;
 use connections::Connections;
 use dialing::Dialing;
@@ -27,10 +30,11 @@ use libp2p::{
     gossipsub::TopicHash, multiaddr::Protocol, swarm::SwarmEvent,
 };
 use requests::Requests;
+use socket2::{Domain, Socket, Type};
 use std::{
     collections::{HashMap, HashSet},
     io,
-    net::{SocketAddr, TcpListener},
+    net::SocketAddr,
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -57,6 +61,7 @@ struct Task {
     connection_events: ConnectionEvents,
     connections: Connections,
     dialing: Dialing,
+    advertised: Vec<Advertised>,
     faults: Faults,
     gossip_limiter: GossipLimiter,
     rates: Rates,
@@ -71,7 +76,7 @@ enum Step {
     Command(Option<Command>),
     Bulk(Option<Command>),
     NodeAnswer(requests::NodeAnswer),
-    Resolved(dialing::Resolved),
+    Resolved(attempts::Resolved),
     Tick,
     /// Whether there is room in the event queue. False if the node has dropped the receiver.
     EventCapacity(bool),
@@ -97,9 +102,6 @@ pub(crate) async fn start(
             .map_err(|e| failed(io::Error::other(e)))?;
         pending.insert(listener, address.clone());
     }
-    for address in &config.advertise {
-        swarm.add_external_address(split_identity(address.clone()).0);
-    }
     let (events, receiver) = mpsc::channel(EVENTS_MAX);
     let topic = |channel: Channel| (channel.topic(&config.chain).hash(), channel);
     let local = *swarm.local_peer_id();
@@ -114,6 +116,7 @@ pub(crate) async fn start(
         connection_events: ConnectionEvents::default(),
         connections: Connections::default(),
         dialing: Dialing::new(&config, local),
+        advertised: config.advertise.iter().map(Advertised::new).collect(),
         faults: Faults::new(config.limits.faults_max, config.limits.block_for),
         gossip_limiter: GossipLimiter::default(),
         rates: Rates::new(&config.limits),
@@ -137,12 +140,18 @@ fn check_free(address: &Multiaddr) -> io::Result<()> {
         Some(Protocol::Ip6(ip)) => ip.into(),
         _ => return Ok(()),
     };
-    match parts.next() {
-        Some(Protocol::Tcp(port)) if port != 0 => {
-            TcpListener::bind(SocketAddr::new(ip, port)).map(drop)
-        }
-        _ => Ok(()),
+    let Some(Protocol::Tcp(port @ 1..)) = parts.next() else {
+        return Ok(());
+    };
+    let address = SocketAddr::new(ip, port);
+    let socket = Socket::new(Domain::for_address(address), Type::STREAM, None)?;
+    // As libp2p does. Otherwise `::` would also claim the port for IPv4.
+    if address.is_ipv6() {
+        socket.set_only_v6(true)?;
     }
+    socket.set_reuse_address(true)?;
+    socket.bind(&address.into())?;
+    socket.listen(1)
 }
 
 impl Task {
@@ -249,6 +258,7 @@ impl Task {
         }
         self.update_preferred();
         self.check_new_peers(now);
+        self.resolve_advertised(now);
         self.dial_due(now);
         self.rates.remove_idle(now);
         self.slow_peers.report(now);

@@ -3,11 +3,13 @@
 
 #![allow(clippy::expect_used, clippy::panic, reason = "helpers of tests")]
 
+mod addresses;
 mod cable;
 mod connections;
 mod cuts;
 mod free_ports;
 mod gossip;
+mod name_server;
 mod net;
 mod pressure;
 mod requests;

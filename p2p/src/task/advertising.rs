@@ -1,0 +1,82 @@
+//! Tells peers the configured public addresses of this node.
+//!
+//! Peers look up no names that others give them. So this node resolves its own, again and again.
+
+use super::{
+    Task,
+    attempts::{Resolved, Schedule},
+};
+use crate::{dns, peer::split_identity};
+use libp2p::Multiaddr;
+use std::{collections::HashSet, io, time::Instant};
+
+/// One address of `advertise`.
+pub(super) struct Advertised {
+    address: Multiaddr,
+    resolved: Vec<Multiaddr>,
+    schedule: Schedule,
+    /// Whether the last lookup failed.
+    is_failing: bool,
+}
+
+impl Advertised {
+    pub(super) fn new(address: &Multiaddr) -> Self {
+        Self {
+            address: split_identity(address.clone()).0,
+            resolved: Vec::new(),
+            schedule: Schedule::new(Instant::now()),
+            is_failing: false,
+        }
+    }
+}
+
+impl Task {
+    pub(super) fn resolve_advertised(&mut self, now: Instant) {
+        for (index, own) in self.advertised.iter_mut().enumerate() {
+            if own.schedule.begin(now) {
+                let address = own.address.clone();
+                self.dialing.lookups.push(Box::pin(async move {
+                    Resolved::Advertised(index, dns::resolve_host(&address).await)
+                }));
+            }
+        }
+    }
+
+    /// If a name cannot be resolved, its old addresses stay.
+    pub(super) fn on_advertised_resolved(
+        &mut self,
+        index: usize,
+        found: io::Result<Vec<Multiaddr>>,
+    ) {
+        let Some(own) = self.advertised.get_mut(index) else {
+            return;
+        };
+        own.schedule.pause(self.dialing.backoff.slow());
+        let found = found.and_then(|found| match found.is_empty() {
+            true => Err(io::Error::other("it has no address of this IP version")),
+            false => Ok(found),
+        });
+        let was_failing = std::mem::replace(&mut own.is_failing, found.is_err());
+        match found {
+            Ok(found) => own.resolved = found,
+            Err(_) if was_failing => {}
+            Err(error) => {
+                tracing::warn!(address = %own.address, %error, "cannot resolve an advertised name");
+            }
+        }
+        let resolved = self.advertised.iter().flat_map(|own| &own.resolved);
+        let new: HashSet<_> = resolved.cloned().collect();
+        let old: HashSet<_> = self.swarm.external_addresses().cloned().collect();
+        if new == old {
+            return;
+        }
+        for address in old.difference(&new) {
+            self.swarm.remove_external_address(address);
+        }
+        for address in new {
+            self.swarm.add_external_address(address);
+        }
+        let peers: Vec<_> = self.swarm.connected_peers().copied().collect();
+        self.swarm.behaviour_mut().identify.push(peers);
+    }
+}
