@@ -19,6 +19,8 @@ pub enum Exit {
     /// Nodes disagree, or verification failed.
     Disagreement = 4,
     Unreachable = 5,
+    /// `node --supervised` cannot start until somebody helps: `EX_CONFIG` of sysexits.h.
+    NeedsOperator = 78,
     Interrupted = 130,
 }
 
@@ -169,8 +171,7 @@ impl From<node::config::ConfigError> for Failure {
         match error {
             E::Store(error) => error.into(),
             E::Io { path, source } => Self::io("cannot use", &path, &source),
-            E::KeyExposed { path, .. } => Self::failed("key_exposed", message)
-                .help(format!("run `chmod 600 {}`", path.display())),
+            E::KeyExposed { advice, .. } => Self::failed("key_exposed", message).help(advice),
             E::KeyMalformed { .. } => Self::failed("key_malformed", message),
             E::Genesis { .. } => Self::failed("genesis_malformed", message),
             E::Malformed { .. } | E::Value { .. } => Self::failed("config_malformed", message)

@@ -220,7 +220,13 @@ fn node_checks(member: &Member) -> Vec<Check> {
     ));
     if process::running_process(member).is_some() {
         checks.extend(check_running(member));
-        checks.extend(config.p2p.peers.iter().map(|peer| check_peer(name, peer)));
+        // A `/dnsaddr` is a list of peers. The node logs it if it cannot read one.
+        let peers = config
+            .p2p
+            .peers
+            .iter()
+            .filter(|peer| !peer.starts_with("/dnsaddr/"));
+        checks.extend(peers.map(|peer| check_peer(name, peer)));
     } else {
         let ports = network_config::configured_ports(&config);
         for port in ports.into_iter().flat_map(|p| [p.p2p, p.http]) {

@@ -203,8 +203,9 @@ Examples:
     Genesis(GenesisArgs),
     /// Run a node
     #[command(after_help = "\
-Example:
-  tintype node --dir /var/lib/tintype        # contains tintype.toml, key and genesis.json")]
+Examples:
+  tintype node --dir /var/lib/tintype        # contains tintype.toml, key and genesis.json
+  echo --from-backup >/var/lib/tintype/start-once   # under a supervisor: options for the next start only")]
     Node(NodeArgs),
     /// Check a testnet or a node for problems
     #[command(after_help = "\

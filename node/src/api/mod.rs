@@ -18,6 +18,7 @@
 
 mod blocks;
 mod body;
+mod caught_up;
 mod codes;
 mod encoded;
 mod error;

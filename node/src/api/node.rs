@@ -35,7 +35,7 @@ pub(super) async fn ready(State(api): State<Api>) -> ApiResult<types::Ready> {
 }
 
 /// Explains why a node does not follow the chain.
-fn why_not_ready(status: &types::Status) -> String {
+pub(super) fn why_not_ready(status: &types::Status) -> String {
     let height = status.height;
     let is_snapshot = |sync: &types::SyncProgress| sync.mode == "snapshot";
     if let (None, Some(seconds)) = (&status.alarm, status.stands_still_seconds)

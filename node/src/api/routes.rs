@@ -108,6 +108,7 @@ pub(super) fn router(api: Api) -> Router {
     let probes = OpenApiRouter::new()
         .routes(routes!(node::health))
         .routes(routes!(node::ready))
+        .routes(routes!(super::caught_up::caught_up))
         .routes(routes!(node::metrics))
         .route_layer(from_fn_with_state(api.clone(), guard::limit_probes));
     // A body may arrive slowly, and must not count as a request in progress until it is complete.

@@ -185,6 +185,7 @@ impl NodeDir {
     pub fn create_identity_with(&self, key: &SecretKey) -> Result<(), ConfigError> {
         self.claim_volumes()?;
         write_key(&self.key_file(), key)?;
+        self.write_signer(key)?;
         Ok(ledger::store::Wal::create_never_signed(&self.wal())?)
     }
 

@@ -32,11 +32,13 @@ pub enum ConfigError {
         wanted: &'static str,
     },
     /// Other users can read the key file.
-    #[error("other users can read {path} (mode {mode:o}): run `chmod 600 {path}`")]
+    #[error("other users can read {path} (mode {mode:o}): {advice}")]
     KeyExposed {
         path: PathBuf,
         /// The permissions of the file.
         mode: u32,
+        /// What to do about it.
+        advice: String,
     },
     #[error("{path} is not a key file: {why}")]
     KeyMalformed { path: PathBuf, why: KeyFormatError },

@@ -1,4 +1,7 @@
-//! Files with secrets: the node's key (the seed as 64 hex digits) and the API token. Only their owner may read them.
+//! Files with secrets: the node's key (the seed as 64 hex digits) and the API token.
+//!
+//! They are created for their owner alone. A key may also be open to its group, because that is how
+//! Kubernetes and systemd hand a secret of root to a service.
 
 use super::{
     ConfigError, KeyFormatError,
@@ -7,10 +10,14 @@ use super::{
 };
 use ledger::keys::SecretKey;
 use rand_core::RngCore;
+use rustix::{
+    fs::{Access, access},
+    io::Errno,
+};
 use std::{
     fs,
     io::{ErrorKind, Write},
-    os::unix::fs::{OpenOptionsExt, PermissionsExt},
+    os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt},
     path::Path,
 };
 
@@ -33,7 +40,7 @@ pub fn import_key(path: &Path) -> Result<SecretKey, ConfigError> {
 /// Reads a key file.
 ///
 /// # Errors
-/// If the file holds no valid key, or if other users can read it. The first is checked first: nobody should change the permissions of a
+/// If the file holds no valid key, or if it is open to all users. The first is checked first: nobody should change the permissions of a
 /// file that was named by mistake.
 pub fn read_key(path: &Path) -> Result<SecretKey, ConfigError> {
     let key = import_key(path)?;
@@ -43,11 +50,26 @@ pub fn read_key(path: &Path) -> Result<SecretKey, ConfigError> {
     let metadata = fs::metadata(path).map_err(|e| ConfigError::io(path, e))?;
     let mode = metadata.permissions().mode() & 0o777;
     // A pipe, as of `<(command)`, keeps nothing that others could read later.
-    if metadata.is_file() && mode & 0o077 != 0 {
-        let path = path.to_owned();
-        return Err(ConfigError::KeyExposed { path, mode });
+    if metadata.is_file() && mode & 0o007 != 0 {
+        let is_own = metadata.uid() == rustix::process::geteuid().as_raw();
+        let is_read_only = access(path, Access::WRITE_OK) == Err(Errno::ROFS);
+        return Err(ConfigError::KeyExposed {
+            path: path.to_owned(),
+            mode,
+            advice: advice(path, is_own && !is_read_only),
+        });
     }
     Ok(key)
+}
+
+/// How to close a key to other users. `chmod 600` would lock this user out of another's file.
+fn advice(path: &Path, can_change: bool) -> String {
+    match can_change {
+        true => format!("run `chmod 600 {}`", path.display()),
+        false => "give it mode 0440 and a group of this user, at the place that it comes from. In \
+                  Kubernetes, set `defaultMode: 0440` for the secret and `fsGroup` for the pod"
+            .to_owned(),
+    }
 }
 
 pub fn random_key() -> SecretKey {

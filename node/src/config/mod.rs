@@ -1,7 +1,7 @@
 //! The folder of a node: its configuration, its key, and information about the running process.
 //!
 //! Operators write these files, so an error names the file, the line, and what to do. The key file is the node's whole identity. It is
-//! created so that only its owner can read it, and the node refuses it if other users can.
+//! created so that only its owner can read it, and the node refuses it if all users can.
 
 mod dir;
 mod error;
@@ -13,6 +13,7 @@ mod process_lock;
 mod remotes;
 mod retention;
 mod run;
+mod signer;
 mod size;
 mod testnet_nodes;
 mod volumes;
@@ -109,6 +110,9 @@ pub struct P2p {
     pub listen: Vec<String>,
     /// Multiaddresses of peers. The node connects to them, and reconnects when a connection is lost.
     pub peers: Vec<String>,
+    /// Multiaddresses at which others reach this node, if these are not the ones it listens on.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub advertise: Vec<String>,
 }
 
 impl Default for P2p {
@@ -116,7 +120,29 @@ impl Default for P2p {
         Self {
             listen: vec!["/ip4/127.0.0.1/tcp/0".into()],
             peers: Vec::new(),
+            advertise: Vec::new(),
         }
+    }
+}
+
+impl P2p {
+    /// The first setting that is invalid, its value, and what would be valid.
+    fn wrong_value(&self) -> Option<(&'static str, String, &'static str)> {
+        for (field, list) in [("p2p.listen", &self.listen), ("p2p.peers", &self.peers)] {
+            if let Some(bad) = list.iter().find(|address| !address.starts_with('/')) {
+                let wanted = "multiaddresses such as /ip4/127.0.0.1/tcp/26000";
+                return Some((field, format!("{bad:?}"), wanted));
+            }
+        }
+        if self.advertise.len() > p2p::ADDRESSES_MAX {
+            let value = format!("a list of {}", self.advertise.len());
+            return Some(("p2p.advertise", value, "at most 4 addresses"));
+        }
+        let is_valid = |text: &&String| text.parse().is_ok_and(|a| p2p::can_advertise(&a));
+        let bad = self.advertise.iter().find(|text| !is_valid(text))?;
+        let wanted = "multiaddresses that others can dial, such as /ip4/203.0.113.7/tcp/26000 or \
+                      /dns4/node.example/tcp/26000";
+        Some(("p2p.advertise", format!("{bad:?}"), wanted))
     }
 }
 
@@ -345,15 +371,8 @@ impl Config {
             let wanted = "false on a node that follows only some spaces: it keeps no blocks";
             return wrong("sync.backfill", "true".into(), wanted);
         }
-        let addresses = [
-            ("p2p.listen", &self.p2p.listen),
-            ("p2p.peers", &self.p2p.peers),
-        ];
-        for (field, list) in addresses {
-            if let Some(bad) = list.iter().find(|address| !address.starts_with('/')) {
-                let wanted = "multiaddresses such as /ip4/127.0.0.1/tcp/26000";
-                return wrong(field, format!("{bad:?}"), wanted);
-            }
+        if let Some((field, value, wanted)) = self.p2p.wrong_value() {
+            return wrong(field, value, wanted);
         }
         // Hosts are compared with the host in a request, which has no scheme or port here. An entry with them would never match.
         let hosts = &self.http.allowed_hosts;

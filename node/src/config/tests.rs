@@ -140,7 +140,11 @@ fn a_key_that_others_can_read_is_refused() {
         write_key(&path, &key).is_err(),
         "a key is never overwritten"
     );
-    fs::set_permissions(&path, fs::Permissions::from_mode(0o640)).unwrap();
+    for mode in [0o440, 0o660] {
+        fs::set_permissions(&path, fs::Permissions::from_mode(mode)).unwrap();
+        assert_eq!(read_key(&path).unwrap().seed(), key.seed());
+    }
+    fs::set_permissions(&path, fs::Permissions::from_mode(0o604)).unwrap();
     let error = read_key(&path).unwrap_err().to_string();
     assert!(error.contains("chmod 600"), "{error}");
 }
@@ -168,4 +172,25 @@ fn settings_that_switch_something_off_get_a_warning() {
     let warnings = config.warnings();
     assert!(warnings[0].contains("its unit is bytes"), "{warnings:?}");
     assert!(warnings[1].contains("p2p.listen is empty"), "{warnings:?}");
+}
+
+#[test]
+fn only_addresses_that_others_can_dial_are_advertised() {
+    let (mut config, path) = (Config::named("node"), Path::new("tintype.toml"));
+    assert!(!config.to_toml(path).unwrap().contains("advertise"));
+    for (address, count, is_valid) in [
+        ("/ip4/203.0.113.7/tcp/26000", 4, true),
+        ("/ip4/203.0.113.7/tcp/26000", 5, false),
+        ("/dns6/node.example/tcp/1", 1, true),
+        ("/ip4/0.0.0.0/tcp/26000", 1, false),
+        ("/ip4/203.0.113.7/tcp/0", 1, false),
+        ("/dns4/node.example", 1, false),
+        ("/dnsaddr/node.example", 1, false),
+        ("203.0.113.7:26000", 1, false),
+        ("", 1, false),
+    ] {
+        config.p2p.advertise = vec![address.into(); count];
+        let read = Config::parse(&config.to_toml(path).unwrap(), path);
+        assert_eq!(read.ok(), is_valid.then(|| config.clone()), "{address}");
+    }
 }

@@ -273,6 +273,7 @@ async fn start_network(
     let mut p2p_config = p2p::Config::new(key.clone(), genesis.chain_id());
     p2p_config.listen = multiaddresses(&config.p2p.listen)?;
     p2p_config.peers = multiaddresses(&config.p2p.peers)?;
+    p2p_config.advertise = multiaddresses(&config.p2p.advertise)?;
     p2p_config.software = config.software.clone();
     p2p_config.receives_gossip = !follows_spaces;
     Ok(Network::start(p2p_config).await?)

@@ -75,6 +75,7 @@ pub fn create_host(
     if volume::is_used(&dir.wal()) {
         volume::set_aside(&dir.wal(), "set-aside")?;
     }
+    dir.write_signer(key)?;
     Wal::create_never_signed(&dir.wal())?;
     report.save(dir.path())?;
     disk::write_atomic(&dir.genesis_file(), genesis.to_json().as_bytes())?;

@@ -387,9 +387,10 @@ fn has_limits(parameter: &serde_json::Value) -> bool {
     is_any_text || has_limit || schema["type"].to_string().contains("boolean")
 }
 
-const PATHS: [&str; 36] = [
+const PATHS: [&str; 37] = [
     "/health",
     "/ready",
+    "/caught-up",
     "/metrics",
     "/openapi.json",
     "/v1/status",

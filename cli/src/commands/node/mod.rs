@@ -1,5 +1,7 @@
 //! `tintype node`: runs a node until it receives SIGTERM or Ctrl-C.
 
+mod once;
+
 use crate::{
     context::Context,
     failure::{Exit, Failure, Result},
@@ -10,15 +12,29 @@ use crate::{
 use ::node::{
     config::{NodeDir, ProcessLock},
     platform,
+    runtime::NodeError,
 };
 use clap::Args;
-use ledger::{light::Checkpoint, store::StoreError, units::Height};
+use ledger::{light::Checkpoint, store::StoreError};
+use once::OnceArgs;
 use rustix::process::{Signal, getpid, kill_process};
 use serde_json::json;
 use std::{path::PathBuf, time::Duration};
 
 /// How often a node checks that no other folder has taken the place of its own.
 const FOLDER_CHECK_INTERVAL: Duration = Duration::from_millis(200);
+
+/// The codes of failures that last until somebody changes a file or the command line.
+const LASTING_CODES: [&str; 8] = [
+    "bad_config",
+    "config_malformed",
+    "genesis_malformed",
+    "genesis_missing",
+    "key_exposed",
+    "key_malformed",
+    "not_a_node",
+    "not_wiped",
+];
 
 /// `tintype node`.
 #[derive(Debug, Args)]
@@ -29,17 +45,8 @@ pub struct NodeArgs {
     /// Execute no block of a higher protocol version, as an older program would
     #[arg(long, value_name = "N", hide = true, value_parser = version::parse_protocol)]
     pub protocol_max: Option<u32>,
-    /// Vote from this height on, although this validator lost its data. Without this option, it first learns a safe height from the other
-    /// validators. Danger: if its key has signed votes at this height or above, it signs conflicting ones
-    #[arg(long, value_name = "HEIGHT")]
-    pub vote_from: Option<u64>,
-    /// Use this once, at the first start of a folder that was put back from a copy. A validator then votes only after it has learnt a safe
-    /// height from the others
-    #[arg(long)]
-    pub from_backup: bool,
-    /// Set this node's blocks aside, and get everything after its newest snapshot from other nodes. Use this if the node's data is wrong
-    #[arg(long)]
-    pub resync: bool,
+    #[command(flatten)]
+    pub once: OnceArgs,
     /// Download the blocks before this node's first one in the background; same as `backfill = true` under `[sync]` in tintype.toml
     #[arg(long)]
     pub backfill: bool,
@@ -53,9 +60,24 @@ pub struct NodeArgs {
     /// The format of the log on standard error; same as `log_format` in tintype.toml
     #[arg(long, value_name = "FORMAT", env = "TINTYPE_LOG_FORMAT")]
     pub log_format: Option<node_log::json::FormatChoice>,
+    /// Exit with code 78 instead of 1 if another start cannot help, as with a wrong configuration
+    #[arg(long)]
+    pub supervised: bool,
 }
 
 pub fn run(context: &Context, args: &NodeArgs) -> Result {
+    start(context, args).map_err(|mut failure| {
+        if LASTING_CODES.contains(&failure.code.as_ref()) {
+            failure.exit = Exit::NeedsOperator;
+        }
+        if failure.exit == Exit::NeedsOperator && !args.supervised {
+            failure.exit = Exit::Failed;
+        }
+        failure
+    })
+}
+
+fn start(context: &Context, args: &NodeArgs) -> Result {
     let dir = NodeDir::new(&context.dir);
     if !dir.config_file().is_file() {
         let message = format!(
@@ -92,20 +114,7 @@ pub fn run(context: &Context, args: &NodeArgs) -> Result {
 fn run_node(dir: &NodeDir, args: &NodeArgs) -> Result {
     node_log::start(dir)?;
     lock_folder(dir)?;
-    if args.from_backup {
-        ::node::runtime::set_wal_aside(dir)?;
-    }
-    if let Some(height) = args.vote_from.map(Height) {
-        ::node::versions::check_files(dir)?;
-        ::node::versions::check_indexes(dir)?;
-        ::node::runtime::vote_from(dir, height).map_err(|e| {
-            Failure::failed("not_wiped", e.to_string())
-                .help("remove --vote-from; it is only for a node that lost its write-ahead log")
-        })?;
-    }
-    if args.resync {
-        set_blocks_aside(dir)?;
-    }
+    once::prepare(dir, &args.once)?;
     let (backfill, trust) = (args.backfill, args.trust);
     let config_file = dir.config_file();
     let mut with_spaces = dir.config()?;
@@ -119,7 +128,20 @@ fn run_node(dir: &NodeDir, args: &NodeArgs) -> Result {
         config.sync.trust = trust.or(config.sync.trust);
         config.sync.spaces.extend(args.space.iter().cloned());
     };
-    ::node::runtime::run(dir, change).map_err(|e| Failure::failed("node_failed", e.to_string()))
+    ::node::runtime::run(dir, change).map_err(|error| node_failed(&error))
+}
+
+fn node_failed(error: &NodeError) -> Failure {
+    let mut failure = Failure::failed("node_failed", error.to_string());
+    if let NodeError::Address { .. }
+    | NodeError::DamagedWal { .. }
+    | NodeError::FalseChain { .. }
+    | NodeError::OtherChain { .. }
+    | NodeError::Store(StoreError::Newer { .. } | StoreError::NewerIndex { .. }) = error
+    {
+        failure.exit = Exit::NeedsOperator;
+    }
+    failure
 }
 
 /// Sets the blocks of a stopped node aside, see [`::node::runtime::set_blocks_aside`].
@@ -145,8 +167,7 @@ fn end_with_launcher(file: PathBuf) -> Result {
 /// Marks this process as the folder's node until it ends. Ends it if the folder is replaced.
 fn lock_folder(dir: &NodeDir) -> Result {
     // A folder that a newer program wrote must stay as it is.
-    ::node::versions::check_files(dir)
-        .map_err(|e| Failure::failed("node_failed", e.to_string()))?;
+    ::node::versions::check_files(dir).map_err(|error| node_failed(&error.into()))?;
     let path = dir.path().to_owned();
     let lock = match ProcessLock::acquire(dir) {
         Ok(Some(lock)) => Ok(lock),

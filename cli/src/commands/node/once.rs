@@ -1,0 +1,120 @@
+//! What changes a node's folder before a start: the options that are meant for one start only, and a
+//! key that the folder was not made for.
+//!
+//! A supervisor repeats its command line at every start, and on every fresh volume. So these options
+//! can also be put into the file `start-once` in the folder, which the start removes.
+
+use super::set_blocks_aside;
+use crate::failure::{Failure, Result};
+use ::node::{
+    config::{NodeDir, decode_text, read_bytes},
+    runtime, versions,
+};
+use clap::{Args, Parser};
+use ledger::{
+    store::{StoreError, Wal, disk},
+    units::Height,
+};
+use std::io::ErrorKind;
+
+const FILE: &str = "start-once";
+/// Far more than all options together.
+const FILE_BYTES_MAX: u64 = 4096;
+
+#[derive(Debug, Args)]
+pub struct OnceArgs {
+    /// Vote from this height on, although this validator lost its data. Without this option, it first learns a safe height from the other
+    /// validators. Danger: if its key has signed votes at this height or above, it signs conflicting ones
+    #[arg(long, value_name = "HEIGHT")]
+    pub vote_from: Option<u64>,
+    /// Use this once, at the first start of a folder that was put back from a copy. A validator then votes only after it has learnt a safe
+    /// height from the others
+    #[arg(long)]
+    pub from_backup: bool,
+    /// Set this node's blocks aside, and get everything after its newest snapshot from other nodes. Use this if the node's data is wrong
+    #[arg(long)]
+    pub resync: bool,
+}
+
+#[derive(Parser)]
+#[command(no_binary_name = true, disable_help_flag = true)]
+struct OnceFile {
+    #[command(flatten)]
+    options: OnceArgs,
+}
+
+/// Prepares a locked folder for the start.
+pub(super) fn prepare(dir: &NodeDir, given: &OnceArgs) -> Result {
+    let filed = read_file(dir)?;
+    check_signer(dir)?;
+    if let Some(mut filed) = filed {
+        // A crash before the file was removed must not keep the node from starting.
+        if filed.vote_from.is_some() && !filed.from_backup && has_wal(dir)? {
+            tracing::warn!("ignoring --vote-from in {FILE}: the node has a write-ahead log");
+            filed.vote_from = None;
+        }
+        apply(dir, &filed)?;
+        disk::remove_file(&dir.path().join(FILE))?;
+        disk::fsync_dir(dir.path())?;
+    }
+    apply(dir, given)
+}
+
+fn read_file(dir: &NodeDir) -> Result<Option<OnceArgs>> {
+    let path = dir.path().join(FILE);
+    let text = match read_bytes(&path, FILE_BYTES_MAX).and_then(decode_text) {
+        Ok(text) => text,
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+        Err(error) => return Err(Failure::io("cannot read", &path, &error)),
+    };
+    let file = OnceFile::try_parse_from(text.split_whitespace()).map_err(|error| {
+        let message = format!("{} has invalid options: {}", path.display(), error.kind());
+        Failure::failed("config_malformed", message)
+            .help("it may have --vote-from HEIGHT, --from-backup and --resync")
+    })?;
+    Ok(Some(file.options))
+}
+
+fn apply(dir: &NodeDir, options: &OnceArgs) -> Result {
+    if options.from_backup {
+        runtime::set_wal_aside(dir)?;
+    }
+    if let Some(height) = options.vote_from.map(Height) {
+        versions::check_indexes(dir)?;
+        runtime::vote_from(dir, height).map_err(|e| {
+            Failure::failed("not_wiped", e.to_string())
+                .help("remove --vote-from; it is only for a node that lost its write-ahead log")
+        })?;
+    }
+    if options.resync {
+        set_blocks_aside(dir)?;
+    }
+    Ok(())
+}
+
+fn has_wal(dir: &NodeDir) -> Result<bool> {
+    Ok(Wal::open(&dir.wal(), Height(u64::MAX))?.is_some())
+}
+
+/// Sets a log aside that says "never signed" of another key. One that has signed stays, so that a
+/// validator can replace its key: that log is as far as the folder's chain.
+fn check_signer(dir: &NodeDir) -> Result {
+    let key = dir.key()?;
+    if !dir.has_other_signer(&key)? {
+        return Ok(());
+    }
+    let never_signed = match Wal::open(&dir.wal(), Height(u64::MAX)) {
+        Ok(opened) => opened.is_some_and(|opened| opened.wal.signed_up_to().is_none()),
+        // The start reports this with advice, unless `--from-backup` sets the log aside.
+        Err(StoreError::Damaged { .. }) => return Ok(()),
+        Err(error) => return Err(error.into()),
+    };
+    if never_signed {
+        tracing::warn!(
+            "this folder was made for another key, so it does not know what this one has signed. If \
+             the key has never signed on this chain, start once with --vote-from 1"
+        );
+        runtime::set_wal_aside(dir)?;
+    }
+    Ok(dir.write_signer(&key)?)
+}

@@ -1,0 +1,33 @@
+//! The file `signer`: the public key that a folder's write-ahead log was made for.
+//!
+//! A new folder has a log that says "never signed". That is true only of the key that was made with
+//! it, and not of an older key that is then copied or mounted in its place.
+
+use super::{ConfigError, NodeDir};
+use ledger::{keys::SecretKey, store::disk::write_atomic};
+use std::{fs, io::ErrorKind, path::PathBuf};
+
+impl NodeDir {
+    fn signer_file(&self) -> PathBuf {
+        self.path().join("signer")
+    }
+
+    /// # Errors
+    /// If the file cannot be written.
+    pub fn write_signer(&self, key: &SecretKey) -> Result<(), ConfigError> {
+        let line = format!("{}\n", key.public_key().to_bech32());
+        Ok(write_atomic(&self.signer_file(), line.as_bytes())?)
+    }
+
+    /// Whether the folder was made for another key. A folder of an earlier release does not say.
+    ///
+    /// # Errors
+    /// If the file exists and cannot be read.
+    pub fn has_other_signer(&self, key: &SecretKey) -> Result<bool, ConfigError> {
+        match fs::read(self.signer_file()) {
+            Ok(line) => Ok(line.trim_ascii() != key.public_key().to_bech32().as_bytes()),
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(false),
+            Err(error) => Err(ConfigError::io(&self.signer_file(), error)),
+        }
+    }
+}
