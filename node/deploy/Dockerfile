@@ -1,0 +1,26 @@
+# The image of a node, with S3. Build it at the root of the repository:
+#   docker build --file node/deploy/Dockerfile --tag tintype:0.1.0 .
+
+FROM docker.io/library/rust:1-bookworm AS build
+WORKDIR /source
+COPY . .
+RUN --mount=type=cache,target=/usr/local/cargo/registry --mount=type=cache,target=/source/target \
+    cargo build --release --locked --package tintype --features s3 \
+    && install --strip target/release/tintype /tintype
+
+FROM docker.io/library/debian:bookworm-slim
+RUN apt-get update && apt-get install --yes --no-install-recommends ca-certificates curl \
+    && rm -rf /var/lib/apt/lists/*
+# A new volume takes its owner from this folder.
+RUN install --directory --owner 10001 --group 10001 --mode 750 /var/lib/tintype
+COPY --from=build /tintype /usr/local/bin/tintype
+# A number lets Kubernetes see that this is not root.
+USER 10001:10001
+ENV TINTYPE_DIR=/var/lib/tintype
+WORKDIR /var/lib/tintype
+VOLUME /var/lib/tintype
+EXPOSE 26000 26001
+# Not /ready: a restart does not help a node whose chain lacks a quorum.
+HEALTHCHECK --start-period=1h CMD ["curl", "--fail", "--silent", "--noproxy", "*", "http://127.0.0.1:26001/health"]
+ENTRYPOINT ["tintype"]
+CMD ["node"]

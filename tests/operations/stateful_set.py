@@ -1,0 +1,56 @@
+"""The pods of node/deploy/kubernetes.yaml, set up as docs/deploying.md says."""
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+import yaml
+from hosts import network
+from program import eventually
+from services import DEPLOY, Image, Pod, empty_bucket, status
+
+MANIFEST = DEPLOY / "kubernetes.yaml"
+
+
+@contextmanager
+def stateful_set() -> Iterator[tuple[list[Pod], Pod]]:
+    """The pods of the nodes and of the backup, not yet started. The last one's host has genesis.json."""
+    found = {(item["kind"], item["metadata"]["name"]): item for item in yaml.safe_load_all(MANIFEST.read_text())}
+    workload = found["StatefulSet", "tintype"]
+    service = workload["spec"]["serviceName"]
+    # These hosts start and find each other before any is ready. Pods do so only with these settings.
+    assert workload["spec"]["podManagementPolicy"] == "Parallel"
+    assert found["Service", service]["spec"]["publishNotReadyAddresses"]
+    names = [f"tintype-{number}" for number in range(workload["spec"]["replicas"])]
+    aliases = {name: [f"{name}.{service}"] for name in names}
+    aliases[names[0]].append(found["Service", "tintype-api"]["metadata"]["name"])
+
+    with network([*names, "backup"], aliases, own_system=True) as (*hosts, admin):
+        image = Image([*hosts, admin])
+        for name in names:
+            admin.run(["tintype", "init", "--dir", name])
+        admin.run(["tintype", "genesis", *names, "--snapshot-interval=2"])
+        objects = {
+            "tintype-settings": found["ConfigMap", "tintype-settings"]["data"],
+            "tintype-keys": {name: (admin.folder / name / "key").read_text() for name in names},
+            "tintype-genesis": {"genesis.json": (admin.folder / "genesis.json").read_text()},
+            "tintype-backup": empty_bucket(admin),
+        }
+        backup = Pod(admin, image, found["Deployment", "tintype-backup"], objects)
+        yield [Pod(host, image, workload, objects) for host in hosts], backup
+
+
+def await_probe(pod: Pod, probe: str) -> None:
+    eventually(f"{pod.host.name} passes its {probe}", lambda: pod.passes(probe))
+
+
+def begin_chain(pods: list[Pod]) -> None:
+    """Starts the pods, tells each that its key has never signed, and starts them again."""
+    processes = [pod.start() for pod in pods]
+    for pod, process in zip(pods, processes, strict=True):
+        await_probe(pod, "startupProbe")
+        assert not status(pod.host)["voting"], "a fresh volume does not know what its key has signed"
+        assert not pod.passes("readinessProbe")
+        pod.exec(["sh", "-c", "echo --vote-from 1 >start-once"])
+        assert pod.host.stop(process) == 0
+    for pod in pods:
+        pod.start()
