@@ -1,10 +1,10 @@
 // The page as the program serves it on a real network: behind a proxy, with remotes, and pruned.
 
 import assert from 'node:assert/strict';
-import { writeFile } from 'node:fs/promises';
+import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { bob, client, open, shows, testnet, useTestnet } from './pages.js';
+import { alice, bob, client, open, shows, testnet, useTestnet } from './pages.js';
 import { serve, startProxy } from './proxy.js';
 
 useTestnet('--validators', '1', '--keep-blocks', '8');
@@ -42,4 +42,34 @@ test('the page works under a path prefix, and watches the remotes that allow it'
 
   await page.goto(`${home}/explorer/index.html#/account/${bob}`);
   await shows(page, /bob.*✓ verified here/s);
+});
+
+test('an open page says where the blocks begin while the node prunes', async (t) => {
+  // The blocks after a kept snapshot stay, and a testnet keeps many.
+  const config = join(testnet.dir, 'node0', 'tintype.toml');
+  await testnet.run('testnet', 'kill', 'node0');
+  await writeFile(config, (await readFile(config, 'utf8')).replace(/^keep = \d+/m, 'keep = 1'));
+  await testnet.run('testnet', 'start', 'node0');
+  const old = await alice.send({ kind: 'transfer', to: bob, amount: 4321 });
+  const page = await open(t, `chain=${testnet.chain}/account/${bob}`);
+  await shows(page, 'alice sent 4,321 to bob');
+  while ((await client.get('/v1/status')).earliest_block <= old.height) await alice.send({ kind: 'transfer', to: 'cd'.repeat(32), amount: 1 });
+  await shows(page, /✓ verified here.*This history begins at block \d+/s);
+  assert.doesNotMatch(await page.locator('main').innerText(), /sent 4,321|There is none/);
+
+  const { height } = await client.get('/v1/status');
+  for (const [path, title] of [
+    [`block/${old.height}`, 'This is not kept any more'],
+    [`search/${old.id}`, 'Nothing was found'],
+    [`blocks/${old.height}`, 'This is not kept any more'],
+    [`transaction/${old.id}`, 'The nodes say that there is no such thing'],
+    [`blocks/${height}`, ` to ${height}`],
+  ]) {
+    await page.goto(`${testnet.url}/#chain=${testnet.chain}/${path}`);
+    await shows(page, title, 'h1');
+    await shows(page, /The nodes keep the blocks from \d+ on/);
+  }
+  await page.getByRole('link', { name: 'Now', exact: true }).click();
+  await shows(page, 'All state roots are equal');
+  await shows(page, '✓', '#trust');
 });
