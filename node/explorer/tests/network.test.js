@@ -180,6 +180,10 @@ test('nodes that this browser may not ask are not down, and the page says what h
   assert.equal(sentence(network, 100), FINE);
   assert.deepEqual(conditions(network, 100), ['votes', 'votes', 'votes', 'votes']);
   assert.deepEqual(network.urls, [urlOf('node0')]);
+  network.roots.addHeights([10]);
+  network.roots.certify(10, 'r');
+  network.roots.add(urlOf('node0'), 10, 'r');
+  assert.match(nodesPage(network), /equal, but 3 nodes could not be asked/);
   assert.match(nodesPage(network), /node1 at .* allow_origins.*node2 at .* uses HTTP.*node3 at .* does not answer this browser/);
 });
 

@@ -327,7 +327,7 @@ test('the page shows which nodes failed, and outlives its own', async (t) => {
   await shows(single, 'node0 does not vote, and any further failure would stop it.', 'h1');
   await single.getByRole('link', { name: 'Nodes' }).click();
   await shows(single, /node0.*so far/, '[aria-label=Outages]');
-  await single.close();
+  await single.goto('about:blank');
   await testnet.run('testnet', 'kill', 'node1');
   await shows(page, /The chain (stands still|has stopped)\. .*node1/, 'h1');
   const { id } = await testnet.run('tx', 'transfer', 'alice', 'bob', '77', '--no-wait');

@@ -3,7 +3,7 @@
 import { agreementGrid, areEqual, differences } from '../drawings/agreement.js';
 import { h } from '../lib/element.js';
 import { link } from '../lib/routes.js';
-import { count } from '../lib/text.js';
+import { count, counted } from '../lib/text.js';
 import { card, empty } from './parts.js';
 
 const LINKS_MAX = 6;
@@ -21,6 +21,8 @@ export function agreement(network) {
       ),
     );
   const more = wrong.length - links.length;
+  const unasked = network.nodes.length - network.agreement.rows.length;
+  const extent = unasked > 0 ? `, but ${counted(unasked, 'node')} could not be asked` : ': no node has another state';
   return card(
     'agreement',
     'Agreement on the state',
@@ -28,7 +30,7 @@ export function agreement(network) {
     network.agreement.heights.length > 0
       ? agreementGrid(network)
       : empty('Nodes compare their states at snapshot heights. The first one is still to come.'),
-    areEqual(network) && h('p', { class: 'caption' }, 'All state roots are equal: no node has another state.'),
+    areEqual(network) && h('p', { class: 'caption' }, `All state roots are equal${extent}.`),
     links.length > 0 && h('p', { class: 'pager' }, links, more > 0 && h('span', null, `and ${count(more)} more`)),
   );
 }

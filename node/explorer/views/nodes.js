@@ -57,12 +57,12 @@ function barrierOf({ name, url, barrier }) {
     local: "is known by an address on the host of the page's node. Add it with one that this browser can reach.",
     foreign: 'has another chain.',
     refused: [
-      'answers, but does not allow this page. If the node runs, allow it in its folder with ',
+      `answers, but does not allow this page. If the node runs, add ${new URL(HOME).origin} to allow_origins in its tintype.toml, or run in its folder: `,
       command(`tintype remote add NAME ${HOME}`),
-      `, or add ${new URL(HOME).origin} to allow_origins under [http] in its tintype.toml.`,
     ],
   };
-  return ['at ', h('code', null, url), ' ', barrier ? why[barrier] : 'does not answer this browser, or has a certificate that it does not trust.'];
+  const silent = `does not answer this browser${url.startsWith('https:') ? ', or has a certificate that it does not trust' : ''}.`;
+  return ['at ', h('code', null, url), ' ', barrier ? why[barrier] : silent];
 }
 
 /** @type {(nodes: NetworkNode[]) => Content} */
