@@ -51,12 +51,15 @@ test('a picture is shown before any node has reported', async (t) => {
 });
 
 test('a picture shows what was in flight, as the nodes do', async (t) => {
-  await testnet.run('bench', '--rate', '400', '--seconds', '3');
-  const { pictures } = await client.get('/v1/pictures');
   let busy;
-  for (const { height } of pictures.earlier) {
-    const picture = await client.get(`/v1/pictures/${height}`);
-    if (picture.complete && picture.waiting.length > (busy?.waiting.length ?? 0)) busy = picture;
+  // On a busy machine, the first load may end before a picture is complete.
+  for (let runs = 0; !busy && runs < 5; runs++) {
+    await testnet.run('bench', '--rate', '400', '--seconds', '3');
+    const { pictures } = await client.get('/v1/pictures');
+    for (const { height } of pictures.earlier) {
+      const picture = await client.get(`/v1/pictures/${height}`);
+      if (picture.complete && picture.waiting.length > (busy?.waiting.length ?? 0)) busy = picture;
+    }
   }
   assert.ok(busy, 'nothing waited at any height');
   const page = await open(t, `/snapshot/${busy.height}`);
