@@ -75,8 +75,13 @@ test('while a page opens, it says no less than before, and shows no old block as
   });
   await page.route('**/v1/events?from=*', async (route) => {
     if (++streams > 1) return hasAnswered.then(() => route.continue());
-    const { value } = await (await fetch(route.request().url())).body?.getReader().read() ?? {};
-    await route.fulfill({ contentType: 'text/event-stream', body: `${new TextDecoder().decode(value).split('\n\n')[0]}\n\n` });
+    // A stream begins with a comment.
+    let text = '';
+    for await (const part of /** @type {any} */ ((await fetch(route.request().url())).body)) {
+      text += new TextDecoder().decode(part);
+      if (text.split('\n\n').length > 2) break;
+    }
+    await route.fulfill({ contentType: 'text/event-stream', body: `${text.split('\n\n')[1]}\n\n` });
   });
   await page.addInitScript(() => {
     const shown = new Set();
