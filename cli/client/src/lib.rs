@@ -11,6 +11,7 @@ mod follower;
 mod history;
 mod http;
 mod node_address;
+mod not_connected;
 pub mod paths;
 mod pictures;
 mod proof_checker;

@@ -1,6 +1,6 @@
 //! Finds the address of a node. Most URLs have an IP address, and then there is nothing to look up.
 
-use crate::http::NotConnected;
+use crate::not_connected::NotConnected;
 use std::net::SocketAddr;
 use ureq::{
     Error,

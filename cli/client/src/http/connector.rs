@@ -1,8 +1,8 @@
 //! Opens the connections of a client: directly or through a proxy, with or without TLS.
 
 use super::{ca_file::CaFile, forwarded::Forwarded, proxy_variables::proxy_for, tls::TlsConnector};
-use crate::{Result, resolver::AddressResolver};
-use std::{fmt, sync::Arc, time::Duration};
+use crate::{Result, not_connected::NotConnected, resolver::AddressResolver};
+use std::{sync::Arc, time::Duration};
 use ureq::{
     Agent,
     http::Uri,
@@ -51,35 +51,6 @@ impl ConnectOptions {
         Ok(Agent::with_parts(config, connector, resolver))
     }
 }
-
-/// Marks an error from before the first byte of a request.
-#[derive(Debug)]
-pub(crate) struct NotConnected(ureq::Error);
-
-impl NotConnected {
-    pub fn mark(error: ureq::Error) -> ureq::Error {
-        match Self::cause(&error) {
-            Some(_) => error,
-            None => ureq::Error::Other(Box::new(Self(error))),
-        }
-    }
-
-    /// The error under the mark, if there is one.
-    pub fn cause(error: &ureq::Error) -> Option<&ureq::Error> {
-        match error {
-            ureq::Error::Other(other) => other.downcast_ref().map(|Self(cause)| cause),
-            _ => None,
-        }
-    }
-}
-
-impl fmt::Display for NotConnected {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
-    }
-}
-
-impl std::error::Error for NotConnected {}
 
 type Opened = std::result::Result<Box<dyn Transport>, ureq::Error>;
 

@@ -1,7 +1,7 @@
 //! Says what went wrong between a client and its node, and what to do about it.
 
-use super::{ca_file::BAD_CERTIFICATE_CODE, connector::NotConnected, redirect::Redirect};
-use crate::{Error, ErrorKind};
+use super::{ca_file::BAD_CERTIFICATE_CODE, redirect::Redirect};
+use crate::{Error, ErrorKind, not_connected::NotConnected};
 use rustls::CertificateError;
 use ureq::Proxy;
 

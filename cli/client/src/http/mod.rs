@@ -11,7 +11,6 @@ mod seen_block;
 mod tls;
 
 pub use ca_file::{BAD_CERTIFICATE_CODE, CaFile};
-pub(crate) use connector::NotConnected;
 pub use own_writes::CATCH_UP_TIMEOUT;
 pub use seen_block::{SeenBlock, WENT_BACK_CODE};
 
