@@ -75,7 +75,7 @@ class Pruned(unittest.TestCase):
         self.assertEqual(self.tintype(f"query tx {last.id[:12]} --node heir")["height"], last.height)
         history = fetch(f"{url}/v1/accounts/{self.payee}/transactions?limit=100")
         kept = [sent.id for sent in reversed(self.sent) if sent.height >= history["from_height"]]
-        self.assertEqual([found["id"] for found in history["transactions"]][: len(kept)], kept)
+        self.assertEqual([found["id"] for found in history["transactions"]], kept[:100])
         status = self.tintype.status("testnet/heir")
         self.assertGreaterEqual(status["height"] - status["earliest_block"] + 1, KEEP_BLOCKS)
         self.assertEqual(status["problems"], [])
