@@ -18,8 +18,9 @@ class Supervised(unittest.TestCase):
             program("genesis old")
             init(program, "new")
             new = program.folder / "new"
-            for name in ["key", "genesis.json"]:
-                shutil.copy(program.folder / "old" / name, new)
+            shutil.copy(program.folder / "old" / "genesis.json", new)
+            (new / "key").unlink()
+            (new / "key").symlink_to("../old/key")
             node = program.start_node("new")
             self.assertIn("made for another key", (new / "node.log").read_text())
             self.assertIn("the write-ahead log is missing", (new / "node.log").read_text())
@@ -40,6 +41,15 @@ class Supervised(unittest.TestCase):
             (new / "node.log").unlink()
             program.start_node("new")
             self.assertNotIn("the write-ahead log is missing", (new / "node.log").read_text())
+
+    def test_a_key_that_is_copied_into_a_new_folder_begins_a_chain(self) -> None:
+        with sandbox(binary()) as program:
+            init(program, "node")
+            (program.folder / "node" / "key").write_text("42" * 32)
+            program("genesis node")
+            program.start_node("node")
+            program.reach("node", 1)
+            self.assertIn("counts this one as unused", (program.folder / "node" / "node.log").read_text())
 
     def test_only_lasting_failures_have_their_own_exit_code(self) -> None:
         with sandbox(binary()) as program:

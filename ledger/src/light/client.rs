@@ -7,8 +7,7 @@
 
 use super::{
     Checkpoint, Clock, FollowError, LightBlock, LightError, TrustedHeader, follow,
-    follow::{fetch_half_way, follow_with},
-    verify_alone, verify_skipping,
+    follow::fetch_half_way, follow_across_gaps, verify_alone, verify_skipping,
 };
 use crate::{
     genesis::{Genesis, GenesisError},
@@ -18,9 +17,6 @@ use std::collections::BTreeMap;
 
 /// Headers that lead to another one, by height. Whoever has them needs no node to verify it.
 pub type HeaderPath = BTreeMap<Height, LightBlock>;
-
-/// The most headers that are taken in the place of missing ones: two for each change of validators.
-const KEPT_HEADERS_MAX: usize = 4096;
 
 /// Where trust begins.
 #[derive(Clone, Debug)]
@@ -56,8 +52,8 @@ impl TrustRoot {
         self.verify_across_gaps(target, clock, known, fetch, |_| None)
     }
 
-    /// Like [`TrustRoot::verify`], with a node that may have pruned its blocks. If a header is
-    /// missing, `fetch_or_later` is asked for the first one that the node has from a height on.
+    /// Like [`TrustRoot::verify`], with a node that may have pruned its blocks: see
+    /// [`follow_across_gaps`].
     pub fn verify_across_gaps<E>(
         &self,
         target: &LightBlock,
@@ -91,17 +87,12 @@ impl TrustRoot {
                 trusted
             }
         };
-        let between = |low: Height, high| match fetch_half_way(low, high, &mut get) {
-            Err(gone @ FollowError::Fetch { .. }) if kept.len() < KEPT_HEADERS_MAX => {
-                let is_between =
-                    |block: &LightBlock| (low.next()..high).contains(&block.header.height);
-                let block = fetch_or_later(low.next()).filter(is_between).ok_or(gone)?;
-                kept.insert(block.header.height, block.clone());
-                Ok(block)
-            }
-            half_way => half_way,
+        let or_later = |height| {
+            let block = fetch_or_later(height)?;
+            kept.insert(block.header.height, block.clone());
+            Some(block)
         };
-        match follow_with(trusted.clone(), target.clone(), clock, between) {
+        match follow_across_gaps(trusted.clone(), target.clone(), clock, &mut get, or_later) {
             // The header half-way is gone, but other known ones may do.
             Err(FollowError::Fetch { .. }) if !known.is_empty() => {
                 let (nearer, steps) = approach(trusted, target, known);

@@ -8,7 +8,7 @@
 //! headers for each time that more than two thirds of the validators change.
 //!
 //! A pruned node lacks the header half-way, but keeps the two around each change of the validators.
-//! [`TrustRoot::verify_across_gaps`](super::TrustRoot::verify_across_gaps) steps through those.
+//! [`follow_across_gaps`] steps through those.
 //!
 //! # Assumptions
 //! - **The trusting period.** Of the validators of a trusted header, those with less than a third of the power are faulty *until
@@ -30,6 +30,9 @@ use crate::units::{Height, TimestampMs};
 pub const TRUSTING_PERIOD_MS: u64 = 14 * 24 * 3600 * 1000;
 /// How far a header may be ahead of the local clock, in milliseconds.
 pub const CLOCK_DRIFT_MS_MAX: u64 = 60_000;
+
+/// The most headers that are taken in the place of missing ones: two for each change of validators.
+const GAPS_MAX: usize = 4096;
 
 /// The local time and the trusting period.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -100,19 +103,29 @@ pub fn follow<E>(
     trusted: TrustedHeader,
     target: LightBlock,
     clock: &Clock,
-    mut fetch: impl FnMut(Height) -> Result<LightBlock, E>,
+    fetch: impl FnMut(Height) -> Result<LightBlock, E>,
 ) -> Result<FollowReport, FollowError<E>> {
-    let half_way = |low, high| fetch_half_way(low, high, &mut fetch);
-    follow_with(trusted, target, clock, half_way)
+    follow_across_gaps(trusted, target, clock, fetch, |_| None)
 }
 
-/// Like [`follow`]. `between` returns any header that is strictly between two heights.
-pub(super) fn follow_with<E>(
+/// Like [`follow`], with a node that may have pruned its blocks. If a header is missing,
+/// `fetch_or_later` is asked for the first one that the node has from a height on.
+pub fn follow_across_gaps<E>(
     mut trusted: TrustedHeader,
     target: LightBlock,
     clock: &Clock,
-    mut between: impl FnMut(Height, Height) -> Result<LightBlock, FollowError<E>>,
+    mut fetch: impl FnMut(Height) -> Result<LightBlock, E>,
+    mut fetch_or_later: impl FnMut(Height) -> Option<LightBlock>,
 ) -> Result<FollowReport, FollowError<E>> {
+    let mut gaps = 0;
+    let mut between = |low: Height, high| match fetch_half_way(low, high, &mut fetch) {
+        Err(gone @ FollowError::Fetch { .. }) if gaps < GAPS_MAX => {
+            gaps += 1;
+            let is_between = |block: &LightBlock| (low.next()..high).contains(&block.header.height);
+            fetch_or_later(low.next()).filter(is_between).ok_or(gone)
+        }
+        half_way => half_way,
+    };
     let age_ms = clock.now.0.saturating_sub(trusted.time().0);
     if age_ms > clock.trusting_period_ms {
         return Err(FollowError::Expired {

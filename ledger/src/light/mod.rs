@@ -46,6 +46,7 @@ pub use client::{HeaderPath, TrustRoot};
 pub use deprecated::{Followed, Trusted};
 pub use follow::{
     CLOCK_DRIFT_MS_MAX, Clock, FollowError, FollowReport, TRUSTING_PERIOD_MS, follow,
+    follow_across_gaps,
 };
 pub use header::{LightError, verify_alone, verify_skipping};
 pub use picture::{PICTURE_RECORD_BYTES_MAX, PictureError, PictureRecord, VerifiedPicture};

@@ -98,6 +98,9 @@ fn has_wal(dir: &NodeDir) -> Result<bool> {
 
 /// Sets a log aside that says "never signed" of another key. One that has signed stays, so that a
 /// validator can replace its key: that log is as far as the folder's chain.
+///
+/// This is for a linked key, which outlives its folder. Scripts for the releases copy a new key
+/// over that of `init` and expect it to vote, so a copied key gets only a warning.
 fn check_signer(dir: &NodeDir) -> Result {
     let key = dir.key()?;
     if !dir.has_other_signer(&key)? {
@@ -109,7 +112,12 @@ fn check_signer(dir: &NodeDir) -> Result {
         Err(StoreError::Damaged { .. }) => return Ok(()),
         Err(error) => return Err(error.into()),
     };
-    if never_signed {
+    if never_signed && !dir.key_file().is_symlink() {
+        tracing::warn!(
+            "this folder was made for another key, and counts this one as unused. If the key has \
+             signed on this chain, stop the node and start it once with --from-backup"
+        );
+    } else if never_signed {
         tracing::warn!(
             "this folder was made for another key, so it does not know what this one has signed. If \
              the key has never signed on this chain, start once with --vote-from 1"
