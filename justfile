@@ -87,7 +87,7 @@ python-client:
 
 # Attack a testnet on this machine; `just hostile list` shows the attacks.
 hostile *ARGS="list":
-    cargo run --release --locked --manifest-path tests/hostile/Cargo.toml --target-dir target -- {{ARGS}}
+    cargo run --release --locked -p tintype-hostile -- {{ARGS}}
 
 # Run the benchmarks of the state tree. For a whole network, use `tintype bench`.
 bench:
