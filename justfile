@@ -71,6 +71,29 @@ drill *ARGS="--seeds 200": (recovery-script "drill.py" ARGS)
 # Measure how far `tintype backup` is behind a chain under load.
 backup-lag *ARGS: (recovery-script "backup_lag.py" ARGS)
 
+# Test pruning, volumes, proxies, monitoring and packages with real programs; needs root and `just tools`.
+operations *ARGS: objects python-client
+    cargo build --release --locked
+    PYTHONPATH=tests/releases target/python/bin/python -m unittest discover -s tests/operations {{ARGS}}
+
+# Check the package with lintian, and a rolling update of the StatefulSet without a quorum.
+deploy-checks: (operations "-p 'slow_*.py'")
+
+# Build the Debian package.
+deb *ARGS:
+    node/deploy/debian/build {{ARGS}}
+
+# Play an operator's year on four hosts in network namespaces, by the commands of the manual.
+year *ARGS: (operations-script "year.py" ARGS)
+
+# Check that disk, memory and restart follow the state and not the age, in about an hour.
+soak *ARGS: (operations-script "soak.py" ARGS)
+
+[private]
+operations-script NAME *ARGS: python-client
+    cargo build --release --locked
+    PYTHONPATH=tests/releases target/python/bin/python tests/operations/{{NAME}} {{ARGS}}
+
 [private]
 recovery-script NAME *ARGS: python-client
     cargo build --release --locked

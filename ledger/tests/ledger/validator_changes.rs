@@ -94,7 +94,7 @@ fn the_only_validator_is_replaced_and_old_names_stay_bounded() {
 
     let strong = ValidatorChange::of_power(key(2).public_key(), Power(10));
     let (mut state, mut guest) = (made(&state, &[2], &strong), None);
-    for n in 0..=NAMES_MAX as u16 {
+    for n in 0..=u16::try_from(NAMES_MAX).unwrap() {
         let mut seed = [0; 32];
         seed[..2].copy_from_slice(&n.to_be_bytes());
         let public_key = ledger::keys::SecretKey::from_seed(seed).public_key();

@@ -85,3 +85,16 @@ fn a_list_continues_at_its_height_however_far_the_chain_has_gone() {
     assert_eq!(records.sum::<usize>(), 250);
     net.stop();
 }
+
+#[test]
+fn live_events_count_the_reports_in_a_block() {
+    let root = tempfile::tempdir().unwrap();
+    let (dirs, _) = folders(root.path(), 1);
+    let net = Net::start(&dirs, |_, _| ());
+    net.reach(0, 1);
+    // Nobody sends anything, so all transactions are reports for pictures.
+    let mut blocks = net.events(0, "block").into_iter().take(100);
+    let block = blocks.find(|block| block["transactions"] != 0).unwrap();
+    assert_eq!(block["reports"], block["transactions"]);
+    net.stop();
+}

@@ -177,6 +177,11 @@ impl Net {
 
     /// Subscribes to a node's alarms from now on.
     pub fn alarm_event(&self, node: usize) -> std::sync::mpsc::Receiver<Value> {
+        self.events(node, "alarm")
+    }
+
+    /// Subscribes to a node's events of one kind from now on.
+    pub fn events(&self, node: usize, kind: &'static str) -> std::sync::mpsc::Receiver<Value> {
         let url = format!("{}/v1/events", self.urls[node]);
         let (sender, events) = std::sync::mpsc::channel();
         let answer = ureq::get(url).call().unwrap();
@@ -187,7 +192,7 @@ impl Net {
                     continue;
                 };
                 let event: Value = serde_json::from_str(data).unwrap();
-                if event["event"] == "alarm" {
+                if event["event"] == kind {
                     let _ = sender.send(event);
                 }
             }

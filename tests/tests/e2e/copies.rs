@@ -191,7 +191,7 @@ fn a_node_starts_right_after_an_outside_kill() {
         command.env("TINTYPE_DIR", dir.path());
         old.signal(Signal::KILL).unwrap();
         let by_hand = Background::start(&mut command, dir.log_file());
-        by_hand.wait_for("running");
+        by_hand.wait_for("running http");
         assert_eq!(dir.running().unwrap().pid, by_hand.child.id());
         assert_eq!(user.ok("testnet down")["stopped"], json!(["node0"]));
         user.ok("testnet start node0");
@@ -210,7 +210,7 @@ fn watchers_follow_a_testnet_that_is_loaded_or_replaced() {
     let status = user.start_in_background("testnet status --watch");
     let log = user.start_in_background("testnet logs node0 --follow");
     status.wait_for("running");
-    log.wait_for("running");
+    log.wait_for("running http");
     user.ok("testnet save before");
     user.ok("testnet load before");
     log.wait_for("the chain went back");

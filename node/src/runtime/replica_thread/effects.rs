@@ -174,7 +174,11 @@ impl EffectHandler {
         for wait in transactions.record_committed(ids.iter()) {
             instruments.finality.observe(wait.as_secs_f64());
         }
-        let event = BlockEvent::new(&block.header, committed.certificate.round, ids);
+        let reports = block.transactions.iter().filter(|t| t.report().is_some());
+        let event = BlockEvent {
+            reports: reports.count() as u64,
+            ..BlockEvent::new(&block.header, committed.certificate.round, ids)
+        };
         let _ = events.send(Event::Block(event));
         chain.record_own_root(height, root, alarms);
         self.take_snapshot(committed);
