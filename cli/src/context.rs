@@ -1,24 +1,25 @@
-//! Settings shared by all commands: the output, the testnet's folder, and the node to ask.
+//! Settings shared by all commands: the output, the folder, and the nodes to ask.
 
+pub use crate::nodes::{best_client, running_client};
 use crate::{
-    failure::{Exit, Failure, Result},
+    failure::{Failure, Result},
+    nodes::{KnownNode, Selection, local_nodes},
     output::Output,
-    testnet::{Member, Testnet, not_running, process},
+    testnet::{Member, Testnet},
 };
-use client::{Client, Readiness, is_node_address};
+use client::Client;
 use node::config::NodeDir;
-use std::{path::PathBuf, time::Duration};
-
-const PROBE_TIMEOUT: Duration = Duration::from_millis(1500);
+use std::path::{Path, PathBuf};
 
 #[derive(Clone, Debug)]
 pub struct Context {
     pub out: Output,
+    /// A testnet, the folder of a node, or a folder with remotes.
     pub dir: PathBuf,
     /// Whether `dir` was given by the user, or is the default.
     pub dir_given: bool,
-    /// The node given with `--node`: a name or a URL.
-    pub node: Option<String>,
+    /// The nodes given with `--node`: names or URLs.
+    pub nodes: Vec<String>,
 }
 
 impl Context {
@@ -39,15 +40,19 @@ impl Context {
         Testnet::open(&self.dir)
     }
 
-    /// The node given with `--node`, or else the first running node that is synced. If none is synced, the best of the others.
-    ///
-    /// # Errors
-    /// Exit code 5 if none answers.
+    /// The nodes given with `--node`, or else those of the folder and its remotes.
+    pub fn selection(&self) -> Result<Selection> {
+        Selection::of(&self.dir, &self.nodes)
+    }
+
+    /// See [`Selection::best`].
     pub fn client(&self) -> Result<Client> {
-        match &self.node {
-            Some(node) => self.client_for(node),
-            None => best_client(self.clients()?).ok_or_else(|| self.unreachable()),
-        }
+        self.selection()?.best()
+    }
+
+    /// See [`Selection::usable`].
+    pub fn clients(&self) -> Result<Vec<Client>> {
+        self.selection()?.usable()
     }
 
     /// [`Self::client`], and then the other running nodes.
@@ -58,115 +63,60 @@ impl Context {
         Ok(all)
     }
 
-    /// The node with this URL, or with this name in the testnet.
+    /// The node with this name or URL.
     ///
     /// # Errors
     /// `not_found` if there is no such node, exit code 5 if it is not running.
     pub fn client_for(&self, node: &str) -> Result<Client> {
-        if is_node_address(node) {
-            return Ok(Client::new(node, node));
-        }
-        let member = self.testnet()?.member(node)?;
-        running_client(&member).ok_or_else(|| {
-            let stopped = not_running(node);
-            Failure {
-                exit: Exit::Unreachable,
-                ..stopped
-            }
-        })
+        Selection::of(&self.dir, &[node.to_owned()])?.best()
     }
 
-    /// All running nodes of the testnet, or only the one given with `--node`.
+    /// The node for a `command` about what one node has. In a node's folder, no remote stands in
+    /// for that node.
     ///
     /// # Errors
-    /// Exit code 5 if no node is running.
-    pub fn clients(&self) -> Result<Vec<Client>> {
-        if let Some(node) = &self.node {
-            return Ok(vec![self.client_for(node)?]);
+    /// Exit code 2 if `--node` names several.
+    pub fn only_client(&self, command: &str) -> Result<Client> {
+        let mut selection = self.selection()?;
+        if selection.is_given && selection.nodes.len() > 1 {
+            let count = selection.nodes.len();
+            let message = format!("`{command}` takes one node, but --node names {count}");
+            return Err(Failure::usage(message).help("run it once for each node"));
         }
-        let clients: Vec<Client> = self.members()?.iter().filter_map(running_client).collect();
-        if clients.is_empty() {
-            return Err(self.unreachable());
+        if matches!(selection.nodes.first(), Some(KnownNode::Own(_))) {
+            selection.nodes.truncate(1);
         }
-        Ok(clients)
+        selection.best()
     }
 
-    /// The nodes of the testnet. If `--dir` is the folder of a single node, only that one.
-    ///
-    /// # Errors
-    /// If `--dir` is neither a testnet nor a node.
+    /// The nodes whose folders are here, see [`local_nodes`].
     pub fn members(&self) -> Result<Vec<Member>> {
-        // A node that was started with `tintype node` is reached through its own folder.
-        let single = NodeDir::new(&self.dir);
-        if single.config_file().is_file() {
-            let name = single.config()?.name;
-            return Ok(vec![Member { name, dir: single }]);
+        let nodes = local_nodes(&self.dir)?;
+        Ok(nodes
+            .iter()
+            .filter_map(KnownNode::member)
+            .cloned()
+            .collect())
+    }
+
+    /// The folder of the node with this path or name. Without one, the folder set with `--dir`.
+    ///
+    /// # Errors
+    /// Exit code 2 if the folder is on another host, or none is named.
+    pub fn node_dir(&self, node: Option<&str>) -> Result<NodeDir> {
+        let dir = NodeDir::new(node.map_or(self.dir.as_path(), Path::new));
+        if dir.config_file().is_file() {
+            return Ok(dir);
         }
-        self.testnet()?.members()
-    }
-
-    fn unreachable(&self) -> Failure {
-        let help = match Testnet::at(&self.dir).genesis() {
-            // Its nodes cannot start, for example before a migration.
-            Err(failure) if failure.code == "genesis_malformed" => failure.message,
-            _ => "start the testnet with `tintype testnet`, or check it with `tintype testnet status`".into(),
+        let Some(node) = node else {
+            let message = format!("no node given, and {} is not one", self.dir.display());
+            return Err(Failure::usage(message).help("add the name or the folder of a node"));
         };
-        let message = format!("no node in {} is responding", self.dir.display());
-        Failure::new(Exit::Unreachable, "unreachable", message).help(help)
-    }
-}
-
-/// The first client whose node is synced. If none is, the best of the others; `None` if no node answers.
-pub fn best_client(clients: Vec<Client>) -> Option<Client> {
-    let mut best: Option<(Readiness, Client)> = None;
-    for client in clients {
-        let Some(readiness) = client.readiness(PROBE_TIMEOUT) else {
-            continue;
-        };
-        if readiness == Readiness::Synced {
-            return Some(client);
-        }
-        if best.as_ref().is_none_or(|(other, _)| readiness < *other) {
-            best = Some((readiness, client));
-        }
-    }
-    best.map(|(_, client)| client)
-}
-
-/// A client for the node's API, if the node is running.
-pub fn running_client(member: &Member) -> Option<Client> {
-    process::running_process(member)
-        .map(|info| Client::new(&member.name, &info.http).with_token(member.dir.token()))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::fake_node::{node, status};
-
-    fn client(name: &'static str, ready: bool, spaces: &'static [&'static str]) -> Client {
-        node(name, move |_| Some(status(name, 9, ready, spaces)))
-    }
-
-    /// The order of the clients does not matter.
-    #[test]
-    fn a_synced_node_is_preferred() {
-        let follower = client("flw", true, &["notes"]);
-        let behind = client("behind", false, &[]);
-        let full = client("node0", true, &[]);
-        let stopped = Client::new("stopped", "http://127.0.0.1:1");
-        let chosen = |clients: &[&Client]| {
-            let clients = clients.iter().map(|client| (*client).clone()).collect();
-            best_client(clients).map(|client| client.name().to_owned())
-        };
-        let named = |name: &str| Some(name.to_owned());
-        assert_eq!(
-            chosen(&[&stopped, &follower, &behind, &full]),
-            named("node0")
-        );
-        assert_eq!(chosen(&[&full, &behind, &follower]), named("node0"));
-        assert_eq!(chosen(&[&follower, &behind]), named("behind"));
-        assert_eq!(chosen(&[&follower, &stopped]), named("flw"));
-        assert_eq!(chosen(&[&stopped]), None);
+        let named = Selection::of(&self.dir, &[node.to_owned()])?.nodes;
+        let member = named.iter().find_map(KnownNode::member);
+        member.map(|member| member.dir.clone()).ok_or_else(|| {
+            Failure::usage(format!("the folder of {node} is not here"))
+                .help("this command reads the node's files: run it on the node's host, with --dir")
+        })
     }
 }

@@ -23,6 +23,7 @@ pub mod interrupt;
 pub mod log_level;
 mod names;
 pub mod node_log;
+pub mod nodes;
 pub mod operation_text;
 pub mod output;
 pub mod parallel_requests;

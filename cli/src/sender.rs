@@ -5,40 +5,43 @@ use crate::{
     context::Context,
     failure::{Exit, Failure, Result},
     interrupt::{self, UnfinishedWork},
-    testnet::{Member, Testnet, process},
+    nodes::{KnownNode, chain_of, known_nodes},
+    testnet::Testnet,
 };
 pub use client::Options;
-use client::{Client, ErrorKind, Progress, Sender, is_node_address};
+use client::{Client, ErrorKind, Progress, Sender};
 use ledger::hash::TxId;
 use serde_json::Map;
 
 /// The name of this work for [`interrupt::set_unfinished`].
 const WORK: &str = "transaction";
 
-/// Connects to the chain of `client`. If its node dies, transactions are sent through the other nodes of the testnet.
-/// The client's deadline holds for all of them.
+/// Connects to the chain of `client`. If its node dies, transactions are sent through other nodes
+/// of that chain, see [`stand_ins`]. The client's deadline holds for all of them.
 ///
 /// # Errors
-/// `wrong_chain` if the testnet's folder has the genesis of another chain: the keys there are for that chain.
+/// `wrong_chain` if the folder has the genesis or the remotes of another chain: the keys there are for that chain.
 pub fn sender(client: &Client, context: &Context) -> Result<Sender> {
     let dir = &context.dir;
-    let members = Testnet::at(dir).members().unwrap_or_default();
-    let running = |member: &Member| {
-        let info = process::running_process(member)?;
-        Some(Client::new(&member.name, &info.http).with_deadline(client.deadline()))
+    let nodes = match context.nodes.len() {
+        0 | 1 => stand_ins(client, known_nodes(dir).unwrap_or_default()),
+        _ => context.selection()?.nodes,
     };
-    let others = stand_ins(client, members.iter().filter_map(running).collect());
+    let running = nodes.iter().flat_map(KnownNode::client);
+    let others: Vec<Client> = running
+        .map(|other| other.with_deadline(client.deadline()))
+        .collect();
+    let expected = chain_of(dir).ok().flatten();
     let sender = match Sender::new(client) {
         // The node has died since it was chosen.
-        Err(error) if error.kind == ErrorKind::Unreachable && context.node.is_none() => {
-            let found = others.iter().find_map(|other| Sender::new(other).ok());
+        Err(error) if error.kind == ErrorKind::Unreachable && context.nodes.len() != 1 => {
+            let mut connected = others.iter().flat_map(Sender::new);
+            let found = connected.find(|other| expected.is_none_or(|chain| chain == other.chain()));
             found.ok_or(error)?
         }
         connected => connected?,
     };
     let chain = sender.chain();
-    let genesis = Testnet::at(dir).genesis().ok();
-    let expected = genesis.map(|genesis| genesis.chain_id());
     if let Some(expected) = expected.filter(|expected| *expected != chain) {
         let (name, dir) = (client.name(), dir.display());
         let message = format!(
@@ -57,14 +60,12 @@ pub fn sender(client: &Client, context: &Context) -> Result<Sender> {
     }))
 }
 
-/// The testnet's nodes, if `client` is one of them. A node elsewhere may belong to a copy of the
-/// testnet, which has the same chain id: then both would execute a transaction.
-fn stand_ins(client: &Client, nodes: Vec<Client>) -> Vec<Client> {
-    let local = |client: &Client| client.url().replace("//localhost:", "//127.0.0.1:");
-    // A node that has a name here was found in the folder, and may have died since.
-    let is_own =
-        !is_node_address(client.name()) || nodes.iter().any(|node| local(node) == local(client));
-    if is_own { nodes } else { Vec::new() }
+/// The folder's nodes and remotes, if `client` is one of them. A node elsewhere may belong to a copy
+/// of the testnet, which has the same chain id: then both would execute a transaction.
+fn stand_ins(client: &Client, nodes: Vec<KnownNode>) -> Vec<KnownNode> {
+    let chosen = KnownNode::Remote(client.clone());
+    let is_known = nodes.iter().any(|node| node.is_same(&chosen));
+    if is_known { nodes } else { Vec::new() }
 }
 
 /// What to report if the command is interrupted while it waits for a transaction.
@@ -82,13 +83,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_node_of_the_testnet_is_replaced_by_its_others() {
+    fn only_a_known_node_is_replaced_by_the_others() {
         let count = |name: &str, url: &str| {
-            let own = vec![Client::new("node1", "http://127.0.0.1:3")];
-            stand_ins(&Client::new(name, url), own).len()
+            let known = [("paris", "127.0.0.1:1"), ("rome", "127.0.0.1:3")];
+            let known = known.map(|(name, url)| KnownNode::Remote(Client::new(name, url)));
+            stand_ins(&Client::new(name, url), known.into()).len()
         };
-        assert_eq!(count("node0", "http://127.0.0.1:1"), 1);
-        assert_eq!(count("localhost:3", "localhost:3"), 1);
+        assert_eq!(count("paris", "http://127.0.0.1:1"), 2);
+        assert_eq!(count("localhost:3", "localhost:3"), 2);
         assert_eq!(count("http://127.0.0.1:5", "http://127.0.0.1:5"), 0);
     }
 }

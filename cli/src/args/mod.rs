@@ -5,7 +5,12 @@ mod numbers;
 use crate::{commands::Command, context::Context, failure::Failure, output::Output};
 use clap::{CommandFactory, FromArgMatches, Parser};
 use client::CaFile;
-use std::{ffi::OsString, path::PathBuf};
+use std::{
+    convert::Infallible,
+    ffi::OsString,
+    path::PathBuf,
+    sync::{Arc, Mutex, PoisonError},
+};
 
 /// Help heading of the options that every command accepts.
 const GLOBAL_OPTIONS: &str = "Global options";
@@ -20,6 +25,10 @@ Getting started:
   tintype tx transfer alice bob 5        # in another terminal
   tintype query account bob
   tintype testnet add                    # add a fifth node; it syncs from a snapshot
+
+With nodes on other hosts:
+  tintype remote add rome http://192.0.2.7:26001
+  tintype status
 
 Run `tintype help COMMAND` for details on a command.
 
@@ -40,13 +49,13 @@ pub struct Cli {
     #[arg(long, global = true, help_heading = GLOBAL_OPTIONS)]
     pub json: bool,
 
-    /// Folder of the testnet, or of the node for `init`, `node` and `doctor` [default: ./testnet]
+    /// Folder of a testnet or a node, or one with remotes and keys [default: ./testnet]
     #[arg(long, global = true, env = "TINTYPE_DIR", value_name = "DIR", hide_env_values = true, help_heading = GLOBAL_OPTIONS)]
     pub dir: Option<PathBuf>,
 
-    /// Node to send requests to, by name or URL [default: the first one that is synced]
-    #[arg(long, global = true, value_name = "NAME|URL", help_heading = GLOBAL_OPTIONS)]
-    pub node: Option<String>,
+    /// Node to ask, by name or URL (repeatable) [default: the first synced one in --dir, or among its remotes]
+    #[arg(long, global = true, value_name = "NAME|URL", value_delimiter = ',', help_heading = GLOBAL_OPTIONS)]
+    pub node: Vec<String>,
 
     /// PEM file with certificates to trust for https, besides those of the system
     #[arg(long, global = true, env = "TINTYPE_CA_FILE", value_name = "FILE", hide_env_values = true, help_heading = GLOBAL_OPTIONS)]
@@ -61,9 +70,20 @@ impl Cli {
     pub fn read(
         words: impl IntoIterator<Item = impl Into<OsString> + Clone>,
     ) -> Result<Self, clap::Error> {
-        let mut command = numbers::with_grouped_digits(Self::command());
+        // Clap keeps a global option's values from one side of a subcommand only, but parses all.
+        let nodes = Arc::new(Mutex::new(Vec::new()));
+        let parsed = Arc::clone(&nodes);
+        let collect = move |text: &str| {
+            let mut parsed = parsed.lock().unwrap_or_else(PoisonError::into_inner);
+            parsed.push(text.to_owned());
+            Ok::<_, Infallible>(text.to_owned())
+        };
+        let mut command = numbers::with_grouped_digits(Self::command())
+            .mut_arg("node", |arg| arg.value_parser(collect));
         let matches = command.try_get_matches_from_mut(words)?;
-        Self::from_arg_matches(&matches).map_err(|error| error.format(&mut command))
+        let cli = Self::from_arg_matches(&matches).map_err(|error| error.format(&mut command))?;
+        let node = std::mem::take(&mut *nodes.lock().unwrap_or_else(PoisonError::into_inner));
+        Ok(Self { node, ..cli })
     }
 
     /// Makes all clients of this process trust the certificates of `--ca-file`.
@@ -83,7 +103,7 @@ impl Cli {
             out: Output::new(self.json),
             dir: self.dir.clone().unwrap_or_else(|| DEFAULT_DIR.into()),
             dir_given: self.dir.is_some(),
-            node: self.node.clone(),
+            nodes: self.node.clone(),
         }
     }
 }

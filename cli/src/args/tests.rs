@@ -97,3 +97,12 @@ fn numbers_may_be_grouped_and_keep_their_ranges() {
         assert!(read(line).contains(part), "{line}: {}", read(line));
     }
 }
+
+#[test]
+fn every_node_counts_wherever_it_stands() {
+    let line = "tintype --node a verify --node b,c roots --node d";
+    assert_eq!(
+        Cli::read(line.split(' ')).unwrap().node,
+        ["a", "b", "c", "d"]
+    );
+}

@@ -17,7 +17,7 @@ use crate::{
     context::Context,
     failure::{Failure, Result},
     interrupt::{self, UnfinishedWork},
-    testnet::roots::compare,
+    nodes::roots::compare,
 };
 use accounts::Account;
 use client::{Client, Readiness, paths};
@@ -212,7 +212,7 @@ fn synced_nodes(context: &Context) -> Result<Vec<Client>> {
         let message = "no node is synced";
         return Err(
             Failure::new(crate::failure::Exit::Unreachable, "unreachable", message)
-                .help("check the nodes with `tintype testnet status`"),
+                .help("check the nodes with `tintype status`"),
         );
     }
     Ok(ready)

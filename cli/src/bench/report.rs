@@ -132,10 +132,7 @@ impl Report {
     fn failure(&self) -> Option<Failure> {
         let (what, help) = if self.lost > 0 {
             let lost = format!("{} of {} transactions were lost", self.lost, self.submitted);
-            (
-                lost,
-                "check for stopped nodes with `tintype testnet status`",
-            )
+            (lost, "check for stopped nodes with `tintype status`")
         } else if !self.roots_equal {
             let differ = "the nodes' state roots differ".into();
             (differ, "compare them with `tintype verify roots`")

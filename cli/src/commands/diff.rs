@@ -17,6 +17,7 @@ use ledger::{
     state::tree::{Part, PlaceRange, Prefix, RANGE_PROOF_BYTES_MAX, RangeProof},
     units::Height,
 };
+use node::config::NodeDir;
 use serde::{Serialize, de::DeserializeOwned};
 use snapshot::state_diff::{ClaimedState, ProvenFault, StateHolder, decode_parts, state_diff};
 use std::{cell::Cell, time::Duration};
@@ -26,12 +27,9 @@ const STATUS_TIMEOUT: Duration = Duration::from_secs(5);
 /// `tintype diff ...`
 #[derive(Debug, Args)]
 pub struct DiffArgs {
-    /// Name or URL of a node
-    #[arg(value_name = "NODE")]
-    left: String,
-    /// Name or URL of the other node
-    #[arg(value_name = "NODE")]
-    right: String,
+    /// Names or URLs of two nodes, here or in --node. One is compared with the node in --dir
+    #[arg(value_name = "NODE", num_args = 0..=2)]
+    nodes: Vec<String>,
     /// Height to compare [default: the latest height at which a node noticed a difference, or else the latest that both have]
     #[arg(long, value_name = "H")]
     height: Option<u64>,
@@ -67,8 +65,8 @@ struct Side {
 /// # Errors
 /// Exit code 4 if the states differ, or if a node contradicts itself.
 pub fn run(context: &Context, args: &DiffArgs) -> Result {
-    let left = context.client_for(&args.left)?;
-    let right = context.client_for(&args.right)?;
+    let [first, second] = two_nodes(context, args)?;
+    let (left, right) = (context.client_for(&first)?, context.client_for(&second)?);
     let heights = heights(&left, &right, args.height.map(Height))?;
     let (left, right) = (NodeState::of(left), NodeState::of(right));
     let [old, new] = roots(&left, &right, &heights)?;
@@ -97,14 +95,14 @@ pub fn run(context: &Context, args: &DiffArgs) -> Result {
         report.differences.add(&difference, &names);
     });
     report.messages = left.messages.get() + right.messages.get();
-    let differ = format!("{} and {} differ at height {height}", args.left, args.right);
+    let differ = format!("{first} and {second} differ at height {height}");
     let failure = match compared {
         Ok(()) => {
             if !context.out.is_json() {
                 context.out.text(&report.text());
             }
             Failure::new(Exit::Disagreement, "states_differ", differ)
-                .help("check the blocks of the wrong node with `tintype verify ledger NAME`, then restart it to rebuild its state")
+                .help("check the blocks of the wrong node with `tintype verify ledger NAME` on its host, then restart it to rebuild its state")
         }
         Err(failure) if failure.code == "pruned" => {
             let message = format!(
@@ -116,6 +114,25 @@ pub fn run(context: &Context, args: &DiffArgs) -> Result {
         Err(failure) => failure,
     };
     Err(failure.with_details(&report))
+}
+
+fn two_nodes(context: &Context, args: &DiffArgs) -> Result<[String; 2]> {
+    let mut nodes = args.nodes.clone();
+    // Scripts pass one `--node` to every command.
+    if nodes.len() < 2 || context.nodes.len() > 1 {
+        nodes.extend(context.nodes.iter().cloned());
+    }
+    let own = NodeDir::new(&context.dir);
+    if nodes.len() == 1 && own.config_file().is_file() {
+        let own = own.config()?.name;
+        if own != nodes[0] {
+            nodes.insert(0, own);
+        }
+    }
+    nodes.try_into().map_err(|nodes: Vec<String>| {
+        Failure::usage(format!("`diff` compares two nodes, not {}", nodes.len()))
+            .help("name two, as in `tintype diff paris rome`; `tintype verify roots` compares all")
+    })
 }
 
 /// The heights to compare, best first: those at which the nodes noticed a difference, latest first, and then the latest height that both
@@ -132,7 +149,7 @@ fn heights(left: &Client, right: &Client, requested: Option<Height>) -> Result<V
     if let Some(without) = [&left, &right].into_iter().find(|s| s.state_root.is_none()) {
         let message = format!("{} has no state yet", without.name);
         return Err(Failure::failed("not_ready", message).help(
-            "it is starting or downloading a snapshot; try again when `tintype testnet status` shows its height",
+            "it is starting or downloading a snapshot; try again when `tintype status` shows its height",
         ));
     }
     if let Some(requested) = requested {

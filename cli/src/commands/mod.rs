@@ -17,9 +17,11 @@ pub mod node;
 pub mod parameter;
 pub mod picture;
 pub mod query;
+pub mod remote;
 pub mod restore;
 pub mod review;
 pub mod snapshot;
+pub mod status;
 pub mod testnet;
 pub mod tx;
 mod upgrade;
@@ -41,8 +43,10 @@ use migrate::MigrateArgs;
 use node::NodeArgs;
 use picture::PictureCommand;
 use query::QueryArgs;
+use remote::RemoteCommand;
 use restore::RestoreArgs;
 use snapshot::SnapshotCommand;
+use status::StatusArgs;
 use testnet::TestnetArgs;
 use tx::TxArgs;
 use verify::VerifyCommand;
@@ -66,6 +70,27 @@ Examples:
   tintype testnet start node2
   tintype testnet down")]
     Testnet(TestnetArgs),
+    /// Show the nodes of a network: heights, agreement, absent validators and problems
+    #[command(after_help = "\
+Examples:
+  tintype status --dir /var/lib/tintype      # this node and its remotes
+  tintype status http://192.0.2.7:26001 http://192.0.2.8:26001
+  tintype status --watch
+  tintype status --wait 60                   # before you restart the next node
+  tintype status paris --ready               # as a probe
+
+Exit codes: 0 all is well; 1 a node does not answer, is not synced or reports a problem;
+4 nodes disagree or run different chains; 5 no node answers, or with --ready one is not ready.")]
+    Status(StatusArgs),
+    /// Name the nodes on other hosts, for all commands and the explorer
+    #[command(subcommand)]
+    #[command(after_help = "\
+Examples:
+  tintype remote add rome http://192.0.2.7:26001 --dir /var/lib/tintype
+  tintype remote add oslo https://oslo.example/tintype
+  tintype remote list
+  tintype remote remove oslo")]
+    Remote(RemoteCommand),
     /// Send a transaction and wait until it is committed
     #[command(after_help = "\
 Examples:
@@ -163,7 +188,8 @@ Examples:
     #[command(subcommand)]
     #[command(after_help = "\
 Examples:
-  tintype verify roots
+  tintype verify roots                       # all nodes in --dir, and its remotes
+  tintype verify roots --node paris --node http://192.0.2.7:26001
   tintype verify chain                       # from the genesis, like a light client
   tintype verify chain --node http://192.0.2.7:26001 --trusting-period 7d
   tintype verify ledger node0                # works on a stopped node, too
@@ -173,6 +199,7 @@ Examples:
     #[command(after_help = "\
 Examples:
   tintype diff node0 node3
+  tintype diff rome --dir /var/lib/tintype   # with the node of this folder
   tintype diff node0 http://192.0.2.7:26001 --height 120")]
     Diff(DiffArgs),
     /// Measure the throughput and latency of the network
@@ -236,12 +263,35 @@ impl Command {
             _ => false,
         }
     }
+
+    /// Whether the command works on files alone, so that `--node` would mislead.
+    const fn ignores_node(&self) -> bool {
+        matches!(
+            self,
+            Self::Remote(_)
+                | Self::Restore(_)
+                | Self::Migrate(_)
+                | Self::Demo(_)
+                | Self::Init(_)
+                | Self::Genesis(_)
+                | Self::Node(_)
+                | Self::Doctor
+                | Self::Verify(VerifyCommand::Ledger { .. })
+                | Self::Snapshot(SnapshotCommand::Import { .. })
+        )
+    }
 }
 
 /// Runs a command. `program` builds the definition of the whole command line.
 pub fn run(context: &Context, command: Command, program: fn() -> clap::Command) -> Result {
+    if command.ignores_node() && !context.nodes.is_empty() {
+        let note = "warning: --node has no effect: this command works on the files here";
+        context.out.note(note);
+    }
     match command {
         Command::Testnet(args) => testnet::run(context, args),
+        Command::Status(args) => status::run(context, &args),
+        Command::Remote(command) => remote::run(context, &command),
         Command::Tx(args) => tx::run(context, &args),
         Command::Query(args) => query::run(context, &args),
         Command::Events(args) => events::run(context, &args),

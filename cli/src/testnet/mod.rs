@@ -21,11 +21,8 @@ pub mod network_config;
 pub mod ports;
 pub mod process;
 pub mod readiness;
-pub mod roots;
 pub mod saved;
-pub mod status;
 pub mod twin;
-pub mod view;
 
 use crate::{
     failure::{Exit, Failure, Result},

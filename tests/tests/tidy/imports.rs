@@ -37,7 +37,7 @@ const ORDERS: [(&str, &str); 7] = [
     ),
     (
         "cli/src",
-        "args > commands > {bench, differences, operation_text} > sender > {context, names, proofs} > testnet > recovery > interrupt > \
+        "args > commands > {bench, differences, operation_text} > sender > {context, names, proofs} > nodes > testnet > recovery > interrupt > \
          {output, transaction_text}",
     ),
 ];

@@ -88,7 +88,7 @@ impl SenderNodes<'_> {
         let node = self.node();
         let message = format!("another chain runs at the address of {}", node.name());
         Error::new(ErrorKind::Unreachable, "unreachable", message)
-            .help("check the nodes with `tintype testnet status`")
+            .help("check the nodes with `tintype status`")
     }
 
     /// Lets every client read what this transaction wrote, if it is in a block.

@@ -10,10 +10,11 @@ use crate::{
     failure::{Exit, Failure, Result},
     interrupt::StopSignals,
     names::Names,
+    nodes::roots::compare,
     output::Output,
     proofs::proof_checker,
     table::{counted, fields},
-    testnet::{not_running, roots::compare},
+    testnet::not_running,
 };
 use client::{
     Client, ErrorKind, ProofChecker, SpaceRecords, api, get_picture, get_pictures, get_records,

@@ -25,11 +25,11 @@ pub fn show_upgrade(context: &Context, args: &QueryArgs) -> Result {
     let (mut client, mut upgrade) = best_informed(context)?;
     if Some(upgrade.height.0) < args.min_height {
         let chosen = args.client(context)?;
-        let node = Some(chosen.url().to_owned());
+        let nodes = vec![chosen.url().to_owned()];
         (client, upgrade) = (
             chosen,
             best_informed(&Context {
-                node,
+                nodes,
                 ..context.clone()
             })?
             .1,

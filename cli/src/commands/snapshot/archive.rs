@@ -13,11 +13,10 @@ use crate::{
     },
     testnet::Testnet,
 };
-use ::node::{config::NodeDir, versions};
+use ::node::versions;
 use indicatif::ProgressBar;
 use ledger::{light::Checkpoint, store::DirLock};
 use snapshot::store::Store;
-use std::path::Path;
 
 /// Verifies a snapshot completely, without a node.
 ///
@@ -64,7 +63,7 @@ pub fn import(
     node: Option<&str>,
     trust: Option<Checkpoint>,
 ) -> Result {
-    let dir = node_dir(context, node)?;
+    let dir = context.node_dir(node)?;
     // A testnet's node that lost its data gets the testnet's genesis when it starts.
     let genesis = dir.genesis().or_else(|error| {
         let of_testnet = Testnet::at(&context.dir).genesis();
@@ -133,23 +132,11 @@ fn import_chunks(store: &Store, stored: &mut StoredSnapshot, bar: &ProgressBar) 
     Ok(bytes)
 }
 
-/// The folder of the node with this name or path. Without one, the folder set with `--dir`.
-fn node_dir(context: &Context, node: Option<&str>) -> Result<NodeDir> {
-    let is_node = |path: &Path| path.join("tintype.toml").is_file();
-    match node {
-        Some(path) if is_node(Path::new(path)) => Ok(NodeDir::new(path)),
-        Some(name) => Ok(context.testnet()?.member(name)?.dir),
-        None if is_node(&context.dir) => Ok(NodeDir::new(&context.dir)),
-        None => Err(Failure::usage("no node given to import the snapshot into")
-            .help("add the name or the folder of a node after the file")),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::{output::Output, recovery::fixtures::snapshot};
-    use ::node::config::Config;
+    use ::node::config::{Config, NodeDir};
     use ledger::units::Height;
 
     /// Imports a snapshot that is split into chunks of `cut` bytes into a new node's folder. Returns the heights of the snapshots that the
@@ -165,7 +152,7 @@ mod tests {
             out: Output::new(true),
             dir: folder.path().to_owned(),
             dir_given: true,
-            node: None,
+            nodes: Vec::new(),
         };
         let done = import(&context, &file, None, None);
         let manifests = Store::open(&dir.snapshots()).unwrap().manifests();

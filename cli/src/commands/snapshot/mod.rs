@@ -22,7 +22,6 @@ use crate::{
     table::{fields, grouped, or_dash, short, table},
     testnet::create::FAUCET,
 };
-use ::node::config::NodeDir;
 use clap::Subcommand;
 use client::{Client, light_block_or_later, paths};
 pub use completeness::CompletenessArgs;
@@ -40,8 +39,8 @@ use snapshot::{
     chunk::ChunkId,
     manifest::{ManifestError, UntrustedManifest},
 };
-use std::time::Duration;
-use take::{TAKE_TIMEOUT, wait_for_snapshot};
+use std::{path::PathBuf, time::Duration};
+use take::{take_on_one_node, wait_for_snapshot};
 pub use trust::TrustArgs;
 
 /// How long the chain may take to commit the request for a snapshot.
@@ -77,6 +76,9 @@ pub enum SnapshotCommand {
         /// Take it on one node only, of its latest state. Works even if no blocks are produced [default without a key that has an account]
         #[arg(long)]
         local: bool,
+        /// Send the API token in this file, which a node on another host needs for --local
+        #[arg(long, value_name = "FILE", requires = "local")]
+        token_file: Option<PathBuf>,
     },
     /// Export a snapshot from a node to a file or an object store
     #[command(after_help = S3_HELP)]
@@ -128,7 +130,9 @@ pub fn run(context: &Context, command: &SnapshotCommand) -> Result {
             completeness,
         } => archive::verify(context, from, trust, *completeness),
         SnapshotCommand::Diff { left, right, trust } => diff::run(context, left, right, trust),
-        SnapshotCommand::Take { from, local: false } => match from {
+        SnapshotCommand::Take {
+            from, local: false, ..
+        } => match from {
             Some(from) => take_on_all_nodes(context, from),
             None => take_with_default_key(context).unwrap_or_else(|| run_on_node(context, command)),
         },
@@ -173,7 +177,11 @@ fn take_on_all_nodes(context: &Context, from: &str) -> Result {
 
 /// Runs the commands that only need a node.
 fn run_on_node(context: &Context, command: &SnapshotCommand) -> Result {
-    let client = context.client()?;
+    let client = match command {
+        SnapshotCommand::List => context.only_client("snapshot list")?,
+        SnapshotCommand::Take { .. } => context.only_client("snapshot take --local")?,
+        _ => context.client()?,
+    };
     match command {
         SnapshotCommand::List => {
             let list: api::Snapshots = client.get(paths::SNAPSHOTS)?;
@@ -197,7 +205,9 @@ fn run_on_node(context: &Context, command: &SnapshotCommand) -> Result {
             )?;
             context.out.result(&report, || report.text());
         }
-        SnapshotCommand::Take { local, .. } => {
+        SnapshotCommand::Take {
+            local, token_file, ..
+        } => {
             if !local {
                 let message = format!(
                     "only {} takes a snapshot, without the waiting transactions, because neither {FAUCET} nor {DEFAULT_SENDER} has both a key here and an account; to ask all nodes, name another key with --from",
@@ -205,14 +215,7 @@ fn run_on_node(context: &Context, command: &SnapshotCommand) -> Result {
                 );
                 context.out.note(&message);
             }
-            let no_options = serde_json::json!({});
-            // With a URL in `--node`, `--dir` may be the folder of that node, which has its token.
-            let token = NodeDir::new(&context.dir).token();
-            let client = match token.filter(|_| context.dir_given) {
-                Some(token) => client.with_token(Some(token)),
-                None => client,
-            };
-            let taken: api::Snapshot = client.post(paths::SNAPSHOTS, &no_options, TAKE_TIMEOUT)?;
+            let taken = take_on_one_node(context, client, token_file.as_deref())?;
             context.out.result(&taken, || text(&taken));
         }
         _ => {}

@@ -1,21 +1,61 @@
-//! Waits until the nodes have written a snapshot that the chain was asked for.
+//! Takes a snapshot on one node, or waits until all have written one that the chain was asked for.
 
 use crate::{
     api,
-    context::Context,
+    context::{Context, running_client},
     failure::{Failure, Result},
+    input,
+    nodes::REMOTE_TIMEOUT,
 };
 use client::{Client, Readiness, paths};
 use ledger::units::Height;
-use std::time::{Duration, Instant};
+use node::config::NodeDir;
+use std::{
+    path::Path,
+    time::{Duration, Instant},
+};
 
 /// How long a node may take to write a snapshot.
-pub const TAKE_TIMEOUT: Duration = Duration::from_secs(300);
+const TAKE_TIMEOUT: Duration = Duration::from_secs(300);
 /// How long the other nodes are watched after the first one has the snapshot.
 const OTHERS_TIMEOUT: Duration = Duration::from_secs(5);
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(1500);
 /// How often to ask whether the snapshot is there.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// Far more than a token has.
+const TOKEN_BYTES_MAX: u64 = 4 << 10;
+
+/// # Errors
+/// `unauthorized` for a node on another host, unless `token_file` has its token.
+pub fn take_on_one_node(
+    context: &Context,
+    client: Client,
+    token_file: Option<&Path>,
+) -> Result<api::Snapshot> {
+    let client = match token_file {
+        Some(file) => {
+            let token = input::text(file, TOKEN_BYTES_MAX)?;
+            client.with_token(Some(token.trim().to_owned()))
+        }
+        None => as_own_node(context, &client).unwrap_or(client),
+    };
+    let taken = client.post(paths::SNAPSHOTS, &serde_json::json!({}), TAKE_TIMEOUT);
+    Ok(taken.map_err(|error| match &*error.code {
+        "unauthorized" => error.help(
+            "run this on the node's host with --dir, give its `api-token` with --token-file, or ask all nodes with --from KEY",
+        ),
+        _ => error,
+    })?)
+}
+
+/// A URL may lead to the node of `--dir`. Any node can claim to be that one, so the token goes to
+/// the address in the folder, not to the URL.
+fn as_own_node(context: &Context, client: &Client) -> Option<Client> {
+    NodeDir::new(&context.dir).config().ok()?;
+    let own = running_client(context.members().ok()?.first()?)?;
+    let key = |node: &Client| Some(node.status(REMOTE_TIMEOUT).ok()?.public_key);
+    (key(&own)? == key(client)?).then_some(own)
+}
 
 /// The first snapshot of `client` from `height` on.
 ///
@@ -30,7 +70,7 @@ pub fn wait_for_snapshot(
     let Some(taken) = watch(client, list, height, Instant::now() + TAKE_TIMEOUT)? else {
         let message = format!("{} has not taken the snapshot yet", client.name());
         return Err(Failure::failed("timeout", message)
-            .help("see `tintype snapshot list`, and `tintype testnet status` for problems"));
+            .help("see `tintype snapshot list`, and `tintype status` for problems"));
     };
     let deadline = Instant::now() + OTHERS_TIMEOUT;
     let takes_part = |other: &&Client| {

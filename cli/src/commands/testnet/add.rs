@@ -11,10 +11,11 @@ use crate::{
     context::{Context, best_client, running_client},
     failure::{Failure, Result},
     interrupt::{self, UnfinishedWork},
+    nodes::{status::Poller, view},
     output::Output,
     sender::Options,
     table::visible,
-    testnet::{Member, Testnet, create, launch, process::running_process, status::Poller, view},
+    testnet::{Member, Testnet, create, launch, process::running_process},
 };
 use clap::{Args, ValueEnum};
 use client::Client;

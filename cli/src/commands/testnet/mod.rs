@@ -15,8 +15,11 @@ pub use up::{explorer_address, start_in_background};
 use crate::{
     context::Context,
     failure::{Failure, Result},
+    testnet::Testnet,
 };
 use clap::{Args, Subcommand};
+use node::config::{NodeDir, remotes_file};
+use std::path::Path;
 
 /// `tintype testnet [...]`
 #[derive(Debug, Args)]
@@ -79,6 +82,12 @@ pub fn run(context: &Context, args: TestnetArgs) -> Result {
                 .help("put the options after the command, as in `tintype testnet up --detach`"),
         );
     }
+    if !matches!(
+        args.command,
+        Some(TestnetCommand::Status(_) | TestnetCommand::Fund(_))
+    ) {
+        refuse_real_network(&context.dir)?;
+    }
     match args.command.unwrap_or(TestnetCommand::Up(args.up)) {
         TestnetCommand::Up(args) => up::run(context, &args),
         TestnetCommand::Down => down::run(context),
@@ -96,4 +105,25 @@ pub fn run(context: &Context, args: TestnetArgs) -> Result {
         TestnetCommand::Load(args) => saved::load(context, &args),
         TestnetCommand::Saved => saved::list(context),
     }
+}
+
+/// The folder of a node has a genesis, too, and so can one with remotes. Neither has nodes to launch.
+fn refuse_real_network(dir: &Path) -> Result {
+    let shown = dir.display();
+    let (message, help) = if NodeDir::new(dir).config_file().is_file() {
+        (
+            format!("{shown} is the folder of a node, not a testnet"),
+            format!(
+                "run it with `tintype node --dir {shown}` or as a service, and see it with `tintype status`"
+            ),
+        )
+    } else if remotes_file(dir).exists() && Testnet::at(dir).members()?.is_empty() {
+        (
+            format!("{shown} has remotes, and no testnet"),
+            "see them with `tintype status`, or choose another --dir for the testnet".into(),
+        )
+    } else {
+        return Ok(());
+    };
+    Err(Failure::failed("not_a_testnet", message).help(help))
 }

@@ -36,7 +36,10 @@ pub(super) fn save(context: &Context, args: &SavedArgs) -> Result {
     let testnet = context.testnet()?;
     launch::check_versions(&testnet.members()?)?;
     saved::check_name(&testnet, &args.name)?;
-    let was_running = context.clients().is_ok();
+    let was_running = testnet
+        .members()?
+        .iter()
+        .any(|m| running_client(m).is_some());
     if !was_running {
         // Only a running node knows the present validators.
         start_in_background(context, &testnet)?;
@@ -61,7 +64,10 @@ pub(super) fn load(context: &Context, args: &SavedArgs) -> Result {
     let testnet = context.testnet()?;
     launch::check_versions(&testnet.members()?)?;
     let saved = saved::prepare(&testnet, &args.name)?;
-    let was_running = context.clients().is_ok();
+    let was_running = testnet
+        .members()?
+        .iter()
+        .any(|m| running_client(m).is_some());
     if !was_running {
         // Only a running node knows the present validators.
         start_in_background(context, &testnet)?;

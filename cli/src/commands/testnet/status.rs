@@ -4,7 +4,7 @@ use super::up::show_explorer;
 use crate::{
     context::Context,
     failure::Result,
-    testnet::{status::Poller, view},
+    nodes::{status::Poller, view},
 };
 use clap::Args;
 

@@ -5,15 +5,17 @@ use crate::{
     context::Context,
     failure::{Exit, Failure, Result},
     interrupt::StopSignals,
+    nodes::{
+        status::{NetworkStatus, NodeStatus, Poller},
+        view,
+    },
     table::{grouped, visible},
     testnet::{
         Member, Testnet,
         create::{self, KeepArgs, Plan, create_successor},
         launch,
         lock::LauncherLock,
-        network_config, process,
-        status::{NodeStatus, Poller, TestnetStatus},
-        twin, view,
+        network_config, process, twin,
     },
 };
 use clap::Args;
@@ -311,7 +313,7 @@ fn first_block(
     height: Height,
     limit: Duration,
     is_interrupted: &dyn Fn() -> bool,
-) -> Result<TestnetStatus> {
+) -> Result<NetworkStatus> {
     let deadline = Instant::now() + limit;
     loop {
         let status = poller.poll()?;

@@ -85,7 +85,7 @@ fn review(
     };
     let (client, findings) = match attempt() {
         // The node has died since it was chosen.
-        Err(failure) if failure.exit == Exit::Unreachable && context.node.is_none() => attempt(),
+        Err(failure) if failure.exit == Exit::Unreachable && context.nodes.len() != 1 => attempt(),
         reviewed => reviewed,
     }?;
     Ok((

@@ -1,13 +1,14 @@
-//! The status table of a testnet, printed once or updated live.
+//! The status table of a network, printed once or updated live.
 
 mod live;
+mod notes;
 
 pub use live::watch;
 
-use super::status::{NodeStatus, State, TestnetStatus};
+use super::status::{NetworkStatus, NodeStatus, State};
 use crate::{
     output::Output,
-    table::{grouped, or_dash, short, table, visible},
+    table::{grouped, or_dash, short, table},
 };
 
 const HEADERS: [&str; 9] = [
@@ -28,44 +29,64 @@ const NARROW_HEADERS: [&str; 9] = [
 ];
 
 /// The columns that are left out, in this order, until the table fits.
-const DISPENSABLE: [&str; 5] = ["SNAP", "TXS", "HTTP", "PEERS", "ROOT"];
+const DISPENSABLE: [&str; 6] = ["SNAP", "TXS", "HTTP", EARLIEST, "PEERS", "ROOT"];
+/// The column of the first block, in front of the height.
+const EARLIEST: &str = "EARLIEST";
 /// Names and states are not cut to fewer characters than this.
 const CELL_CHARS_MIN: usize = 7;
 
-fn render(status: &TestnetStatus) -> String {
+fn render(status: &NetworkStatus) -> String {
     render_within(status, usize::MAX)
 }
 
 /// Formats the table for the width of the terminal, or in full for a file.
-pub fn render_for(out: Output, status: &TestnetStatus) -> String {
+pub fn render_for(out: Output, status: &NetworkStatus) -> String {
     match out.columns() {
         Some(columns) => render_within(status, columns),
         None => render(status),
     }
 }
 
-fn render_within(status: &TestnetStatus, columns: usize) -> String {
+fn render_within(status: &NetworkStatus, columns: usize) -> String {
     let (table, notes) = parts_within(status, columns);
     let notes: String = notes.iter().map(|note| format!("{note}\n")).collect();
     table + &notes
 }
 
 /// The table, narrowed to `columns` as far as it can be, and the sentences that belong below it.
-fn parts_within(status: &TestnetStatus, columns: usize) -> (String, Vec<String>) {
-    let rows: Vec<Vec<String>> = status.nodes.iter().map(|node| row(node, status)).collect();
-    let mut text = table(&HEADERS, &rows);
+fn parts_within(status: &NetworkStatus, columns: usize) -> (String, Vec<String>) {
+    let (headers, rows) = cells(status, &HEADERS, row);
+    let mut text = table(&headers, &rows);
     let mut notes = Vec::new();
     if width(&text) > columns {
         text = narrow_table(status, columns);
         notes.extend(agreement_line(status));
     }
-    notes.extend(alarms(status));
+    notes.extend(notes::below_table(status));
     (text, notes)
 }
 
-fn narrow_table(status: &TestnetStatus, columns: usize) -> String {
-    let mut headers = NARROW_HEADERS.to_vec();
-    let mut rows: Vec<Vec<String>> = status.nodes.iter().map(|n| row_narrow(n, status)).collect();
+/// The headers and the rows. The first blocks are shown only if a node lacks some.
+fn cells(
+    status: &NetworkStatus,
+    headers: &[&'static str],
+    row: fn(&NodeStatus, &NetworkStatus) -> Vec<String>,
+) -> (Vec<&'static str>, Vec<Vec<String>>) {
+    let mut headers = headers.to_vec();
+    let mut rows: Vec<Vec<String>> = status.nodes.iter().map(|node| row(node, status)).collect();
+    let earliest = || status.nodes.iter().map(|node| node.earliest_block);
+    let lacks_blocks = earliest().flatten().any(|first| first.0 > 1);
+    if let Some(at) = headers.iter().position(|h| lacks_blocks && *h == "HEIGHT") {
+        headers.insert(at, EARLIEST);
+        for (row, first) in rows.iter_mut().zip(earliest()) {
+            row.insert(at, or_dash(first.map(|first| grouped(first.0))));
+        }
+    }
+    (headers, rows)
+}
+
+fn narrow_table(status: &NetworkStatus, columns: usize) -> String {
+    let (mut headers, mut rows) = cells(status, &NARROW_HEADERS, row_narrow);
     for header in DISPENSABLE {
         let is_too_wide = width(&table(&headers, &rows)) > columns;
         if let Some(at) = headers.iter().position(|h| is_too_wide && *h == header) {
@@ -104,25 +125,14 @@ fn cut(line: &str, columns: usize) -> String {
     }
 }
 
-fn agreement_line(status: &TestnetStatus) -> Option<String> {
+fn agreement_line(status: &NetworkStatus) -> Option<String> {
     let agreement = status.agreement.as_ref().filter(|a| a.nodes > 1)?;
     let verb = if agreement.agree { "agree" } else { "DISAGREE" };
     let (nodes, height) = (agreement.nodes, grouped(agreement.height.0));
     Some(format!("{nodes} nodes {verb} at height {height}"))
 }
 
-fn alarms(status: &TestnetStatus) -> Vec<String> {
-    let mut lines = Vec::new();
-    for node in &status.nodes {
-        let line =
-            |kind: &str, text: &str| format!("{kind}  {}: {}", visible(&node.name), visible(text));
-        lines.extend(node.alarm.iter().map(|alarm| line("ALARM", alarm)));
-        lines.extend(node.problems.iter().map(|problem| line("PROBLEM", problem)));
-    }
-    lines
-}
-
-fn row(node: &NodeStatus, status: &TestnetStatus) -> Vec<String> {
+fn row(node: &NodeStatus, status: &NetworkStatus) -> Vec<String> {
     let role = match (node.validator, node.voting, node.spaces.len()) {
         // Only a running node says whether it is a validator: the chain can have changed that since the genesis.
         (false, _, 0) if node.state != State::Running => String::new(),
@@ -146,6 +156,7 @@ fn row(node: &NodeStatus, status: &TestnetStatus) -> Vec<String> {
                 ),
             }
         }
+        _ if node.other_chain_text(status.chain_id).is_some() => "other chain".to_owned(),
         _ => format!("{}{role}", node.state.name()),
     };
     let is_running = node.state == State::Running;
@@ -155,7 +166,7 @@ fn row(node: &NodeStatus, status: &TestnetStatus) -> Vec<String> {
             let seconds = node.stands_still_seconds.unwrap_or_default();
             format!("no block for {seconds} s")
         }
-        (Some(a), None) if node.is_comparable() && a.nodes > 1 => {
+        (Some(a), None) if node.compared && a.nodes > 1 => {
             let verb = if a.agree { "agrees" } else { "DISAGREES" };
             format!("{verb} at {}", a.height)
         }
@@ -182,12 +193,12 @@ fn row(node: &NodeStatus, status: &TestnetStatus) -> Vec<String> {
     ]
 }
 
-fn row_narrow(node: &NodeStatus, status: &TestnetStatus) -> Vec<String> {
+fn row_narrow(node: &NodeStatus, status: &NetworkStatus) -> Vec<String> {
     let mut cells = row(node, status);
     let agreement = match (&status.agreement, &node.alarm) {
         (_, Some(_)) => "ALARM",
         _ if node.stands_still_seconds.is_some() => "STUCK",
-        (Some(a), None) if node.is_comparable() && a.nodes > 1 => {
+        (Some(a), None) if node.compared && a.nodes > 1 => {
             if a.agree {
                 "yes"
             } else {
@@ -198,6 +209,7 @@ fn row_narrow(node: &NodeStatus, status: &TestnetStatus) -> Vec<String> {
     };
     let is_idle = node.state == State::Running && node.sync.is_none() && node.alarm.is_none();
     let short_role = match (node.validator, node.voting) {
+        _ if node.other_chain_text(status.chain_id).is_some() => None,
         (false, _) if is_idle => Some("observer"),
         (true, false) if is_idle => Some("no vote"),
         _ => None,

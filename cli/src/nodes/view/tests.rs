@@ -1,26 +1,29 @@
-//! Checks what `tintype testnet status` prints.
+//! Checks what `tintype status` prints.
 
 use super::*;
-use crate::testnet::status::{Agreement, SnapshotHead};
+use crate::nodes::status::{Agreement, ReportedAbsence, SnapshotHead};
 use ledger::{
     hash::{ChainId, StateRoot},
     units::Height,
 };
 
-fn status() -> TestnetStatus {
+fn status() -> NetworkStatus {
     let root = StateRoot([0xab; 32]);
     let height = Height(123_456);
     let node = |index: u16, validator| NodeStatus {
         http: Some(format!("http://127.0.0.1:{}", 26_001 + index)),
         peers: 4,
+        compared: true,
         voting: validator,
         height: Some(height),
         state_root: Some(root),
         snapshot: Some(SnapshotHead { height, root }),
         ..NodeStatus::without_details(&format!("node{index}"), State::Running, validator)
     };
-    TestnetStatus {
-        chain_id: ChainId([1; 32]),
+    NetworkStatus {
+        chain_id: Some(ChainId([1; 32])),
+        absence: ReportedAbsence::default(),
+        reported_by: None,
         dir: "testnet".into(),
         agreement: Some(Agreement {
             height,
@@ -59,6 +62,51 @@ fn problems_are_printed_below_the_table() {
 }
 
 #[test]
+fn absence_is_shown_as_the_node_reports_it() {
+    let mut status = status();
+    assert!(render(&status).ends_with("fault tolerance: unknown\n"));
+    status.reported_by = Some("node0".into());
+    status.absence = serde_json::from_value(serde_json::json!({
+        "absent_validators": [{
+            "name": "bern", "address": "00".repeat(32), "public_key": "00".repeat(32), "power": 1,
+            "last_vote_height": 1199, "absent_since_height": 1200, "absent_since": 0,
+        }],
+        "fault_tolerance": {
+            "total_power": 4, "absent_power": 1, "spare_power": 0, "spare_validators": 0,
+            "source": "votes",
+        },
+    }))
+    .unwrap();
+    for node in &mut status.nodes {
+        node.problems = vec!["validator bern is absent".into()];
+    }
+    let text = render(&status);
+    let expected = "fault tolerance: one more failure can stop the chain (power 1 of 4 is absent, says node0)\n\
+                    absent: bern since height 1,200\n\
+                    PROBLEM  node0, node1: validator bern is absent\n";
+    assert!(text.ends_with(expected), "{text}");
+}
+
+#[test]
+fn first_blocks_and_versions_are_shown_if_they_matter() {
+    let mut status = status();
+    for node in &mut status.nodes {
+        (node.earliest_block, node.version) = (Some(Height(1)), Some("0.1".into()));
+    }
+    let text = render(&status);
+    assert!(
+        !text.contains("EARLIEST") && !text.contains("0.1 on"),
+        "{text}"
+    );
+    status.nodes[1].earliest_block = Some(Height(120_001));
+    status.nodes[1].version = Some("0.2".into());
+    for text in [render(&status), render_within(&status, 79)] {
+        assert!(text.contains("120,001   123,456"), "{text}");
+        assert!(text.contains("0.1 on node0; 0.2 on node1"), "{text}");
+    }
+}
+
+#[test]
 fn a_syncing_node_shows_its_progress_and_no_agreement() {
     let mut status = status();
     let sync = crate::api::SyncProgress {
@@ -68,6 +116,7 @@ fn a_syncing_node_shows_its_progress_and_no_agreement() {
         ..Default::default()
     };
     status.nodes[1].height = Some(Height(1103));
+    status.nodes[1].compared = false;
     status.nodes[1].sync = Some(sync.clone());
     for text in [render(&status), render_within(&status, 79)] {
         let row = text.lines().nth(2).unwrap();

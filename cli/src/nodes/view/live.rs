@@ -6,8 +6,8 @@
 use super::{agreement_line, cut, parts_within, render, width};
 use crate::{
     failure::Result,
+    nodes::status::{NetworkStatus, NodeStatus, Poller},
     output::Output,
-    testnet::status::{NodeStatus, Poller, TestnetStatus},
 };
 use std::time::{Duration, Instant};
 
@@ -15,7 +15,7 @@ const REFRESH_INTERVAL: Duration = Duration::from_millis(500);
 /// How often to check whether to stop.
 const STOP_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Shows the testnet until `is_over` returns true. A terminal is redrawn in place. Otherwise the
+/// Shows the nodes until `is_over` returns true. A terminal is redrawn in place. Otherwise the
 /// table is printed when something other than the height changes, or with `--json` a document when
 /// anything changes.
 pub fn watch(
@@ -25,7 +25,7 @@ pub fn watch(
     mut is_over: impl FnMut() -> bool,
 ) -> Result {
     let mut drawn: Vec<String> = Vec::new();
-    let mut last: Option<TestnetStatus> = None;
+    let mut last: Option<NetworkStatus> = None;
     while !is_over() {
         let status = poller.poll()?;
         if let Some(columns) = out.columns() {
@@ -62,7 +62,7 @@ pub fn watch(
 /// The lines of the view. If there are too many, the agreement stays, and the table and the
 /// sentences below it share the rest.
 pub(super) fn screen(
-    status: &TestnetStatus,
+    status: &NetworkStatus,
     footer: &str,
     columns: usize,
     rows: usize,
@@ -117,7 +117,7 @@ fn wrap(text: &str, columns: usize) -> Vec<String> {
 
 /// The part of the status that is worth printing again when it changes. A new pid tells of a
 /// restart between two polls, as with `testnet load`.
-fn summary(status: &TestnetStatus) -> impl PartialEq + use<> {
+fn summary(status: &NetworkStatus) -> impl PartialEq + use<> {
     let agree = status.agreement.as_ref().is_none_or(|a| a.agree);
     let node = |n: &NodeStatus| {
         let troubles = (
@@ -134,5 +134,10 @@ fn summary(status: &TestnetStatus) -> impl PartialEq + use<> {
             troubles,
         )
     };
-    (agree, status.nodes.iter().map(node).collect::<Vec<_>>())
+    let tolerance = status.absence.fault_tolerance["spare_power"].as_i64();
+    (
+        agree,
+        tolerance,
+        status.nodes.iter().map(node).collect::<Vec<_>>(),
+    )
 }

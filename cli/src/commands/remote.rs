@@ -1,0 +1,251 @@
+//! `tintype remote`: names the nodes on other hosts, in the file `remotes.json` of `--dir`.
+
+use crate::{
+    context::Context,
+    failure::{Exit, Failure, Result},
+    nodes::{KnownNode, REMOTE_TIMEOUT, local_nodes, remotes},
+    secrets::concealed,
+    table::{or_dash, short, table},
+    testnet::{Testnet, create::make_dir, lock::lock_testnet},
+};
+use clap::Subcommand;
+use client::{Client, is_node_address, paths};
+use ledger::{genesis::Genesis, hash::ChainId, keys::PublicKey, store::disk::write_atomic};
+use node::config::{ConfigError, NodeDir, Remote, check_remotes, write_remotes};
+use serde_json::{Value, json};
+use std::{path::Path, time::Duration};
+
+/// A genesis with many accounts has megabytes.
+const GENESIS_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// `tintype remote ...`
+#[derive(Debug, Subcommand)]
+pub enum RemoteCommand {
+    /// Name a node. If it answers, it must run the chain of this folder
+    Add {
+        name: String,
+        /// URL of its HTTP API, or HOST:PORT
+        url: String,
+        /// Require this chain, and save its genesis.json if the folder has none. Get the id from a source you trust
+        #[arg(long, value_name = "ID")]
+        chain_id: Option<ChainId>,
+    },
+    /// List the remotes; `tintype status` asks them
+    #[command(alias = "ls")]
+    List,
+    /// Forget a remote
+    #[command(alias = "rm")]
+    Remove { name: String },
+}
+
+pub fn run(context: &Context, command: &RemoteCommand) -> Result {
+    match command {
+        RemoteCommand::Add {
+            name,
+            url,
+            chain_id,
+        } => add(context, name, url, *chain_id),
+        RemoteCommand::List => list(context),
+        RemoteCommand::Remove { name } => remove(context, name),
+    }
+}
+
+fn add(context: &Context, name: &str, url: &str, chain_id: Option<ChainId>) -> Result {
+    if !is_node_address(url) {
+        return Err(Failure::usage(format!("invalid URL {:?}", concealed(url)))
+            .help("give a name and then a URL, as in `tintype remote add rome http://192.0.2.7:26001`"));
+    }
+    let (folder, client) = (Testnet::at(&context.dir), Client::new(name, url));
+    let mut remote = Remote {
+        name: name.to_owned(),
+        url: client.url().to_owned(),
+        chain_id,
+        public_key: None,
+    };
+    check(std::slice::from_ref(&remote))?;
+    let has_genesis = folder.genesis_file().exists();
+    let wants_genesis = chain_id.filter(|_| !has_genesis);
+    match client.status(REMOTE_TIMEOUT).map_err(Failure::from) {
+        Ok(status) => {
+            check_chain(name, status.chain_id, chain_id, "--chain-id")?;
+            (remote.chain_id, remote.public_key) = (Some(status.chain_id), Some(status.public_key));
+        }
+        // Hosts are set up one after the other.
+        Err(failure) if failure.code == "unreachable" && wants_genesis.is_none() => {
+            let note = format!("warning: {failure}; its chain is checked when it answers");
+            context.out.note(&crate::table::visible(&note));
+        }
+        Err(failure) => return Err(failure),
+    }
+    let genesis = wants_genesis.map(|chain| fetch_genesis(&client, chain));
+    let genesis = genesis.transpose()?;
+    make_dir(&context.dir)?;
+    let _lock = lock_testnet(&folder)?;
+    let own = has_genesis.then(|| folder.genesis()).transpose()?;
+    let all = with_remote(&context.dir, own.map(|own| own.chain_id()), &remote)?;
+    write_remotes(&context.dir, all)?;
+    if let Some(genesis) = &genesis {
+        write_atomic(&folder.genesis_file(), genesis)?;
+    }
+    context.out.result(&document(&remote), || {
+        let mut text = format!("added {name}: {}", remote.url);
+        text.extend(remote.chain_id.map(|chain| format!(", chain {chain}")));
+        if genesis.is_some() {
+            text += &format!("\nsaved {}", folder.genesis_file().display());
+        } else if !has_genesis {
+            text += "\nanswers cannot be verified without genesis.json: copy it here, or repeat this with --chain-id";
+        }
+        text
+    });
+    Ok(())
+}
+
+/// The remotes of `dir` with this one. The same name and URL again only renew chain and key.
+fn with_remote(dir: &Path, own_chain: Option<ChainId>, new: &Remote) -> Result<Vec<Remote>> {
+    let (mut all, name) = (remotes(dir)?, &new.name);
+    let others = || all.iter().filter(|other| other.name != *name);
+    if let Some(found) = new.chain_id {
+        let expected = own_chain.or_else(|| others().find_map(|other| other.chain_id));
+        check_chain(name, found, expected, &dir.display().to_string())?;
+    }
+    let is_same_key =
+        |other: &Remote| new.public_key.is_some() && other.public_key == new.public_key;
+    if let Some(other) = others().find(|other| other.url == new.url || is_same_key(other)) {
+        let message = format!("this node is already the remote {}", other.name);
+        let help = format!(
+            "to rename it, run `tintype remote remove {}` first",
+            other.name
+        );
+        return Err(Failure::failed("exists", message).help(help));
+    }
+    refuse_local_name(dir, name, new.public_key)?;
+    match all.iter_mut().find(|old| old.name == *name) {
+        Some(old) if old.url != new.url => {
+            let message = format!("the remote {name} exists, with the URL {}", old.url);
+            let help = format!("to change it, run `tintype remote remove {name}` first");
+            return Err(Failure::failed("exists", message).help(help));
+        }
+        Some(old) => {
+            old.chain_id = new.chain_id.or(old.chain_id);
+            old.public_key = new.public_key.or(old.public_key);
+        }
+        None => all.push(new.clone()),
+    }
+    check(&all).map(|()| all)
+}
+
+/// A node's folder may list the node itself, under its own name, so that all hosts can run the
+/// same commands. Otherwise a name means one node, and a node has one name.
+fn refuse_local_name(dir: &Path, name: &str, key: Option<PublicKey>) -> Result {
+    if !NodeDir::new(dir).config_file().exists() && !Testnet::at(dir).genesis_file().exists() {
+        return Ok(());
+    }
+    for node in local_nodes(dir)? {
+        let own = node.member().and_then(|member| member.dir.key().ok());
+        let has_key = key.zip(own).map(|(key, own)| key == own.public_key());
+        let is_itself = matches!(node, KnownNode::Own(_)) && has_key != Some(false);
+        let (local, dir) = (node.name(), dir.display());
+        let message = match (local == name, has_key) {
+            (true, _) if !is_itself => format!("{name} is the name of another node, in {dir}"),
+            (false, Some(true)) => format!("this node has the key of {local} in {dir}"),
+            _ => continue,
+        };
+        return Err(Failure::failed("exists", message).help("check the name and the URL"));
+    }
+    Ok(())
+}
+
+fn check(remotes: &[Remote]) -> Result {
+    check_remotes(remotes, Path::new("")).map_err(|error| match error {
+        ConfigError::Value {
+            field,
+            value,
+            wanted,
+            ..
+        } => Failure::usage(format!(
+            "{field} is {}, but must be {wanted}",
+            concealed(&value)
+        )),
+        error => error.into(),
+    })
+}
+
+/// `whose` says what expects the chain.
+fn check_chain(name: &str, found: ChainId, expected: Option<ChainId>, whose: &str) -> Result {
+    let Some(expected) = expected.filter(|expected| *expected != found) else {
+        return Ok(());
+    };
+    let message = format!("{name} runs chain {found:.12}, but {whose} is for chain {expected:.12}");
+    Err(Failure::new(Exit::Refused, "wrong_chain", message)
+        .help("check the URL; each chain needs a --dir of its own"))
+}
+
+/// The chain id is the hash of the genesis, so the node need not be trusted.
+fn fetch_genesis(client: &Client, chain: ChainId) -> Result<Vec<u8>> {
+    let (status, bytes) = client.fetch(paths::GENESIS, GENESIS_TIMEOUT)?;
+    if status != 200 {
+        return Err(client.error_from(paths::GENESIS, status, &bytes).into());
+    }
+    if Genesis::from_json(&bytes).is_ok_and(|genesis| genesis.chain_id() == chain) {
+        return Ok(bytes);
+    }
+    let message = format!(
+        "{} did not send the genesis of chain {chain}",
+        client.name()
+    );
+    Err(
+        Failure::new(Exit::Disagreement, "verification_failed", message)
+            .help("add another node first, or copy genesis.json into the folder"),
+    )
+}
+
+fn list(context: &Context) -> Result {
+    let all = remotes(&context.dir)?;
+    let documents: Vec<Value> = all.iter().map(document).collect();
+    context.out.result(&json!({"remotes": documents}), || {
+        let row = |remote: &Remote| {
+            let chain = or_dash(remote.chain_id.as_ref().map(short));
+            vec![remote.name.clone(), remote.url.clone(), chain]
+        };
+        match all.as_slice() {
+            [] => "no remotes; name one with `tintype remote add NAME URL`".into(),
+            all => table(
+                &["NAME", "URL", "CHAIN"],
+                &all.iter().map(row).collect::<Vec<_>>(),
+            ),
+        }
+    });
+    Ok(())
+}
+
+fn remove(context: &Context, name: &str) -> Result {
+    let folder = Testnet::at(&context.dir);
+    let _lock = context
+        .dir
+        .exists()
+        .then(|| lock_testnet(&folder))
+        .transpose()?;
+    let mut all = remotes(&context.dir)?;
+    let Some(index) = all.iter().position(|remote| remote.name == name) else {
+        let (name, dir) = (concealed(name), context.dir.display());
+        return Err(
+            Failure::not_found(format!("no remote named {name:?} in {dir}"))
+                .help("see `tintype remote list`"),
+        );
+    };
+    let removed = all.remove(index);
+    write_remotes(&context.dir, all)?;
+    let text = || format!("removed {name}: {}", removed.url);
+    context.out.result(&document(&removed), text);
+    Ok(())
+}
+
+/// Unlike the file, it has `null` for what is not known.
+fn document(remote: &Remote) -> Value {
+    json!({
+        "name": remote.name,
+        "url": remote.url,
+        "chain_id": remote.chain_id,
+        "public_key": remote.public_key,
+    })
+}

@@ -1,0 +1,177 @@
+//! `tintype status`: shows the nodes of a network, and says with its exit code whether all is well.
+
+use crate::{
+    context::Context,
+    failure::{Exit, Failure, Result},
+    nodes::{
+        none_answers,
+        status::{NetworkStatus, NodeStatus, Poller, State},
+        view,
+    },
+};
+use clap::Args;
+use std::time::{Duration, Instant};
+
+const WAIT_INTERVAL: Duration = Duration::from_millis(250);
+
+/// `tintype status`
+#[derive(Debug, Args)]
+pub struct StatusArgs {
+    /// Names or URLs of nodes, as with --node [default: the nodes in --dir, and its remotes]
+    #[arg(value_name = "NODE")]
+    pub nodes: Vec<String>,
+    /// Keep updating until Ctrl-C
+    #[arg(long, conflicts_with_all = ["ready", "wait"])]
+    pub watch: bool,
+    /// Fail only if one of these nodes does not answer or is not synced, whatever it reports of others
+    #[arg(long)]
+    pub ready: bool,
+    /// Ask again for up to this long, until the command would succeed
+    #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(0..=86_400))]
+    pub wait: Option<u64>,
+}
+
+/// # Errors
+/// See [`check_health`] and [`check_ready`].
+pub fn run(context: &Context, args: &StatusArgs) -> Result {
+    let (out, given) = (context.out, [&args.nodes[..], &context.nodes].concat());
+    let mut poller = Poller::of(&context.dir, given);
+    if args.watch {
+        let footer = "Press Ctrl-C to exit; the nodes keep running";
+        return view::watch(out, &mut poller, footer, || out.is_stdout_closed());
+    }
+    let check = if args.ready {
+        check_ready
+    } else {
+        check_health
+    };
+    let deadline = Instant::now() + Duration::from_secs(args.wait.unwrap_or(0));
+    let mut status = poller.poll()?;
+    while check(&status).is_err() && Instant::now() < deadline {
+        std::thread::sleep(WAIT_INTERVAL);
+        status = poller.poll()?;
+    }
+    let checked = check(&status);
+    if checked.is_ok() || !out.is_json() {
+        out.result(&status, || view::render_for(out, &status));
+    }
+    checked.map_err(|failure| failure.with_details(&status))
+}
+
+/// # Errors
+/// Exit code 5 if no node answers, 4 if they disagree or run different chains, and `unhealthy` if
+/// one does not answer, is not synced or reports a problem.
+fn check_health(status: &NetworkStatus) -> Result {
+    check_answers(status)?;
+    let differing = status.agreement.as_ref().filter(|a| !a.agree);
+    let disputed = status.nodes.iter().find_map(|node| node.disputed);
+    if let Some(height) = differing.map(|agreement| agreement.height).or(disputed) {
+        let message = format!("state roots differ at height {height}");
+        return Err(Failure::new(Exit::Disagreement, "roots_differ", message)
+            .help("compare the states with `tintype diff NODE NODE`"));
+    }
+    let trouble = |node: &NodeStatus| {
+        let reported = node.alarm.iter().chain(&node.problems).next();
+        let reported = reported.map(|_| "reports a problem".to_owned());
+        let stands_still = node.stands_still_seconds;
+        let stands_still = stands_still.map(|seconds| format!("has had no block for {seconds} s"));
+        let is_silent = node.validator && !node.voting;
+        let trouble = why_not_ready(node).or(stands_still).or(reported);
+        trouble.or_else(|| is_silent.then(|| "does not vote".to_owned()))
+    };
+    match troubles(status, trouble) {
+        None => Ok(()),
+        Some(message) => Err(Failure::failed("unhealthy", message)
+            .help("see the node's log, and run `tintype doctor` on its host")),
+    }
+}
+
+/// # Errors
+/// Exit code 5 if a node does not answer or is not synced, 4 if it runs another chain.
+fn check_ready(status: &NetworkStatus) -> Result {
+    check_answers(status)?;
+    match troubles(status, why_not_ready) {
+        None => Ok(()),
+        Some(message) => Err(Failure::new(Exit::Unreachable, "not_ready", message)
+            .help("wait for it with --wait SECONDS, or see the node's log")),
+    }
+}
+
+fn check_answers(status: &NetworkStatus) -> Result {
+    if status.nodes.iter().all(|node| node.state != State::Running) {
+        let failures = status.nodes.iter().map(|node| {
+            let message = format!("{} is {}", node.name, node.state.name());
+            let unknown = || Failure::new(Exit::Unreachable, "unreachable", message);
+            node.failure.clone().unwrap_or_else(unknown)
+        });
+        return Err(none_answers(&failures.collect::<Vec<_>>()));
+    }
+    match troubles(status, |node| node.other_chain_text(status.chain_id)) {
+        None => Ok(()),
+        Some(message) => Err(Failure::new(Exit::Disagreement, "other_chain", message)
+            .help("check its URL with `tintype remote list`, and its genesis.json")),
+    }
+}
+
+fn why_not_ready(node: &NodeStatus) -> Option<String> {
+    match node.state {
+        State::Running => (!node.ready).then(|| "is not synced".to_owned()),
+        state => Some(format!("is {}", state.name())),
+    }
+}
+
+/// One sentence about all nodes that have a `trouble`.
+fn troubles(
+    status: &NetworkStatus,
+    trouble: impl Fn(&NodeStatus) -> Option<String>,
+) -> Option<String> {
+    let named = |node: &NodeStatus| Some(format!("{} {}", node.name, trouble(node)?));
+    let troubles: Vec<String> = status.nodes.iter().filter_map(named).collect();
+    (!troubles.is_empty()).then(|| troubles.join("; "))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fake_node::{node, status};
+    use serde_json::{Value, json};
+
+    /// The codes without and with `--ready`, for a healthy node and one with these fields.
+    fn codes(fields: Value) -> [Option<(Exit, String)>; 2] {
+        let mut other = status("rome", 9, true, &[]);
+        for (name, value) in fields.as_object().into_iter().flatten() {
+            other[name] = value.clone();
+        }
+        let nodes = [
+            node("paris", |_| Some(status("paris", 9, true, &[]))),
+            node("rome", move |_| fields.is_object().then(|| other.clone())),
+        ];
+        let urls = nodes.iter().map(|node| node.url().to_owned()).collect();
+        let folder = tempfile::tempdir().unwrap();
+        let status = Poller::of(folder.path(), urls).poll().unwrap();
+        [check_health(&status), check_ready(&status)]
+            .map(|checked| checked.err().map(|f| (f.exit, f.code.into_owned())))
+    }
+
+    #[test]
+    fn the_exit_code_tells_what_is_wrong() {
+        let code = |exit, code: &str| Some((exit, code.to_owned()));
+        let unhealthy = || code(Exit::Failed, "unhealthy");
+        let not_ready = || code(Exit::Unreachable, "not_ready");
+        let other_chain = || code(Exit::Disagreement, "other_chain");
+        let differ = || code(Exit::Disagreement, "roots_differ");
+        let other = "ab".repeat(32);
+        for (fields, expected) in [
+            (json!({}), [None, None]),
+            (json!({"problems": ["disk"]}), [unhealthy(), None]),
+            (json!({"stands_still_seconds": 30}), [unhealthy(), None]),
+            (json!({"voting": false}), [unhealthy(), None]),
+            (json!({"ready": false}), [unhealthy(), not_ready()]),
+            (Value::Null, [unhealthy(), not_ready()]),
+            (json!({"state_root": other}), [differ(), None]),
+            (json!({"chain_id": other}), [other_chain(), other_chain()]),
+        ] {
+            assert_eq!(codes(fields.clone()), expected, "{fields}");
+        }
+    }
+}

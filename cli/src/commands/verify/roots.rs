@@ -1,0 +1,190 @@
+//! `tintype verify roots`: compares the state roots of all nodes, and names those that it could not.
+
+use crate::{
+    context::Context,
+    failure::{Exit, Failure, Result},
+    nodes::{
+        KnownNode, Selection,
+        roots::{NodeRoot, Roots, compare_nodes},
+    },
+    table::{counted, table},
+};
+use ledger::units::Height;
+use std::time::Duration;
+
+/// How long the other nodes get for a block that one node has just committed.
+const NEW_BLOCK_DELAY: Duration = Duration::from_secs(2);
+/// A busy chain makes a few blocks while its nodes are asked.
+const BEHIND_BLOCKS_MIN: u64 = 20;
+
+/// # Errors
+/// Exit code 4 if nodes disagree or cannot be compared, 5 if one does not answer. The nodes of a
+/// testnet are stopped at will, so those are only named.
+pub fn run(context: &Context, height: Option<Height>) -> Result {
+    let selection = context.selection()?;
+    let is_alone = |roots: &Roots| has_several(&selection) && roots.distinct() < 2;
+    let mut roots = compare_nodes(&selection, height)?;
+    if is_alone(&roots) && roots.nodes.len() > 1 {
+        std::thread::sleep(NEW_BLOCK_DELAY);
+        roots = compare_nodes(&selection, height)?;
+    }
+    let Some(failure) = failure(&selection, &roots, is_alone(&roots)) else {
+        context.out.result(&roots, || text(&roots));
+        return Ok(());
+    };
+    if !context.out.is_json() {
+        context.out.text(&text(&roots));
+    }
+    roots.agree &= failure.exit == Exit::Unreachable;
+    Err(failure.with_details(&roots))
+}
+
+/// Whether more than one node is expected to have the whole state.
+fn has_several(selection: &Selection) -> bool {
+    let follows_chain = |node: &&KnownNode| {
+        let config = node.member().and_then(|member| member.dir.config().ok());
+        config.is_none_or(|config| config.sync.spaces.is_empty())
+    };
+    selection.nodes.iter().filter(follows_chain).count() > 1
+}
+
+fn failure(selection: &Selection, roots: &Roots, is_alone: bool) -> Option<Failure> {
+    let height = roots.height;
+    let refuse = |code, message: String, help: &'static str| {
+        Some(Failure::new(Exit::Disagreement, code, message).help(help))
+    };
+    let reasons: Vec<String> = (roots.left_out.iter())
+        .map(|node| format!("{}: {}", node.name, node.why))
+        .collect();
+    let reasons = reasons.join("; ");
+    let catch_up =
+        "start the other nodes or let them catch up; `tintype status` shows their heights";
+    if !roots.agree {
+        let help = "compare the states with `tintype diff NODE NODE`, and check a node's blocks with `tintype verify ledger NAME`";
+        return refuse(
+            "roots_differ",
+            format!("state roots differ at height {height}"),
+            help,
+        );
+    }
+    if roots.left_out.iter().any(|node| node.has_other_chain) {
+        let help = "check its URL with `tintype remote list`, and its genesis.json";
+        return refuse("other_chain", format!("not compared: {reasons}"), help);
+    }
+    if is_alone {
+        let mut message = format!("nothing was compared: only one node has height {height}");
+        message.extend((!reasons.is_empty()).then(|| format!("; {reasons}")));
+        return refuse("not_compared", message, catch_up);
+    }
+    if !roots.not_compared.is_empty() {
+        let names = roots.not_compared.join(", ");
+        let message = format!("no height in common with the other nodes: {names}");
+        return refuse("not_compared", message, catch_up);
+    }
+    let is_needed = |node: &KnownNode| {
+        let may_stop = matches!(node, KnownNode::OfTestnet(_)) && !selection.is_given;
+        !may_stop && roots.missing.iter().any(|name| name == node.name())
+    };
+    selection.nodes.iter().any(is_needed).then(|| {
+        let (agreeing, all) = (roots.with_root().len(), selection.nodes.len());
+        let message = format!("only {agreeing} of {all} nodes were compared; {reasons}");
+        Failure::new(Exit::Unreachable, "unreachable", message)
+            .help("start the node, or name the others with --node")
+    })
+}
+
+fn text(roots: &Roots) -> String {
+    let newest = roots.nodes.iter().map(|node| node.latest).max();
+    let row = |node: &NodeRoot| {
+        let behind = newest.unwrap_or_default().0 - node.latest.0;
+        let behind = (behind >= BEHIND_BLOCKS_MIN).then(|| counted(behind, "block") + " behind");
+        let twin = node.same_as.as_ref();
+        let twin = twin.map(|other| format!("the same node as {other}"));
+        let notes: Vec<String> = [node.why.clone(), behind, twin]
+            .into_iter()
+            .flatten()
+            .collect();
+        let root = node.root.map_or("-".into(), |root| root.to_string());
+        vec![node.name.clone(), root, notes.join("; ")]
+    };
+    let mut rows: Vec<Vec<String>> = roots.nodes.iter().map(row).collect();
+    let left_out = roots.left_out.iter();
+    rows.extend(left_out.map(|node| vec![node.name.clone(), "-".into(), node.why.clone()]));
+    let with_root = roots.with_root().len();
+    let verdict = if !roots.agree {
+        "the nodes have different state roots".into()
+    } else if rows.len() == 1 {
+        "only one node was asked, nothing to compare; name others with --node or `tintype remote add`".into()
+    } else if roots.distinct() == 1 {
+        "only one node has a state root, nothing to compare".into()
+    } else if with_root < rows.len() {
+        let without = rows.iter().filter(|row| row[1] == "-");
+        let without: Vec<&str> = without.map(|row| row[0].as_str()).collect();
+        let (all, without) = (rows.len(), without.join(", "));
+        format!("{with_root} of {all} nodes agree, no state root from {without}")
+    } else {
+        "all nodes agree".to_owned()
+    };
+    let table = table(&["NODE", "STATE-ROOT", ""], &rows);
+    format!("height {}: {verdict}\n{table}", roots.height)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fake_node::{node, status};
+    use client::Client;
+    use serde_json::json;
+
+    /// A node that calls itself `own_name`, and has every root up to `height`.
+    fn at(name: &str, own_name: &'static str, height: u64, chain: &str) -> Client {
+        let mut status = status(own_name, height, true, &[]);
+        status["chain_id"] = chain.repeat(32).into();
+        node(name, move |path| match path.strip_prefix("/v1/roots/") {
+            Some(asked) => {
+                let asked = asked.parse().ok().filter(|asked: &u64| *asked <= height)?;
+                Some(json!({"name": own_name, "height": asked, "root": "00".repeat(32)}))
+            }
+            None => Some(status.clone()),
+        })
+    }
+
+    /// The text and the error code for paris and these nodes.
+    fn outcome(others: &[&Client]) -> (String, Option<String>) {
+        let folder = tempfile::tempdir().unwrap();
+        let paris = at("paris", "paris", 100, "00");
+        let mut selection = Selection::of(folder.path(), &[paris.url().to_owned()]).unwrap();
+        let all = std::iter::once(&paris).chain(others.iter().copied());
+        selection.nodes = all.cloned().map(KnownNode::Remote).collect();
+        let roots = compare_nodes(&selection, None).unwrap();
+        let is_alone = has_several(&selection) && roots.distinct() < 2;
+        let failure = failure(&selection, &roots, is_alone);
+        (text(&roots), failure.map(|f| f.code.into_owned()))
+    }
+
+    #[test]
+    fn only_nodes_that_were_compared_count_as_agreeing() {
+        let rome = at("rome", "rome", 100, "00");
+        let dead = node("bern", |_| None);
+        let twin = at("proxy", "paris", 100, "00");
+        let stranger = at("lima", "lima", 100, "cd");
+        let slow = at("oslo", "oslo", 40, "00");
+        for (others, part, code) in [
+            (&[][..], "only one node was asked", None),
+            (&[&rome], "height 100: all nodes agree", None),
+            (&[&rome, &slow], "60 blocks behind", None),
+            (
+                &[&rome, &dead],
+                "2 of 3 nodes agree, no state root from bern",
+                Some("unreachable"),
+            ),
+            (&[&dead], "nothing to compare", Some("not_compared")),
+            (&[&twin], "the same node as paris", Some("not_compared")),
+            (&[&rome, &stranger], "runs chain cdcd", Some("other_chain")),
+        ] {
+            let (text, found) = outcome(others);
+            assert!(text.contains(part), "{text}");
+            assert_eq!(found.as_deref(), code, "{text}");
+        }
+    }
+}

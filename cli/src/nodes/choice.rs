@@ -1,0 +1,207 @@
+//! Picks the nodes to ask among those of a [`Selection`]: synced ones first, and none of another chain.
+
+use super::{KnownNode, LOCAL_TIMEOUT, Selection, ask_all, chain_of, other_chain_text};
+use crate::{
+    failure::{Exit, Failure, Result},
+    testnet::Testnet,
+};
+use client::{Client, Readiness};
+use ledger::hash::ChainId;
+use std::{
+    collections::BTreeMap,
+    sync::mpsc::{self, Receiver},
+    time::{Duration, Instant},
+};
+
+/// How long a remote may take before the next one is asked, too. A host that is down sends no
+/// refusal, and must not cost each command a whole timeout.
+const HEAD_START: Duration = Duration::from_millis(300);
+
+/// What a node says of itself.
+#[derive(Clone, Debug)]
+struct NodeProbe {
+    client: Client,
+    chain: ChainId,
+    readiness: Readiness,
+}
+
+impl NodeProbe {
+    fn of(node: &KnownNode) -> Result<Self> {
+        let client = node.client()?;
+        let status = client.status(node.timeout())?;
+        Ok(Self {
+            client,
+            chain: status.chain_id,
+            readiness: Readiness::of(&status),
+        })
+    }
+}
+
+impl Selection {
+    /// The first node that is synced, or else the best of the others. A node that the user named
+    /// alone is not asked first.
+    ///
+    /// # Errors
+    /// Exit code 5 if none answers, `other_chain` if it is not clear which chain is meant.
+    pub fn best(&self) -> Result<Client> {
+        if let ([node], true) = (self.nodes.as_slice(), self.is_given) {
+            return node.client();
+        }
+        if !self.has_remotes() {
+            return best_client(self.usable()?).ok_or_else(|| self.none_running());
+        }
+        let own = chain_of(&self.dir)?;
+        let probes = match self.first_synced(own) {
+            Ok(client) => return Ok(client),
+            Err(probes) => probes,
+        };
+        let usable = self.of_one_chain(own, &probes)?.into_iter();
+        let best = usable.min_by_key(|probe| probe.readiness);
+        best.map(|probe| probe.client.clone())
+            .ok_or_else(|| self.none_running())
+    }
+
+    /// The nodes that run. Remotes that do not answer come last, since they may come back.
+    ///
+    /// # Errors
+    /// As [`Self::best`].
+    pub fn usable(&self) -> Result<Vec<Client>> {
+        if let ([node], true) = (self.nodes.as_slice(), self.is_given) {
+            return Ok(vec![node.client()?]);
+        }
+        if !self.has_remotes() {
+            let running: Vec<Client> = self.nodes.iter().flat_map(KnownNode::client).collect();
+            return Some(running)
+                .filter(|running| !running.is_empty())
+                .ok_or_else(|| self.none_running());
+        }
+        let probes = ask_all(&self.nodes, NodeProbe::of);
+        let mut answering = self.of_one_chain(chain_of(&self.dir)?, &probes)?;
+        answering.sort_by_key(|probe| probe.readiness);
+        let silent = self.nodes.iter().zip(&probes).filter(|(_, p)| p.is_err());
+        let clients = answering.into_iter().map(|probe| probe.client.clone());
+        Ok(clients
+            .chain(silent.flat_map(|(node, _)| node.client()))
+            .collect())
+    }
+
+    /// Asks the nodes in turn until a synced one of chain `own` answers. Otherwise returns the
+    /// answers of all.
+    fn first_synced(
+        &self,
+        own: Option<ChainId>,
+    ) -> std::result::Result<Client, Vec<Result<NodeProbe>>> {
+        let (answer, answers) = mpsc::channel();
+        let mut probes = BTreeMap::new();
+        let mut receive = |answers: &Receiver<(usize, Result<NodeProbe>)>, last, limit| {
+            let started = Instant::now();
+            let left = || Duration::saturating_sub(limit, started.elapsed());
+            while let Ok((index, probe)) = answers.recv_timeout(left()) {
+                match probe {
+                    Ok(found)
+                        if Some(found.chain) == own && found.readiness == Readiness::Synced =>
+                    {
+                        return Some(found.client);
+                    }
+                    probe => probes.insert(index, probe),
+                };
+                if Some(index) == last {
+                    break;
+                }
+            }
+            None
+        };
+        for (index, node) in self.nodes.iter().cloned().enumerate() {
+            let head_start = node.member().map_or(HEAD_START, |_| LOCAL_TIMEOUT);
+            let answer = answer.clone();
+            // Nobody waits for the thread once another node has been chosen.
+            std::thread::spawn(move || drop(answer.send((index, NodeProbe::of(&node)))));
+            if let Some(client) = receive(&answers, Some(index), head_start) {
+                return Ok(client);
+            }
+        }
+        drop(answer);
+        receive(&answers, None, Duration::MAX).ok_or_else(|| probes.into_values().collect())
+    }
+
+    /// The nodes that answer and run the right chain: at least one.
+    fn of_one_chain<'a>(
+        &self,
+        own: Option<ChainId>,
+        probes: &'a [Result<NodeProbe>],
+    ) -> Result<Vec<&'a NodeProbe>> {
+        let found: Vec<ChainId> = probes.iter().flatten().map(|probe| probe.chain).collect();
+        let expected = self.expected_chain(own, &found);
+        let (right, wrong): (Vec<&NodeProbe>, Vec<_>) =
+            (probes.iter().flatten()).partition(|probe| Some(probe.chain) == expected);
+        if let (Some(first), Some(other), true) = (right.first(), wrong.first(), expected != own) {
+            let (first, other) = (first.client.name(), other.client.name());
+            let message = format!("{first} and {other} belong to different chains");
+            return Err(Failure::failed("other_chain", message)
+                .help("name only nodes of one chain; `tintype status` shows which is wrong"));
+        }
+        if !right.is_empty() {
+            return Ok(right);
+        }
+        let why = |probe: &Result<NodeProbe>| match probe {
+            Err(failure) => failure.clone(),
+            Ok(probe) => {
+                let text = other_chain_text(probe.chain, expected.unwrap_or(probe.chain));
+                Failure::failed("other_chain", format!("{} {text}", probe.client.name()))
+                    .help("correct its URL with `tintype remote`, or choose another --dir")
+            }
+        };
+        Err(none_answers(&probes.iter().map(why).collect::<Vec<_>>()))
+    }
+
+    /// The failure if all nodes have their folders here, or there are none.
+    pub fn none_running(&self) -> Failure {
+        let dir = self.dir.display();
+        let help = match (Testnet::at(&self.dir).genesis(), self.nodes.first()) {
+            // Its nodes cannot start, for example before a migration.
+            (Err(failure), _) if failure.code == "genesis_malformed" => failure.message,
+            (_, None) => {
+                "ask a node with --node URL, or name one with `tintype remote add NAME URL`".into()
+            }
+            (_, Some(KnownNode::OfTestnet(_))) => {
+                "start the testnet with `tintype testnet`, or check it with `tintype testnet status`"
+                    .into()
+            }
+            _ => format!(
+                "start its service or run `tintype node --dir {dir}`, or ask another node with --node URL"
+            ),
+        };
+        let message = format!("no node in {dir} is responding");
+        Failure::new(Exit::Unreachable, "unreachable", message).help(help)
+    }
+}
+
+/// One failure with the reason of each node. A rare reason, such as a certificate, gives the advice.
+pub fn none_answers(failures: &[Failure]) -> Failure {
+    let reasons: Vec<&str> = failures.iter().map(|f| f.message.as_str()).collect();
+    let message = format!("no node can be used: {}", reasons.join("; "));
+    let is_usual = |failure: &&Failure| matches!(&*failure.code, "unreachable" | "not_running");
+    let rare = failures.iter().find(|failure| !is_usual(failure));
+    let code = rare.map_or("unreachable".into(), |failure| failure.code.clone());
+    let help = rare
+        .or(failures.first())
+        .map(|failure| failure.help.clone());
+    Failure::new(Exit::Unreachable, code, message).help(help.unwrap_or_default())
+}
+
+/// The first client whose node is synced. If none is, the best of the others; `None` if no node answers.
+pub fn best_client(clients: Vec<Client>) -> Option<Client> {
+    let mut best: Option<(Readiness, Client)> = None;
+    for client in clients {
+        let Some(readiness) = client.readiness(LOCAL_TIMEOUT) else {
+            continue;
+        };
+        if readiness == Readiness::Synced {
+            return Some(client);
+        }
+        if best.as_ref().is_none_or(|(other, _)| readiness < *other) {
+            best = Some((readiness, client));
+        }
+    }
+    best.map(|(_, client)| client)
+}

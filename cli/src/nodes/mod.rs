@@ -1,0 +1,245 @@
+//! The nodes that a command asks: those whose folders are here, the remotes, and those of `--node`.
+//!
+//! `--dir` can be a testnet, the folder of one node, or a folder that has only `remotes.json`.
+//! [`Selection`] resolves names in it, `choice` picks among the nodes, and [`status`] and [`roots`]
+//! compare them.
+//!
+//! # Trust
+//! Only the client of a node whose folder is here has that node's API token, and it sends to the
+//! address in the folder's `run.json`. No URL that a user types or stores gets the token.
+
+mod choice;
+pub mod roots;
+pub mod status;
+#[cfg(test)]
+mod tests;
+pub mod view;
+
+pub use choice::{best_client, none_answers};
+
+use crate::{
+    failure::{Exit, Failure, Result},
+    secrets::concealed,
+    testnet::{Member, Testnet, not_running, process},
+};
+use client::{Client, is_node_address};
+use ledger::hash::ChainId;
+use node::config::{ConfigError, NodeDir, Remote, read_remotes, remotes_file};
+use std::{
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+/// How long a node on this machine may take for its status. It may be paused.
+const LOCAL_TIMEOUT: Duration = Duration::from_millis(1500);
+/// Another host may need a name lookup and a TLS handshake first.
+pub const REMOTE_TIMEOUT: Duration = Duration::from_secs(3);
+
+#[derive(Clone, Debug)]
+pub enum KnownNode {
+    OfTestnet(Member),
+    /// The node whose folder is `--dir`.
+    Own(Member),
+    /// A remote, or a URL in `--node`.
+    Remote(Client),
+}
+
+impl KnownNode {
+    pub fn name(&self) -> &str {
+        match self {
+            Self::OfTestnet(member) | Self::Own(member) => &member.name,
+            Self::Remote(client) => client.name(),
+        }
+    }
+
+    /// The node with its folder, if that is on this machine.
+    pub const fn member(&self) -> Option<&Member> {
+        match self {
+            Self::OfTestnet(member) | Self::Own(member) => Some(member),
+            Self::Remote(_) => None,
+        }
+    }
+
+    /// # Errors
+    /// Exit code 5 if the node's folder is here and no process runs in it.
+    pub fn client(&self) -> Result<Client> {
+        let stopped = || Failure {
+            exit: Exit::Unreachable,
+            ..not_running(self.name())
+        };
+        match self {
+            Self::Remote(client) => Ok(client.clone()),
+            Self::OfTestnet(member) => running_client(member).ok_or_else(stopped),
+            Self::Own(member) => running_client(member).ok_or_else(|| {
+                stopped().help(format!(
+                    "start its service or run `tintype node --dir {}`, or ask another node with --node",
+                    member.dir.path().display()
+                ))
+            }),
+        }
+    }
+
+    const fn timeout(&self) -> Duration {
+        match self {
+            Self::Remote(_) => REMOTE_TIMEOUT,
+            _ => LOCAL_TIMEOUT,
+        }
+    }
+
+    /// Whether both have one name or one address.
+    pub fn is_same(&self, other: &Self) -> bool {
+        let clients = self.client().ok().zip(other.client().ok());
+        self.name() == other.name() || clients.is_some_and(|(a, b)| is_same_url(a.url(), b.url()))
+    }
+}
+
+/// The nodes that a command is about, in the order of preference.
+#[derive(Clone, Debug)]
+pub struct Selection {
+    dir: PathBuf,
+    pub nodes: Vec<KnownNode>,
+    /// Whether the user named them.
+    pub is_given: bool,
+}
+
+impl Selection {
+    /// The nodes with these names or URLs, or without any, all that `dir` knows.
+    ///
+    /// # Errors
+    /// `not_found` for an unknown name, `no_testnet` if a folder is needed and knows no nodes.
+    pub fn of(dir: &Path, given: &[String]) -> Result<Self> {
+        let needs_folder = given.is_empty() || !given.iter().all(|text| is_node_address(text));
+        let known = match needs_folder {
+            true => known_nodes(dir)?,
+            false => Vec::new(),
+        };
+        let mut nodes: Vec<KnownNode> = Vec::new();
+        for text in given {
+            let node = resolve(dir, &known, text)?;
+            if !nodes.iter().any(|other| other.is_same(&node)) {
+                nodes.push(node);
+            }
+        }
+        let is_given = !given.is_empty();
+        Ok(Self {
+            dir: dir.to_owned(),
+            nodes: if is_given { nodes } else { known },
+            is_given,
+        })
+    }
+
+    pub fn has_remotes(&self) -> bool {
+        self.nodes.iter().any(|node| node.member().is_none())
+    }
+
+    /// The chain that these nodes should run, if those that answer run `found`. That is the chain
+    /// of the folder, unless the user named only nodes of other chains.
+    pub fn expected_chain(&self, own: Option<ChainId>, found: &[ChainId]) -> Option<ChainId> {
+        let own = own.filter(|own| !self.is_given || found.contains(own));
+        own.or(found.first().copied())
+    }
+}
+
+fn resolve(dir: &Path, known: &[KnownNode], text: &str) -> Result<KnownNode> {
+    if is_node_address(text) {
+        return Ok(KnownNode::Remote(Client::new(text, text)));
+    }
+    let found = known.iter().find(|node| node.name() == text.trim());
+    found.cloned().ok_or_else(|| {
+        let names: Vec<&str> = known.iter().map(KnownNode::name).collect();
+        let others = "give a URL, or name one with `tintype remote add NAME URL`";
+        let help = match names.as_slice() {
+            [] => others.to_owned(),
+            names => format!(
+                "available nodes: {}; for another, {others}",
+                names.join(", ")
+            ),
+        };
+        let message = format!("no node named {:?} in {}", concealed(text), dir.display());
+        Failure::not_found(message).help(help)
+    })
+}
+
+/// The nodes whose folders are here: a testnet's, one node, or none beside remotes.
+///
+/// # Errors
+/// If `dir` is none of these.
+pub fn local_nodes(dir: &Path) -> Result<Vec<KnownNode>> {
+    let single = NodeDir::new(dir);
+    if single.config_file().is_file() {
+        let name = single.config()?.name;
+        return Ok(vec![KnownNode::Own(Member { name, dir: single })]);
+    }
+    let testnet = match remotes_file(dir).exists() {
+        true => Testnet::at(dir),
+        false => Testnet::open(dir).map_err(|failure| {
+            failure.help(
+                "set --dir or TINTYPE_DIR to the folder of a node or a testnet, ask a node with --node URL, or create a testnet with `tintype testnet`",
+            )
+        })?,
+    };
+    let members = testnet.members()?.into_iter();
+    Ok(members.map(KnownNode::OfTestnet).collect())
+}
+
+/// The local nodes, and then the remotes. All hosts may have the same file of remotes, so one with
+/// the name of a local node is that node.
+pub fn known_nodes(dir: &Path) -> Result<Vec<KnownNode>> {
+    let mut nodes = local_nodes(dir)?;
+    for Remote { name, url, .. } in remotes(dir)? {
+        if nodes.iter().all(|node| node.name() != name) {
+            nodes.push(KnownNode::Remote(Client::new(name, &url)));
+        }
+    }
+    Ok(nodes)
+}
+
+/// # Errors
+/// `config_malformed` if the file is invalid.
+pub fn remotes(dir: &Path) -> Result<Vec<Remote>> {
+    read_remotes(dir).map_err(|error| match error {
+        ConfigError::Malformed { .. } | ConfigError::Value { .. } => Failure::from(error)
+            .help("fix the file, or delete it and add the nodes again with `tintype remote add`"),
+        error => error.into(),
+    })
+}
+
+/// The chain that a folder is for: that of its genesis, or else that of its remotes.
+pub fn chain_of(dir: &Path) -> Result<Option<ChainId>> {
+    let folder = Testnet::at(dir);
+    if folder.genesis_file().exists() {
+        return Ok(Some(folder.genesis()?.chain_id()));
+    }
+    Ok(remotes(dir)?.iter().find_map(|remote| remote.chain_id))
+}
+
+/// A client for the node's API, if the node is running.
+pub fn running_client(member: &Member) -> Option<Client> {
+    process::running_process(member)
+        .map(|info| Client::new(&member.name, &info.http).with_token(member.dir.token()))
+}
+
+/// `localhost` and the address that a node listens on for all interfaces both mean this machine.
+fn is_same_url(a: &str, b: &str) -> bool {
+    let numeric = |url: &str| {
+        url.replace("//localhost:", "//127.0.0.1:")
+            .replace("//0.0.0.0:", "//127.0.0.1:")
+    };
+    numeric(a) == numeric(b)
+}
+
+/// Asks all at once, so that nodes that do not answer take the time of one.
+fn ask_all<N: Sync, T: Send>(nodes: &[N], ask: impl Fn(&N) -> T + Sync) -> Vec<T> {
+    std::thread::scope(|scope| {
+        let threads: Vec<_> = nodes.iter().map(|n| scope.spawn(|| ask(n))).collect();
+        let answers = threads.into_iter().map(|thread| thread.join());
+        answers
+            .map(|answer| answer.unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+            .collect()
+    })
+}
+
+/// What to say of a node that runs `found`.
+fn other_chain_text(found: ChainId, expected: ChainId) -> String {
+    format!("runs chain {found:.12}, not {expected:.12}")
+}

@@ -1,0 +1,273 @@
+//! The state roots of several nodes at one height, and whether they agree.
+
+use super::{
+    KnownNode, REMOTE_TIMEOUT, Selection, ask_all, chain_of, none_answers, other_chain_text,
+};
+use crate::{
+    api,
+    failure::{Failure, Result},
+    secrets::without_passwords,
+    testnet::process::{ProcessState, process_state},
+};
+use client::{Client, paths};
+use ledger::{
+    hash::{ChainId, StateRoot},
+    units::Height,
+};
+use serde::Serialize;
+use std::collections::BTreeSet;
+
+#[derive(Clone, Debug, Serialize)]
+pub struct Roots {
+    pub height: Height,
+    pub agree: bool,
+    /// The common root. `None` if the nodes disagree.
+    pub root: Option<StateRoot>,
+    pub nodes: Vec<NodeRoot>,
+    /// The names of `left_out`.
+    pub missing: Vec<String>,
+    /// Nodes that are not running, did not respond or run another chain.
+    pub left_out: Vec<LeftOutNode>,
+    /// Nodes that have a state, but no height in common with the others.
+    pub not_compared: Vec<String>,
+}
+
+impl Roots {
+    /// The names of the nodes that have this height.
+    pub fn with_root(&self) -> BTreeSet<&str> {
+        let nodes = self.nodes.iter().filter(|node| node.root.is_some());
+        nodes.map(|node| node.name.as_str()).collect()
+    }
+
+    /// The number of nodes that have this height. One with two URLs counts once.
+    pub fn distinct(&self) -> usize {
+        let counts = |node: &&NodeRoot| node.root.is_some() && node.same_as.is_none();
+        self.nodes.iter().filter(counts).count()
+    }
+}
+
+#[derive(Clone, Debug, Serialize)]
+pub struct NodeRoot {
+    pub name: String,
+    /// `None` if the node does not have this height.
+    pub root: Option<StateRoot>,
+    /// Why `root` is `None`.
+    pub why: Option<String>,
+    /// The node's newest height.
+    pub latest: Height,
+    /// An earlier node of the list that reports the same name and key.
+    pub same_as: Option<String>,
+}
+
+#[derive(Clone, Debug, Serialize)]
+pub struct LeftOutNode {
+    pub name: String,
+    pub why: String,
+    #[serde(skip)]
+    pub has_other_chain: bool,
+}
+
+/// [`compare`] for the nodes of a selection. It names those that it leaves out.
+pub fn compare_nodes(selection: &Selection, height: Option<Height>) -> Result<Roots> {
+    let answers = ask_all(&selection.nodes, |node| answer_of(&node.client()?));
+    let found: Vec<ChainId> = answers.iter().flatten().map(|(_, s)| s.chain_id).collect();
+    let own = selection.has_remotes().then(|| chain_of(&selection.dir));
+    let Some(chain) = selection.expected_chain(own.transpose()?.flatten(), &found) else {
+        let failures: Vec<Failure> = answers.into_iter().filter_map(Result::err).collect();
+        return Err(match selection.has_remotes() || selection.is_given {
+            true => none_answers(&failures),
+            false => selection.none_running(),
+        });
+    };
+    let (mut answering, mut left_out, mut failures) = (Vec::new(), Vec::new(), Vec::new());
+    for (node, answer) in selection.nodes.iter().zip(answers) {
+        let name = without_passwords(node.name());
+        let (why, failure) = match answer {
+            Ok((client, status)) if status.chain_id == chain => {
+                answering.push((client, status));
+                continue;
+            }
+            Ok((_, status)) => {
+                let why = other_chain_text(status.chain_id, chain);
+                let failure = Failure::failed("other_chain", format!("{name} {why}"));
+                (why, failure)
+            }
+            Err(failure) => (why_silent(node, &failure), failure),
+        };
+        left_out.push(LeftOutNode {
+            name,
+            why,
+            has_other_chain: failure.code == "other_chain",
+        });
+        failures.push(failure);
+    }
+    if answering.is_empty() {
+        return Err(none_answers(&failures));
+    }
+    Ok(Roots {
+        missing: left_out.iter().map(|node| node.name.clone()).collect(),
+        left_out,
+        ..compare_answering(&answering, height)?
+    })
+}
+
+fn why_silent(node: &KnownNode, failure: &Failure) -> String {
+    match node.member().map(process_state) {
+        Some(ProcessState::Stopped) => "stopped".into(),
+        Some(ProcessState::Paused) => "paused".into(),
+        Some(ProcessState::Running) => "not responding".into(),
+        None => without_passwords(&failure.message),
+    }
+}
+
+/// Compares the state roots at `height`, or else at the newest height of each node. Then it returns
+/// a height at which they differ, or the one that most have. Nodes that do not respond are skipped.
+///
+/// # Errors
+/// Exit code 5 if no node responds, 3 if none has the height.
+pub fn compare(clients: &[Client], height: Option<Height>) -> Result<Roots> {
+    let answers = ask_all(clients, answer_of);
+    let answering: Vec<_> = answers.iter().flatten().cloned().collect();
+    if answering.is_empty() {
+        let failures: Vec<Failure> = answers.into_iter().filter_map(Result::err).collect();
+        return Err(none_answers(&failures));
+    }
+    compare_answering(&answering, height)
+}
+
+fn answer_of(client: &Client) -> Result<(Client, api::Status)> {
+    Ok((client.clone(), client.status(REMOTE_TIMEOUT)?))
+}
+
+fn compare_answering(nodes: &[(Client, api::Status)], height: Option<Height>) -> Result<Roots> {
+    if let Some(height) = height {
+        return compare_at(nodes, height);
+    }
+    let has_state = |status: &api::Status| status.spaces.is_empty() && status.state_root.is_some();
+    let full = || nodes.iter().filter(|(_, status)| has_state(status));
+    let heights: BTreeSet<Height> = full().map(|(_, status)| status.height).collect();
+    // A node may have pruned its height, or stopped, since its status.
+    let all: Vec<Roots> = heights
+        .into_iter()
+        .flat_map(|h| compare_at(nodes, h))
+        .collect();
+    let shown = all
+        .iter()
+        .max_by_key(|roots| (!roots.agree, roots.with_root().len()));
+    let Some(mut shown) = shown.cloned() else {
+        let without = |(client, _): &(Client, _)| {
+            Failure::failed(
+                "unreachable",
+                format!("{} has no state root", client.name()),
+            )
+            .help("see with `tintype status` whether it is synced")
+        };
+        return Err(none_answers(&nodes.iter().map(without).collect::<Vec<_>>()));
+    };
+    // Nodes that have no height in common are compared through one that has a height of each.
+    let mut compared = shown.with_root();
+    for others in all.iter().chain(all.iter().rev()).map(Roots::with_root) {
+        if !others.is_disjoint(&compared) {
+            compared.extend(others);
+        }
+    }
+    let names = full().map(|(client, _)| without_passwords(client.name()));
+    shown.not_compared = names
+        .filter(|name| !compared.contains(name.as_str()))
+        .collect();
+    Ok(shown)
+}
+
+fn compare_at(answering: &[(Client, api::Status)], height: Height) -> Result<Roots> {
+    let nodes = ask_all(answering, |(client, status)| {
+        let root = client.get::<api::Root>(&paths::root(&height));
+        let is_same = |(_, other): &&(Client, api::Status)| {
+            (&other.name, other.public_key) == (&status.name, status.public_key)
+        };
+        let first = answering
+            .iter()
+            .find(is_same)
+            .map(|(first, _)| first.name());
+        NodeRoot {
+            name: without_passwords(client.name()),
+            root: root.as_ref().ok().map(|answer| answer.root),
+            why: root.err().map(|error| without_passwords(&error.message)),
+            latest: status.height,
+            same_as: first
+                .filter(|first| *first != client.name())
+                .map(without_passwords),
+        }
+    });
+    let known: Vec<StateRoot> = nodes.iter().filter_map(|n| n.root).collect();
+    if known.is_empty() {
+        let why = nodes.iter().find_map(|n| n.why.clone()).unwrap_or_default();
+        return Err(Failure::not_found(format!(
+            "no node has the state root of height {height}: {why}"
+        ))
+        .help("check the current heights with `tintype status`; old state roots are not kept"));
+    }
+    let root = common_root(&known);
+    Ok(Roots {
+        height,
+        agree: root.is_some(),
+        root,
+        nodes,
+        missing: Vec::new(),
+        left_out: Vec::new(),
+        not_compared: Vec::new(),
+    })
+}
+
+/// The common state root, if all are equal.
+pub(super) fn common_root(roots: &[StateRoot]) -> Option<StateRoot> {
+    let first = roots.first()?;
+    roots.iter().all(|root| root == first).then_some(*first)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fake_node::{node, status};
+    use serde_json::json;
+    use std::ops::RangeInclusive;
+
+    /// A node that has these heights, and from `forks_at` on other roots. It believes that it lags.
+    fn with(name: &'static str, heights: RangeInclusive<u64>, forks_at: u64) -> Client {
+        node(name, move |path| match path.strip_prefix("/v1/roots/") {
+            Some(height) => {
+                let height = height.parse().ok().filter(|h| heights.contains(h))?;
+                let root = StateRoot([u8::from(height >= forks_at); 32]);
+                Some(json!({"name": name, "height": height, "root": root}))
+            }
+            None => {
+                let mut status = status(name, *heights.end(), name == "a", &[]);
+                status["state_root"] = json!(StateRoot([0; 32]));
+                status["sync"] = json!(api::SyncProgress::default());
+                Some(status)
+            }
+        })
+    }
+
+    #[test]
+    fn a_fork_is_found_between_nodes_at_different_heights() {
+        let nodes = [
+            with("a", 1..=30, 99),
+            with("b", 1..=12, 8),
+            with("c", 1..=5, 8),
+        ];
+        let roots = compare(&nodes, None).unwrap();
+        assert_eq!((roots.agree, roots.height), (false, Height(12)));
+    }
+
+    #[test]
+    fn a_node_without_a_common_height_is_named() {
+        let mut nodes = vec![
+            with("a", 20..=30, 99),
+            with("b", 20..=31, 99),
+            with("c", 1..=5, 99),
+        ];
+        assert_eq!(compare(&nodes, None).unwrap().not_compared, ["c"]);
+        nodes.push(with("d", 1..=25, 99));
+        assert!(compare(&nodes, None).unwrap().not_compared.is_empty());
+    }
+}

@@ -1,0 +1,461 @@
+//! Collects the status of several nodes, and checks whether their states agree.
+
+use super::{
+    KnownNode, Selection, ask_all, chain_of, local_nodes, other_chain_text, roots::common_root,
+};
+use crate::{
+    api::{self, Origin, SyncProgress},
+    failure::{Failure, Result},
+    secrets::without_passwords,
+    testnet::{
+        Member, Testnet,
+        process::{ProcessState, process_state},
+    },
+};
+use client::{Client, is_node_address, paths};
+use ledger::{
+    hash::{BlockHash, ChainId, StateRoot},
+    units::Height,
+};
+use serde::{Deserialize, Serialize, Serializer};
+use serde_json::Value;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    path::{Path, PathBuf},
+    time::{Duration, SystemTime},
+};
+
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct NetworkStatus {
+    /// `None` if the folder has no genesis and no node answers.
+    pub chain_id: Option<ChainId>,
+    pub dir: String,
+    /// Whether the nodes that respond agree. `None` if there are none.
+    pub agreement: Option<Agreement>,
+    /// What the node `reported_by` says.
+    #[serde(flatten)]
+    pub absence: ReportedAbsence,
+    pub reported_by: Option<String>,
+    pub nodes: Vec<NodeStatus>,
+}
+
+/// Who is absent, and how much more may fail. Both are passed on as a node reports them, and are
+/// `null` if it does not know, as the nodes of older releases.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ReportedAbsence {
+    pub absent_validators: Value,
+    pub fault_tolerance: Value,
+}
+
+#[derive(Deserialize)]
+struct StatusAnswer {
+    #[serde(flatten)]
+    status: api::Status,
+    #[serde(flatten)]
+    absence: ReportedAbsence,
+}
+
+/// Whether the nodes have the same state root at one height.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct Agreement {
+    /// A height at which they differ, or else the latest that most of them have.
+    pub height: Height,
+    /// The common state root. `None` if they differ.
+    pub root: Option<StateRoot>,
+    pub agree: bool,
+    /// The number of nodes compared.
+    pub nodes: usize,
+}
+
+/// A node's latest snapshot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub struct SnapshotHead {
+    pub height: Height,
+    pub root: StateRoot,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum State {
+    Running,
+    /// Its process is suspended with SIGSTOP.
+    Paused,
+    /// It has no process.
+    Stopped,
+    /// It does not respond, although it has a process or is on another host.
+    #[default]
+    Unreachable,
+}
+
+impl State {
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Running => "running",
+            Self::Paused => "paused",
+            Self::Stopped => "stopped",
+            Self::Unreachable => "unreachable",
+        }
+    }
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize)]
+pub struct NodeStatus {
+    pub name: String,
+    pub pid: Option<u32>,
+    pub state: State,
+    pub validator: bool,
+    /// Whether it votes. A validator that lost its data does not vote until it knows what it has signed.
+    pub voting: bool,
+    /// Whether it is synced.
+    pub ready: bool,
+    /// The URL of its HTTP API.
+    pub http: Option<String>,
+    /// The multiaddress for peers.
+    pub p2p: Option<String>,
+    /// The number of connected peers.
+    pub peers: u64,
+    pub height: Option<Height>,
+    /// The block at that height.
+    pub block_hash: Option<BlockHash>,
+    /// The number of transactions in that block.
+    pub transactions: u64,
+    /// The state root after that block.
+    pub state_root: Option<StateRoot>,
+    pub snapshot: Option<SnapshotHead>,
+    /// The state it started from, and why.
+    pub origin: Option<Origin>,
+    pub sync: Option<SyncProgress>,
+    pub alarm: Option<String>,
+    /// A height at which another node has a different state. `tintype diff` shows the differences.
+    pub disputed: Option<Height>,
+    /// Seconds since the last block, if that is longer than an idle chain ever pauses.
+    pub stands_still_seconds: Option<u64>,
+    /// Problems that keep the node from working properly, one sentence each.
+    pub problems: Vec<String>,
+    /// The spaces that it syncs. Empty if it follows the whole chain.
+    pub spaces: Vec<String>,
+    pub version: Option<String>,
+    pub chain_id: Option<ChainId>,
+    /// The height of the first block that it has.
+    pub earliest_block: Option<Height>,
+    /// Whether its state root is part of the agreement.
+    pub compared: bool,
+    #[serde(flatten)]
+    pub absence: ReportedAbsence,
+    /// Why it did not answer.
+    #[serde(rename = "error", serialize_with = "error_document")]
+    pub failure: Option<Failure>,
+}
+
+fn error_document<S: Serializer>(
+    failure: &Option<Failure>,
+    serializer: S,
+) -> std::result::Result<S::Ok, S::Error> {
+    let error = failure.as_ref().map(|f| f.document()["error"].take());
+    error.serialize(serializer)
+}
+
+impl NodeStatus {
+    /// A node of which only the state is known.
+    pub(super) fn without_details(name: &str, state: State, validator: bool) -> Self {
+        Self {
+            name: name.to_owned(),
+            state,
+            validator,
+            ..Self::default()
+        }
+    }
+
+    /// Whether its state root can be compared. This excludes nodes that are still syncing, and those that sync only spaces.
+    fn is_comparable(&self) -> bool {
+        let caught_up = self.ready || self.sync.is_none();
+        self.state == State::Running && self.spaces.is_empty() && caught_up
+    }
+
+    /// What to say of it if it does not run this chain.
+    pub fn other_chain_text(&self, expected: Option<ChainId>) -> Option<String> {
+        let (found, expected) = (self.chain_id?, expected?);
+        (found != expected).then(|| other_chain_text(found, expected))
+    }
+
+    fn fill(&mut self, StatusAnswer { status, absence }: StatusAnswer) {
+        // The URL has a field of its own.
+        if is_node_address(&self.name) {
+            self.name = status.name;
+        }
+        self.absence = absence;
+        self.version = Some(status.version);
+        self.chain_id = Some(status.chain_id);
+        self.earliest_block = status.earliest_block;
+        self.state = State::Running;
+        self.validator = status.validator;
+        self.voting = status.voting;
+        self.ready = status.ready;
+        self.peers = status.peers;
+        self.height = Some(status.height);
+        self.block_hash = status.block_hash;
+        self.transactions = status.last_block_transactions;
+        self.state_root = status.state_root;
+        self.snapshot = status.snapshot.map(|snapshot| SnapshotHead {
+            height: snapshot.height,
+            root: snapshot.root,
+        });
+        self.p2p = self.p2p.take().or(status.p2p.into_iter().next());
+        self.origin = status.origin;
+        self.sync = status.sync;
+        self.alarm = status.alarm;
+        self.disputed = status.disputed;
+        self.stands_still_seconds = status.stands_still_seconds;
+        self.problems.extend(status.problems);
+        self.spaces = status.spaces;
+    }
+}
+
+/// Polls nodes over connections that stay open. Nodes may be added to the folder meanwhile.
+#[derive(Debug)]
+pub struct Poller {
+    dir: PathBuf,
+    /// As in `--node`. `None` stands for the nodes whose folders are here, without remotes.
+    given: Option<Vec<String>>,
+    /// The nodes of the last poll.
+    selection: Option<Selection>,
+    chain: Option<ChainId>,
+    validators: Vec<String>,
+    genesis_written: Option<SystemTime>,
+    clients: BTreeMap<String, Client>,
+}
+
+/// A node, and the client and the time for asking it, unless it is known not to answer.
+type Asked = (NodeStatus, Option<(Client, Duration)>);
+
+impl Poller {
+    /// For the nodes of a testnet.
+    pub fn new(testnet: &Testnet) -> Result<Self> {
+        let mut poller = Self::of(testnet.dir(), Vec::new());
+        poller.given = None;
+        poller.read_genesis()?;
+        Ok(poller)
+    }
+
+    /// For the nodes of a [`Selection`].
+    pub fn of(dir: &Path, given: Vec<String>) -> Self {
+        Self {
+            dir: dir.to_owned(),
+            given: Some(given),
+            selection: None,
+            chain: None,
+            validators: Vec::new(),
+            genesis_written: None,
+            clients: BTreeMap::new(),
+        }
+    }
+
+    /// Requests the status of all nodes in parallel.
+    pub fn poll(&mut self) -> Result<NetworkStatus> {
+        // `--fresh` replaces the chain, and leaves no genesis for a moment.
+        let selection = self.select().or_else(|e| self.selection.clone().ok_or(e))?;
+        let asked: Vec<Asked> = selection.nodes.iter().map(|n| self.prepare(n)).collect();
+        let mut nodes = ask_all(&asked, |(node, client)| {
+            let mut node = node.clone();
+            match client
+                .as_ref()
+                .map(|(c, limit)| c.get_within(paths::STATUS, *limit))
+            {
+                Some(Ok(answer)) => node.fill(answer),
+                Some(Err(error)) => {
+                    let mut failure = Failure::from(error);
+                    failure.message = without_passwords(&failure.message);
+                    node.failure = Some(failure);
+                }
+                None => {}
+            }
+            (node, client.clone())
+        });
+        let found: Vec<ChainId> = nodes.iter().filter_map(|(node, _)| node.chain_id).collect();
+        let chain_id = selection.expected_chain(self.chain, &found);
+        let agreement = agreement(&mut nodes, chain_id);
+        let nodes: Vec<NodeStatus> = nodes.into_iter().map(|(node, _)| node).collect();
+        let reporter = best_informed(&nodes, chain_id);
+        self.selection = Some(selection);
+        Ok(NetworkStatus {
+            chain_id,
+            dir: self.dir.display().to_string(),
+            agreement,
+            absence: reporter.map(|n| n.absence.clone()).unwrap_or_default(),
+            reported_by: reporter.map(|node| node.name.clone()),
+            nodes,
+        })
+    }
+
+    fn select(&mut self) -> Result<Selection> {
+        let selection = match &self.given {
+            Some(given) => Selection::of(&self.dir, given)?,
+            None => Selection {
+                dir: self.dir.clone(),
+                nodes: local_nodes(&self.dir)?,
+                is_given: false,
+            },
+        };
+        if selection.nodes.is_empty() && self.given.is_some() {
+            return Err(selection.none_running());
+        }
+        match genesis_written(&self.dir) {
+            None => self.chain = chain_of(&self.dir)?,
+            written if written != self.genesis_written => self.read_genesis()?,
+            Some(_) => {}
+        }
+        Ok(selection)
+    }
+
+    fn read_genesis(&mut self) -> Result {
+        let written = genesis_written(&self.dir);
+        let genesis = Testnet::at(&self.dir).genesis()?;
+        (self.genesis_written, self.chain) = (written, Some(genesis.chain_id()));
+        self.validators = genesis.validators.into_iter().map(|v| v.name).collect();
+        Ok(())
+    }
+
+    /// What is known about a node without a request, and the client to ask it with.
+    fn prepare(&mut self, known: &KnownNode) -> Asked {
+        let validator = self.validators.iter().any(|name| name == known.name());
+        let name = without_passwords(known.name());
+        let mut node = NodeStatus::without_details(&name, State::Unreachable, validator);
+        if let Some(member) = known.member() {
+            read_process(member, &mut node);
+        }
+        let client = match known.client() {
+            Ok(client) => client,
+            Err(stopped) => {
+                node.failure = Some(stopped).filter(|_| node.state == State::Stopped);
+                return (node, None);
+            }
+        };
+        node.http = Some(without_passwords(client.url()));
+        if node.state != State::Unreachable {
+            return (node, None);
+        }
+        let open = self
+            .clients
+            .get(known.name())
+            .filter(|open| open.url() == client.url());
+        let client = open.cloned().unwrap_or(client);
+        self.clients.insert(known.name().to_owned(), client.clone());
+        (node, Some((client, known.timeout())))
+    }
+}
+
+fn read_process(member: &Member, node: &mut NodeStatus) {
+    node.state = match process_state(member) {
+        ProcessState::Stopped => State::Stopped,
+        ProcessState::Paused => State::Paused,
+        ProcessState::Running => State::Unreachable,
+    };
+    node.pid = member.dir.process().map(|process| process.pid);
+    let Some(info) = member.dir.running() else {
+        return;
+    };
+    node.p2p = Some(info.p2p);
+    node.problems.extend(member.dir.started_elsewhere().map(|path| {
+        format!(
+            "its folder was moved from {} while it ran, so it cannot create files: stop it and start it again",
+            path.display()
+        )
+    }));
+}
+
+fn genesis_written(dir: &Path) -> Option<SystemTime> {
+    fs::metadata(Testnet::at(dir).genesis_file())
+        .ok()?
+        .modified()
+        .ok()
+}
+
+/// The node whose figure of absence is shown. One that is cut off misses all others, and a
+/// validator sees the votes itself.
+fn best_informed(nodes: &[NodeStatus], chain: Option<ChainId>) -> Option<&NodeStatus> {
+    let knows = |n: &&NodeStatus| n.chain_id == chain && !n.absence.fault_tolerance.is_null();
+    nodes.iter().filter(knows).min_by_key(|node| {
+        let is_cut_off = !node.ready || node.stands_still_seconds.is_some();
+        (
+            is_cut_off,
+            node.absence.fault_tolerance["source"] != "votes",
+        )
+    })
+}
+
+/// Compares the state roots at the lowest height of the comparable nodes. If others have pruned
+/// that, the next one is tried. Marks the nodes that were compared.
+fn agreement(nodes: &mut [Asked], chain: Option<ChainId>) -> Option<Agreement> {
+    let is_comparable = |node: &NodeStatus| node.is_comparable() && node.chain_id == chain;
+    let comparable = || nodes.iter().filter(|(node, _)| is_comparable(node));
+    let heights: BTreeSet<Height> = comparable().filter_map(|(node, _)| node.height).collect();
+    let mut best: Option<(Agreement, Vec<Option<StateRoot>>)> = None;
+    for height in heights {
+        let reached = comparable()
+            .filter(|(node, _)| node.height >= Some(height))
+            .count();
+        if best
+            .as_ref()
+            .is_some_and(|(best, _)| !best.agree || best.nodes >= reached)
+        {
+            break;
+        }
+        let roots = ask_all(nodes, |(node, client)| {
+            let (client, limit) = client.as_ref().filter(|_| is_comparable(node))?;
+            match node.height? {
+                own if own < height => None,
+                own if own == height => node.state_root,
+                _ => Some(
+                    client
+                        .get_within::<api::Root>(&paths::root(&height), *limit)
+                        .ok()?
+                        .root,
+                ),
+            }
+        });
+        // Nodes that stopped since their status do not disagree.
+        let known: Vec<StateRoot> = roots.iter().flatten().copied().collect();
+        let root = common_root(&known);
+        let most = best.as_ref().map_or(0, |(best, _)| best.nodes);
+        if known.len() > most || (root.is_none() && !known.is_empty()) {
+            let found = Agreement {
+                height,
+                root,
+                agree: root.is_some(),
+                nodes: known.len(),
+            };
+            best = Some((found, roots));
+        }
+    }
+    let (agreement, roots) = best?;
+    for ((node, _), root) in nodes.iter_mut().zip(roots) {
+        node.compared = root.is_some();
+    }
+    Some(agreement)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_stopped_node_has_null_fields_in_json() {
+        let node = NodeStatus::without_details("node0", State::Stopped, true);
+        let json = serde_json::to_value(node).unwrap();
+        assert_eq!(json["state"], "stopped");
+        for field in [
+            "pid",
+            "http",
+            "p2p",
+            "height",
+            "block_hash",
+            "state_root",
+            "snapshot",
+            "sync",
+        ] {
+            assert!(json[field].is_null(), "{field} of {json}");
+        }
+    }
+}
