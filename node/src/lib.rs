@@ -11,4 +11,4 @@ pub mod replica;
 pub mod runtime;
 pub mod versions;
 
-pub use p2p::PROTOCOL_VERSIONS as PEER_PROTOCOLS;
+pub use p2p::{Multiaddr, PROTOCOL_VERSIONS as PEER_PROTOCOLS};

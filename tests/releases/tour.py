@@ -98,6 +98,10 @@ verify answer pictured.json
 picture check state.tintype
 doctor
 testnet status
+status --wait 30
+remote add first {url} --dir laptop
+remote list --dir laptop
+remote remove first --dir laptop
 testnet logs node0
 """
 
@@ -179,7 +183,7 @@ class Tour:
         program.write("batch.json", [{"kind": "put", "space": "notes", "key": "batch", "value": "1"}])
         self.steps("testnet --detach --validators 2 --snapshot-interval 20 --base-port {port}")
         self.steps(WRITING)
-        url = program.url("testnet/node0")
+        url = self.answers["url"] = program.url("testnet/node0")
         has_pictures = request(f"{url}/v1/pictures")[0] == 200
         self.answers["busy"] = busy_picture(program) if has_pictures else self.answers["second"] | {"waiting": ["none"]}
         # Answers about a picture that has just begun have empty lists, so none may begin from here on.

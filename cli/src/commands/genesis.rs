@@ -96,6 +96,7 @@ pub fn run(context: &Context, args: &GenesisArgs) -> Result {
         .iter()
         .filter(|text| Path::new(text).is_dir());
     let mut files: Vec<PathBuf> = folders.map(|f| NodeDir::new(f).genesis_file()).collect();
+    files.retain(|file| *file != args.out);
     files.push(args.out.clone());
     if let Some(file) = files.iter().find(|file| file.exists()) {
         let message = format!("{} already exists", file.display());
@@ -107,7 +108,8 @@ pub fn run(context: &Context, args: &GenesisArgs) -> Result {
     if !args.yes && all.any(|bytes| typed.is_unchecked(bytes)) {
         confirm_hex(context)?;
     }
-    for file in &files {
+    // The output is the most likely to fail, and then no folder must have a genesis.
+    for file in files.iter().rev() {
         write_atomic(file, genesis.to_json().as_bytes())?;
     }
     let chain_id = genesis.chain_id();

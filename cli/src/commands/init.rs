@@ -1,19 +1,17 @@
 //! `tintype init`: creates a node's folder with a key and a configuration, for a node outside a testnet.
 
+use super::settings::{SettingsArgs, host_config};
 use crate::{
     context::Context,
     failure::{Failure, Result},
     table::fields,
-    testnet::{create::KeepArgs, network_config::peer_id},
+    testnet::network_config::peer_id,
 };
 use clap::Args;
-use ledger::{hash::Address, keys::PublicKey};
-use node::config::{Config, ConfigError, NodeDir};
+use ledger::{hash::Address, keys::PublicKey, store::disk::write_atomic};
+use node::config::{NodeDir, read_genesis};
 use serde::{Deserialize, Serialize};
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-
-pub const DEFAULT_LISTEN: &str = "/ip4/0.0.0.0/tcp/26000";
-pub const DEFAULT_HTTP: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 26001);
+use std::path::PathBuf;
 
 /// `tintype init`.
 #[derive(Debug, Args)]
@@ -21,21 +19,11 @@ pub struct InitArgs {
     /// Name of the node [default: name of the folder]
     #[arg(long)]
     pub name: Option<String>,
-    /// Multiaddress to listen on for peers (repeatable)
-    #[arg(
-        long,
-        value_name = "MULTIADDR",
-        default_value = DEFAULT_LISTEN
-    )]
-    pub listen: Vec<String>,
-    /// Address of the HTTP API
-    #[arg(long, value_name = "ADDRESS", default_value_t = DEFAULT_HTTP)]
-    pub http: SocketAddr,
-    /// Multiaddress of a peer to connect to, such as /ip4/192.0.2.7/tcp/26000 (repeatable)
-    #[arg(long = "peer", value_name = "MULTIADDR")]
-    pub peers: Vec<String>,
+    /// Join the chain of this genesis.json; the file is copied into the folder
+    #[arg(long, value_name = "FILE")]
+    pub genesis: Option<PathBuf>,
     #[command(flatten)]
-    pub keep: KeepArgs,
+    pub settings: SettingsArgs,
 }
 
 /// The public identity of a node, as printed by `init --json` and read by `genesis`.
@@ -73,14 +61,20 @@ pub fn run(context: &Context, args: &InitArgs) -> Result {
         .clone()
         .or(folder)
         .unwrap_or_else(|| "node".into());
-    let mut config = Config::named(&name);
-    config.p2p.listen.clone_from(&args.listen);
-    config.p2p.peers.clone_from(&args.peers);
-    config.http.address = args.http;
-    config.ledger = args.keep.retention(context.out);
-    config.check(&dir.config_file()).map_err(option_failure)?;
+    let config = args.settings.over(host_config(&name), context.out)?;
+    let genesis = args.genesis.as_deref().map(read_genesis).transpose()?;
+    let has_genesis = dir.genesis_file().exists();
+    if let Some(given) = genesis.as_ref().filter(|_| has_genesis)
+        && given.chain_id() != dir.genesis()?.chain_id()
+    {
+        let message = format!("{shown} already contains the genesis of another chain");
+        return Err(Failure::failed("exists", message).help("choose another --dir"));
+    }
     std::fs::create_dir_all(dir.path())
         .map_err(|e| Failure::io("cannot create the folder", dir.path(), &e))?;
+    if let Some(genesis) = genesis.filter(|_| !has_genesis) {
+        write_atomic(&dir.genesis_file(), genesis.to_json().as_bytes())?;
+    }
     dir.write_config(&config)?;
     let key = dir.create_identity()?;
     let public_key = key.public_key();
@@ -92,38 +86,24 @@ pub fn run(context: &Context, args: &InitArgs) -> Result {
         dir: shown.to_string(),
     };
     context.out.result(&identity, || {
-        let next = format!(
-            "create {} with `tintype genesis`",
-            dir.genesis_file().display()
-        );
         fields(&[
             ("name", identity.name.clone()),
             ("address", identity.address.to_bech32()),
             ("public key", identity.public_key.to_bech32()),
             ("peer id", identity.peer_id.clone()),
-            ("next", next),
+            ("next", next_step(&dir)),
         ])
     });
     Ok(())
 }
 
-/// Names the option instead of the field in tintype.toml, since the file does not exist yet.
-pub(super) fn option_failure(error: ConfigError) -> Failure {
-    let ConfigError::Value {
-        field,
-        value,
-        wanted,
-        ..
-    } = error
-    else {
-        return error.into();
-    };
-    let option = match field {
-        "name" => "--name (or the folder's name)",
-        "p2p.listen" => "--listen",
-        "p2p.peers" => "--peer",
-        other => other,
-    };
-    Failure::usage(format!("invalid {option} {value}: it must be {wanted}"))
-        .help("see the example in `tintype init --help`")
+fn next_step(dir: &NodeDir) -> String {
+    let genesis = dir.genesis_file();
+    match genesis.exists() {
+        true => format!("run `tintype node --dir {}`", dir.path().display()),
+        false => format!(
+            "create {} with `tintype genesis`, or copy it there",
+            genesis.display()
+        ),
+    }
 }

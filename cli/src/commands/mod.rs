@@ -20,6 +20,7 @@ pub mod query;
 pub mod remote;
 pub mod restore;
 pub mod review;
+mod settings;
 pub mod snapshot;
 pub mod status;
 pub mod testnet;
@@ -217,10 +218,12 @@ Examples:
     Demo(DemoArgs),
     /// Create a node: its folder, key and configuration
     #[command(after_help = "\
-Example:
-  tintype init --dir /var/lib/tintype --name paris --peer /ip4/192.0.2.7/tcp/26000
+Examples:
+  tintype init --dir /var/lib/tintype --name paris --peer 192.0.2.7:26000 --http 0.0.0.0:26001
+  tintype init --dir /var/lib/tintype --name lima --peer rome.example:26000 --genesis genesis.json
+  tintype init --dir paris --keep-bytes 50GiB --log-format json
 
-Next, create the chain's genesis.json with `tintype genesis` and copy it to every node's folder.")]
+For a new chain, create genesis.json with `tintype genesis` and copy it to every node's folder.")]
     Init(InitArgs),
     /// Create a genesis from the keys of several nodes
     #[command(after_help = "\

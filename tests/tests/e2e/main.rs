@@ -18,6 +18,7 @@ mod failover;
 #[path = "../../../p2p/tests/loopback/free_ports.rs"]
 mod free_ports;
 mod history;
+mod hosts;
 mod index;
 mod large_state;
 mod launcher;

@@ -1,8 +1,6 @@
 //! The commands of the tour, with `--json`. Each does what the tour says, and its output has all documented fields.
 
 use crate::{
-    by_hand::StandaloneNode,
-    free_ports::free_ports,
     net::{CommittedTransaction, Testnet},
     program::{assert_fields, number, split_args, text},
     wait::eventually,
@@ -340,73 +338,4 @@ fn concurrent_transfers_that_do_not_wait_all_arrive() {
             .then_some(())
             .ok_or_else(|| format!("{missing} are missing"))
     });
-}
-
-#[test]
-fn a_chain_can_be_created_and_run_without_the_launcher() {
-    let net = Testnet::empty();
-    let mut peers: Vec<String> = Vec::new();
-    let mut folders: Vec<String> = Vec::new();
-    for (index, port) in free_ports(8).chunks(2).enumerate() {
-        let folder = net.temp_path(&format!("host{index}"));
-        let folder = folder.to_str().unwrap().to_owned();
-        let listen = format!("/ip4/127.0.0.1/tcp/{}", port[0]);
-        let http = format!("127.0.0.1:{}", port[1]);
-        let mut line = vec![
-            "init", "--dir", &folder, "--listen", &listen, "--http", &http,
-        ];
-        line.extend(peers.iter().flat_map(|peer| ["--peer", peer]));
-        let made = net.program().json(&line, 0);
-        peers.push(format!("{listen}/p2p/{}", text(&made, "peer_id")));
-        folders.push(folder);
-    }
-    let alice = net.ok("keys add alice");
-    let account = format!("alice={}=1000", text(&alice, "address"));
-    let out = net.dir().join("genesis.json");
-    let mut line = vec![
-        "genesis",
-        "--account",
-        &account,
-        "--out",
-        out.to_str().unwrap(),
-    ];
-    line.extend(folders.iter().map(String::as_str));
-    let chain = net.program().json(&line, 0);
-    assert_eq!(chain["validators"], 4, "{chain}");
-
-    let mut nodes: Vec<StandaloneNode> = folders
-        .iter()
-        .map(|f| StandaloneNode::start(net.program(), f, &[]))
-        .collect();
-    let bob = net.ok("keys add bob");
-    let urls: Vec<String> = nodes.iter().map(StandaloneNode::url).collect();
-    let sent = eventually("a transaction is committed", || {
-        let line = [
-            "tx", "transfer", "alice", "bob", "7", "--node", &urls[1], "--json",
-        ];
-        let output = net.program().run(&line);
-        let document: Value = serde_json::from_str(&output.stdout).unwrap();
-        // This fails until enough nodes are connected.
-        (output.exit_code == Some(0))
-            .then(|| document.clone())
-            .ok_or_else(|| document.to_string())
-    });
-    assert_eq!(text(&sent, "status"), "committed");
-    let line = [
-        "query",
-        "account",
-        text(&bob, "address"),
-        "--node",
-        &urls[3],
-        "--json",
-    ];
-    eventually("the last node proves the new balance", || {
-        let output = net.program().run(&line);
-        let found: Value = serde_json::from_str(&output.stdout).unwrap();
-        let is_proven = found["balance"] == 7 && found["verified"] == true;
-        is_proven.then_some(()).ok_or_else(|| found.to_string())
-    });
-    for node in &mut nodes {
-        assert_eq!(node.stop(), Some(0));
-    }
 }

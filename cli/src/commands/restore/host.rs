@@ -2,9 +2,10 @@
 
 use super::{RestoreArgs, print};
 use crate::{
-    commands::init::{DEFAULT_HTTP, DEFAULT_LISTEN, option_failure},
+    commands::settings::{SettingsArgs, host_config},
     context::Context,
     failure::{Failure, Result},
+    nodes::remotes,
     recovery::{restore_report::RestoreReport, workspace::Workspace},
     testnet::create::create_host,
 };
@@ -17,11 +18,8 @@ use ledger::{
     text::{parse_number, parse_public_key},
     units::Power,
 };
-use node::config::{Config, NodeDir, read_key};
-use std::{
-    net::SocketAddr,
-    path::{Path, PathBuf},
-};
+use node::config::{Config, NodeDir, Remote, read_key, write_remotes};
+use std::path::{Path, PathBuf};
 
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Separate hosts")]
@@ -32,18 +30,11 @@ pub struct HostArgs {
     /// Name of this attempt. All members give the same, and never one that was used before
     #[arg(long, value_name = "TEXT", requires = "validator", conflicts_with_all = ["validators", "validator_key", "base_port"], value_parser = NonEmptyStringValueParser::new())]
     pub label: Option<String>,
-    /// This member's secret key. A tintype.toml beside it is taken over [default: the key in --dir]
+    /// This member's secret key. The tintype.toml and the remotes beside it are taken over [default: the key in --dir]
     #[arg(long, value_name = "FILE", requires = "label", conflicts_with_all = ["validators", "validator_key", "base_port"])]
     pub key: Option<PathBuf>,
-    /// Multiaddress to listen on for peers (repeatable)
-    #[arg(long, value_name = "MULTIADDR", requires = "label")]
-    pub listen: Vec<String>,
-    /// Address of the HTTP API
-    #[arg(long, value_name = "ADDRESS", requires = "label")]
-    pub http: Option<SocketAddr>,
-    /// Multiaddress of a peer to connect to (repeatable)
-    #[arg(long, value_name = "MULTIADDR", requires = "label")]
-    pub peer: Vec<String>,
+    #[command(flatten)]
+    pub settings: SettingsArgs,
 }
 
 fn parse_validator(text: &str) -> std::result::Result<GenesisValidator, String> {
@@ -102,12 +93,12 @@ pub fn run(context: &Context, args: &RestoreArgs, label: &str) -> Result {
     }
     let key_file = host.key.clone().unwrap_or_else(|| dir.key_file());
     let (key, name) = host.own_key(&key_file)?;
-    let report = create_host(
-        &dir,
-        &host.config(&dir, &key_file, name)?,
-        &key,
-        |workspace| load(Some(workspace)),
-    )?;
+    let beside_key = NodeDir::new(key_file.parent().unwrap_or(Path::new(".")));
+    let config = earlier_config([&dir, &beside_key])?.unwrap_or_else(|| host_config(name));
+    let config = host.settings.over(config, context.out)?;
+    let remotes = host.earlier_remotes([&dir, &beside_key])?;
+    let report = create_host(&dir, &config, &key, |workspace| load(Some(workspace)))?;
+    write_remotes(dir.path(), remotes)?;
     let next = format!(
         "Check that all members have this chain id. Then run `tintype node --dir {}`.\nThe chain begins when a quorum is up.",
         context.dir.display()
@@ -139,29 +130,27 @@ impl HostArgs {
         }
     }
 
-    /// The configuration in the new folder, or beside the key, or that of `init`, with the options.
-    fn config(&self, dir: &NodeDir, key_file: &Path, name: &str) -> Result<Config> {
-        let beside_key = NodeDir::new(key_file.parent().unwrap_or(Path::new(".")));
-        let mut config = Config::named(name);
-        (config.p2p.listen, config.http.address) = (vec![DEFAULT_LISTEN.into()], DEFAULT_HTTP);
-        if let Some(found) = [dir, &beside_key]
-            .into_iter()
-            .find(|dir| dir.config_file().is_file())
-        {
-            config = found.config()?;
-            // A trusted block is of the old chain, and a validator needs all spaces.
-            (config.sync.trust, config.sync.spaces) = (None, Vec::new());
+    /// The remotes of the first folder that has some, without what was true of the old chain.
+    fn earlier_remotes(&self, folders: [&NodeDir; 2]) -> Result<Vec<Remote>> {
+        let mut found = remotes(folders[0].path())?;
+        if found.is_empty() {
+            found = remotes(folders[1].path())?;
         }
-        for (setting, given) in [
-            (&mut config.p2p.listen, &self.listen),
-            (&mut config.p2p.peers, &self.peer),
-        ] {
-            if !given.is_empty() {
-                setting.clone_from(given);
-            }
+        for remote in &mut found {
+            let validator = self.validator.iter().find(|v| v.name == remote.name);
+            (remote.chain_id, remote.public_key) = (None, validator.map(|v| v.public_key));
         }
-        config.http.address = self.http.unwrap_or(config.http.address);
-        config.check(&dir.config_file()).map_err(option_failure)?;
-        Ok(config)
+        Ok(found)
     }
+}
+
+/// The configuration of the first folder that has one.
+fn earlier_config(folders: [&NodeDir; 2]) -> Result<Option<Config>> {
+    let Some(found) = folders.iter().find(|dir| dir.config_file().is_file()) else {
+        return Ok(None);
+    };
+    let mut config = found.config()?;
+    // A trusted block is of the old chain, and a validator needs all spaces.
+    (config.sync.trust, config.sync.spaces) = (None, Vec::new());
+    Ok(Some(config))
 }

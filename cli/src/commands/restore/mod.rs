@@ -2,7 +2,10 @@
 
 mod host;
 
-use super::snapshot::{CompletenessArgs, TrustArgs};
+use super::{
+    settings::SettingsArgs,
+    snapshot::{CompletenessArgs, TrustArgs},
+};
 use crate::{
     context::Context,
     failure::{Failure, Result},
@@ -80,6 +83,12 @@ pub enum KeepOrDrop {
 pub fn run(context: &Context, args: &RestoreArgs) -> Result {
     if let Some(label) = &args.host.label {
         return host::run(context, args, label);
+    }
+    if args.host.settings != SettingsArgs::default() {
+        return Err(Failure::usage(
+            "options such as --listen and --peer set up one node, and need --label",
+        )
+        .help("add --label, --validator and --key, or remove them to restore a testnet"));
     }
     let validator_keys = read_validator_keys(args)?;
     let load = |workspace: Option<&mut Workspace>| -> Result<_> {

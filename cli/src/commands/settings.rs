@@ -1,0 +1,199 @@
+//! The options with which `init` and `restore` write a node's `tintype.toml`.
+
+use crate::{
+    failure::{Failure, Result},
+    output::Output,
+    testnet::create::KeepArgs,
+};
+use clap::{
+    Args,
+    builder::{PossibleValuesParser, TypedValueParser},
+};
+use node::{
+    Multiaddr,
+    config::{Config, ConfigError, LogFormat},
+};
+use std::{
+    net::{IpAddr, Ipv4Addr, SocketAddr},
+    path::Path,
+};
+
+const DEFAULT_LISTEN: &str = "/ip4/0.0.0.0/tcp/26000";
+const DEFAULT_HTTP: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 26001);
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
+pub struct SettingsArgs {
+    /// Address to listen on for peers: IP:PORT or a multiaddress (repeatable) [default: 0.0.0.0:26000]
+    #[arg(long, value_name = "ADDRESS", value_parser = parse_listen)]
+    listen: Vec<String>,
+    /// Peer to connect to: HOST:PORT or a multiaddress. The node itself may be among them (repeatable)
+    #[arg(long, value_name = "ADDRESS", value_parser = parse_peer, value_delimiter = ',')]
+    peer: Vec<String>,
+    /// Address of the HTTP API; 0.0.0.0:26001 opens it to other hosts [default: 127.0.0.1:26001]
+    #[arg(long, value_name = "IP:PORT")]
+    http: Option<SocketAddr>,
+    /// Host name under which the HTTP API is asked, as by a proxy (repeatable)
+    #[arg(long, value_name = "NAME")]
+    allowed_host: Vec<String>,
+    /// Origin whose web pages may use the HTTP API, such as http://localhost:3000 (repeatable)
+    #[arg(long, value_name = "ORIGIN")]
+    allow_origin: Vec<String>,
+    /// Format of the node's log [default: text]
+    #[arg(long, value_name = "FORMAT", ignore_case = true, value_parser = PossibleValuesParser::new(["text", "json"]).map(log_format))]
+    log_format: Option<LogFormat>,
+    #[command(flatten)]
+    keep: KeepArgs,
+}
+
+/// The configuration of a node on a host of its own, before any option.
+pub fn host_config(name: &str) -> Config {
+    let mut config = Config::named(name);
+    (config.p2p.listen, config.http.address) = (vec![DEFAULT_LISTEN.into()], DEFAULT_HTTP);
+    config
+}
+
+impl SettingsArgs {
+    /// `config` with the given options. A list that is given replaces the whole list.
+    ///
+    /// # Errors
+    /// Exit code 2 with the name of the option.
+    pub fn over(&self, mut config: Config, out: Output) -> Result<Config> {
+        for (setting, given) in [
+            (&mut config.p2p.listen, &self.listen),
+            (&mut config.p2p.peers, &self.peer),
+            (&mut config.http.allowed_hosts, &self.allowed_host),
+            (&mut config.http.allow_origins, &self.allow_origin),
+        ] {
+            if !given.is_empty() {
+                setting.clone_from(given);
+            }
+        }
+        config.http.address = self.http.unwrap_or(config.http.address);
+        config.log_format = self.log_format.unwrap_or(config.log_format);
+        let (keep, ledger) = (self.keep.retention(out), &mut config.ledger);
+        ledger.keep_bytes = keep.keep_bytes.or(ledger.keep_bytes);
+        ledger.keep_blocks = keep.keep_blocks.or(ledger.keep_blocks);
+        let checked = config.check(Path::new("tintype.toml"));
+        checked.map(|()| config).map_err(option_failure)
+    }
+}
+
+fn log_format(text: String) -> LogFormat {
+    match text.eq_ignore_ascii_case("json") {
+        true => LogFormat::Json,
+        false => LogFormat::Text,
+    }
+}
+
+/// Turns `HOST:PORT` into a multiaddress, and checks one that is given as such.
+fn parse_peer(text: &str) -> std::result::Result<String, String> {
+    let text = text.trim();
+    let is_name = |host: &str| {
+        // Digits and dots alone are an IP address with a typing error.
+        host.contains(|c: char| c.is_ascii_alphabetic())
+            && (host.chars()).all(|c| c.is_ascii_alphanumeric() || "-._".contains(c))
+    };
+    let address = match (text.parse(), text.rsplit_once(':')) {
+        _ if text.starts_with('/') => text.to_owned(),
+        (Ok(SocketAddr::V4(at)), _) => format!("/ip4/{}/tcp/{}", at.ip(), at.port()),
+        (Ok(SocketAddr::V6(at)), _) => format!("/ip6/{}/tcp/{}", at.ip(), at.port()),
+        (_, Some((host, port))) if is_name(host) && port.parse::<u16>().is_ok() => {
+            format!("/dns/{host}/tcp/{port}")
+        }
+        _ => {
+            return Err("expected HOST:PORT with the port for peers, as in 192.0.2.7:26000, or a multiaddress such as /ip4/192.0.2.7/tcp/26000".into());
+        }
+    };
+    match address.parse::<Multiaddr>() {
+        Ok(_) => Ok(address),
+        Err(error) => Err(format!(
+            "it is not a multiaddress such as /ip4/192.0.2.7/tcp/26000: {error}"
+        )),
+    }
+}
+
+fn parse_listen(text: &str) -> std::result::Result<String, String> {
+    let address = parse_peer(text)?;
+    match address.starts_with("/dns") {
+        true => {
+            Err("a node listens on an IP address, not on a name; 0.0.0.0 stands for all".into())
+        }
+        false => Ok(address),
+    }
+}
+
+/// Names the option instead of the field in tintype.toml, since the file does not exist yet.
+fn option_failure(error: ConfigError) -> Failure {
+    let ConfigError::Value {
+        field,
+        value,
+        wanted,
+        ..
+    } = error
+    else {
+        return error.into();
+    };
+    let option = match field {
+        "name" => "--name (or the folder's name)",
+        "p2p.listen" => "--listen",
+        "p2p.peers" => "--peer",
+        "http.allowed_hosts" => "--allowed-host",
+        "http.allow_origins" => "--allow-origin",
+        other => other,
+    };
+    Failure::usage(format!("invalid {option} {value}: it must be {wanted}"))
+        .help("see the examples in `tintype init --help`")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use clap::Parser;
+
+    #[derive(Parser)]
+    struct Line {
+        #[command(flatten)]
+        settings: SettingsArgs,
+    }
+
+    fn over(config: Config, line: &str) -> std::result::Result<Config, String> {
+        let words = std::iter::once("init").chain(line.split(' '));
+        let line = Line::try_parse_from(words).map_err(|error| error.to_string())?;
+        let config = line.settings.over(config, Output::new(true));
+        config.map_err(|failure| failure.message)
+    }
+
+    #[test]
+    fn options_replace_only_their_own_settings() {
+        let line = "--peer 192.0.2.7:1,[2001:db8::7]:2 --peer rome.example:3 --peer /dns4/a/tcp/4 \
+                    --keep-bytes 2GiB --log-format JSON";
+        let first = over(host_config("paris"), line).unwrap();
+        let peers =
+            "/ip4/192.0.2.7/tcp/1 /ip6/2001:db8::7/tcp/2 /dns/rome.example/tcp/3 /dns4/a/tcp/4";
+        assert_eq!(first.p2p.peers.join(" "), peers);
+        assert_eq!(first.p2p.listen, [DEFAULT_LISTEN]);
+        assert_eq!(first.ledger.keep_bytes, Some(2 << 30));
+        assert_eq!(first.log_format, LogFormat::Json);
+        let mut expected = first.clone();
+        (expected.ledger.keep_blocks, expected.http.address) = (Some(9000), ([0; 4], 80).into());
+        assert_eq!(
+            over(first, "--keep-blocks 9000 --http 0.0.0.0:80"),
+            Ok(expected)
+        );
+    }
+
+    #[test]
+    fn a_wrong_address_names_its_option() {
+        for line in [
+            "--peer rome",
+            "--peer 192.0.2.777:26000",
+            "--peer http://rome:26001",
+            "--peer /ip4/rome/tcp/26000",
+            "--listen paris.example:26000",
+            "--allowed-host https://paris.example",
+        ] {
+            let error = over(host_config("paris"), line).unwrap_err();
+            assert!(error.contains(line.split(' ').next().unwrap()), "{error}");
+        }
+    }
+}

@@ -1,0 +1,206 @@
+//! Runs a chain as its operators do: each has one node's folder, and a user has only remotes.
+
+use crate::{
+    by_hand::StandaloneNode,
+    free_ports::free_ports,
+    program::{Program, split_args, text},
+    wait::eventually,
+};
+use client::Client;
+use serde_json::{Value, json};
+use std::{
+    io::{BufRead, BufReader, Write},
+    net::TcpListener,
+    path::Path,
+    sync::mpsc::{self, Receiver},
+    time::Duration,
+};
+
+const NAMES: [&str; 4] = ["paris", "rome", "oslo", "bern"];
+
+/// Somebody with one folder.
+struct Operator(Program);
+
+impl Operator {
+    fn of(folder: &Path) -> Self {
+        Self(Program::new(folder))
+    }
+
+    fn ok(&self, line: &str) -> Value {
+        self.0.json(&split_args(line), 0)
+    }
+
+    fn fails(&self, line: &str, exit_code: i32, code: &str) -> Value {
+        let document = self.0.json(&split_args(line), exit_code);
+        assert_eq!(document["error"]["code"], code, "`{line}`: {document}");
+        document
+    }
+}
+
+/// A proxy that passes on reads, and hangs up on every `POST`. Returns its URL, and the heads of those.
+fn read_only_proxy(url: &str) -> (String, Receiver<String>) {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let own_url = format!("http://{}", listener.local_addr().unwrap());
+    let (node, (posted, posts)) = (Client::new("node", url), mpsc::channel());
+    std::thread::spawn(move || {
+        for mut stream in listener.incoming().flatten() {
+            let (mut head, mut reader) = (String::new(), BufReader::new(&stream));
+            while reader.read_line(&mut head).is_ok_and(|bytes| bytes > 2) {}
+            let Some(path) = head.strip_prefix("GET ").and_then(|h| h.split(' ').next()) else {
+                let _ = posted.send(head.to_lowercase());
+                continue;
+            };
+            if let Ok((status, body)) = node.fetch(path, Duration::from_secs(30)) {
+                let length = body.len();
+                let head = format!(
+                    "HTTP/1.1 {status} -\r\nConnection: close\r\nContent-Length: {length}\r\n\r\n"
+                );
+                let _ = stream.write_all(&[head.into_bytes(), body].concat());
+            }
+        }
+    });
+    (own_url, posts)
+}
+
+#[test]
+fn a_chain_is_created_and_run_without_the_launcher() {
+    let root = tempfile::tempdir().unwrap();
+    let folders = NAMES.map(|name| root.path().join(name).to_str().unwrap().to_owned());
+    let [paris, laptop] = ["paris", "laptop"].map(|name| Operator::of(&root.path().join(name)));
+    let ports = free_ports(8);
+    let addresses: Vec<String> = ports.iter().map(|p| format!("127.0.0.1:{p}")).collect();
+    let (peers, urls) = addresses.split_at(4);
+    for empty in ["ledger", "wal/lost+found", "snapshots", "lost+found"] {
+        std::fs::create_dir_all(root.path().join("paris").join(empty)).unwrap();
+    }
+    for ((folder, listen), http) in folders.iter().zip(peers).zip(urls) {
+        let all = peers.join(",");
+        laptop.ok(&format!(
+            "init --dir {folder} --listen {listen} --http {http} --peer {all}"
+        ));
+    }
+    let alice = laptop.ok("keys add alice");
+    let chain = laptop.ok(&format!(
+        "genesis {} --account alice={}=1000 --out {}/genesis.json",
+        folders.join(" "),
+        text(&alice, "address"),
+        folders[0]
+    ));
+    let chain = text(&chain, "chain_id");
+    // No node runs yet.
+    for (name, url) in NAMES.iter().zip(urls) {
+        assert!(paris.ok(&format!("remote add {name} {url}"))["chain_id"].is_null());
+    }
+    paris.fails("status", 5, "unreachable");
+    let start = |folder: &String| StandaloneNode::start(&laptop.0, folder, &[]);
+    let mut nodes: Vec<StandaloneNode> = folders.iter().map(start).collect();
+    let status = paris.ok("status --wait 80");
+    assert_eq!(status["agreement"]["nodes"], 4, "{status}");
+
+    let lima = root.path().join("lima");
+    Operator::of(&lima).ok(&format!("init --genesis {}/genesis.json", folders[0]));
+    assert!(lima.join("genesis.json").is_file());
+    name_remotes(&laptop, urls, chain);
+    use_own_folder(&paris, urls);
+    keep_the_token(&paris, urls, &folders[1]);
+    send_with_failover(&laptop, &urls[2]);
+    assert_eq!(nodes[0].stop(), Some(0));
+    miss_paris(&paris, &laptop);
+}
+
+fn name_remotes(laptop: &Operator, urls: &[String], chain: &str) {
+    let other = "ab".repeat(32);
+    let add = |name: &str, url: &str| format!("remote add {name} {url}");
+    laptop.fails(
+        &(add("paris", &urls[0]) + " --chain-id " + &other),
+        3,
+        "wrong_chain",
+    );
+    laptop.ok(&(add("paris", &urls[0]) + " --chain-id " + chain));
+    laptop.fails(&add("paris", &urls[1]), 1, "exists");
+    laptop.fails(
+        &add("twin", &urls[0].replace("127.0.0.1", "localhost")),
+        1,
+        "exists",
+    );
+    laptop.fails(&add("a/b", &urls[1]), 2, "usage");
+    laptop.ok(&add("roma", &urls[1]));
+    laptop.ok("remote remove roma");
+    laptop.fails("remote remove roma", 3, "not_found");
+    for (name, url) in NAMES.iter().zip(urls) {
+        assert_eq!(laptop.ok(&add(name, url))["chain_id"], chain);
+    }
+    let listed = laptop.ok("remote list");
+    assert_eq!(listed["remotes"].as_array().map(Vec::len), Some(4));
+    assert_eq!(laptop.ok("query account alice")["verified"], true);
+    laptop.fails("verify ledger rome", 2, "usage");
+    laptop.fails("testnet", 1, "not_a_testnet");
+}
+
+fn use_own_folder(paris: &Operator, urls: &[String]) {
+    let roots = paris.ok("verify roots");
+    let names: Vec<&str> = (0..4).map(|n| text(&roots["nodes"][n], "name")).collect();
+    assert_eq!(names, NAMES, "{roots}");
+    let two = paris.ok(&format!("--node paris verify roots --node {}", urls[3]));
+    assert_eq!(two["nodes"].as_array().map(Vec::len), Some(2), "{two}");
+    assert_eq!(paris.ok("diff rome")["left"]["name"], "paris");
+    assert_eq!(paris.ok("diff --node oslo,bern")["equal"], true);
+    paris.fails("diff --node paris,oslo,bern", 2, "usage");
+    paris.fails("snapshot list --node paris,rome", 2, "usage");
+    paris.fails("testnet stop paris", 1, "not_a_testnet");
+    for line in [
+        "verify ledger",
+        "verify ledger paris",
+        "query block latest --node paris",
+    ] {
+        paris.ok(line);
+    }
+    let network: Value = Client::new("paris", &urls[0]).get("/v1/network").unwrap();
+    assert_eq!(network["nodes"][1]["http"], format!("http://{}", urls[1]));
+}
+
+fn keep_the_token(paris: &Operator, urls: &[String], folder_of_rome: &str) {
+    let (to_rome, posts) = read_only_proxy(&urls[1]);
+    paris.fails(
+        &format!("snapshot take --local --node {to_rome}"),
+        5,
+        "unreachable",
+    );
+    let head = posts.recv().unwrap();
+    assert!(!head.contains("authorization"), "{head}");
+    // Whoever claims to be paris gets no request.
+    let (to_paris, posts) = read_only_proxy(&urls[0]);
+    paris.ok(&format!("snapshot take --local --node {to_paris}"));
+    assert!(posts.try_recv().is_err());
+    paris.fails("snapshot take --local --node rome", 3, "unauthorized");
+    paris.ok(&format!(
+        "snapshot take --local --node rome --token-file {folder_of_rome}/api-token"
+    ));
+}
+
+fn send_with_failover(laptop: &Operator, url: &str) {
+    let (failing, posts) = read_only_proxy(url);
+    laptop.ok("keys add bob");
+    // On a busy machine, the second node can be chosen from the start.
+    eventually("a transfer has failed over", || {
+        let sent = laptop.ok(&format!(
+            "tx transfer alice bob 7 --node {failing} --node rome"
+        ));
+        assert_eq!(text(&sent, "status"), "committed");
+        posts.try_recv().map_err(|error| error.to_string())
+    });
+}
+
+fn miss_paris(paris: &Operator, laptop: &Operator) {
+    laptop.ok("tx transfer alice bob 1");
+    assert_eq!(paris.ok("query account alice")["verified"], true);
+    paris.fails("snapshot take --local", 5, "unreachable");
+    for (operator, state) in [(paris, "stopped"), (laptop, "unreachable")] {
+        let roots = operator.fails("verify roots", 5, "unreachable");
+        assert_eq!(roots["missing"], json!(["paris"]), "{roots}");
+        let status = operator.fails("status", 1, "unhealthy");
+        assert_eq!(status["nodes"][0]["state"], state, "{status}");
+    }
+    laptop.ok("status rome oslo --ready --wait 80");
+    laptop.fails("status rome paris --ready", 5, "not_ready");
+}
