@@ -1,6 +1,6 @@
 //! Picks the nodes to ask among those of a [`Selection`]: synced ones first, and none of another chain.
 
-use super::{KnownNode, LOCAL_TIMEOUT, Selection, ask_all, chain_of, other_chain_text};
+use super::{KnownNode, LOCAL_TIMEOUT, Selection, chain_of, other_chain_text};
 use crate::{
     failure::{Exit, Failure, Result},
     testnet::Testnet,
@@ -8,14 +8,21 @@ use crate::{
 use client::{Client, Readiness};
 use ledger::hash::ChainId;
 use std::{
-    collections::BTreeMap,
-    sync::mpsc::{self, Receiver},
+    collections::{BTreeMap, BTreeSet},
+    sync::{
+        Mutex, PoisonError,
+        mpsc::{self, Receiver, Sender},
+    },
     time::{Duration, Instant},
 };
 
 /// How long a remote may take before the next one is asked, too. A host that is down sends no
 /// refusal, and must not cost each command a whole timeout.
 const HEAD_START: Duration = Duration::from_millis(300);
+
+/// The URLs that did not answer their last probe. A backup chooses its nodes every few seconds, and
+/// would fall behind if it waited for a dead host each time.
+static SILENT: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
 
 /// What a node says of itself.
 #[derive(Clone, Debug)]
@@ -34,6 +41,29 @@ impl NodeProbe {
             chain: status.chain_id,
             readiness: Readiness::of(&status),
         })
+    }
+}
+
+/// Nobody waits for the thread once other nodes have been chosen.
+fn start_probe(index: usize, node: &KnownNode, answer: &Sender<(usize, Result<NodeProbe>)>) {
+    let (node, answer) = (node.clone(), answer.clone());
+    std::thread::spawn(move || {
+        let probe = NodeProbe::of(&node);
+        if let Some(url) = url_of(&node) {
+            let mut silent = SILENT.lock().unwrap_or_else(PoisonError::into_inner);
+            match probe {
+                Ok(_) => silent.remove(url),
+                Err(_) => silent.insert(url.to_owned()),
+            };
+        }
+        drop(answer.send((index, probe)));
+    });
+}
+
+fn url_of(node: &KnownNode) -> Option<&str> {
+    match node {
+        KnownNode::Remote(client) => Some(client.url()),
+        _ => None,
     }
 }
 
@@ -61,7 +91,7 @@ impl Selection {
             .ok_or_else(|| self.none_running())
     }
 
-    /// The nodes that run. Remotes that do not answer come last, since they may come back.
+    /// The nodes that run. Of the remotes, those that answer and run the right chain.
     ///
     /// # Errors
     /// As [`Self::best`].
@@ -75,14 +105,40 @@ impl Selection {
                 .filter(|running| !running.is_empty())
                 .ok_or_else(|| self.none_running());
         }
-        let probes = ask_all(&self.nodes, NodeProbe::of);
+        let probes = self.probe_all();
         let mut answering = self.of_one_chain(chain_of(&self.dir)?, &probes)?;
         answering.sort_by_key(|probe| probe.readiness);
-        let silent = self.nodes.iter().zip(&probes).filter(|(_, p)| p.is_err());
-        let clients = answering.into_iter().map(|probe| probe.client.clone());
-        Ok(clients
-            .chain(silent.flat_map(|(node, _)| node.client()))
-            .collect())
+        Ok(answering.iter().map(|probe| probe.client.clone()).collect())
+    }
+
+    /// Asks all at once. A node in [`SILENT`] gets only a short time, unless no other answers.
+    fn probe_all(&self) -> Vec<Result<NodeProbe>> {
+        let silent = SILENT
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone();
+        let (answer, answers) = mpsc::channel();
+        for (index, node) in self.nodes.iter().enumerate() {
+            start_probe(index, node, &answer);
+        }
+        drop(answer);
+        let (started, mut probes) = (Instant::now(), BTreeMap::new());
+        loop {
+            let is_done = |(index, node): (usize, &KnownNode)| {
+                probes.contains_key(&index) || url_of(node).is_some_and(|url| silent.contains(url))
+            };
+            let has_enough =
+                self.nodes.iter().enumerate().all(is_done) && probes.values().any(Result::is_ok);
+            let limit = if has_enough {
+                HEAD_START
+            } else {
+                Duration::MAX
+            };
+            match answers.recv_timeout(limit.saturating_sub(started.elapsed())) {
+                Ok((index, probe)) => drop(probes.insert(index, probe)),
+                Err(_) => return probes.into_values().collect(),
+            }
+        }
     }
 
     /// Asks the nodes in turn until a synced one of chain `own` answers. Otherwise returns the
@@ -111,11 +167,9 @@ impl Selection {
             }
             None
         };
-        for (index, node) in self.nodes.iter().cloned().enumerate() {
+        for (index, node) in self.nodes.iter().enumerate() {
             let head_start = node.member().map_or(HEAD_START, |_| LOCAL_TIMEOUT);
-            let answer = answer.clone();
-            // Nobody waits for the thread once another node has been chosen.
-            std::thread::spawn(move || drop(answer.send((index, NodeProbe::of(&node)))));
+            start_probe(index, node, &answer);
             if let Some(client) = receive(&answers, Some(index), head_start) {
                 return Ok(client);
             }
@@ -182,7 +236,10 @@ pub fn none_answers(failures: &[Failure]) -> Failure {
     let message = format!("no node can be used: {}", reasons.join("; "));
     let is_usual = |failure: &&Failure| matches!(&*failure.code, "unreachable" | "not_running");
     let rare = failures.iter().find(|failure| !is_usual(failure));
-    let code = rare.map_or("unreachable".into(), |failure| failure.code.clone());
+    // A backup ends with `other_chain`, but must wait for a node that is only down.
+    let may_return = failures.iter().any(|failure| is_usual(&failure));
+    let code = rare.filter(|failure| !may_return || failure.code != "other_chain");
+    let code = code.map_or("unreachable".into(), |failure| failure.code.clone());
     let help = rare
         .or(failures.first())
         .map(|failure| failure.help.clone());

@@ -65,7 +65,7 @@ fn a_node_of_another_chain_is_never_chosen() {
     assert_eq!(all.best().unwrap().name(), "rome");
     let usable = all.usable().unwrap();
     let names: Vec<&str> = usable.iter().map(Client::name).collect();
-    assert_eq!(names, ["rome", "bern"]);
+    assert_eq!(names, ["rome"]);
     let failure = select(&with_remotes(&[&stranger]), &[]).unwrap().best();
     let failure = failure.unwrap_err();
     assert!(

@@ -7,6 +7,7 @@
 use crate::{
     context::Context,
     failure::{Exit, Failure, Result},
+    nodes::KnownNode,
     table::{fields, grouped, or_dash, table},
     testnet::{Testnet, create::now},
 };
@@ -89,7 +90,13 @@ struct Witness {
 /// Exit code 4 if a header is invalid, or if the chain has forked; 5 if no node is reachable.
 pub fn run(context: &Context, args: &ChainArgs) -> Result {
     let genesis = Testnet::at(&context.dir).genesis();
-    let report = check(&context.clients()?, genesis, args)?;
+    let selection = context.selection()?;
+    // The report names the remotes that do not answer, or show another block.
+    let clients = match selection.has_remotes() && selection.nodes.len() > 1 {
+        true => selection.nodes.iter().flat_map(KnownNode::client).collect(),
+        false => selection.usable()?,
+    };
+    let report = check(&clients, genesis, args)?;
     context.out.result(&report, || text(&report));
     Ok(())
 }
