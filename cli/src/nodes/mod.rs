@@ -215,8 +215,9 @@ pub fn chain_of(dir: &Path) -> Result<Option<ChainId>> {
 
 /// A client for the node's API, if the node is running.
 pub fn running_client(member: &Member) -> Option<Client> {
-    process::running_process(member)
-        .map(|info| Client::new(&member.name, &info.http).with_token(member.dir.token()))
+    let info = process::running_process(member)?;
+    let client = Client::new(&member.name, &info.http).without_proxy();
+    Some(client.with_token(member.dir.token()))
 }
 
 /// `localhost` and the address that a node listens on for all interfaces both mean this machine.

@@ -4,7 +4,7 @@ use super::{
     KnownNode, Selection, ask_all, chain_of, local_nodes, other_chain_text, roots::common_root,
 };
 use crate::{
-    api::{self, Origin, SyncProgress},
+    api::{self, Absence, Origin, StatusWithAbsence, SyncProgress},
     failure::{Failure, Result},
     secrets::without_passwords,
     testnet::{
@@ -17,8 +17,7 @@ use ledger::{
     hash::{BlockHash, ChainId, StateRoot},
     units::Height,
 };
-use serde::{Deserialize, Serialize, Serializer};
-use serde_json::Value;
+use serde::{Serialize, Serializer};
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
@@ -35,26 +34,9 @@ pub struct NetworkStatus {
     pub agreement: Option<Agreement>,
     /// What the node `reported_by` says.
     #[serde(flatten)]
-    pub absence: ReportedAbsence,
+    pub absence: Absence,
     pub reported_by: Option<String>,
     pub nodes: Vec<NodeStatus>,
-}
-
-/// Who is absent, and how much more may fail. Both are passed on as a node reports them, and are
-/// `null` if it does not know, as the nodes of older releases.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct ReportedAbsence {
-    pub absent_validators: Value,
-    pub fault_tolerance: Value,
-}
-
-#[derive(Deserialize)]
-struct StatusAnswer {
-    #[serde(flatten)]
-    status: api::Status,
-    #[serde(flatten)]
-    absence: ReportedAbsence,
 }
 
 /// Whether the nodes have the same state root at one height.
@@ -143,7 +125,7 @@ pub struct NodeStatus {
     /// Whether its state root is part of the agreement.
     pub compared: bool,
     #[serde(flatten)]
-    pub absence: ReportedAbsence,
+    pub absence: Absence,
     /// Why it did not answer.
     #[serde(rename = "error", serialize_with = "error_document")]
     pub failure: Option<Failure>,
@@ -180,7 +162,7 @@ impl NodeStatus {
         (found != expected).then(|| other_chain_text(found, expected))
     }
 
-    fn fill(&mut self, StatusAnswer { status, absence }: StatusAnswer) {
+    fn fill(&mut self, StatusWithAbsence { status, absence }: StatusWithAbsence) {
         // The URL has a field of its own.
         if is_node_address(&self.name) {
             self.name = status.name;
@@ -375,14 +357,12 @@ fn genesis_written(dir: &Path) -> Option<SystemTime> {
 /// The node whose figure of absence is shown. One that is cut off misses all others, and a
 /// validator sees the votes itself.
 fn best_informed(nodes: &[NodeStatus], chain: Option<ChainId>) -> Option<&NodeStatus> {
-    let knows = |n: &&NodeStatus| n.chain_id == chain && !n.absence.fault_tolerance.is_null();
-    nodes.iter().filter(knows).min_by_key(|node| {
+    let ranked = nodes.iter().filter_map(|node| {
+        let figure = node.absence.fault_tolerance.as_ref()?;
         let is_cut_off = !node.ready || node.stands_still_seconds.is_some();
-        (
-            is_cut_off,
-            node.absence.fault_tolerance["source"] != "votes",
-        )
-    })
+        (node.chain_id == chain).then_some(((is_cut_off, figure.source != "votes"), node))
+    });
+    ranked.min_by_key(|(rank, _)| *rank).map(|(_, node)| node)
 }
 
 /// Compares the state roots at the lowest height of the comparable nodes. If others have pruned

@@ -96,6 +96,12 @@ fn a_chain_is_created_and_run_without_the_launcher() {
     let mut nodes: Vec<StandaloneNode> = folders.iter().map(start).collect();
     let status = paris.ok("status --wait 80");
     assert_eq!(status["agreement"]["nodes"], 4, "{status}");
+    eventually("the status has the figure of the nodes", || {
+        let figure = paris.ok("status --wait 80")["fault_tolerance"].take();
+        (figure["spare_validators"] == 1)
+            .then_some(())
+            .ok_or_else(|| figure.to_string())
+    });
 
     let lima = root.path().join("lima");
     Operator::of(&lima).ok(&format!("init --genesis {}/genesis.json", folders[0]));

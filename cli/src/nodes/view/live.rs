@@ -134,7 +134,7 @@ fn summary(status: &NetworkStatus) -> impl PartialEq + use<> {
             troubles,
         )
     };
-    let tolerance = status.absence.fault_tolerance["spare_power"].as_i64();
+    let tolerance = status.absence.fault_tolerance.clone();
     (
         agree,
         tolerance,

@@ -1,16 +1,22 @@
 //! The sentences below the status table: fault tolerance, versions, alarms and problems.
 
 use crate::{
+    api::AbsentValidator,
     nodes::status::{NetworkStatus, NodeStatus, State},
     table::{counted, grouped, visible},
 };
-use serde_json::Value;
 
 pub(super) fn below_table(status: &NetworkStatus) -> Vec<String> {
     let mut lines = Vec::new();
     if status.nodes.iter().any(|node| node.state == State::Running) {
         lines.push(format!("fault tolerance: {}", tolerance_text(status)));
-        lines.extend(absent_line(&status.absence.absent_validators));
+        lines.extend(
+            status
+                .absence
+                .absent_validators
+                .as_deref()
+                .and_then(absent_line),
+        );
     }
     let versions = by_text(status, |node| node.version.iter().cloned().collect());
     if versions.len() > 1 {
@@ -57,28 +63,28 @@ fn by_text(
 }
 
 fn tolerance_text(status: &NetworkStatus) -> String {
-    let figure = &status.absence.fault_tolerance;
-    let power = figure["spare_power"].as_i64();
-    let (Some(power), Some(validators)) = (power, figure["spare_validators"].as_u64()) else {
+    let Some(figure) = &status.absence.fault_tolerance else {
         return "unknown".into();
     };
-    let verdict = match validators {
-        _ if power < 0 => "too many validators are absent for new blocks".into(),
+    let verdict = match figure.spare_validators {
+        _ if figure.spare_power < 0 => "too many validators are absent for new blocks".into(),
         0 => "one more failure can stop the chain".into(),
         count => format!("{} may fail", counted(count, "more validator")),
     };
-    let (absent, total) = (&figure["absent_power"], &figure["total_power"]);
+    let (absent, total) = (figure.absent_power, figure.total_power);
     let name = status.reported_by.as_deref().unwrap_or_default();
     format!("{verdict} (power {absent} of {total} is absent, says {name})")
 }
 
-fn absent_line(absent: &Value) -> Option<String> {
-    let text = |validator: &Value| {
-        let name = validator["name"].as_str().or(validator["address"].as_str());
-        let since = validator["absent_since_height"].as_u64();
-        let since = since.map(|height| format!(" since height {}", grouped(height)));
-        name.unwrap_or("?").to_owned() + &since.unwrap_or_default()
+fn absent_line(absent: &[AbsentValidator]) -> Option<String> {
+    let text = |validator: &AbsentValidator| {
+        let name = validator.name.clone();
+        let name = name.unwrap_or_else(|| validator.address.to_bech32());
+        format!(
+            "{name} since height {}",
+            grouped(validator.absent_since_height.0)
+        )
     };
-    let absent: Vec<String> = absent.as_array()?.iter().map(text).collect();
+    let absent: Vec<String> = absent.iter().map(text).collect();
     (!absent.is_empty()).then(|| format!("absent: {}", absent.join("; ")))
 }

@@ -1,7 +1,7 @@
 //! Checks what `tintype status` prints.
 
 use super::*;
-use crate::nodes::status::{Agreement, ReportedAbsence, SnapshotHead};
+use crate::nodes::status::{Agreement, SnapshotHead};
 use ledger::{
     hash::{ChainId, StateRoot},
     units::Height,
@@ -22,7 +22,7 @@ fn status() -> NetworkStatus {
     };
     NetworkStatus {
         chain_id: Some(ChainId([1; 32])),
-        absence: ReportedAbsence::default(),
+        absence: crate::api::Absence::default(),
         reported_by: None,
         dir: "testnet".into(),
         agreement: Some(Agreement {
