@@ -80,9 +80,14 @@ impl Cli {
         };
         let mut command = numbers::with_grouped_digits(Self::command())
             .mut_arg("node", |arg| arg.value_parser(collect));
-        let matches = command.try_get_matches_from_mut(words)?;
+        let words: Vec<OsString> = words.into_iter().map(Into::into).collect();
+        let matches = command.try_get_matches_from_mut(&words)?;
         let cli = Self::from_arg_matches(&matches).map_err(|error| error.format(&mut command))?;
-        let node = std::mem::take(&mut *nodes.lock().unwrap_or_else(PoisonError::into_inner));
+        let mut node = std::mem::take(&mut *nodes.lock().unwrap_or_else(PoisonError::into_inner));
+        // It parses those of a subcommand first, but the order is that of preference.
+        let texts = words.iter().filter_map(|word| word.to_str());
+        let typed = texts.flat_map(|word| word.trim_start_matches("--node=").split(','));
+        node.sort_by_key(|node| typed.clone().position(|text| text == node));
         Ok(Self { node, ..cli })
     }
 

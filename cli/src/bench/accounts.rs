@@ -53,9 +53,10 @@ pub fn prepare(
     each: usize,
 ) -> Result<Vec<Account>> {
     let payers = payers(context, client)?;
-    let (_, first_payer, _) = payers
-        .first()
-        .ok_or_else(|| Failure::not_found("no client key of this testnet has an account"))?;
+    let (_, first_payer, _) = payers.first().ok_or_else(|| {
+        Failure::not_found("no key in --dir has an account")
+            .help("add one with `tintype keys add NAME`, and transfer money to it")
+    })?;
     let keys: Vec<SecretKey> = (0..count).map(|i| derive_key(first_payer, i)).collect();
     let supply: u64 = payers.iter().map(|(balance, ..)| balance).sum();
     let parameters: api::ChainParameters = client.get(paths::PARAMETERS)?;

@@ -117,6 +117,11 @@ fn members(context: &Context) -> Result<Vec<Member>> {
             dir,
         }]);
     }
+    if node::config::remotes_file(&context.dir).exists() && context.members()?.is_empty() {
+        let message = format!("{} has only remotes", context.dir.display());
+        return Err(Failure::failed("not_a_node", message)
+            .help("check them with `tintype status`, or run `tintype doctor` on their hosts"));
+    }
     Testnet::open(&context.dir)?.members()
 }
 

@@ -112,6 +112,11 @@ pub fn run(context: &Context, args: &GenesisArgs) -> Result {
     for file in files.iter().rev() {
         write_atomic(file, genesis.to_json().as_bytes())?;
     }
+    print(context, &genesis, &files);
+    Ok(())
+}
+
+fn print(context: &Context, genesis: &Genesis, files: &[PathBuf]) {
     let chain_id = genesis.chain_id();
     let written: Vec<String> = files.iter().map(|f| f.display().to_string()).collect();
     let document = json!({
@@ -119,7 +124,7 @@ pub fn run(context: &Context, args: &GenesisArgs) -> Result {
         "chain_name": genesis.chain_name,
         "validators": genesis.validators.len(),
         "accounts": genesis.accounts.len(),
-        "entries": args.entries.unwrap_or(0),
+        "entries": genesis.generated.map_or(0, |generated| generated.count),
         "files": written,
     });
     context.out.result(&document, || {
@@ -132,7 +137,6 @@ pub fn run(context: &Context, args: &GenesisArgs) -> Result {
             ),
         ])
     });
-    Ok(())
 }
 
 fn validator(text: &str, typed: &mut TypedIdentities<'_>) -> Result<GenesisValidator> {

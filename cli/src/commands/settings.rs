@@ -29,6 +29,9 @@ pub struct SettingsArgs {
     /// Peer to connect to: HOST:PORT or a multiaddress. The node itself may be among them (repeatable)
     #[arg(long, value_name = "ADDRESS", value_parser = parse_peer, value_delimiter = ',')]
     peer: Vec<String>,
+    /// Address at which peers reach this node behind NAT: HOST:PORT or a multiaddress (repeatable)
+    #[arg(long, value_name = "ADDRESS", value_parser = parse_peer)]
+    advertise: Vec<String>,
     /// Address of the HTTP API; 0.0.0.0:26001 opens it to other hosts [default: 127.0.0.1:26001]
     #[arg(long, value_name = "IP:PORT")]
     http: Option<SocketAddr>,
@@ -61,6 +64,7 @@ impl SettingsArgs {
         for (setting, given) in [
             (&mut config.p2p.listen, &self.listen),
             (&mut config.p2p.peers, &self.peer),
+            (&mut config.p2p.advertise, &self.advertise),
             (&mut config.http.allowed_hosts, &self.allowed_host),
             (&mut config.http.allow_origins, &self.allow_origin),
         ] {
@@ -137,6 +141,7 @@ fn option_failure(error: ConfigError) -> Failure {
         "name" => "--name (or the folder's name)",
         "p2p.listen" => "--listen",
         "p2p.peers" => "--peer",
+        "p2p.advertise" => "--advertise",
         "http.allowed_hosts" => "--allowed-host",
         "http.allow_origins" => "--allow-origin",
         other => other,
@@ -166,11 +171,12 @@ mod tests {
     #[test]
     fn options_replace_only_their_own_settings() {
         let line = "--peer 192.0.2.7:1,[2001:db8::7]:2 --peer rome.example:3 --peer /dns4/a/tcp/4 \
-                    --keep-bytes 2GiB --log-format JSON";
+                    --keep-bytes 2GiB --log-format JSON --advertise paris.example:5";
         let first = over(host_config("paris"), line).unwrap();
         let peers =
             "/ip4/192.0.2.7/tcp/1 /ip6/2001:db8::7/tcp/2 /dns/rome.example/tcp/3 /dns4/a/tcp/4";
         assert_eq!(first.p2p.peers.join(" "), peers);
+        assert_eq!(first.p2p.advertise, ["/dns/paris.example/tcp/5"]);
         assert_eq!(first.p2p.listen, [DEFAULT_LISTEN]);
         assert_eq!(first.ledger.keep_bytes, Some(2 << 30));
         assert_eq!(first.log_format, LogFormat::Json);
@@ -190,6 +196,7 @@ mod tests {
             "--peer http://rome:26001",
             "--peer /ip4/rome/tcp/26000",
             "--listen paris.example:26000",
+            "--advertise 0.0.0.0:26000",
             "--allowed-host https://paris.example",
         ] {
             let error = over(host_config("paris"), line).unwrap_err();

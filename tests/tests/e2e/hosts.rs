@@ -141,6 +141,7 @@ fn name_remotes(laptop: &Operator, urls: &[String], chain: &str) {
     assert_eq!(laptop.ok("query account alice")["verified"], true);
     laptop.fails("verify ledger rome", 2, "usage");
     laptop.fails("testnet", 1, "not_a_testnet");
+    laptop.fails("doctor", 1, "not_a_node");
 }
 
 fn use_own_folder(paris: &Operator, urls: &[String]) {
@@ -179,6 +180,8 @@ fn keep_the_token(paris: &Operator, urls: &[String], folder_of_rome: &str) {
     paris.ok(&format!("snapshot take --local --node {to_paris}"));
     assert!(posts.try_recv().is_err());
     paris.fails("snapshot take --local --node rome", 3, "unauthorized");
+    let with_key = format!("snapshot take --local --node rome --token-file {folder_of_rome}/key");
+    paris.fails(&with_key, 2, "usage");
     paris.ok(&format!(
         "snapshot take --local --node rome --token-file {folder_of_rome}/api-token"
     ));

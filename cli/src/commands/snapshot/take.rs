@@ -5,11 +5,12 @@ use crate::{
     context::{Context, running_client},
     failure::{Failure, Result},
     input,
+    names::Names,
     nodes::REMOTE_TIMEOUT,
 };
 use client::{Client, Readiness, paths};
 use ledger::units::Height;
-use node::config::NodeDir;
+use node::config::{NodeDir, decode_text, parse_key};
 use std::{
     path::Path,
     time::{Duration, Instant},
@@ -33,10 +34,7 @@ pub fn take_on_one_node(
     token_file: Option<&Path>,
 ) -> Result<api::Snapshot> {
     let client = match token_file {
-        Some(file) => {
-            let token = input::text(file, TOKEN_BYTES_MAX)?;
-            client.with_token(Some(token.trim().to_owned()))
-        }
+        Some(file) => client.with_token(Some(read_token(context, file)?)),
         None => as_own_node(context, &client).unwrap_or(client),
     };
     let taken = client.post(paths::SNAPSHOTS, &serde_json::json!({}), TAKE_TIMEOUT);
@@ -46,6 +44,24 @@ pub fn take_on_one_node(
         ),
         _ => error,
     })?)
+}
+
+/// A token looks like a secret key, and lies beside one.
+fn read_token(context: &Context, file: &Path) -> Result<String> {
+    let bytes = input::bytes(file, TOKEN_BYTES_MAX)?;
+    if let Ok(key) = parse_key(&bytes) {
+        Names::of(&context.dir).refuse_secret(&key)?;
+    }
+    let text = decode_text(bytes).unwrap_or_default();
+    let token = text.trim();
+    let is_word = !token.is_empty() && token.chars().all(|c| c.is_ascii_graphic());
+    if !is_word || file.ends_with("key") {
+        return Err(
+            Failure::usage(format!("{} is not an API token", file.display()))
+                .help("give the file `api-token` of the node's folder"),
+        );
+    }
+    Ok(token.to_owned())
 }
 
 /// A URL may lead to the node of `--dir`. Any node can claim to be that one, so the token goes to

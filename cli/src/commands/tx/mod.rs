@@ -210,7 +210,12 @@ fn signer(context: &Context, args: &TxArgs, names: &Names) -> Result<Signer> {
             format!("--from {other:?} contradicts the sender {from:?}"),
         )),
         (TxCommand::Transfer { from, .. }, _) => names.signer(from),
-        (_, from) => names.signer(from.as_deref().unwrap_or(DEFAULT_SENDER)),
+        (_, Some(from)) => names.signer(from),
+        // Only a testnet has this key from the start.
+        (_, None) => names.signer(DEFAULT_SENDER).map_err(|failure| {
+            let help = format!("name the key that signs with --from; {}", failure.help);
+            failure.help(help)
+        }),
     }
 }
 

@@ -50,9 +50,6 @@ fn has_several(selection: &Selection) -> bool {
 
 fn failure(selection: &Selection, roots: &Roots, is_alone: bool) -> Option<Failure> {
     let height = roots.height;
-    let refuse = |code, message: String, help: &'static str| {
-        Some(Failure::new(Exit::Disagreement, code, message).help(help))
-    };
     let reasons: Vec<String> = (roots.left_out.iter())
         .map(|node| format!("{}: {}", node.name, node.why))
         .collect();
@@ -61,25 +58,35 @@ fn failure(selection: &Selection, roots: &Roots, is_alone: bool) -> Option<Failu
         "start the other nodes or let them catch up; `tintype status` shows their heights";
     if !roots.agree {
         let help = "compare the states with `tintype diff NODE NODE`, and check a node's blocks with `tintype verify ledger NAME`";
-        return refuse(
-            "roots_differ",
-            format!("state roots differ at height {height}"),
-            help,
+        return Some(
+            Failure::new(
+                Exit::Disagreement,
+                "roots_differ",
+                format!("state roots differ at height {height}"),
+            )
+            .help(help),
         );
     }
     if roots.left_out.iter().any(|node| node.has_other_chain) {
         let help = "check its URL with `tintype remote list`, and its genesis.json";
-        return refuse("other_chain", format!("not compared: {reasons}"), help);
+        return Some(
+            Failure::new(
+                Exit::Disagreement,
+                "other_chain",
+                format!("not compared: {reasons}"),
+            )
+            .help(help),
+        );
     }
     if is_alone {
         let mut message = format!("nothing was compared: only one node has height {height}");
         message.extend((!reasons.is_empty()).then(|| format!("; {reasons}")));
-        return refuse("not_compared", message, catch_up);
+        return Some(Failure::new(Exit::Disagreement, "not_compared", message).help(catch_up));
     }
     if !roots.not_compared.is_empty() {
         let names = roots.not_compared.join(", ");
         let message = format!("no height in common with the other nodes: {names}");
-        return refuse("not_compared", message, catch_up);
+        return Some(Failure::new(Exit::Disagreement, "not_compared", message).help(catch_up));
     }
     let is_needed = |node: &KnownNode| {
         let may_stop = matches!(node, KnownNode::OfTestnet(_)) && !selection.is_given;

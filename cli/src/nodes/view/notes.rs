@@ -1,4 +1,5 @@
-//! The sentences below the status table: fault tolerance, versions, alarms and problems.
+//! The sentences below the status table: alarms, problems, fault tolerance and versions. A small
+//! window shows the first ones.
 
 use crate::{
     api::AbsentValidator,
@@ -8,6 +9,20 @@ use crate::{
 
 pub(super) fn below_table(status: &NetworkStatus) -> Vec<String> {
     let mut lines = Vec::new();
+    let mut add = |kind: &str, texts: &dyn Fn(&NodeStatus) -> Vec<String>| {
+        let grouped = by_text(status, texts).into_iter();
+        lines.extend(grouped.map(|(names, text)| format!("{kind}  {names}: {text}")));
+    };
+    add("ALARM", &|node| node.alarm.iter().cloned().collect());
+    add("PROBLEM", &|node| {
+        // The table says all that is known of a node on this machine.
+        let is_remote = node.state == State::Unreachable && node.pid.is_none();
+        let failure = node.failure.iter().filter(|_| is_remote);
+        (failure.map(ToString::to_string))
+            .chain(node.other_chain_text(status.chain_id))
+            .chain(node.problems.iter().cloned())
+            .collect()
+    });
     if status.nodes.iter().any(|node| node.state == State::Running) {
         lines.push(format!("fault tolerance: {}", tolerance_text(status)));
         lines.extend(
@@ -25,20 +40,6 @@ pub(super) fn below_table(status: &NetworkStatus) -> Vec<String> {
             .map(|(names, version)| format!("{version} on {names}"));
         lines.push(format!("versions: {}", each.collect::<Vec<_>>().join("; ")));
     }
-    let mut add = |kind: &str, texts: &dyn Fn(&NodeStatus) -> Vec<String>| {
-        let grouped = by_text(status, texts).into_iter();
-        lines.extend(grouped.map(|(names, text)| format!("{kind}  {names}: {text}")));
-    };
-    add("ALARM", &|node| node.alarm.iter().cloned().collect());
-    add("PROBLEM", &|node| {
-        // The table says all that is known of a node on this machine.
-        let is_remote = node.state == State::Unreachable && node.pid.is_none();
-        let failure = node.failure.iter().filter(|_| is_remote);
-        (failure.map(ToString::to_string))
-            .chain(node.other_chain_text(status.chain_id))
-            .chain(node.problems.iter().cloned())
-            .collect()
-    });
     lines
         .iter()
         .map(|line| visible(line).into_owned())

@@ -55,7 +55,7 @@ fn problems_are_printed_below_the_table() {
     status.nodes[1].problems = vec!["its votes do not count".into()];
     for text in [render(&status), render_within(&status, 79)] {
         assert!(
-            text.ends_with("PROBLEM  node1: its votes do not count\n"),
+            text.contains("\nPROBLEM  node1: its votes do not count\n"),
             "{text}"
         );
     }
@@ -81,9 +81,9 @@ fn absence_is_shown_as_the_node_reports_it() {
         node.problems = vec!["validator bern is absent".into()];
     }
     let text = render(&status);
-    let expected = "fault tolerance: one more failure can stop the chain (power 1 of 4 is absent, says node0)\n\
-                    absent: bern since height 1,200\n\
-                    PROBLEM  node0, node1: validator bern is absent\n";
+    let expected = "PROBLEM  node0, node1: validator bern is absent\n\
+                    fault tolerance: one more failure can stop the chain (power 1 of 4 is absent, says node0)\n\
+                    absent: bern since height 1,200\n";
     assert!(text.ends_with(expected), "{text}");
 }
 
