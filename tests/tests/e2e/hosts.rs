@@ -181,7 +181,7 @@ fn keep_the_token(paris: &Operator, urls: &[String], folder_of_rome: &str) {
     assert!(posts.try_recv().is_err());
     paris.fails("snapshot take --local --node rome", 3, "unauthorized");
     let with_key = format!("snapshot take --local --node rome --token-file {folder_of_rome}/key");
-    paris.fails(&with_key, 2, "usage");
+    paris.fails(&with_key, 2, "secret_key");
     paris.ok(&format!(
         "snapshot take --local --node rome --token-file {folder_of_rome}/api-token"
     ));

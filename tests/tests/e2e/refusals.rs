@@ -135,9 +135,10 @@ fn output_without_json_is_a_table_or_a_two_line_error() {
     net.ok("testnet --detach --validators 1");
     let table = net.run("testnet status");
     let lines: Vec<&str> = table.stdout.lines().collect();
-    let [header, node0] = lines.as_slice() else {
+    let [header, node0, tolerance] = lines.as_slice() else {
         panic!("{table:?}");
     };
+    assert!(tolerance.starts_with("fault tolerance: "), "{tolerance}");
     let columns: Vec<&str> = header.split_whitespace().collect();
     let expected = "NODE STATE HTTP PEERS HEIGHT TXS STATE-ROOT SNAPSHOT AGREEMENT";
     assert_eq!(columns.join(" "), expected);
