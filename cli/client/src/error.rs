@@ -64,6 +64,15 @@ impl Error {
         }
         self
     }
+
+    /// Takes what else a node's error document says, such as `first_height_searched`, as details.
+    pub(crate) fn with_further_fields(self, document: &[u8]) -> Self {
+        let document: Value = serde_json::from_slice(document).unwrap_or_default();
+        let mut error = self.with_details(&document["error"]);
+        let is_known = |name: &str| matches!(name, "code" | "message" | "help");
+        error.details.retain(|name, _| !is_known(name));
+        error
+    }
 }
 
 impl fmt::Display for Error {

@@ -3,10 +3,11 @@
 use super::snapshot::{CompletenessArgs, S3_HELP, TrustArgs};
 use crate::{
     context::Context,
-    failure::{Failure, Result},
+    failure::{Exit, Failure, Result},
     recovery::{
         backup::{Backup, BackupProgress},
         export::{Destination, Exporter},
+        gaps::BlockGap,
         place::BackupPlace,
         rehearsal::rehearse,
         trust::Trust,
@@ -15,6 +16,7 @@ use crate::{
     testnet::create::now,
 };
 use clap::{Args, Subcommand};
+use ledger::units::Height;
 use serde_json::json;
 
 /// `tintype backup`
@@ -60,9 +62,11 @@ pub fn run(context: &Context, args: &BackupArgs) -> Result {
             }),
             None,
         ) if args.trust.given()?.is_none() => {
-            let failed = json!({"ok": false, "complete": false});
-            return verify(context, place, trust, *completeness)
-                .map_err(|failure| failure.with_details(&failed));
+            return verify(context, place, trust, *completeness).map_err(|mut failure| {
+                let failed = ["ok", "complete"].map(|field| (field.to_owned(), false.into()));
+                failure.details.extend(failed);
+                failure
+            });
         }
         (None, Some(place)) if !place.is_empty() => BackupPlace::open(place)?,
         _ => {
@@ -104,7 +108,25 @@ fn print(context: &Context, progress: &BackupProgress<'_>) {
                 format!("stored the blocks up to height {to}, {behind_ms} ms behind")
             });
         }
+        BackupProgress::Gap(gap) => {
+            let document = json!({"kind": "gap", "from": gap.from, "to": gap.to});
+            context.out.result(&document, || gap.to_string());
+        }
     }
+}
+
+/// Fails for a backup that is intact, but can restore only the heights `from` to `to` without a gap.
+fn check_no_gap(gaps: &[BlockGap], from: Height, to: Height) -> Result {
+    if gaps.is_empty() {
+        return Ok(());
+    }
+    let all: Vec<String> = gaps.iter().map(ToString::to_string).collect();
+    Err(Failure::new(Exit::Disagreement, "incomplete", all.join("; "))
+        .help(format!(
+            "heights {from} to {to} can be restored; let one node keep more blocks, and start a \
+             new backup in another place, or let --keep delete what is older"
+        ))
+        .with_details(&json!({"from": from, "to": to, "gaps": gaps})))
 }
 
 fn verify(
@@ -114,6 +136,7 @@ fn verify(
     completeness: CompletenessArgs,
 ) -> Result {
     let (from, recovery) = rehearse(place, &trust.for_recovery(context)?)?;
+    check_no_gap(&recovery.completeness.missed, from, recovery.last.height)?;
     let complete = completeness.check(context, &recovery.completeness)?;
     let (last, trusted) = (recovery.last, !matches!(recovery.trust, Trust::SelfSigned));
     let document = json!({

@@ -282,8 +282,16 @@ fn check_indexes(dir: &NodeDir) -> std::result::Result<(), (String, String)> {
     };
     let scratch = tempfile::tempdir().map_err(not_copied)?;
     let copies = NodeDir::new(scratch.path());
-    copy(&dir.index(), &copies.index()).map_err(not_copied)?;
-    copy(&dir.history(), &copies.history()).map_err(not_copied)?;
+    for (from, to) in [
+        (dir.index(), copies.index()),
+        (dir.history(), copies.history()),
+    ] {
+        let names = volume::content(&from).map_err(|error| unsupported(&error))?;
+        // The sealed partitions are nearly all of an index, and its version is not in them.
+        for name in names.iter().filter(|name| *name != "sealed") {
+            copy(&from.join(name), &to.join(name)).map_err(not_copied)?;
+        }
+    }
     versions::check_indexes(&copies).map_err(|mut error| {
         if let StoreError::NewerIndex { path, .. } = &mut error {
             *path = dir.path().join(path.file_name().unwrap_or_default());

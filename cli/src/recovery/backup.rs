@@ -2,12 +2,14 @@
 //!
 //! Only the start must succeed. Later failures are tried again, also with other nodes, unless the
 //! nodes have turned to another chain or theirs went back. Blocks have a thread of their own, so
-//! that a large snapshot does not delay them.
+//! that a large snapshot does not delay them. If all nodes have pruned the next block, the backup
+//! records a gap, and goes on from their newest snapshot.
 
 use super::{
-    block_follower::{BlockFollower, NEW_PLACE, stored_header},
+    block_follower::{BlockFollower, FELL_BEHIND, NEW_PLACE, Resumed, stored_header},
     blocks::{from_any, is_first_restored},
     export::Exporter,
+    gaps::BlockGap,
     node_snapshot::{NewestSnapshots, NodeSnapshot, SnapshotHeight},
     objects::BucketSnapshot,
     older_node,
@@ -37,6 +39,7 @@ use std::{
 
 const SNAPSHOT_POLL: Duration = Duration::from_millis(500);
 const BLOCK_POLL: Duration = Duration::from_millis(200);
+const STOP_POLL: Duration = Duration::from_millis(100);
 /// The pause after a snapshot that failed.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 /// How often the best node is chosen again.
@@ -47,7 +50,12 @@ const BLOCKS_TIMEOUT: Duration = Duration::from_secs(30);
 /// Something has become durable.
 pub enum BackupProgress<'a> {
     Snapshot(&'a Report),
-    Blocks { from: Height, last: &'a Header },
+    Blocks {
+        from: Height,
+        last: &'a Header,
+    },
+    /// The record of blocks that are lost to this backup.
+    Gap(BlockGap),
 }
 
 pub struct Backup<'a> {
@@ -79,7 +87,7 @@ impl Backup<'_> {
         self.exporter.to.prepare(chain_of(&(self.nodes)()?)?)?;
         let mut cursor = ExportCursor::default();
         self.export(&mut self.first_snapshot(first, &cursor)?, &mut cursor)?;
-        self.export_until(&AtomicBool::new(false), cursor, &|_| Ok(()))
+        self.export_until(&AtomicBool::new(false), &mut cursor, &|_| Ok(()))
             .map_err(|failure| {
                 failure.help("keep these exports, and start again with a new folder or prefix")
             })
@@ -100,10 +108,38 @@ impl Backup<'_> {
                 .insert(newest.manifest.height(), newest.manifest.light_block());
         }
         let mut follower = match BlockFollower::resume(place, &nodes, &self.trust, &cursor.known)? {
-            Some(follower) => follower,
-            None => self.begin(place, &mut cursor)?,
+            Resumed::Following(follower) => *follower,
+            Resumed::NotBegun => self.begin(place, &mut cursor)?,
+            Resumed::Behind(from) => self.begin_after_gap(place, from, &mut cursor)?,
         };
-        self.store_blocks(&mut follower, &(self.nodes)()?)?;
+        match self.store_blocks(&mut follower, &(self.nodes)()?) {
+            Err(failure) if failure.code != FELL_BEHIND => return Err(failure),
+            _ => {}
+        }
+        loop {
+            let ended = self.follow_both(place, &mut follower, &mut cursor);
+            match ended {
+                Err(failure) if failure.code == FELL_BEHIND => {}
+                ended => return ended.map_err(|failure| failure.help(NEW_PLACE)),
+            }
+            // After a failure, the next turn finds out again how the nodes stand.
+            match self.begin_after_gap(place, follower.last.height.next(), &mut cursor) {
+                Ok(begun) => follower = begun,
+                Err(failure) => {
+                    self.report_once(Some(failure), &mut None);
+                    sleep(RETRY_INTERVAL);
+                }
+            }
+        }
+    }
+
+    /// Stores blocks and snapshots side by side, until one of them cannot go on.
+    fn follow_both(
+        &self,
+        place: &BackupPlace,
+        follower: &mut BlockFollower,
+        cursor: &mut ExportCursor,
+    ) -> Result {
         let (stop, stored) = (AtomicBool::new(false), AtomicU64::new(0));
         let fits_blocks = |header: &Header| {
             let deadline = Instant::now() + BLOCKS_TIMEOUT;
@@ -129,9 +165,7 @@ impl Backup<'_> {
             let blocks = self.follow_blocks(follower, &stored, &stop);
             stop.store(true, Relaxed);
             let exports = exports.join().unwrap_or_else(|panic| resume_unwind(panic));
-            blocks
-                .and(exports)
-                .map_err(|failure| failure.help(NEW_PLACE))
+            blocks.and(exports)
         })
     }
 
@@ -153,6 +187,34 @@ impl Backup<'_> {
         }
         segments::mark_start(place, header.height)?;
         Ok(follower)
+    }
+
+    /// Goes on from the newest snapshot, because no node has the block `from` any more.
+    fn begin_after_gap(
+        &self,
+        place: &BackupPlace,
+        from: Height,
+        cursor: &mut ExportCursor,
+    ) -> Result<BlockFollower> {
+        let warning = format!(
+            "warning: the backup fell behind: all nodes have pruned block {from}. It goes on from \
+             their newest snapshot; let one node keep more blocks"
+        );
+        self.exporter.out.note(&warning);
+        let mut source = self.first_snapshot(SnapshotHeight::Latest, cursor)?;
+        let to = source.manifest.height();
+        if to < from {
+            let message = format!("no node has block {from}, or a snapshot from there on");
+            return Err(Failure::not_found(message).help("take one with `tintype snapshot take`"));
+        }
+        self.export(&mut source, cursor)?;
+        let gap = BlockGap { from, to };
+        gap.record(place)?;
+        (self.progress)(BackupProgress::Gap(gap));
+        Ok(BlockFollower::after(
+            place,
+            source.manifest.header().clone(),
+        ))
     }
 
     fn first_snapshot(&self, first: SnapshotHeight, cursor: &ExportCursor) -> Result<NodeSnapshot> {
@@ -190,7 +252,7 @@ impl Backup<'_> {
     fn export_until(
         &self,
         stop: &AtomicBool,
-        mut cursor: ExportCursor,
+        cursor: &mut ExportCursor,
         check: &dyn Fn(&Header) -> Result,
     ) -> Result {
         let mut export_newest = || {
@@ -206,22 +268,26 @@ impl Backup<'_> {
             };
             let mut source = NodeSnapshot::open(nodes, height, &self.trust, &cursor.known)?;
             check(source.manifest.header())?;
-            self.export(&mut source, &mut cursor)
+            self.export(&mut source, cursor)
         };
         let mut reported = None;
         while !stop.load(Relaxed) {
             match export_newest() {
                 Err(failure) if failure.code == WENT_BACK_CODE => return Err(failure),
+                _ if stop.load(Relaxed) => break,
                 done => self.report_once(done.err(), &mut reported),
             }
-            sleep(reported.as_ref().map_or(SNAPSHOT_POLL, |_| RETRY_INTERVAL));
+            let due = Instant::now() + reported.as_ref().map_or(SNAPSHOT_POLL, |_| RETRY_INTERVAL);
+            while Instant::now() < due && !stop.load(Relaxed) {
+                sleep(STOP_POLL);
+            }
         }
         Ok(())
     }
 
     fn follow_blocks(
         &self,
-        mut follower: BlockFollower,
+        follower: &mut BlockFollower,
         stored: &AtomicU64,
         stop: &AtomicBool,
     ) -> Result {
@@ -236,7 +302,7 @@ impl Backup<'_> {
                 }
                 // A node has no blocks to send after its chain went back, and reports no error.
                 check_continues(&nodes, &follower.last)?;
-                self.store_blocks(&mut follower, &nodes)
+                self.store_blocks(follower, &nodes)
             };
             match step() {
                 Err(failure)
@@ -245,6 +311,7 @@ impl Backup<'_> {
                     return Err(failure);
                 }
                 _ if is_last => return Ok(()),
+                Err(failure) if failure.code == FELL_BEHIND => return Err(failure),
                 done => self.report_once(done.err(), &mut reported),
             }
             stored.store(follower.last.height.0, Relaxed);

@@ -1,13 +1,17 @@
 //! Appends a chain's blocks to a backup. Each is verified as the child of the one before.
 
 use super::{
-    blocks::{check_alone, fetch_after, fetch_header, fetch_header_or_later, fetch_page, from_any},
+    blocks::{
+        check_alone, fetch_after, fetch_header_or_later, fetch_page, from_any,
+        from_any_unless_pruned,
+    },
+    gaps::BlockGap,
     place::BackupPlace,
     segments::{self, BlockSegment},
     trust::{Trust, forked, invalid_snapshot},
 };
 use crate::failure::{Failure, Result};
-use client::{Client, paths};
+use client::{Client, light_block, paths};
 use ledger::{
     block::{CommittedBlock, Header},
     light::HeaderPath,
@@ -18,6 +22,16 @@ use ledger::{
 /// A smaller segment is written again with the next blocks, so that a quiet chain makes few objects.
 const SEGMENT_BYTES_MIN: usize = 128 << 10;
 pub const NEW_PLACE: &str = "keep this backup, and start another one in a new folder or prefix";
+/// Only [`BlockFollower::store_more`] fails with this code, and the backup handles it.
+pub const FELL_BEHIND: &str = "fell_behind";
+
+/// Where the blocks of a backup go on.
+pub enum Resumed {
+    NotBegun,
+    Following(Box<BlockFollower>),
+    /// No node has the block of this height any more.
+    Behind(Height),
+}
 
 pub struct BlockFollower {
     place: BackupPlace,
@@ -63,51 +77,63 @@ impl BlockFollower {
         Ok(())
     }
 
-    /// Continues after the last intact block. Returns `None` if no backup has begun in the place.
+    /// Continues after the last intact block, if there is one and the nodes still have the next.
     pub fn resume(
         place: &BackupPlace,
         nodes: &[Client],
         trust: &Trust,
         known: &HeaderPath,
-    ) -> Result<Option<Self>> {
+    ) -> Result<Resumed> {
         let start = segments::start(place)?.map(Height::next);
-        let Some(first) = segments::list(place)?.pop_last().or(start) else {
-            return Ok(None);
+        let after_gap = BlockGap::list(place)?.pop().map(|gap| gap.to.next());
+        let Some(first) = segments::list(place)?.pop_last().or(start).max(after_gap) else {
+            return Ok(Resumed::NotBegun);
         };
         let tail = BlockSegment::read(place, first)?;
         let height = tail.next().previous().unwrap_or_default();
-        let theirs = fetch_header(nodes, height).map_err(|failure| {
-            let message = format!(
-                "cannot continue {} after its last block, {height}: {failure}",
-                place.name()
-            );
-            Failure { message, ..failure }.help(format!(
-                "use a --node that has this block; if none has, {NEW_PLACE}"
-            ))
-        })?;
+        let fetch = |at: Height| {
+            let found =
+                from_any_unless_pruned(nodes, |node| Ok(light_block(node, &at.to_string())?));
+            found.map_err(|failure| {
+                let message = format!(
+                    "cannot continue {} after its last block, {height}: {failure}",
+                    place.name()
+                );
+                Failure { message, ..failure }.help(format!(
+                    "use a --node that has this block; if none has, {NEW_PLACE}"
+                ))
+            })
+        };
+        let own = tail.blocks.last().map(|own| &own.block.header);
+        // The nodes' blocks may begin right after the last stored one.
+        let Some(theirs) = fetch(height)?.map_or_else(|| fetch(height.next()), |b| Ok(Some(b)))?
+        else {
+            return Ok(Resumed::Behind(tail.next()));
+        };
         trust.prove(&place.name(), &theirs, known, |height| {
             fetch_header_or_later(nodes, height)
         })?;
-        if theirs.header.height != height
-            || tail
-                .blocks
-                .last()
-                .is_some_and(|own| own.block.header != theirs.header)
-        {
-            return Err(forked(height, &place.name(), "the node").help(NEW_PLACE));
-        }
-        Ok(Some(Self {
-            place: place.clone(),
-            tail,
-            last: theirs.header,
-        }))
+        let theirs = theirs.header;
+        let last = match own.or(known.get(&height).map(|snapshot| &snapshot.header)) {
+            Some(own) if theirs.height == height.next() && theirs.parent == own.hash() => {
+                own.clone()
+            }
+            None if theirs.height == height.next() => return Ok(Resumed::Behind(tail.next())),
+            own if theirs.height == height && own.is_none_or(|own| *own == theirs) => theirs,
+            _ => return Err(forked(height, &place.name(), "the node").help(NEW_PLACE)),
+        };
+        let place = place.clone();
+        Ok(Resumed::Following(Box::new(Self { place, tail, last })))
     }
 
-    /// Stores the next blocks, if there are any. After a failure it can be called again.
+    /// Stores the next blocks, if there are any. After a failure it can be called again. The failure
+    /// [`FELL_BEHIND`] says that all nodes have pruned them.
     pub fn store_more(&mut self, nodes: &[Client]) -> Result {
-        let blocks = from_any(nodes, |node| {
+        let blocks = from_any_unless_pruned(nodes, |node| {
             fetch_after(node, &self.last, &mut self.tail.validators)
         })?;
+        let pruned = || format!("all nodes have pruned block {}", self.last.height.next());
+        let blocks = blocks.ok_or_else(|| Failure::failed(FELL_BEHIND, pruned()))?;
         let Some(last) = blocks.last().map(|block| block.block.header.clone()) else {
             return Ok(());
         };

@@ -36,6 +36,21 @@ pub fn from_any<T>(nodes: &[Client], mut ask: impl FnMut(&Client) -> Result<T>) 
         .unwrap_or_else(|| Failure::new(Exit::Unreachable, "unreachable", "no node is responding")))
 }
 
+/// Like [`from_any`], but `None` if every node has pruned what is asked for.
+pub fn from_any_unless_pruned<T>(
+    nodes: &[Client],
+    mut ask: impl FnMut(&Client) -> Result<T>,
+) -> Result<Option<T>> {
+    let mut pruned = 0;
+    let found = from_any(nodes, |node| {
+        ask(node).inspect_err(|failure| pruned += usize::from(failure.code == "pruned"))
+    });
+    match found {
+        Err(_) if pruned == nodes.len().max(1) => Ok(None),
+        found => found.map(Some),
+    }
+}
+
 pub fn fetch_header(nodes: &[Client], height: Height) -> Result<LightBlock> {
     from_any(nodes, |node| Ok(light_block(node, &height.to_string())?))
 }

@@ -1,6 +1,6 @@
 //! What an archive, a backup or some folders are known to lack.
 
-use super::blocks::is_first_restored;
+use super::{blocks::is_first_restored, gaps::BlockGap};
 use crate::table::counted;
 use ledger::{
     block::Header,
@@ -21,6 +21,8 @@ pub struct Completeness {
     pub missing: BTreeSet<Address>,
     /// What cannot be read, and has no intact copy.
     pub damage: Vec<String>,
+    /// The blocks that a backup has missed, unless another source has them all.
+    pub missed: Vec<BlockGap>,
 }
 
 impl Completeness {
@@ -60,6 +62,7 @@ impl Completeness {
     /// A phrase for each thing that is lacking. `names` lists nodes for people.
     pub fn gaps(&self, names: impl Fn(&[Address]) -> String) -> Vec<String> {
         let mut gaps = self.damage.clone();
+        gaps.extend(self.missed.iter().map(ToString::to_string));
         if self.lacks_picture {
             gaps.push("it has no readable picture of the waiting transactions".into());
         }

@@ -31,6 +31,7 @@ pub mod completeness;
 pub mod export;
 #[cfg(test)]
 pub mod fixtures;
+pub mod gaps;
 pub mod loaded_archive;
 pub mod location;
 pub mod node_snapshot;

@@ -42,6 +42,7 @@ pub fn rehearse(name: &str, options: &RecoveryOptions) -> Result<(Height, Recove
         BackupPlace::Bucket(..) => {}
     }
     let (first_block, mut seen) = (segments::list(&place)?.pop_first(), BTreeSet::new());
+    let after_gaps = recovery.completeness.missed.last().map(|gap| gap.to);
     for listed in manifests(&place)?
         .into_iter()
         .filter(|(height, _)| *height < recovery.snapshot_height)
@@ -62,7 +63,10 @@ pub fn rehearse(name: &str, options: &RecoveryOptions) -> Result<(Height, Recove
             snapshot.supplement()
         };
         match read() {
-            Ok(_) if first_block.is_some_and(|first| first <= listed.0.next()) => {
+            Ok(_)
+                if first_block.is_some_and(|first| first <= listed.0.next())
+                    && Some(listed.0) >= after_gaps =>
+            {
                 from = from.min(listed.0)
             }
             // Otherwise a running backup has deleted it meanwhile.

@@ -9,6 +9,7 @@ use super::{
     base::{ChainTip, ReplayState},
     carry::{CarriedTransactions, Undecided},
     completeness::Completeness,
+    gaps::BlockGap,
     sources::Sources,
     trust::{Trust, forked, invalid_snapshot},
     waiting_outcome::WaitingOutcome,
@@ -66,11 +67,8 @@ pub fn recover(
         .local_genesis
         .clone()
         .filter(|genesis| genesis.chain == tip.last.chain_id);
-    let trust = options
-        .trust
-        .clone()
-        .or_else(|| local.map(Box::new).map(Trust::Genesis))
-        .unwrap_or(Trust::SelfSigned);
+    let local = local.map(Box::new).map(Trust::Genesis);
+    let trust = options.trust.clone().or(local).unwrap_or(Trust::SelfSigned);
     sources
         .waiting
         .keys()
@@ -103,6 +101,9 @@ pub fn recover(
         .checked_state()
         .map_err(|e| invalid_snapshot(&name, &e))?;
     let (state, carried, outcomes) = undecided.carry(&state, options.drops_waiting);
+    let mut missed = sources.blocks.open_gaps();
+    missed.retain(|gap| gap.from <= tip.last.height);
+    sources.completeness.missed = missed;
     sources.warnings.extend(sources.blocks.faults.into_values());
     Ok(Recovery {
         last: tip.last,
@@ -213,7 +214,12 @@ impl BlockWalk<'_> {
 
     /// Warns if the past has the block `after`, and no source ever had the next ones up to `last`.
     fn note_gap(&mut self, after: Height, last: Height) {
-        if Height::GENESIS < after && after < last {
+        // The gaps of backups are reported as such.
+        let is_missed = |gap: &BlockGap| gap.contains(after.next());
+        if Height::GENESIS < after
+            && after < last
+            && !self.sources.blocks.open_gaps().iter().any(is_missed)
+        {
             self.sources.warnings.push(format!(
                 "no source has blocks {} to {last}, so clients may be unable to verify the blocks before them",
                 after.next()
@@ -277,10 +283,11 @@ impl BlockWalk<'_> {
         } = &self.sources;
         let reached = blocks.last().unwrap_or_default().max(*reached);
         if reached > last {
-            let why = blocks
-                .faults
-                .values()
-                .chain(warnings)
+            let gaps = blocks.open_gaps().into_iter();
+            let why = gaps
+                .filter(|gap| gap.contains(last.next()))
+                .map(|gap| gap.to_string())
+                .chain(blocks.faults.values().chain(warnings).cloned())
                 .next()
                 .map(|why| format!(" ({why})"))
                 .unwrap_or_default();

@@ -42,7 +42,7 @@ pub(super) const fn refusal(refusal: &Refusal) -> ErrorCode {
         Refusal::NonceUsedElsewhere { .. } => code(
             StatusCode::NOT_FOUND,
             "not_found",
-            "before you send it again, ask a node whose `earliest_block` in /v1/status is lower",
+            "it may be committed, so do not sign it again; ask a node whose `earliest_block` in /v1/status is lower",
         ),
         Refusal::Evicted => code(
             StatusCode::TOO_MANY_REQUESTS,

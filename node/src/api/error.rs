@@ -10,14 +10,21 @@ use axum::{
     http::{HeaderValue, StatusCode, header},
     response::{IntoResponse, Response},
 };
-use ledger::state::{ViewError, tree::NotStored};
+use ledger::{
+    state::{ViewError, tree::NotStored},
+    units::Height,
+};
 
 /// A failed request: the status and the document it is answered with.
 #[derive(Debug)]
 pub(super) struct ApiError {
     status: StatusCode,
     document: Box<ErrorDocument>,
+    /// The released type of the document has no room for this field of its `error`.
+    first_height_searched: Option<Height>,
 }
+
+pub(super) const FIRST_HEIGHT_SEARCHED: &str = "first_height_searched";
 
 /// The result of a handler that answers with JSON.
 pub(super) type ApiResult<T> = Result<Json<T>, ApiError>;
@@ -41,6 +48,7 @@ impl ApiError {
                 error,
                 absence: None,
             }),
+            first_height_searched: None,
         }
     }
 
@@ -87,6 +95,11 @@ impl ApiError {
         self
     }
 
+    pub(super) const fn with_first_height_searched(mut self, height: Height) -> Self {
+        self.first_height_searched = Some(height);
+        self
+    }
+
     /// Adds a proof that the requested entry does not exist.
     pub(super) fn with_absence(mut self, state_proof: StateProof) -> Self {
         self.document.absence = Some(Box::new(state_proof));
@@ -103,7 +116,7 @@ impl From<ReadError> for ApiError {
                 (StatusCode::NOT_FOUND, "not_found", help)
             }
             ReadError::Pruned { .. } => {
-                let help = "ask for a later height, or use a node that keeps more; with `sync.backfill` in tintype.toml this node fetches its missing blocks";
+                let help = "ask for a later height, or use a node that keeps more; with `sync.backfill` in tintype.toml a node that does not prune fetches its missing blocks";
                 (StatusCode::GONE, "pruned", help)
             }
             ReadError::StateGone { .. } => {
@@ -165,7 +178,14 @@ impl IntoResponse for ApiError {
             self.status,
             StatusCode::SERVICE_UNAVAILABLE | StatusCode::TOO_MANY_REQUESTS
         );
-        let mut response = (self.status, Json(self.document)).into_response();
+        let mut response = match self.first_height_searched {
+            None => (self.status, Json(self.document)).into_response(),
+            Some(height) => {
+                let mut document = serde_json::json!(self.document);
+                document["error"][FIRST_HEIGHT_SEARCHED] = height.0.into();
+                (self.status, Json(document)).into_response()
+            }
+        };
         let headers = response.headers_mut();
         if can_retry {
             headers.insert(header::RETRY_AFTER, HeaderValue::from_static("1"));

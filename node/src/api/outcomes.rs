@@ -2,6 +2,7 @@
 
 use super::{
     Api, codes,
+    error::FIRST_HEIGHT_SEARCHED,
     slots::Client,
     types::{TransactionAnswer, TransactionStatusKind, WithFailedOperation},
 };
@@ -106,27 +107,32 @@ pub(super) async fn look_up(api: &Api, client: &Client, id: TxId, committed: &In
     in_block(id, committed, failed, &operations.unwrap_or_default())
 }
 
-/// Adds the field of [`WithFailedOperation`] to the schemas of the documents that have it.
-pub(super) fn describe_failed_operation(document: &mut OpenApi) {
-    let field = ObjectBuilder::new()
-        .schema_type(SchemaType::from_iter([Type::Integer, Type::Null]))
-        .minimum(Some(0))
-        .description(Some(
-            "Position of the operation that failed, from 0. Missing if none did, or if the node \
-             does not know which: it remembers this only for blocks that it has executed since \
-             its start.",
-        ))
-        .build();
+/// Adds the fields about outcomes that released types have no room for to their schemas.
+pub(super) fn describe_added_fields(document: &mut OpenApi) {
+    let failed = "Position of the operation that failed, from 0. Missing if none did, or if the node \
+                  does not know which: it remembers this only for blocks that it has executed since \
+                  its start.";
+    let searched = "With `not_found` for a transaction: no block from this height on has it. An \
+                    earlier one may.";
     let schemas = &mut document.components.get_or_insert_default().schemas;
-    for name in ["TransactionAnswer", "DryRun"] {
-        let parts = match schemas.get_mut(name) {
+    for (schema, name, description) in [
+        ("TransactionAnswer", "failed_operation", failed),
+        ("DryRun", "failed_operation", failed),
+        ("ErrorBody", FIRST_HEIGHT_SEARCHED, searched),
+    ] {
+        let field = ObjectBuilder::new()
+            .schema_type(SchemaType::from_iter([Type::Integer, Type::Null]))
+            .minimum(Some(0))
+            .description(Some(description))
+            .build();
+        let parts = match schemas.get_mut(schema) {
             Some(RefOr::T(Schema::AllOf(all))) => all.items.iter_mut().collect(),
             whole => Vec::from_iter(whole),
         };
         for part in parts {
             if let RefOr::T(Schema::Object(object)) = part {
                 let properties = &mut object.properties;
-                properties.insert("failed_operation".into(), field.clone().into());
+                properties.insert(name.into(), field.clone().into());
             }
         }
     }

@@ -135,7 +135,7 @@ pub(super) fn router(api: Api) -> Router {
         .merge(long_lived)
         .split_for_parts();
     name_operations(&mut description);
-    outcomes::describe_failed_operation(&mut description);
+    outcomes::describe_added_fields(&mut description);
     router
         .merge(page)
         .fallback(unknown_path)

@@ -286,7 +286,7 @@ pub(super) async fn lookup(
         }
         // The transaction may be committed. An answer that it failed would invite the client to send a second one.
         TransactionStatus::Dropped(uncertain @ Refusal::NonceUsedElsewhere { .. }) => {
-            return Err(ApiError::from(&uncertain));
+            return Err(unknown(&api, &uncertain.to_string()).await);
         }
         TransactionStatus::Dropped(refusal) => refused(Some(id), &refusal).into(),
     };
@@ -345,32 +345,39 @@ async fn content(
     Some(detail.content)
 }
 
-/// The error for an unknown transaction. It says if the node lacks older blocks, where the transaction may be.
+/// The error for an unknown transaction, which names the first height searched. Call this after the
+/// search: pruning only raises that height, so the answer never claims too much.
 async fn unknown(api: &Api, message: &str) -> ApiError {
     let status = match api.read(|node| Ok(node.status())).await {
         Ok(status) => status,
         Err(error) => return error,
     };
     let first = status.earliest_block.unwrap_or(status.height.next());
+    let before = api.node.genesis().continues.as_ref();
     // Such a chain begins with a snapshot of the next height. The nodes have the blocks after it.
-    if let Some(before) = &api.node.genesis().continues
-        && first <= before.height.after(2)
-    {
-        return ApiError::not_found(
-            format!(
-                "{message}: this chain continues another one after height {}",
+    let (first, why, help) = match before.filter(|before| first <= before.height.after(2)) {
+        Some(before) => {
+            let past = api.node.past().and_then(|past| past.ranges().last());
+            let first = past.map_or(first, |heights| first.min(*heights.start()));
+            let why = format!(
+                "this chain continues another one after height {}, and the blocks from height {first} on were searched",
                 before.height
-            ),
-            "check the id; if the transaction is older, ask a node of the other chain, or see restore.json, the report of `tintype restore`",
-        );
-    }
-    if first.0 <= 1 {
-        return ApiError::not_found(message, "check the id, or ask the node that it was sent to");
-    }
-    ApiError::not_found(
-        format!("{message}: this node's blocks begin at height {first}"),
-        "check the id, or ask another node whose `earliest_block` in /v1/status is lower",
-    )
+            );
+            let help = "check the id; if the transaction is older, ask a node of the other chain, or see restore.json, the report of `tintype restore`";
+            (first, why, help)
+        }
+        None if first.0 <= 1 => (
+            first,
+            "all blocks from height 1 on were searched".into(),
+            "check the id, or ask the node that it was sent to",
+        ),
+        None => (
+            first,
+            format!("this node's blocks begin at height {first}"),
+            "an earlier block may have it, so do not sign it again; check the id, or ask another node whose `earliest_block` in /v1/status is lower",
+        ),
+    };
+    ApiError::not_found(format!("{message}: {why}"), help).with_first_height_searched(first)
 }
 
 fn refused(id: Option<TxId>, refusal: &Refusal) -> TransactionAnswer {

@@ -25,7 +25,8 @@
 //! # Cost
 //! About 11 µs of one core for each transaction (measured: 60,000 in 0.44 s on two cores), and memory for the state and two windows of
 //! blocks. The node can keep running: the audit writes nothing. It reads the snapshots before it opens the log, and reads the log up to the
-//! height it had then. So the log reaches up to every snapshot.
+//! height it had then. So the log reaches up to every snapshot. If the node prunes blocks ahead of the
+//! audit, it begins again with those that are left.
 
 mod snapshots;
 mod verifier;
@@ -38,19 +39,23 @@ use crate::{
     versions,
 };
 use ledger::{
+    genesis::Genesis,
     hash::ChainId,
     state::State,
-    store::{BlockRecord, LogReader, StoreError},
+    store::{BlockRecord, LogReader, StoreError, volume},
     units::Height,
 };
 use rayon::iter::{IntoParallelIterator, ParallelIterator};
 use serde::Serialize;
 use snapshots::VerifiedSnapshots;
-use std::{fmt, path::PathBuf};
+use std::{fmt, io::ErrorKind, path::PathBuf};
 use verifier::{ChainVerifier, PreparedBlock};
 
 /// Bytes of blocks that are decoded at once: about 20,000 small transactions, enough to keep all cores busy.
 const WINDOW_BYTES: usize = 4 << 20;
+
+/// How often an audit begins, if the node prunes blocks that it has not read yet.
+const ATTEMPTS_MAX: usize = 10;
 
 /// Why an audit could not run.
 #[derive(Debug, thiserror::Error)]
@@ -67,6 +72,8 @@ pub enum AuditError {
     /// The folder of the snapshots cannot be read.
     #[error(transparent)]
     Snapshots(#[from] snapshot::store::StoreError),
+    #[error("the node prunes its blocks faster than they are checked: stop it, and try again")]
+    Outrun,
 }
 
 /// The result of an audit.
@@ -117,13 +124,27 @@ impl fmt::Display for Fault {
 pub fn verify_ledger(dir: &NodeDir, progress: &dyn Fn(u64, u64)) -> Result<Report, AuditError> {
     let genesis = dir.genesis()?;
     versions::check_files(dir)?;
+    dir.check_volumes()?;
     let state = State::genesis(&genesis).map_err(|e| AuditError::Genesis(e.to_string()))?;
+    for _ in 0..ATTEMPTS_MAX {
+        match verify_once(dir, &genesis, state.clone(), progress) {
+            Err(AuditError::Store(StoreError::Io { source, path, .. }))
+                if source.kind() == ErrorKind::NotFound && !path.is_symlink() => {}
+            done => return done,
+        }
+    }
+    Err(AuditError::Outrun)
+}
+
+/// Fails with "not found" if the node prunes a segment that is still to be read.
+fn verify_once(
+    dir: &NodeDir,
+    genesis: &Genesis,
+    state: State,
+    progress: &dyn Fn(u64, u64),
+) -> Result<Report, AuditError> {
     // This comes before opening the log, so that the log of a running node reaches up to every snapshot found here.
-    let snapshots = VerifiedSnapshots::open(
-        &dir.snapshots(),
-        genesis.chain_id(),
-        state.next_validators(),
-    )?;
+    let snapshots = VerifiedSnapshots::open(dir, genesis, state.next_validators())?;
     if !dir.ledger().exists() {
         return Ok(without_blocks(dir, &snapshots, None));
     }
@@ -201,7 +222,7 @@ fn without_blocks(dir: &NodeDir, snapshots: &VerifiedSnapshots, next: Option<Hei
     }
     // A node creates its index at its first start. If it starts from a snapshot, it first creates the log, and only then forgets that it
     // was syncing.
-    let has_run = dir.index().exists() && !snapshots.is_syncing;
+    let has_run = volume::is_used(&dir.index()) && !snapshots.is_syncing;
     match (next, snapshots.newest()) {
         (Some(next), Some(newest)) if next <= newest => {
             report.fault = Some(missing_end(next.previous().unwrap_or_default(), newest));
@@ -255,6 +276,7 @@ impl Audit {
         progress: &dyn Fn(u64, u64),
     ) -> Result<(), AuditError> {
         let total = to.0.saturating_sub(from.0).saturating_add(1);
+        progress(0, total);
         let (log, chain) = (self.log.clone(), self.chain);
         let mut next = from;
         let mut window = prepare(read(&log, &mut next, to), &chain);

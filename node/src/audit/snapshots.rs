@@ -1,8 +1,11 @@
 //! The kept snapshots from which an audit can start execution: those whose certificates can be verified from the genesis on.
 
+use crate::config::NodeDir;
 use ledger::{
     block::Header,
+    genesis::Genesis,
     hash::{BlockHash, ChainId},
+    light::{Clock, TrustRoot, TrustedHeader},
     state::State,
     units::Height,
     validators::ValidatorSet,
@@ -11,7 +14,7 @@ use snapshot::{
     manifest::{Manifest, UntrustedManifest},
     store::{Inspector, StoreError},
 };
-use std::{collections::BTreeMap, path::Path};
+use std::collections::BTreeMap;
 
 /// Verified manifests, and access to their chunks.
 pub(super) struct VerifiedSnapshots {
@@ -27,11 +30,11 @@ pub(super) struct VerifiedSnapshots {
 impl VerifiedSnapshots {
     /// Reads and verifies all manifests in a folder. Writes nothing.
     pub(super) fn open(
-        dir: &Path,
-        chain: ChainId,
+        dir: &NodeDir,
+        genesis: &Genesis,
         genesis_set: &ValidatorSet,
     ) -> Result<Self, StoreError> {
-        let inspector = Inspector::new(dir);
+        let inspector = Inspector::new(&dir.snapshots());
         let kept = inspector.manifests()?;
         let mut snapshots = Self {
             is_syncing: inspector.is_syncing(),
@@ -41,9 +44,21 @@ impl VerifiedSnapshots {
             unused: kept.unreadable,
         };
         // In order of height: each is verified with the validators of the genesis or of a verified snapshot.
+        let (chain, headers) = (genesis.chain_id(), dir.kept_headers());
+        let first =
+            TrustedHeader::first_validators(chain, genesis_set.clone(), genesis.base_height());
+        let first = TrustRoot::Header(first);
         for manifest in kept.manifests {
             let height = manifest.height_claimed();
-            match snapshots.verify(&manifest, &chain) {
+            // The blocks in which the validators changed may be pruned.
+            let by_headers = |why: String| {
+                let block = manifest.light_block();
+                let path = first.verify(&block, &Clock::TIMELESS, &headers, |_| Err(()));
+                path.map_err(|_| why)?;
+                let verified = manifest.clone().verify_block(block.checkpoint());
+                verified.map_err(|error| error.to_string())
+            };
+            match snapshots.verify(&manifest, &chain).or_else(by_headers) {
                 Ok(manifest) => {
                     snapshots.manifests.insert(height, manifest);
                 }

@@ -5,9 +5,14 @@ use super::{
     files::read_text,
     keys::{ensure_token, random_key, read_key, read_token, write_key},
 };
-use ledger::{genesis::Genesis, keys::SecretKey, store::disk::write_atomic};
+use ledger::{
+    genesis::Genesis,
+    keys::SecretKey,
+    light::{HeaderPath, LightBlock},
+    store::disk::write_atomic,
+};
 use std::{
-    io,
+    fs, io,
     path::{Path, PathBuf},
 };
 
@@ -105,6 +110,15 @@ impl NodeDir {
     /// All validator sets of the chain so far.
     pub fn validators(&self) -> PathBuf {
         self.0.join("validators")
+    }
+
+    /// The readable headers that the node has kept of pruned blocks. They are not verified, and
+    /// whoever needs one that is missing says so.
+    pub fn kept_headers(&self) -> HeaderPath {
+        let files = fs::read_dir(self.validators().join("headers"));
+        let read = |file: fs::DirEntry| LightBlock::decode(&fs::read(file.path()).ok()?).ok();
+        let blocks = files.into_iter().flatten().flatten().filter_map(read);
+        blocks.map(|block| (block.header.height, block)).collect()
     }
 
     /// Locked by the process that runs the node.

@@ -387,7 +387,8 @@ impl Client {
             500..=599 => ErrorKind::Failed,
             _ => ErrorKind::Refused,
         };
-        Error::new(kind, error.code, error.message).help(error.help)
+        let error = Error::new(kind, error.code, error.message).help(error.help);
+        error.with_further_fields(body)
     }
 
     fn unanswered(&self, agent: &Agent, error: &ureq::Error) -> Error {

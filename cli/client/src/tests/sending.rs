@@ -155,6 +155,18 @@ fn after_an_unclear_answer_only_a_replacement_allows_signing_again() {
 }
 
 #[test]
+fn a_transaction_whose_block_may_be_pruned_is_never_signed_again() {
+    let pruned: Reply = |id| ok(&json!([verdict(id, "unknown", Some("not_found"))]));
+    let unknown: Reply = |_| page(404, &error("not_found").to_string());
+    for replies in [&[pruned][..], &[pending, unknown, pruned]] {
+        let (client, posted) = scripted(replies);
+        let error = send(&Sender::new(&client).unwrap(), Some(2 * SHORT)).unwrap_err();
+        assert_ne!(error.details.get("status"), Some(&json!("failed")));
+        assert!(distinct(&posted) <= 1, "{error}");
+    }
+}
+
+#[test]
 fn what_stays_unclear_is_an_error_with_the_id() {
     let (client, _) = scripted(&[bad_gateway]);
     let sender = Sender::new(&client).unwrap();

@@ -86,6 +86,9 @@ impl Sources {
         if dir.validators().is_dir() {
             for file in names(&dir.validators())? {
                 let path = dir.validators().join(file);
+                if path.is_dir() {
+                    continue;
+                }
                 match codec::decode::<ValidatorSet>(
                     &read_if_there(&path)?.unwrap_or_default(),
                     usize::MAX,
@@ -94,6 +97,9 @@ impl Sources {
                     Err(error) => self.warnings.push(format!("{}: {error}", path.display())),
                 }
             }
+        }
+        for (height, block) in dir.kept_headers() {
+            self.headers.entry(height).or_insert(block);
         }
         self.add_blocks(dir, &name, &chain, options);
         Ok(())

@@ -4,6 +4,7 @@ use crate::{
     failure::{Failure, Result},
     recovery::{
         blocks::{BlockSpool, check_alone},
+        gaps::BlockGap,
         place::BackupPlace,
         segments::{self, BlockSegment},
         trust::forked,
@@ -40,6 +41,8 @@ pub struct BlockStores {
     pub validators: KnownValidators,
     /// The first unreadable block of each source.
     pub faults: BTreeMap<String, String>,
+    /// What backups have missed. It is no part of their ranges.
+    gaps: Vec<BlockGap>,
 }
 
 impl BlockStores {
@@ -103,14 +106,49 @@ impl BlockStores {
                 .saturating_sub(u64::from(tail.damage.is_none())),
         );
         let store = BlockStore::Segments(place.clone(), firsts, BlockSegment::default());
-        self.add(&place.name(), first.zip(Some(end.max(newest))), store);
+        let mut ranges = Vec::new();
+        if let Some(mut first) = first {
+            // Retention may have deleted everything before a gap.
+            for gap in BlockGap::list(place)? {
+                if gap.to >= first {
+                    let from = gap.from.max(first);
+                    ranges.push(first..=from.previous().unwrap_or_default());
+                    self.gaps.push(BlockGap { from, ..gap });
+                    first = gap.to.next();
+                }
+            }
+            ranges.push(first..=end.max(newest));
+        }
+        ranges.retain(|range| !range.is_empty());
+        let name = place.name();
+        self.stores.push(NamedStore {
+            name,
+            ranges,
+            store,
+        });
         Ok(())
+    }
+
+    /// The gaps of backups that the other sources do not fill.
+    pub fn open_gaps(&self) -> Vec<BlockGap> {
+        let is_open = |gap: &BlockGap| {
+            let mut next = gap.from;
+            while let Some(range) = self.ranges().find(|range| range.contains(&next)) {
+                if *range.end() >= gap.to {
+                    return false;
+                }
+                next = range.end().next();
+            }
+            true
+        };
+        self.gaps.iter().copied().filter(is_open).collect()
     }
 
     /// Adds the blocks of other sources up to `last`. Returns whether they should have that one.
     pub(super) fn add_up_to(&mut self, other: Self, last: Height) -> bool {
         let has_last = other.ranges().any(|range| range.contains(&last));
         self.validators.extend(other.validators);
+        self.gaps.extend(other.gaps);
         for mut store in other.stores {
             store.ranges.retain_mut(|range| {
                 *range = *range.start()..=last.min(*range.end());

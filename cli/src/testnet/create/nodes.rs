@@ -27,6 +27,15 @@ pub fn config(name: &str) -> Config {
     }
 }
 
+/// Sets the limits of the ledger. The blocks after each kept snapshot stay, so a testnet's many
+/// snapshots would defeat them.
+pub(super) fn limit(own: &mut Config, retention: Retention) {
+    own.ledger = retention;
+    if !retention.keeps_all() && own.snapshots == config(&own.name).snapshots {
+        own.snapshots.keep = Snapshots::default().keep;
+    }
+}
+
 /// Creates a node's folder with a key and a configuration, but without ports and genesis.
 pub(super) fn create_node(testnet: &Testnet, config: &Config, key: &SecretKey) -> Result<Member> {
     let dir = testnet.node_dir(&config.name);
@@ -106,7 +115,8 @@ pub fn add_node(
         return Err(Failure::failed("exists", message).help("choose another name"));
     }
     let mut config = config(&name);
-    (config.sync, config.ledger) = (sync, retention);
+    config.sync = sync;
+    limit(&mut config, retention);
     // Apps in the browser can use all nodes of a testnet.
     let members = testnet.members()?;
     if let Some(other) = members.iter().find_map(|member| member.dir.config().ok()) {

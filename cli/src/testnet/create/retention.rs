@@ -1,5 +1,6 @@
 //! The options that limit how much of its past a node keeps.
 
+use super::nodes::limit;
 use crate::{
     failure::{Failure, Result},
     output::Output,
@@ -59,7 +60,8 @@ impl KeepArgs {
         let mut configs = Vec::new();
         for member in members {
             let mut config = member.dir.config()?;
-            config.ledger = self.over(config.ledger);
+            let retention = self.over(config.ledger);
+            limit(&mut config, retention);
             let checked = config.check(&member.dir.config_file());
             checked.map_err(|error| Failure::usage(error.to_string()))?;
             configs.push(config);
@@ -77,5 +79,54 @@ pub fn shared_retention(members: &[Member]) -> Retention {
     match limits.all(|other| other == first) {
         true => first,
         false => Retention::default(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testnet::{
+        Testnet,
+        create::{Plan, add_node, ensure},
+    };
+    use node::config::Sync;
+
+    #[test]
+    fn limits_reach_all_nodes_of_a_testnet_or_none() {
+        let folder = tempfile::tempdir().unwrap();
+        let testnet = Testnet::at(folder.path());
+        ensure(&testnet, &Plan::default()).unwrap();
+        let apply = |keep_bytes: Option<&str>, keep_blocks| {
+            let keep_bytes = keep_bytes.map(|text| parse_size(text).unwrap());
+            let args = KeepArgs {
+                keep_bytes,
+                keep_blocks,
+            };
+            args.apply(Output::new(true), &testnet.members().unwrap())
+        };
+        apply(Some("1MiB"), None).unwrap();
+        apply(None, Some(20)).unwrap();
+        let members = testnet.members().unwrap();
+        let shared = shared_retention(&members);
+        assert_eq!(
+            (shared.keep_bytes, shared.keep_blocks),
+            (Some(1 << 20), Some(20))
+        );
+        assert_eq!(members[0].dir.config().unwrap().snapshots.keep, 3);
+
+        let backfill = Sync {
+            backfill: true,
+            ..Sync::default()
+        };
+        add_node(&testnet, None, backfill, Retention::default()).unwrap();
+        assert!(
+            apply(None, Some(30))
+                .unwrap_err()
+                .message
+                .contains("backfill")
+        );
+        assert_eq!(shared_retention(&members), shared);
+        assert!(shared_retention(&testnet.members().unwrap()).keeps_all());
+        parse_size("0 GB").unwrap_err();
     }
 }

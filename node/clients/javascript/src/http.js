@@ -71,7 +71,9 @@ export async function open(node, path, options) {
     if (response.status === 413) throw new TintypeError('too_large', `the request is too large for the proxy at ${node}`, 'raise its limit');
   }
   const { code = 'bad_answer', message = `${node} answered with HTTP status ${response.status}`, help } = document?.error ?? {};
-  throw new TintypeError(code, message, help, document?.absence && { absence: document.absence });
+  const { first_height_searched } = document?.error ?? {};
+  const details = document?.absence ? { absence: document.absence } : first_height_searched && { first_height_searched };
+  throw new TintypeError(code, message, help, details || undefined);
 }
 
 /**

@@ -7,6 +7,8 @@
 // is committed.
 // - A transaction is signed again only if no block has it and none ever will: no node has kept it, another transaction used its nonce, or
 //   its last valid height has passed.
+// - `not_found` says that the nonce was used in a block that the node lacks. That block may have the
+//   transaction, so it is never signed again.
 // - Only a block shows what became of a transaction. If the client has a genesis or a block to trust, it verifies that block.
 
 import { invalid, TintypeError } from './error.js';
@@ -23,19 +25,18 @@ import { signTransaction } from './transaction.js';
 /**
  * A transaction without an outcome. `sent` says whether any node may have it, and `node` is the one that has accepted it. `isLate` says
  * that the caller waits no longer, and knows its id. `failure` is the error of one that has failed
- * in a block.
+ * in a block. `lacking` are the nodes without the block that used its nonce.
  * @typedef {{ operations: Operation[], bare: import('./operations.js').Bare[], resolve: (committed:
  *   Committed) => void, reject: (error:
  *   Error) => void, nonce: number, signed?: import('./transaction.js').Signed, sent: boolean,
- *   node?: string, isLate?: boolean,
+ *   node?: string, isLate?: boolean, lacking?: Set<string>,
  *   failure?: TintypeError }} Pending
  */
 
 /** The codes of transactions that no node accepts. */
 const INVALID = /^(too_large|operation_count|out_of_bounds|report_not_alone|report_refused|invalid_signature|malformed)$/;
 /** The codes of transactions that the node did not keep, but that may be accepted later. After other codes it may have kept them. */
-const NOT_KEPT =
-  /^(nonce_taken|stale_nonce|future_nonce|expired|unknown_account|wrong_chain|pool_full|sender_full|not_followed|not_found)$/;
+const NOT_KEPT = /^(nonce_taken|stale_nonce|future_nonce|expired|unknown_account|wrong_chain|pool_full|sender_full|not_followed)$/;
 /** The codes of errors that rarely pass. If all nodes have one, the sender tries only for some seconds. */
 const LASTING = /^(unknown_account|wrong_chain|verification_failed|forbidden)$/;
 const LASTING_FAILURES_MAX = 8;
@@ -85,7 +86,8 @@ export class Sender {
    * other, and take effect in their order.
    *
    * After an error, nothing was applied. An error with the code `timeout` and `details.id` is the
-   * exception: the transaction may still be applied, and the sender goes on with it.
+   * exception: the transaction may still be applied, and the sender goes on with it. It also comes
+   * if all nodes have pruned the block that decided it.
    * @param {GivenOperation | GivenOperation[]} operations
    * @param {{ timeout_ms?: number | string }} [options]
    * @returns {Promise<Committed>}
@@ -212,7 +214,9 @@ export class Sender {
       const { status, code, height } = answers[index];
       if (height) heights.add(height);
       else if (status === 'pending') item.node = node;
-      else if (INVALID.test(code)) {
+      else if (code === 'not_found') {
+        if (!this.#endIfPruned(item, node)) refusal = answers[index];
+      } else if (INVALID.test(code)) {
         item.reject(errorOf(answers[index], code));
         this.#drop(item, isNew[index]);
       } else {
@@ -226,6 +230,21 @@ export class Sender {
     });
     for (const height of heights) await this.#settle(node, height);
     if (refusal) throw errorOf(refusal, refusal.code);
+  }
+
+  /**
+   * Notes that a node lacks the block that used a transaction's nonce. If all do, or the caller
+   * waits no longer, the transaction ends undecided, so that it does not hold up later ones.
+   * @type {(item: Pending, node: string) => boolean}
+   */
+  #endIfPruned(item, node) {
+    const lacking = (item.lacking ??= new Set()).add(node);
+    if (!item.isLate && !this.#client.nodes.every((other) => lacking.has(other))) return false;
+    const id = item.signed?.id;
+    const message = `transaction ${id} may be committed, so do not send a new one: no node has the block that used its nonce`;
+    item.reject(new TintypeError('timeout', message, 'look it up on a node that keeps more blocks, or check its effects', { id }));
+    this.#remove(item);
+    return true;
   }
 
   /** Tells those who wait for a transaction in this block what became of it. @type {(node: string, height: number) => Promise<void>} */
@@ -338,6 +357,7 @@ function isVerdict(answer, id) {
   // A transaction that a node cannot decode has no id.
   if (answer?.id !== id) return answer?.id === null && status === 'failed' && height == null && INVALID.test(code);
   if (height != null) return Number.isInteger(height) && height > 0 && (status === 'committed' || status === 'failed');
+  if (status === 'unknown') return code === 'not_found';
   return status === 'pending' || (status === 'failed' && typeof code === 'string');
 }
 

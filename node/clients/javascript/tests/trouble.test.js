@@ -100,6 +100,28 @@ test('if it stays unclear, the error names the transaction', async (t) => {
   assert.equal((await client.account(to)).balance, 11n);
 });
 
+test('a transaction whose block is pruned is not signed again, and holds up no other', async (t) => {
+  const [client, to] = [verifying(), await newAddress()];
+  let pruned;
+  interceptFetch(t, async (url, options, next) => {
+    const response = await next(url, options);
+    if (options.method !== 'POST') return response;
+    const answers = await response.json();
+    pruned ??= answers[0].id;
+    if (answers[0].id !== pruned) return Response.json(answers);
+    await next(`${url}/${pruned}?wait=60`);
+    return Response.json([{ id: pruned, status: 'unknown', code: 'not_found' }, ...answers.slice(1)]);
+  });
+  const sender = client.sender(alice);
+  const { code, message, details } = await sender.send(pay(to)).catch((thrown) => thrown);
+  assert.deepEqual([code, details.id], ['timeout', pruned]);
+  assert.match(message, /no node has the block/);
+  await sender.send(pay(to, 10));
+  assert.equal((await client.account(to)).balance, 11n);
+  const unknown = await client.get(`/v1/transactions/${'ab'.repeat(32)}`).catch((thrown) => thrown);
+  assert.deepEqual([unknown.code, unknown.details.first_height_searched], ['not_found', 1]);
+});
+
 test('the error of a failed batch names its operation', async (t) => {
   const said = { failed_operation: 1, message: 'operation 2 of 2: too poor' };
   alterAnswers(t, (answer) => answer[0]?.code === 'insufficient_balance' && Object.assign(answer[0], said));

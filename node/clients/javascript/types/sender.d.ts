@@ -18,6 +18,7 @@ export type Pending = {
     sent: boolean;
     node?: string;
     isLate?: boolean;
+    lacking?: Set<string>;
     failure?: TintypeError;
 };
 export declare class Sender {
@@ -32,7 +33,8 @@ export declare class Sender {
      * other, and take effect in their order.
      *
      * After an error, nothing was applied. An error with the code `timeout` and `details.id` is the
-     * exception: the transaction may still be applied, and the sender goes on with it.
+     * exception: the transaction may still be applied, and the sender goes on with it. It also comes
+     * if all nodes have pruned the block that decided it.
      * @param {GivenOperation | GivenOperation[]} operations
      * @param {{ timeout_ms?: number | string }} [options]
      * @returns {Promise<Committed>}

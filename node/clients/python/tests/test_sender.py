@@ -3,10 +3,11 @@
 import concurrent.futures
 import threading
 import unittest
+from typing import Any
 from unittest import mock
 
-from tests.fake_chain import CHAIN_ID, FakeChain
-from tintype import Account, Client, Put, RefusedError, SecretKey, Sender, Transaction, Transfer, sender
+from tests.fake_chain import CHAIN_ID, FakeChain, FakeNode
+from tintype import Account, Client, Put, RefusedError, SecretKey, Sender, Transaction, Transfer, UndecidedError, sender
 
 PAYMENTS = 100
 THREADS = 4
@@ -59,6 +60,28 @@ class SenderTest(unittest.TestCase):
             if isinstance(operation, Transfer) and operation.amount > 0
         ]
         self.assertEqual(sorted(paid), sorted(arrived))
+
+    def test_a_transaction_whose_block_is_pruned_is_not_signed_again(self) -> None:
+        """The first version is committed, although a node has said that it expired."""
+        key, chain, client = self.quiet_chain()
+        signed: list[Transaction] = []
+        submit = FakeNode.submit
+
+        def after_pruning(node: FakeNode, transaction: Transaction) -> dict[str, Any]:
+            status = submit(node, transaction)
+            if len(signed) == 1:
+                while transaction.id not in chain.places:
+                    chain.make_block()
+                return {**status, "status": "failed", "code": "expired"}
+            if transaction == signed[0]:
+                return {"id": transaction.id, "status": "unknown", "code": "not_found", "message": ""}
+            return {**status, "replaced_by": signed[0].id} if status.get("code") == "stale_nonce" else status
+
+        payment = Transfer("aa" * 32, 1)
+        with mock.patch.object(FakeNode, "submit", after_pruning), self.assertRaises(UndecidedError) as raised:
+            Sender(client, key, signed.append).send(payment, timeout=60)
+        self.assertEqual(raised.exception.code, "not_found")
+        self.assertEqual(list(chain.operations()).count(payment), 1)
 
     def test_nonces_that_another_program_never_used_do_not_stop_the_sender(self) -> None:
         """The first node counts two waiting transactions of another program, and is killed before it sends them on."""

@@ -67,4 +67,5 @@ def error_from(document: object, status: int) -> Error:
         return bad_answer(status, message, "it may run another version")
     kind = UnreachableError if status == 503 else Error if status >= 500 else RefusedError
     code, message, help = (str(error.get(field, "")) for field in ("code", "message", "help"))
-    return kind(code, message, help)
+    details = {name: value for name, value in error.items() if name not in ("code", "message", "help")}
+    return kind(code, message, help, details)

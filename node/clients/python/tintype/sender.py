@@ -18,6 +18,8 @@ example, the transaction may be committed.
   happens if a transaction expires.
 - A transaction gets a *new* nonce only when its old one was used by another program. At least half of the nodes must
   answer, one of them must say so, and none may say that the transaction is in a block or can still get into one.
+- `not_found` says that the nonce was used in a block that the node lacks, perhaps by this very transaction. That alone
+  never leads to a new nonce. If all nodes say so, the outcome stays unknown, and the caller gets an `UndecidedError`.
 - If a transaction is invalid, the later ones still need its nonce to be used: a transfer of nothing to the sender
   itself uses it. The error is raised when that one is in a block, because only then the invalid one can be in none.
 
@@ -303,7 +305,7 @@ class Sender:
             self._settle(node, submission, status)
         elif status.status == "pending" or status.code == "nonce_taken":
             return True
-        elif status.code == "stale_nonce":
+        elif status.code in ("stale_nonce", "not_found"):
             self._replace(submission)
         elif status.code == "expired":
             self._read_account()
@@ -335,8 +337,9 @@ class Sender:
             submission.future.set_exception(error)
 
     def _replace(self, submission: _Submission) -> None:
-        """A node says that another transaction has used the nonce. If that is certain, a new nonce is needed."""
+        """A node says that the nonce is used. If it is certain that no version used it, a new nonce is needed."""
         is_certain, answered = False, 0
+        own = {version.id for version in submission.versions}
         for node in self._client.nodes:
             try:
                 statuses = submit(node, submission.versions)
@@ -348,7 +351,13 @@ class Sender:
                     return self._settle(node, submission, status)
                 if status.status == "pending" or status.code in ("nonce_taken", "expired", "future_nonce"):
                     return  # For this node, the nonce is unused.
-                is_certain |= status.code == "stale_nonce"
+            # A node may remember that one version replaced the others, and have pruned its block.
+            is_certain |= all(status.code == "stale_nonce" and status.replaced_by not in own for status in statuses)
+        if not is_certain and answered == len(self._client.nodes):
+            help = "do not send a new one: look it up on a node that keeps more blocks, or check its effects"
+            reason = "no node has the block that used its nonce"
+            submission.future.set_exception(submission.undecided("not_found", reason, help))
+            return
         if not is_certain or 2 * answered < len(self._client.nodes):
             return
         if submission.error is not None:

@@ -1,6 +1,7 @@
 //! Tests that a valid ledger passes, and that each kind of fault is found at its height. An audit must not change the folder.
 
 pub(crate) mod chain;
+mod pruned;
 
 use super::{Fault, Report, verify_ledger};
 use crate::config::{Config, NodeDir};

@@ -4,6 +4,7 @@
 //! problems, like a failing job.
 
 mod forecast;
+mod log_file;
 #[cfg(test)]
 mod tests;
 mod usage;
@@ -76,6 +77,7 @@ fn measure(
             warnings.extend(usage.set_aside_advice());
             jobs.fails(Job::KeepDiskFree, warnings.join("; "));
         }
+        log_file::rotate_if_full(&dir.log_file());
         std::thread::sleep(VOLUMES_INTERVAL);
     }
 }

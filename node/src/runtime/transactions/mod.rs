@@ -63,6 +63,8 @@ struct TrackedTransactions {
     /// Whether the file may also have transactions that were dropped.
     has_dropped_in_file: bool,
     dropped: DroppedTransactions,
+    /// The lowest height at which a restored transaction with a used nonce was accepted.
+    restored_since: Option<Height>,
     /// The file's records at the start, until they are restored.
     stored: StoredRecords,
 }
@@ -140,6 +142,8 @@ impl TransactionTracker {
         {
             let (mut tracked, now) = (lock(&self.tracked), Instant::now());
             for id in ids.clone() {
+                // An old reason would show again once the block is pruned.
+                tracked.dropped.forget(id);
                 if let Some(since) = tracked.remove(id) {
                     let wait = now.saturating_duration_since(since);
                     tracked.waited.0 += wait;
@@ -155,9 +159,17 @@ impl TransactionTracker {
     pub fn status(&self, id: &TxId) -> TransactionStatus {
         let uncommitted_status = self.uncommitted_status(id);
         // Ask the index second: a transaction enters the index before it ceases to be pending.
-        match self.index.committed(id) {
-            Some(committed) => TransactionStatus::Committed(committed),
-            None => uncommitted_status,
+        match (self.index.committed(id), uncommitted_status) {
+            (Some(committed), _) => TransactionStatus::Committed(committed),
+            // A restored transaction may have used its nonce itself, in a block that is pruned by now.
+            (None, TransactionStatus::Dropped(why)) => {
+                let since = lock(&self.tracked).restored_since;
+                TransactionStatus::Dropped(match since {
+                    Some(since) => self.explain(why, since),
+                    None => why,
+                })
+            }
+            (None, status) => status,
         }
     }
 

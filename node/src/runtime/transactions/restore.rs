@@ -33,6 +33,8 @@ impl TransactionTracker {
                 let why = self.explain(stale.into(), accepted_at);
                 let mut tracked = lock(&self.tracked);
                 tracked.has_dropped_in_file = true;
+                let since = tracked.restored_since.get_or_insert(accepted_at);
+                *since = accepted_at.min(*since);
                 let now = Instant::now();
                 tracked.dropped.add(signed.id(), Some(sender), why, now);
             }

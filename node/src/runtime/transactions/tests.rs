@@ -175,6 +175,10 @@ fn the_last_change_of_a_transaction_counts() {
         TransactionStatus::Pending,
         "it was added again"
     );
+    // The index lacks the block, as it does after pruning.
+    apply(vec![dropped()]);
+    tracker.record_committed([id].iter());
+    assert_eq!(tracker.status(&id), TransactionStatus::Unknown);
 }
 
 /// A client that got no answer sends its transaction again. If this node lacks blocks, a used nonce proves nothing.

@@ -1,0 +1,238 @@
+"""Checks that a node's cost follows its state, not its age: `just soak`.
+
+One validator commits transfers from `tintype bench`, once with a limit for its ledger and once without. The node is
+measured after the first transfers and after all of them, and runs without a restart in between. Progress goes to
+standard error, and the result to standard output as JSON. The exit code is 1 if a goal is missed. It needs Linux, and
+room in TMPDIR.
+"""
+
+import argparse
+import http.client
+import json
+import os
+import secrets
+import statistics
+import sys
+import threading
+import time
+from contextlib import closing, suppress
+from dataclasses import asdict, dataclass
+from pathlib import Path
+from typing import Any
+from urllib.parse import urlsplit
+
+from program import TIMEOUT_SECONDS, Program, binary, request, sandbox, stop
+
+NODE = "testnet/node0"
+LIMITED = ("ledger", "index", "history")
+OVER_LIMIT_MAX = 1.2
+SLOWDOWN_MAX = 1.25
+TRANSFER_BYTES_MAX = 350
+# A measurement takes the median of this many rounds of load.
+ROUNDS = 3
+LOOKUPS = 2000
+SAMPLE_SECONDS = 0.1
+# The history index rests while the chain is busy. It has caught up when the node is idle for a second.
+IDLE_CPU_SECONDS = 0.05
+
+
+@dataclass
+class Round:
+    per_second: float
+    cpu_seconds_per_transfer: float
+    memory_bytes: int
+
+
+@dataclass
+class Measurement:
+    transfers: int
+    per_second: float
+    cpu_seconds_per_transfer: float
+    memory_bytes: int
+    lookup_ms: float
+    restart_ms: float
+    # Only the first restart follows a long run. These show how much restarts vary.
+    later_restarts_ms: list[float]
+    folder_bytes: dict[str, int]
+
+
+def bytes_in(folder: Path) -> int:
+    """Counts as `du` does, while files come and go."""
+    total = 0
+    for parent, _, files in os.walk(folder):
+        for file in files:
+            with suppress(FileNotFoundError):
+                total += os.stat(os.path.join(parent, file)).st_blocks * 512
+    return total
+
+
+class Soak:
+    """A validator under load. A thread samples its disk and its memory all the time."""
+
+    def __init__(self, program: Program, keep_bytes: int | None, round_seconds: int) -> None:
+        self.program, self.round_seconds = program, round_seconds
+        self.transfers = self.peak_bytes = self.peak_memory = 0
+        self.rounds: list[Round] = []
+        limit = f"--keep-bytes {keep_bytes}" if keep_bytes else ""
+        program(f"testnet --detach --validators 1 --base-port {program.reserve_ports()} {limit}")
+        program("testnet down")
+        self.node = program.start_node(NODE)
+        self.url = program.url(NODE)
+        self.has_ended = threading.Event()
+        sampler = threading.Thread(target=self.sample)
+        sampler.start()
+        program.cleanup.callback(sampler.join)
+        program.cleanup.callback(self.has_ended.set)
+
+    def folder_bytes(self) -> dict[str, int]:
+        return {name: bytes_in(self.program.folder / NODE / name) for name in LIMITED}
+
+    def sample(self) -> None:
+        while not self.has_ended.wait(SAMPLE_SECONDS):
+            self.peak_bytes = max(self.peak_bytes, sum(self.folder_bytes().values()))
+            # There is no process during a restart.
+            with suppress(OSError):
+                pages = int(Path(f"/proc/{self.node.pid}/statm").read_text().split()[1])
+                self.peak_memory = max(self.peak_memory, pages * os.sysconf("SC_PAGE_SIZE"))
+
+    def cpu_seconds(self) -> float:
+        fields = Path(f"/proc/{self.node.pid}/stat").read_text().rpartition(")")[2].split()
+        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+    def load_until(self, transfers: int) -> None:
+        first = len(self.rounds)
+        while self.transfers < transfers or len(self.rounds) < first + ROUNDS:
+            self.wait_for("/ready")
+            # Signing takes as long as the load itself, so sign little more than can be committed.
+            best = max((past.per_second for past in self.rounds), default=0)
+            signed = f"--rate-max {int(best * 1.2) + 1}" if best else ""
+            self.peak_memory, cpu = 0, self.cpu_seconds()
+            report = self.program(f"bench --seconds {self.round_seconds} {signed}")
+            # The benchmark counts the ids that it has signed and then found in blocks.
+            count = report["committed"]
+            if not count or report["lost"] or report["refused"] or not report["balances_right"]:
+                raise SystemExit(f"the load went wrong: {report}")
+            self.transfers += count
+            last = Round(report["committed_per_second"], (self.cpu_seconds() - cpu) / count, self.peak_memory)
+            self.rounds.append(last)
+            print(
+                f"{self.transfers:>12,} transfers  {last.per_second:>7,.0f}/s"
+                f"  {last.cpu_seconds_per_transfer * 1e6:5.1f} µs CPU each  memory {last.memory_bytes >> 20} MiB"
+                f"  disk {sum(self.folder_bytes().values()) >> 20} MiB, peak {self.peak_bytes >> 20} MiB",
+                file=sys.stderr,
+            )
+
+    def wait_for(self, path: str) -> None:
+        deadline = time.monotonic() + TIMEOUT_SECONDS
+        while self.node.poll() is None and time.monotonic() < deadline:
+            with suppress(OSError):
+                if request(self.url + path)[0] == 200:
+                    return
+            time.sleep(0.002)
+        raise SystemExit(f"the node does not answer {path}")
+
+    def wait_until_idle(self) -> None:
+        for _ in range(10 * TIMEOUT_SECONDS):
+            before = self.cpu_seconds()
+            time.sleep(1)
+            if self.cpu_seconds() - before <= IDLE_CPU_SECONDS:
+                return
+        raise SystemExit("the node stays busy without load")
+
+    def lookup_ms(self) -> float:
+        times = []
+        with closing(http.client.HTTPConnection(urlsplit(self.url).netloc, timeout=TIMEOUT_SECONDS)) as connection:
+            for _ in range(LOOKUPS):
+                path, begun = f"/v1/transactions/{secrets.token_hex(32)}", time.perf_counter()
+                connection.request("GET", path)
+                response = connection.getresponse()
+                answer = response.read()
+                times.append(time.perf_counter() - begun)
+                if response.status != 404:
+                    raise SystemExit(f"an unknown id got the answer {answer!r}")
+        return round(statistics.median(times) * 1000, 3)
+
+    def restart_ms(self) -> float:
+        """From the start of the process until it answers queries."""
+        stop(self.node)
+        begun = time.perf_counter()
+        self.node = self.program.spawn(f"node --dir {NODE}", f"{NODE}/node.log")
+        self.wait_for("/v1/validators")
+        return round((time.perf_counter() - begun) * 1000, 1)
+
+    def measure_at(self, transfers: int) -> Measurement:
+        self.load_until(transfers)
+        # A start executes the blocks after the newest snapshot, and their number is a matter of chance.
+        self.program("snapshot take")
+        self.wait_until_idle()
+        last = self.rounds[-ROUNDS:]
+        return Measurement(
+            transfers=self.transfers,
+            per_second=statistics.median(past.per_second for past in last),
+            cpu_seconds_per_transfer=statistics.median(past.cpu_seconds_per_transfer for past in last),
+            memory_bytes=max(past.memory_bytes for past in last),
+            folder_bytes=self.folder_bytes(),
+            lookup_ms=self.lookup_ms(),
+            restart_ms=self.restart_ms(),
+            later_restarts_ms=[self.restart_ms(), self.restart_ms()],
+        )
+
+
+def goal(value: float, at_most: float) -> dict[str, Any]:
+    return {"value": round(value, 3), "at_most": at_most, "ok": value <= at_most}
+
+
+def run(options: argparse.Namespace, keep_bytes: int | None) -> dict[str, Any]:
+    print(f"with a limit of {keep_bytes:,} bytes" if keep_bytes else "without a limit", file=sys.stderr)
+    with sandbox(binary()) as program:
+        soak = Soak(program, keep_bytes, options.round_seconds)
+        early, end = soak.measure_at(options.early), soak.measure_at(options.transfers)
+        first_block = program.status(NODE)["earliest_block"]
+    goals = {"restart_ratio": goal(end.restart_ms / early.restart_ms, SLOWDOWN_MAX)}
+    if keep_bytes:
+        goals |= {
+            "peak_over_limit": goal(soak.peak_bytes / keep_bytes, OVER_LIMIT_MAX),
+            "memory_ratio": goal(end.memory_bytes / early.memory_bytes, SLOWDOWN_MAX),
+            "slowdown": goal(early.per_second / end.per_second, SLOWDOWN_MAX),
+            "lookup_ratio": goal(end.lookup_ms / early.lookup_ms, SLOWDOWN_MAX),
+        }
+    else:
+        goals["bytes_per_transfer"] = goal(sum(end.folder_bytes.values()) / end.transfers, TRANSFER_BYTES_MAX)
+    return {
+        "keep_bytes": keep_bytes,
+        "peak_bytes": soak.peak_bytes,
+        "earliest_block": first_block,
+        "early": asdict(early),
+        "end": asdict(end),
+        "goals": goals,
+    }
+
+
+def positive(text: str) -> int:
+    if (number := int(text)) < 1:
+        raise ValueError(text)
+    return number
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--transfers", type=positive, default=20_000_000, help="transfers in all")
+    parser.add_argument("--early", type=positive, help="transfers at the first measurement [default: a tenth]")
+    parser.add_argument("--keep-bytes", type=positive, default=1 << 30, help="the limit, in bytes")
+    parser.add_argument("--round-seconds", type=positive, default=10, help="duration of each round of load")
+    parser.add_argument("--only", choices=("pruned", "unpruned"), help="leave out the other run")
+    options = parser.parse_args()
+    options.early = options.early or options.transfers // 10
+    if options.early >= options.transfers:
+        parser.error("--early must be below --transfers")
+    limits = {"pruned": options.keep_bytes, "unpruned": None}
+    runs = {name: run(options, limit) for name, limit in limits.items() if options.only in (None, name)}
+    missed = [
+        f"{name}.{what}" for name, done in runs.items() for what, found in done["goals"].items() if not found["ok"]
+    ]
+    print(json.dumps({"ok": not missed, "missed": missed, "cores": os.cpu_count(), **runs}, indent=2))
+    return 1 if missed else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,116 @@
+"""A node's folders are mount points. The scenario runs in a mount namespace of its own, which needs no root."""
+
+import os
+import shutil
+import subprocess
+import sys
+import unittest
+from pathlib import Path
+
+from program import Program, binary, eventually, sandbox, stop
+
+FOLDERS = ("ledger", "wal", "snapshots", "index", "history")
+VOLUME_MIB = 64
+JOINER = "testnet/joiner"
+
+
+def unmount(folder: Path) -> None:
+    subprocess.run(["umount", "--lazy", folder], check=False, capture_output=True)
+
+
+def mount_volumes(program: Program, node: str) -> None:
+    """The ledger is a bind mount, which has the device of its parent. The others are file systems."""
+    for name in FOLDERS:
+        folder = program.folder / node / name
+        folder.mkdir(parents=True)
+        source = ["--bind", str(folder)] if name == "ledger" else ["-t", "tmpfs", "-o", f"size={VOLUME_MIB}m", name]
+        subprocess.run(["mount", *source, folder], check=True)
+        program.cleanup.callback(unmount, folder)
+        (folder / "lost+found").mkdir()
+
+
+def assert_volumes_are_kept(program: Program, node: str) -> None:
+    assert all((program.folder / node / name / "lost+found").is_dir() for name in FOLDERS)
+    assert not [*(program.folder / node).glob("*.set-aside-*"), *(program.folder / node).glob("*.damaged-*")]
+
+
+def join_resync_and_load(program: Program) -> None:
+    mount_volumes(program, JOINER)
+    program("snapshot take")
+    assert program("testnet add joiner --sync snapshot --keep-bytes 1GiB")["origin"]["from"] == "snapshot"
+    assert f"keep_bytes = {1 << 30}" in (program.folder / JOINER / "tintype.toml").read_text()
+    program("testnet save before")
+    program("tx transfer alice bob 5")
+    program("testnet resync joiner")
+    assert list((program.folder / JOINER).glob("ledger/ledger.set-aside-1/*.log"))
+    program("testnet load before")
+    program.reach(JOINER, program("tx transfer alice bob 7")["height"])
+    assert program("query account bob --node joiner")["balance"] == 1_000_007
+    assert program("verify ledger joiner")["ok"]
+    assert_volumes_are_kept(program, JOINER)
+
+
+def fill_a_volume(program: Program) -> None:
+    def warnings() -> list[str]:
+        return [problem for problem in program.status(JOINER)["problems"] if "disk space" in problem]
+
+    assert not warnings()
+    filler = program.folder / JOINER / "wal" / "filler"
+    with filler.open("wb") as file:
+        os.posix_fallocate(file.fileno(), 0, (VOLUME_MIB << 20) * 4 // 5)
+    (warning,) = eventually("the node warns", warnings)
+    assert f"joiner/wal has less than 16 MiB free of {VOLUME_MIB} MiB" in warning, warning
+    eventually("it is logged", lambda: warning in (program.folder / JOINER / "node.log").read_text())
+    failed = [check["what"] for check in program("doctor", 1)["checks"] if not check["ok"]]
+    assert "joiner: volume of wal" in failed, failed
+    filler.unlink()
+    eventually("the warning ends", lambda: not warnings())
+
+
+def start_without_a_volume(program: Program) -> None:
+    """Below the mount point lies the log that `init` wrote, as after a move to a volume."""
+    assert "mount point" in program("testnet --detach --fresh", 1)["error"]["message"]
+    wal = program.folder / JOINER / "wal"
+    unmount(wal)
+    program("init --dir new")
+    for is_empty in (True, False):
+        if not is_empty:
+            shutil.copy(program.folder / "new/wal/promises", wal)
+        for options in ("", "--vote-from 1", "--from-backup"):
+            message = program(f"node --dir {JOINER} {options}", 1)["error"]["message"]
+            assert "joiner/wal: it was on a volume of its own" in message, message
+    assert [file.name for file in wal.iterdir()] == ["promises"]
+
+
+def restore_onto_volumes(program: Program) -> None:
+    mount_volumes(program, "host")
+    port = program.reserve_ports()
+    key = program(f"init --dir host --listen /ip4/127.0.0.1/tcp/{port} --http 127.0.0.1:{port + 1}")["public_key"]
+    report = program(f"restore testnet/node0 --dir host --validator host={key} --label again --key host/key")
+    node = program.start_node("host")
+    program.reach("host", report["continues"]["height"] + 2)
+    stop(node)
+    assert_volumes_are_kept(program, "host")
+
+
+def scenario() -> None:
+    with sandbox(binary()) as program:
+        program(f"testnet --detach --validators 1 --base-port {program.reserve_ports()}")
+        try:
+            join_resync_and_load(program)
+            fill_a_volume(program)
+        finally:
+            program("testnet down")
+        start_without_a_volume(program)
+        restore_onto_volumes(program)
+
+
+class Volumes(unittest.TestCase):
+    def test_a_node_lives_on_mount_points_and_does_not_start_without_one(self) -> None:
+        command = ["unshare", "--map-root-user", "--mount", sys.executable, __file__]
+        done = subprocess.run(command, capture_output=True, text=True, check=False)
+        self.assertEqual(done.returncode, 0, done.stderr)
+
+
+if __name__ == "__main__":
+    scenario()

@@ -1,0 +1,116 @@
+"""Commands that read blocks say what a node has pruned, and a backup that fell behind has a gap."""
+
+import json
+import signal
+
+from program import eventually, request
+from scene import PAY, Backup, Network, Scene
+
+from tintype import Approve, ChangeValidator
+
+
+def prune(program, node):
+    program.configure(node, "keep = 100", "keep = 2")
+    program.configure(node, "[snapshots]", "[ledger]\nkeep_blocks = 20\n\n[snapshots]")
+    program.configure(node, "idle_block_interval_ms = 100", "idle_block_interval_ms = 30")
+
+
+class Pruned(Scene):
+    """A backup misses blocks while it is down, and again while it hangs. Another one keeps one snapshot."""
+
+    @classmethod
+    def prepare(cls):
+        net = cls.net = Network(cls.program, {"a": 1}, snapshot_interval=10)
+        prune(cls.program, "a")
+        net.start("a")
+        cls.first = net.sign("alice", PAY)
+        cls.payments = [net.commit("a", cls.first)]
+
+        def pay_and_store(backups):
+            cls.payments.append(net.commit("a", net.sign("alice", PAY)))
+            for backup in backups:
+                backup.reach("blocks", cls.payments[-1])
+
+        def prune_all_so_far():
+            height = net.height("a") + 2
+            eventually("blocks are pruned", lambda: net.get("a", "status")["earliest_block"] > height)
+
+        def start():
+            return [Backup(cls.program, f"{place} --dir a") for place in ("all", "few --keep 1")]
+
+        backups = start()
+        for backup in backups:
+            backup.reach("blocks", 1)
+        pay_and_store(backups)
+        for backup in backups:
+            backup.kill()
+        prune_all_so_far()
+        backups = start()
+        pay_and_store(backups)
+        for backup in backups:
+            backup.process.send_signal(signal.SIGSTOP)
+        prune_all_so_far()
+        for backup in backups:
+            backup.process.send_signal(signal.SIGCONT)
+        pay_and_store(backups)
+        # The deletion after one snapshot is complete when the next one is stored.
+        for _ in range(2):
+            backups[1].reach("snapshot", net.height("a") + 1)
+        for backup in backups:
+            backup.kill()
+        cls.gaps = [{"from": line["from"], "to": line["to"]} for line in backups[0].lines if line["kind"] == "gap"]
+
+    def test_verify_and_restore_name_the_gaps(self):
+        self.assertGreaterEqual(len(self.gaps), 2)
+        self.assertIn("the backup fell behind", (self.program.folder / "command.log").read_text())
+        source = f"all --genesis {self.net.genesis}"
+        verified = self.program(f"backup verify {source}", 4)
+        self.assertEqual(verified["error"]["code"], "incomplete", verified)
+        self.assert_has(verified, ok=False, complete=False)
+        self.assertTrue(all(gap in verified["gaps"] for gap in self.gaps), verified)
+        self.assertEqual(verified["from"], verified["gaps"][-1]["to"])
+        lacking = "lacks blocks {from} to {to}".format_map(self.gaps[0])
+        for options in ("--require-complete", f"--to-height {self.gaps[0]['from']}"):
+            error = self.program(f"restore {source} {options} --dry-run", 4)["error"]
+            self.assertIn(lacking, error["message"])
+        self.assert_has(self.restore(source, "new"), known_until=verified["to"], complete=False)
+        self.assertEqual(self.paid("new"), len(self.payments))
+
+    def test_a_gap_ends_when_all_before_it_is_deleted(self):
+        code, verified = self.program.run(f"backup verify few --genesis {self.net.genesis}")
+        # On a busy machine the backup may have fallen behind once more.
+        self.assertTrue(code == 0 or verified["gaps"][0]["from"] > self.payments[-1], verified)
+
+    def test_a_pruned_transaction_is_unknown_and_never_failed(self):
+        status, text = request(f"{self.program.url('a')}/v1/transactions/{self.first.id}")
+        error = json.loads(text)["error"]
+        self.assertEqual((status, error["code"]), (404, "not_found"))
+        self.assertGreater(error["first_height_searched"], self.payments[0])
+        self.assertIn(f"height {error['first_height_searched']}", error["message"])
+        self.assertGreater(self.program(f"query tx {self.first.id} --dir a", 3)["first_height_searched"], 1)
+        self.assert_has(self.net.offer("a", [self.first])[0], status="unknown", code="not_found")
+
+    def test_the_running_node_is_audited_and_exported(self):
+        audit = self.program("verify ledger a")
+        self.assertGreater(audit["from"], self.payments[0])
+        self.assert_fails("events --from 1 --dir a", 3, "pruned")
+        # The snapshot can be deleted during its export.
+        eventually("an export is complete", lambda: self.program("snapshot export latest one --force --dir a"))
+        self.assertTrue(self.program(f"snapshot verify one --genesis {self.net.genesis}")["verified"])
+
+
+class AfterAChangeOfValidators(Scene):
+    def test_a_pruned_folder_is_verified_from_the_genesis(self):
+        net = Network(self.program, {"old": 1, "new": 0}, snapshot_interval=10)
+        for node in ("old", "new"):
+            prune(self.program, node)
+        net.start("old", "new")
+        net.commit("old", net.sign("alice", PAY))
+        net.set_power("new", 100, ["old"], "old")
+        net.commit("new", net.sign("new", Approve(ChangeValidator(net.keys["old"].public_key, 0))))
+        changed = net.height("new") + 3
+        eventually("the change is pruned", lambda: net.get("new", "status")["earliest_block"] > changed)
+        net.stop("old", "new")
+        self.assertGreater(self.program("verify ledger new")["executed_from"], changed)
+        self.restore(f"new --genesis {net.genesis}", "restored")
+        self.assertEqual(self.paid("restored"), 1)
