@@ -47,6 +47,9 @@ const CHOOSE_EVERY: Duration = Duration::from_secs(5);
 /// How long a snapshot waits for the blocks before it. It is worth having without them, too.
 const BLOCKS_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// How long to wait for nodes that do not answer, if the others have pruned the next block.
+const SILENT_NODES_TIMEOUT: Duration = Duration::from_secs(300);
+
 /// Something has become durable.
 pub enum BackupProgress<'a> {
     Snapshot(&'a Report),
@@ -292,6 +295,7 @@ impl Backup<'_> {
         stop: &AtomicBool,
     ) -> Result {
         let (mut nodes, mut chosen_at, mut reported) = (Vec::new(), Instant::now(), None);
+        let mut stored_at = Instant::now();
         loop {
             // One more step after the exports have ended tells whether the chain is another one.
             let (begun, is_last) = (Instant::now(), stop.load(Relaxed));
@@ -312,7 +316,15 @@ impl Backup<'_> {
                 }
                 _ if is_last => return Ok(()),
                 Err(failure) if failure.code == FELL_BEHIND => return Err(failure),
+                Err(failure)
+                    if failure.code == "pruned" && stored_at.elapsed() > SILENT_NODES_TIMEOUT =>
+                {
+                    return Err(Failure::failed(FELL_BEHIND, failure.message));
+                }
                 done => self.report_once(done.err(), &mut reported),
+            }
+            if reported.is_none() {
+                stored_at = begun;
             }
             stored.store(follower.last.height.0, Relaxed);
             sleep(BLOCK_POLL.saturating_sub(begun.elapsed()));

@@ -41,12 +41,15 @@ pub fn from_any_unless_pruned<T>(
     nodes: &[Client],
     mut ask: impl FnMut(&Client) -> Result<T>,
 ) -> Result<Option<T>> {
-    let mut pruned = 0;
+    let mut codes = Vec::new();
     let found = from_any(nodes, |node| {
-        ask(node).inspect_err(|failure| pruned += usize::from(failure.code == "pruned"))
+        ask(node).inspect_err(|failure| codes.push(failure.code.clone()))
     });
+    // A node that follows only some spaces never has blocks.
+    codes.retain(|code| code != "not_followed");
+    let is_pruned = !codes.is_empty() && codes.iter().all(|code| code == "pruned");
     match found {
-        Err(_) if pruned == nodes.len().max(1) => Ok(None),
+        Err(_) if is_pruned => Ok(None),
         found => found.map(Some),
     }
 }
