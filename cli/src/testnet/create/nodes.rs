@@ -74,19 +74,8 @@ fn has_only_empty_volumes(dir: &NodeDir) -> bool {
     volume::content(dir.path()).is_ok_and(|names| !names.is_empty() && names.iter().all(is_empty))
 }
 
-/// Adds a node to an existing testnet, with its genesis and all other nodes as peers. Holds the lock on the testnet, so that two new nodes
-/// cannot choose the same name or ports.
-///
-/// # Errors
-/// If the name or the sync options are invalid, or if the folder cannot be written. The folder is removed then.
-pub fn add_node(
-    testnet: &Testnet,
-    name: Option<&str>,
-    sync: Sync,
-    retention: Retention,
-) -> Result<Member> {
-    let _lock = lock::lock_testnet(testnet)?;
-    let genesis = testnet.genesis()?;
+/// Checks that a new node can have this name. Without one, it chooses the next free one.
+fn free_name(testnet: &Testnet, name: Option<&str>) -> Result<String> {
     let name = match name {
         Some(name) if is_reserved(name) => {
             let message =
@@ -114,6 +103,24 @@ pub fn add_node(
         let message = format!("there is already a client key named {name}");
         return Err(Failure::failed("exists", message).help("choose another name"));
     }
+    Ok(name)
+}
+
+/// Adds a node to an existing testnet, with its genesis and all other nodes as peers. Holds the lock on the testnet, so that two new nodes
+/// cannot choose the same name or ports.
+///
+/// # Errors
+/// If the name or the sync options are invalid, or if the folder cannot be written. The folder is removed then.
+pub fn add_node(
+    testnet: &Testnet,
+    name: Option<&str>,
+    sync: Sync,
+    retention: Retention,
+) -> Result<Member> {
+    let _lock = lock::lock_testnet(testnet)?;
+    let genesis = testnet.genesis()?;
+    let name = free_name(testnet, name)?;
+    let dir = testnet.node_dir(&name);
     let mut config = config(&name);
     config.sync = sync;
     limit(&mut config, retention);
