@@ -83,6 +83,7 @@ class Pruned(unittest.TestCase):
     def test_all_clients_verify_answers_from_the_genesis(self):
         url, balance = self.url("heir"), self.balance("heir")
         self.assertEqual(balance, self.expected_balance())
+        self.assertEqual(self.tintype("verify chain --node heir")["validator_set_changes"], 2)
         account = Client(url, trust=Genesis.load(self.genesis)).account(self.payee)
         self.assertEqual((account.balance, account.verified), (balance, True))
         command = ["node", "--input-type=module", "--eval", JAVASCRIPT, url, self.genesis, self.payee]

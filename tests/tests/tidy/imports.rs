@@ -27,8 +27,8 @@ const ORDERS: [(&str, &str); 7] = [
     ),
     (
         "node/src/runtime",
-        "serve > {open_node, spaces} > full_node > health > sync > network > recovery > replica_thread > transactions > \
-         {snapshots, chain_view} > monitoring",
+        "serve > {open_node, spaces} > {full_node, pruning} > health > sync > network > recovery > replica_thread > \
+         transactions > {snapshots, chain_view} > monitoring",
     ),
     (
         "node/src/replica",

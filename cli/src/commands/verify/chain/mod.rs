@@ -12,11 +12,13 @@ use crate::{
     testnet::{Testnet, create::now},
 };
 use clap::Args;
-use client::{Client, Readiness, light_block};
+use client::{Client, Readiness, light_block, light_block_or_later};
 use ledger::{
     genesis::Genesis,
     hash::BlockHash,
-    light::{Checkpoint, Clock, FollowError, FollowReport, LightBlock, TrustedHeader, follow},
+    light::{
+        Checkpoint, Clock, FollowError, FollowReport, LightBlock, TrustedHeader, follow_across_gaps,
+    },
     units::Height,
 };
 use serde::Serialize;
@@ -203,6 +205,13 @@ impl<'a> RespondingNodes<'a> {
         }
     }
 
+    /// The lowest header from `height` on that a node has.
+    fn fetch_or_later(&self, height: Height) -> Option<(&'a Client, LightBlock)> {
+        let ask = |client: &&'a Client| Some((*client, light_block_or_later(client, height).ok()?));
+        let answers = self.clients.iter().filter_map(ask);
+        answers.min_by_key(|(_, block)| block.header.height)
+    }
+
     /// Requests a header from each node until one has it, since old headers are not kept everywhere. Returns the node, too.
     fn fetch(&self, height: Height) -> Result<(&'a Client, LightBlock)> {
         let mut refusals = Vec::new();
@@ -272,7 +281,14 @@ fn follow_chain<'a>(
         Ok((client, block))
     };
     let (first, target) = fetch(height)?;
-    let followed = follow(trusted, target, clock, |height| Ok(fetch(height)?.1));
+    let mut kept_by = BTreeMap::new();
+    let or_later = |height| {
+        let (client, block) = nodes.fetch_or_later(height)?;
+        kept_by.insert(block.header.height, client);
+        Some(block)
+    };
+    let followed = follow_across_gaps(trusted, target, clock, |h| Ok(fetch(h)?.1), or_later);
+    senders.append(&mut kept_by);
     let followed = followed.map_err(|error: FollowError<Failure>| match error {
         FollowError::Fetch { source, .. } if source.exit == Exit::Disagreement => source,
         FollowError::Fetch { height, source } => Failure {
