@@ -188,7 +188,7 @@ class Outage(unittest.TestCase):
 
         is_logged("the chain has switched to a new protocol", old_version=7)
         is_logged("a parameter was changed", parameter="snapshot_interval", old_value=5, value=6)
-        is_logged("a validator was added", old_power=0, power=1)
+        is_logged("a validator was added", name="follower", old_power=0, power=1)
         is_logged("validator node3 is absent", level="ERROR", alarm="validator_absent")
         is_logged("validator node3 votes again", level="INFO", alarm="validator_back")
         for node in VALIDATORS + FOLLOWERS:
