@@ -119,17 +119,16 @@ impl Node {
         let chain = ChainView::new(&id.genesis, &dir.validators(), init, &jobs)?;
         // These are preferred until there is a state, which may have other validators.
         network.prefer(peers_of([chain.genesis_validators()]));
-        let (own, validators) = (public_key.address(), chain.next_validators());
         let owners = Owners {
             replica,
+            absence: Arc::new(open_absence(&dir, &id, &chain, &jobs)),
             chain: Arc::new(chain),
             transactions,
             pictured: Arc::new(PicturedBodies::open(dir.pictured(), &id.chain_id, &jobs)),
             snapshots,
             alarms: Arc::new(Alarms::new(&id.public_key, &id.genesis, events.clone())),
             evidence: Arc::new(EvidenceFolder::new(&dir.evidence(), &jobs)),
-            vote_inclusion: Arc::new(VoteInclusion::new(own)),
-            absence: Arc::new(AbsenceWatch::open(dir.outages(), own, &validators, &jobs)),
+            vote_inclusion: Arc::new(VoteInclusion::new(public_key.address())),
             instruments: Arc::new(Instruments::new(&config.software.version)),
             network: network.clone(),
             events,
@@ -318,6 +317,11 @@ impl Node {
             .map_err(NodeError::os("cannot start the replica's thread"))?;
         Ok((thread, replica_result))
     }
+}
+
+fn open_absence(dir: &NodeDir, id: &Identity, chain: &ChainView, jobs: &Jobs) -> AbsenceWatch {
+    let own = id.public_key.address();
+    AbsenceWatch::open(dir.outages(), own, &chain.next_validators(), jobs)
 }
 
 /// A node can run without the past, so damage to it does not prevent the start.

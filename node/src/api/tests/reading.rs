@@ -387,7 +387,7 @@ fn has_limits(parameter: &serde_json::Value) -> bool {
     is_any_text || has_limit || schema["type"].to_string().contains("boolean")
 }
 
-const PATHS: [&str; 37] = [
+const PATHS: [&str; 38] = [
     "/health",
     "/ready",
     "/caught-up",
@@ -423,6 +423,7 @@ const PATHS: [&str; 37] = [
     "/v1/roots/{height}",
     "/v1/events",
     "/v1/network",
+    "/v1/outages",
     "/v1/charts",
     "/v1/upgrade",
 ];
