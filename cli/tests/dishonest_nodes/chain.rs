@@ -39,6 +39,8 @@ impl Chain {
         let (validator, alice) = (key(1), key(2));
         let accounts = vec![test_chain::alice(&alice, 1_000)];
         let genesis = Genesis {
+            // From 8 on, the names of validators need a list of entries, which this node lacks.
+            protocol_version: 7,
             time: TimestampMs(1_000),
             ..test_chain::genesis("made-up", slice::from_ref(&validator), accounts)
         };

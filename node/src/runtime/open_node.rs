@@ -29,6 +29,7 @@ use crate::{
     replica::{self, Replica, Start, Timeouts},
 };
 use ledger::{
+    genesis::Genesis,
     keys::SecretKey,
     store::{DirLock, disk::write_atomic},
 };
@@ -87,11 +88,7 @@ impl Node {
     /// Creates the owners of a recovered node's state.
     pub fn open(recovered: RecoveredNode, network: &Network) -> Result<OpenNode, NodeError> {
         let (dir, mut config, jobs) = (recovered.dir, recovered.config, recovered.jobs);
-        // Such a chain can only be joined by a snapshot, and this mode asks for every block.
-        let continues = recovered.genesis.continues.is_some();
-        config.sync.backfill |= continues && config.sync.mode == SyncMode::Blocks;
-        // Pruning would remove what a backfill fetches.
-        config.sync.backfill &= config.ledger.keeps_all();
+        config.sync.backfill = backfills(&config, &recovered.genesis);
         let public_key = recovered.key.public_key();
         let id = Identity::new(config.name.clone(), public_key, recovered.genesis);
         let (replica, requests) = ReplicaHandle::new();
@@ -322,6 +319,14 @@ impl Node {
 fn open_absence(dir: &NodeDir, id: &Identity, chain: &ChainView, jobs: &Jobs) -> AbsenceWatch {
     let own = id.public_key.address();
     AbsenceWatch::open(dir.outages(), own, &chain.next_validators(), jobs)
+}
+
+/// Whether the node fetches the blocks before its first one.
+fn backfills(config: &Config, genesis: &Genesis) -> bool {
+    // Such a chain can only be joined by a snapshot, and this mode asks for every block.
+    let needs_all = genesis.continues.is_some() && config.sync.mode == SyncMode::Blocks;
+    // Pruning would remove what a backfill fetches.
+    (config.sync.backfill || needs_all) && config.ledger.keeps_all()
 }
 
 /// A node can run without the past, so damage to it does not prevent the start.
