@@ -148,7 +148,7 @@ class Year:
     def prune(self) -> None:
         """Prune"""
         first = self.record.read()[CLIENTS[0]][0]
-        self.await_answers(f"v1/blocks/{first.height}", HTTPStatus.GONE)
+        self.await_pruning(first.height)
         answer = self.office.ask(f"tintype query tx {first.id}", 3)
         assert answer["error"]["code"] == "not_found" and answer["first_height_searched"] > first.height, answer
 
@@ -202,7 +202,7 @@ class Year:
 
     def forget_the_old_keys(self) -> None:
         """Prune all blocks of the old keys, and verify from the genesis"""
-        self.await_answers(f"v1/blocks/{self.replaced_at + 1}", HTTPStatus.GONE)
+        self.await_pruning(self.replaced_at + 1)
         self.office.do(Section("verifying.md#how-answers-are-verified").command("tintype verify chain"))
         self.assert_validators()
         self.await_absent([])
@@ -360,6 +360,18 @@ class Year:
             return all(self.office.host.get(f"{member.url}/{path}")[0] == status for member in self.members)
 
         eventually(f"all nodes answer /{path} with {status}", all_answer)
+
+    def await_pruning(self, height: int) -> None:
+        """The limit is in blocks, since a busy machine needs longer for them than one wait may take.
+
+        A whole segment goes at once, and the one from before the limit was set has all early blocks.
+        """
+        last = self.record.height() + 2 * KEEP_BLOCKS
+        for member in self.members:
+            url = f"{member.url}/v1/blocks/{height}"
+            while self.record.height() < last and self.office.host.get(url)[0] != HTTPStatus.GONE:
+                self.await_commits(clients=1)
+        self.await_answers(f"v1/blocks/{height}", HTTPStatus.GONE)
 
     def await_absent(self, names: list[str]) -> None:
         def has_alerts() -> bool:
