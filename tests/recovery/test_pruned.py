@@ -112,5 +112,54 @@ class AfterAChangeOfValidators(Scene):
         eventually("the change is pruned", lambda: net.get("new", "status")["earliest_block"] > changed)
         net.stop("old", "new")
         self.assertGreater(self.program("verify ledger new")["executed_from"], changed)
-        self.restore(f"new --genesis {net.genesis}", "restored")
+        report = self.restore(f"new --genesis {net.genesis}", "restored")
         self.assertEqual(self.paid("restored"), 1)
+        # The file `accepted` still has the approval, which was committed in a pruned block.
+        self.assertEqual(report["transactions"], [])
+        self.assertIn("were decided in blocks that no source has", " ".join(report["warnings"]))
+        error = self.program(f"restore new --genesis {net.genesis} --to-height {changed} --dry-run", 4)["error"]
+        self.assertIn("choose a later --to-height", error["help"])
+
+
+class WithAnArchiveNode(Scene):
+    """The validator prunes at once. The node `archive` has a limit that it never reaches."""
+
+    def test_no_gap_is_recorded_while_it_restarts_and_it_keeps_headers_when_it_jumps(self):
+        net = Network(self.program, {"old": 1, "new": 0, "archive": 0}, snapshot_interval=10)
+        self.addCleanup(lambda: net.kill(*net.running))
+        for node in ("old", "new"):
+            prune(self.program, node)
+        self.program.configure("archive", "[snapshots]", "[ledger]\nkeep_blocks = 100000\n\n[snapshots]")
+        self.program.configure("archive", 'mode = "auto"', 'mode = "blocks"')
+        net.start("archive", "new", "old")
+        self.program(f"remote add new {self.program.url('new')} --dir archive")
+
+        def prune_all_so_far():
+            height = net.height("new") + 3
+            eventually("blocks are pruned", lambda: net.get("new", "status")["earliest_block"] > height)
+            return height
+
+        backup = Backup(self.program, "place --dir archive")
+        backup.reach("blocks", 1)
+        backup.kill()
+        net.set_power("new", 100, ["old"], "old")
+        net.commit("new", net.sign("new", Approve(ChangeValidator(net.keys["old"].public_key, 0))))
+        self.program.reach("archive", prune_all_so_far())
+        with net.paused("new"):
+            net.stop("archive")
+        backup = Backup(self.program, "place --dir archive")
+        eventually("the backup waits", lambda: "waiting up to" in (self.program.folder / "command.log").read_text())
+        # Without peers it cannot jump to a snapshot yet.
+        net.stop("old")
+        with net.paused("new"):
+            net.start("archive")
+            backup.reach("blocks", net.height("archive"))
+            backup.kill()
+            net.stop("archive")
+        self.assertEqual([line for line in backup.lines if line["kind"] == "gap"], [])
+
+        pruned = prune_all_so_far()
+        net.start("archive")
+        eventually("it has jumped", lambda: (net.get("archive", "status")["earliest_block"] or 0) > pruned)
+        net.stop("new")
+        self.program("verify chain --dir archive --node archive")

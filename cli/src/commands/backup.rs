@@ -86,6 +86,7 @@ pub fn run(context: &Context, args: &BackupArgs) -> Result {
         every: args.every,
         keep: args.keep,
         nodes: &|| context.clients_best_first(),
+        known_nodes: context.selection()?.nodes.len(),
         progress: &|progress| print(context, &progress),
     };
     backup.follow_chain(&place)

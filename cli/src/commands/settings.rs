@@ -42,7 +42,7 @@ pub struct SettingsArgs {
     #[arg(long, value_name = "ORIGIN")]
     allow_origin: Vec<String>,
     /// Format of the node's log [default: text]
-    #[arg(long, value_name = "FORMAT", ignore_case = true, value_parser = PossibleValuesParser::new(["text", "json"]).map(log_format))]
+    #[arg(long, value_name = "FORMAT", ignore_case = true, value_parser = PossibleValuesParser::new(["text", "json"]).map(|text| log_format(&text)))]
     log_format: Option<LogFormat>,
     #[command(flatten)]
     keep: KeepArgs,
@@ -82,7 +82,7 @@ impl SettingsArgs {
     }
 }
 
-fn log_format(text: String) -> LogFormat {
+fn log_format(text: &str) -> LogFormat {
     match text.eq_ignore_ascii_case("json") {
         true => LogFormat::Json,
         false => LogFormat::Text,

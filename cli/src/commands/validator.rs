@@ -292,9 +292,9 @@ fn future_key(
             .validator_key(text)
             .map_err(|failure| match &*failure.code {
                 "not_found" => {
-                    let message = format!("no node or validator is named {:?}", concealed(text));
+                    let message = format!("no local node or validator is named {:?}", concealed(text));
                     Failure::not_found(message)
-                        .help("give the public key that `tintype keys show` prints on its host")
+                        .help("give the public key that `tintype keys show` prints on its host; what a remote says of its key is not trusted")
                 }
                 _ => failure,
             }),

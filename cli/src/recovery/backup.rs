@@ -7,7 +7,7 @@
 
 use super::{
     block_follower::{BlockFollower, FELL_BEHIND, NEW_PLACE, Resumed, stored_header},
-    blocks::{from_any, is_first_restored},
+    blocks::{fetch_page, from_any, from_any_unless_pruned, is_first_restored},
     export::Exporter,
     gaps::BlockGap,
     node_snapshot::{NewestSnapshots, NodeSnapshot, SnapshotHeight},
@@ -24,7 +24,7 @@ use crate::{
 };
 use client::{Client, SeenBlock, WENT_BACK_CODE, paths};
 use ledger::{
-    block::Header,
+    block::{CommittedBlock, Header},
     hash::ChainId,
     light::HeaderPath,
     store::{DirLock, StoreError},
@@ -70,6 +70,8 @@ pub struct Backup<'a> {
     pub keep: Option<u64>,
     /// Returns the running nodes, at least one, and the best one first.
     pub nodes: &'a (dyn Fn() -> Result<Vec<Client>> + Sync),
+    /// How many nodes there are, with those that do not answer.
+    pub known_nodes: usize,
     pub progress: &'a (dyn Fn(BackupProgress<'_>) + Sync),
 }
 
@@ -110,7 +112,13 @@ impl Backup<'_> {
                 .known
                 .insert(newest.manifest.height(), newest.manifest.light_block());
         }
-        let mut follower = match BlockFollower::resume(place, &nodes, &self.trust, &cursor.known)? {
+        let resume =
+            |nodes: &[Client]| BlockFollower::resume(place, nodes, &self.trust, &cursor.known);
+        let resumed = match resume(&nodes)? {
+            Resumed::Behind(from) if self.wait_for_block(from) => resume(&(self.nodes)()?)?,
+            resumed => resumed,
+        };
+        let mut follower = match resumed {
             Resumed::Following(follower) => *follower,
             Resumed::NotBegun => self.begin(place, &mut cursor)?,
             Resumed::Behind(from) => self.begin_after_gap(place, from, &mut cursor)?,
@@ -124,6 +132,9 @@ impl Backup<'_> {
             match ended {
                 Err(failure) if failure.code == FELL_BEHIND => {}
                 ended => return ended.map_err(|failure| failure.help(NEW_PLACE)),
+            }
+            if self.wait_for_block(follower.last.height.next()) {
+                continue;
             }
             // After a failure, the next turn finds out again how the nodes stand.
             match self.begin_after_gap(place, follower.last.height.next(), &mut cursor) {
@@ -190,6 +201,26 @@ impl Backup<'_> {
         }
         segments::mark_start(place, header.height)?;
         Ok(follower)
+    }
+
+    /// Whether a node has a block that others have pruned. A gap is never filled, so this waits for
+    /// nodes that do not answer: one of them may be the node that keeps all blocks.
+    fn wait_for_block(&self, height: Height) -> bool {
+        let (begun, mut reported) = (Instant::now(), false);
+        while begun.elapsed() < SILENT_NODES_TIMEOUT {
+            let nodes = (self.nodes)().unwrap_or_default();
+            let fetch = |node: &Client| fetch_page::<CommittedBlock>(node, &paths::log(&height));
+            match from_any_unless_pruned(&nodes, fetch) {
+                Ok(Some(_)) => return true,
+                Ok(None) if nodes.len() >= self.known_nodes => return false,
+                _ if !std::mem::replace(&mut reported, true) => self.exporter.out.note(&format!(
+                    "warning: no node that answers has block {height}; waiting up to {} s for the others",
+                    SILENT_NODES_TIMEOUT.as_secs()
+                )),
+                _ => sleep(RETRY_INTERVAL),
+            }
+        }
+        false
     }
 
     /// Goes on from the newest snapshot, because no node has the block `from` any more.
@@ -295,7 +326,6 @@ impl Backup<'_> {
         stop: &AtomicBool,
     ) -> Result {
         let (mut nodes, mut chosen_at, mut reported) = (Vec::new(), Instant::now(), None);
-        let mut stored_at = Instant::now();
         loop {
             // One more step after the exports have ended tells whether the chain is another one.
             let (begun, is_last) = (Instant::now(), stop.load(Relaxed));
@@ -316,15 +346,10 @@ impl Backup<'_> {
                 }
                 _ if is_last => return Ok(()),
                 Err(failure) if failure.code == FELL_BEHIND => return Err(failure),
-                Err(failure)
-                    if failure.code == "pruned" && stored_at.elapsed() > SILENT_NODES_TIMEOUT =>
-                {
+                Err(failure) if failure.code == "pruned" => {
                     return Err(Failure::failed(FELL_BEHIND, failure.message));
                 }
                 done => self.report_once(done.err(), &mut reported),
-            }
-            if reported.is_none() {
-                stored_at = begun;
             }
             stored.store(follower.last.height.0, Relaxed);
             sleep(BLOCK_POLL.saturating_sub(begun.elapsed()));

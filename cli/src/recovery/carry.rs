@@ -55,6 +55,22 @@ impl Undecided {
         }
     }
 
+    /// Forgets the transactions whose nonces are used in blocks that no source has, and counts them.
+    /// A node's file has committed ones for long. Those of the picture stay, to be reported.
+    pub fn forget_used(&mut self, state: &State) -> usize {
+        let mut count = 0;
+        for waiting in self.by_nonce.values_mut() {
+            waiting.retain(|transaction| {
+                let account = state.account(&transaction.sender());
+                let is_used = account.is_some_and(|account| account.nonce > transaction.nonce);
+                let goes = is_used && !self.pictured.contains(&transaction.id());
+                count += usize::from(goes);
+                !goes
+            });
+        }
+        count
+    }
+
     /// Executes or drops the rest. Returns the state of the next height, and all outcomes.
     pub fn carry(
         self,

@@ -88,7 +88,7 @@ pub fn recover(
     walk.execute_up_to(&mut tip, options.to_height)?;
     let BlockWalk {
         mut sources,
-        undecided,
+        mut undecided,
         count,
         ..
     } = walk;
@@ -100,6 +100,12 @@ pub fn recover(
     let (state, supply) = tip
         .checked_state()
         .map_err(|e| invalid_snapshot(&name, &e))?;
+    if let used @ 1.. = undecided.forget_used(&state) {
+        sources.warnings.push(format!(
+            "{used} of the transactions that nodes accepted were decided in blocks that no source \
+             has, so their outcomes are not listed. Their nonces are used, and none was waiting"
+        ));
+    }
     let (state, carried, outcomes) = undecided.carry(&state, options.drops_waiting);
     let mut missed = sources.blocks.open_gaps();
     missed.retain(|gap| gap.from <= tip.last.height);
@@ -295,9 +301,17 @@ impl BlockWalk<'_> {
                 "the chain has reached height {reached}, but no source has an intact block {}{why}",
                 last.next()
             );
+            let otherwise = match wanted {
+                Some(_) if last == Height::GENESIS && blocks.faults.is_empty() => {
+                    "choose a later --to-height: a node that prunes or has joined has nothing to \
+                     restore before its oldest snapshot"
+                        .to_owned()
+                }
+                _ => format!("accept the loss with --to-height {last}"),
+            };
             return Err(Failure::new(Exit::Disagreement, "incomplete", message)
                 .help(format!(
-                    "add a backup or the folder of a node that has this block, or accept the loss with --to-height {last}"
+                    "add a backup or the folder of a node that has this block, or {otherwise}"
                 ))
                 .with_details(&serde_json::json!({"complete": false})));
         }

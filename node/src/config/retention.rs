@@ -47,8 +47,8 @@ impl Retention {
         let bytes = self.keep_bytes.filter(|b| *b < PLAUSIBLE_BYTES_MIN);
         let bytes = bytes.map(|bytes| {
             format!(
-                "ledger.keep_bytes is {bytes}, and its unit is bytes: almost all blocks are \
-                 deleted. Write the unit, as in \"10GiB\""
+                "ledger.keep_bytes is only {bytes} bytes, so almost all blocks are deleted. A \
+                 number without a unit is bytes; write a unit as in \"10GiB\""
             )
         });
         let blocks = self.keep_blocks.filter(|b| *b > PLAUSIBLE_BLOCKS_MAX);
@@ -103,7 +103,7 @@ mod tests {
             assert!(error.contains(words), "{lines}: {error}");
         }
         for lines in ["keep_bytes = 500", "keep_blocks = 1073741824"] {
-            assert!(parse(lines).unwrap().warnings()[0].contains("its unit is"));
+            assert!(parse(lines).unwrap().warnings()[0].contains("unit is"));
         }
     }
 }

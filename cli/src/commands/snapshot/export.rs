@@ -65,6 +65,7 @@ pub fn run(context: &Context, args: &ExportArgs) -> Result {
             every,
             keep: args.keep,
             nodes: &|| context.clients_best_first(),
+            known_nodes: context.selection()?.nodes.len(),
             progress: &|progress| {
                 if let BackupProgress::Snapshot(report) = progress {
                     print(context, report);

@@ -45,6 +45,7 @@ use recent_states::RecentStates;
 use state_dropper::StateDropper;
 use std::{
     collections::HashSet,
+    ops::RangeInclusive,
     path::Path,
     sync::{
         Arc, Mutex, MutexGuard,
@@ -267,6 +268,13 @@ impl ChainView {
     /// The transaction index, and the history's if there is one.
     pub fn indexes(&self) -> impl Iterator<Item = &Index> {
         std::iter::once(self.index.disk()).chain(self.history.as_ref().map(History::disk))
+    }
+
+    /// Keeps the headers that light clients need of these blocks, which are about to be pruned.
+    pub fn keep_headers(&self, heights: RangeInclusive<Height>) -> Result<(), StoreError> {
+        let validators = |hash: &_| self.validator_set(hash);
+        self.kept_headers
+            .keep_changes(&self.blocks, heights, &validators)
     }
 
     /// Indexes the blocks again that the transaction index has lost through damage.

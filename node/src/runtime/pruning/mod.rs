@@ -16,9 +16,7 @@ use super::{
 };
 use crate::config::Retention;
 use ledger::{
-    block::{CertifiedHeader, CommittedBlock},
-    light::LightBlock,
-    store::{FinishedSegment, Pruner, StoreError},
+    store::{Pruner, StoreError},
     units::Height,
 };
 use plan::{Needed, Stored};
@@ -117,7 +115,8 @@ impl Pruning {
         self.log.remove_below(Height::GENESIS)?;
         let segments = stored.removable(self.limits, needed).iter();
         for segment in segments.take_while(|_| !stop.load(Ordering::Relaxed)) {
-            self.keep_headers(segment)?;
+            let last = segment.end.previous().unwrap_or_default();
+            self.chain.keep_headers(segment.first..=last)?;
             self.log.remove_below(segment.end)?;
             tracing::debug!(earliest = %segment.end, bytes = segment.bytes, "pruned old blocks");
         }
@@ -125,46 +124,6 @@ impl Pruning {
         self.chain
             .indexes()
             .try_for_each(|index| index.remove_below(first))
-    }
-
-    /// Keeps the two headers around each change of the validators. A damaged block must not stop
-    /// the pruning: its header is lost either way.
-    fn keep_headers(&self, segment: &FinishedSegment) -> Result<(), StoreError> {
-        for height in (segment.first.0..segment.end.0).map(Height) {
-            let header = self
-                .payload(height)?
-                .and_then(|bytes| CommittedBlock::logged_header(&bytes).ok());
-            if header.is_some_and(|header| header.validators != header.next_validators) {
-                self.keep_header(height)?;
-                self.keep_header(height.next())?;
-            }
-        }
-        Ok(())
-    }
-
-    fn keep_header(&self, height: Height) -> Result<(), StoreError> {
-        let block = self.payload(height)?.and_then(|bytes| {
-            let CommittedBlock {
-                block, certificate, ..
-            } = CommittedBlock::from_log(&bytes).ok()?;
-            let validators = self.chain.validator_set(&block.header.validators)?;
-            let header = block.header;
-            Some(LightBlock::new(
-                CertifiedHeader {
-                    header,
-                    certificate,
-                },
-                validators,
-            ))
-        });
-        block.map_or(Ok(()), |block| self.chain.kept_headers.keep(&block))
-    }
-
-    fn payload(&self, height: Height) -> Result<Option<Vec<u8>>, StoreError> {
-        match self.chain.block_payload(height) {
-            Err(error) if error.is_damage() => Ok(None),
-            read => read,
-        }
     }
 
     fn merge(&self, stop: &AtomicBool) -> Result<(), StoreError> {

@@ -18,7 +18,10 @@ pub mod wal;
 
 use super::{
     NodeError,
-    chain_view::{failed_operations::FailedOperations, history::History, index::TransactionIndex},
+    chain_view::{
+        failed_operations::FailedOperations, history::History, index::TransactionIndex,
+        kept_headers::KeptHeaders, validator_sets::ValidatorSetStore,
+    },
     jobs::Jobs,
     replica_thread::journal::DiskJournal,
     upgrades,
@@ -177,7 +180,8 @@ fn replay_log(
 ) -> Result<(Log, Rebuilt, TransactionIndex), NodeError> {
     let attempt = |index: IndexFolder| {
         let mut log = open_log(&dir.ledger())?;
-        let rebuilt = rebuild(&mut log, snapshots, genesis, retention)?;
+        let keep_headers = |log: &LogReader| keep_headers_of(log, dir, genesis, jobs);
+        let rebuilt = rebuild(&mut log, snapshots, genesis, retention, &keep_headers)?;
         // Indexes all blocks that the index lacks, also those below the snapshot.
         let index = TransactionIndex::open(index, log.reader(), jobs)?;
         Ok((log, rebuilt, index))
@@ -276,12 +280,16 @@ fn rebuild(
     snapshots: &Store,
     genesis: &Genesis,
     retention: Retention,
+    keep_headers: &dyn Fn(&LogReader) -> Result<(), NodeError>,
 ) -> Result<Rebuilt, NodeError> {
     check_chain(log, genesis.chain_id())?;
     let begun = Instant::now();
     let mut rebuilt = load_newest_snapshot(log, snapshots, genesis)?;
     let from = rebuilt.height();
     let next = from.next();
+    if log.last().is_some_and(|last| last < from) {
+        keep_headers(&log.reader())?;
+    }
     continue_log_after(log, from, retention)?;
     let has_blocks = log.next().is_some_and(|end| end > next);
     let mut state = match rebuilt.state {
@@ -316,6 +324,21 @@ fn rebuild(
     );
     rebuilt.state = Some(state);
     Ok(rebuilt)
+}
+
+/// Keeps what light clients need of a log that a snapshot has overtaken.
+fn keep_headers_of(
+    log: &LogReader,
+    dir: &NodeDir,
+    genesis: &Genesis,
+    jobs: &Jobs,
+) -> Result<(), NodeError> {
+    let first_set = genesis
+        .validator_set()
+        .map_err(|error| NodeError::Genesis(error.to_string()))?;
+    let sets = ValidatorSetStore::new(&dir.validators(), first_set, jobs);
+    let heights = log.first().unwrap_or_default()..=log.last().unwrap_or_default();
+    Ok(KeptHeaders::new(&dir.validators()).keep_changes(log, heights, &|hash| sets.get(hash))?)
 }
 
 /// Begins the log anew unless it continues from the state at `height`.

@@ -138,6 +138,10 @@ pub fn store_snapshot(
     let state = State::after(manifest.header(), tree.clone())
         .map_err(|e| NodeError::Sync(e.to_string()))?;
     let certified = manifest.certified();
+    // It links the validators that this node knew to the present ones, also after it is deleted.
+    if *manifest.validators() != context.chain.next_validators() {
+        context.chain.kept_headers.keep(&manifest.light_block())?;
+    }
     context.snapshots.add_fetched(snapshot, bytes)?;
     Ok((state, certified))
 }

@@ -157,8 +157,10 @@ async fn from_headers(context: &SyncContext) -> Option<Trust> {
         });
     let proven = join_all(offers).await.into_iter().flatten().flatten();
     let (newest, path) = proven.max_by_key(|(block, _)| block.header.height)?;
+    let is_change = newest.validators != context.chain.next_validators();
     let kept = path
         .values()
+        .chain(is_change.then_some(&newest))
         .try_for_each(|block| context.chain.kept_headers.keep(block));
     context.jobs.report(Job::StoreValidators, kept);
     Some(Trust {
