@@ -17,7 +17,7 @@ use serde_json::Map;
 const WORK: &str = "transaction";
 
 /// Connects to the chain of `client`. If its node dies, transactions are sent through other nodes
-/// of that chain, see [`stand_ins`]. The client's deadline holds for all of them.
+/// of that chain, see `stand_ins`. The client's deadline holds for all of them.
 ///
 /// # Errors
 /// `wrong_chain` if the folder has the genesis or the remotes of another chain: the keys there are for that chain.

@@ -1,4 +1,4 @@
-//! Signs and sends the approvals of a [change](super::changes).
+//! Signs and sends the approvals of a change.
 //!
 //! Each validator approves with its own transaction, and the change is made when the approvals
 //! exceed 2/3 of the voting power. A node's folder has one key. A testnet has all, so all approve.

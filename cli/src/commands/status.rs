@@ -32,7 +32,7 @@ pub struct StatusArgs {
 }
 
 /// # Errors
-/// See [`check_health`] and [`check_ready`].
+/// See `check_health` and `check_ready`.
 pub fn run(context: &Context, args: &StatusArgs) -> Result {
     let (out, given) = (context.out, [&args.nodes[..], &context.nodes].concat());
     let mut poller = Poller::of(&context.dir, given);
