@@ -108,13 +108,16 @@ class AfterAChangeOfValidators(Scene):
         net.commit("old", net.sign("alice", PAY))
         net.set_power("new", 100, ["old"], "old")
         net.commit("new", net.sign("new", Approve(ChangeValidator(net.keys["old"].public_key, 0))))
-        changed = net.height("new") + 3
+        # The second one waits for the first, so it is in the file `accepted` before it is committed.
+        first, second = net.payments("alice", 2)
+        net.offer("new", [second])
+        net.commit("new", first)
+        changed = net.block_of("new", second) + 3
         eventually("the change is pruned", lambda: net.get("new", "status")["earliest_block"] > changed)
-        net.stop("old", "new")
+        net.kill("old", "new")
         self.assertGreater(self.program("verify ledger new")["executed_from"], changed)
         report = self.restore(f"new --genesis {net.genesis}", "restored")
-        self.assertEqual(self.paid("restored"), 1)
-        # The file `accepted` still has the approval, which was committed in a pruned block.
+        self.assertEqual(self.paid("restored"), 3)
         self.assertEqual(report["transactions"], [])
         self.assertIn("were decided in blocks that no source has", " ".join(report["warnings"]))
         error = self.program(f"restore new --genesis {net.genesis} --to-height {changed} --dry-run", 4)["error"]

@@ -55,9 +55,9 @@ impl Undecided {
         }
     }
 
-    /// Forgets the transactions whose nonces are used in blocks that no source has, and counts them.
+    /// Forgets the transactions whose nonces are used in blocks that no source has, with a warning.
     /// A node's file has committed ones for long. Those of the picture stay, to be reported.
-    pub fn forget_used(&mut self, state: &State) -> usize {
+    pub fn forget_used(&mut self, state: &State) -> Option<String> {
         let mut count = 0;
         for waiting in self.by_nonce.values_mut() {
             waiting.retain(|transaction| {
@@ -68,7 +68,10 @@ impl Undecided {
                 !goes
             });
         }
-        count
+        (count > 0).then(|| format!(
+            "{count} of the transactions that nodes accepted were decided in blocks that no source \
+             has, so their outcomes are not listed. Their nonces are used, and none was waiting"
+        ))
     }
 
     /// Executes or drops the rest. Returns the state of the next height, and all outcomes.

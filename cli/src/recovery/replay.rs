@@ -100,12 +100,7 @@ pub fn recover(
     let (state, supply) = tip
         .checked_state()
         .map_err(|e| invalid_snapshot(&name, &e))?;
-    if let used @ 1.. = undecided.forget_used(&state) {
-        sources.warnings.push(format!(
-            "{used} of the transactions that nodes accepted were decided in blocks that no source \
-             has, so their outcomes are not listed. Their nonces are used, and none was waiting"
-        ));
-    }
+    sources.warnings.extend(undecided.forget_used(&state));
     let (state, carried, outcomes) = undecided.carry(&state, options.drops_waiting);
     let mut missed = sources.blocks.open_gaps();
     missed.retain(|gap| gap.from <= tip.last.height);

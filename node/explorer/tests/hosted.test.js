@@ -54,7 +54,8 @@ test('an open page says where the blocks begin while the node prunes', async (t)
   const page = await open(t, `chain=${testnet.chain}/account/${bob}`);
   await shows(page, 'alice sent 4,321 to bob');
   while ((await client.get('/v1/status')).earliest_block <= old.height) await alice.send({ kind: 'transfer', to: 'cd'.repeat(32), amount: 1 });
-  await shows(page, /✓ verified here.*This history begins at block \d+/s);
+  // The history already began after block 1 while it still had the payment.
+  await shows(page, /^(?!.*sent 4,321).*✓ verified here.*This history begins at block \d+/s);
   assert.doesNotMatch(await page.locator('main').innerText(), /sent 4,321|There is none/);
 
   const { height } = await client.get('/v1/status');

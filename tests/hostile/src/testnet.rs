@@ -32,9 +32,8 @@ pub fn is_tintype() -> bool {
 
 /// If this process is the launcher of a testnet, makes the kernel stop it when its parent ends. Does nothing in other processes.
 pub fn end_launcher_with_parent() {
-    let is_launcher = std::env::args().skip(1).take(2).eq(["testnet", "up"]);
     #[cfg(target_os = "linux")]
-    if is_launcher {
+    if std::env::args().skip(1).take(2).eq(["testnet", "up"]) {
         let _ = rustix::process::set_parent_process_death_signal(Some(Signal::TERM));
     }
 }
