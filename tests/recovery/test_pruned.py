@@ -108,16 +108,18 @@ class AfterAChangeOfValidators(Scene):
         net.commit("old", net.sign("alice", PAY))
         net.set_power("new", 100, ["old"], "old")
         net.commit("new", net.sign("new", Approve(ChangeValidator(net.keys["old"].public_key, 0))))
-        # The second one waits for the first, so it is in the file `accepted` before it is committed.
-        first, second = net.payments("alice", 2)
-        net.offer("new", [second])
-        net.commit("new", first)
-        changed = net.block_of("new", second) + 3
-        eventually("the change is pruned", lambda: net.get("new", "status")["earliest_block"] > changed)
+        # A transaction gets into the file `accepted` only if it has to wait.
+        payment = net.sign("alice", PAY)
+        with net.paused("new"):
+            net.send("old", [payment])
+        changed = net.block_of("new", payment) + 3
+        for node in ("old", "new"):
+            eventually("the change is pruned", lambda node=node: net.get(node, "status")["earliest_block"] > changed)
         net.kill("old", "new")
         self.assertGreater(self.program("verify ledger new")["executed_from"], changed)
-        report = self.restore(f"new --genesis {net.genesis}", "restored")
-        self.assertEqual(self.paid("restored"), 3)
+        self.restore(f"new --genesis {net.genesis}", "restored")
+        self.assertEqual(self.paid("restored"), 2)
+        report = self.rehearse(f"old new --genesis {net.genesis}")
         self.assertEqual(report["transactions"], [])
         self.assertIn("were decided in blocks that no source has", " ".join(report["warnings"]))
         error = self.program(f"restore new --genesis {net.genesis} --to-height {changed} --dry-run", 4)["error"]
