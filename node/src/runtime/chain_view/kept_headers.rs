@@ -2,9 +2,9 @@
 //! `DIR/validators/headers/HEIGHT`.
 //!
 //! These are the last header of each validator set and the first one of the next, and the headers
-//! by which the node has jumped to a snapshot. They lead from any trusted header to the present.
-//! Only the validators change their set, so the number needs no
-//! bound. Clients verify the headers, so a damaged file misleads nobody.
+//! by which the node has jumped to a snapshot. They lead from the genesis to the present. There are
+//! a few for each change that the validators approve, so their number needs no bound. Clients
+//! verify the headers, so a damaged file misleads nobody.
 
 use ledger::{
     block::{CertifiedHeader, CommittedBlock},
