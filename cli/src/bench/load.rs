@@ -1,4 +1,4 @@
-//! Generates the load with one thread per node. Each thread sends for its share of the accounts.
+//! Generates the load. Each thread sends to one node, for its share of the accounts.
 //!
 //! With a rate, the loop is open: a transaction is sent when it is due, whatever happened to earlier ones, and its latency counts from that
 //! time. Without a rate, the loop is closed: each account has a limited number of transactions in flight, and sends more as blocks are
@@ -21,6 +21,8 @@ use std::{
 const REQUEST_TRANSACTIONS_MAX: usize = 256;
 /// Transactions in flight per account without a rate.
 const IN_FLIGHT_MAX: u64 = 32;
+/// Threads without a rate. Each waits for its answer, so one would leave a node idle meanwhile.
+const THREADS_MIN: usize = 8;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 /// How long to wait if there is nothing to send, or if a node refuses more.
 const RETRY_DELAY: Duration = Duration::from_millis(2);
@@ -179,11 +181,15 @@ impl AccountQueue<'_> {
 
 /// Sends through all nodes in parallel until the time is over or all transactions are sent.
 pub fn run(clients: &[Client], accounts: &[Account], tracker: &Tracker, plan: Plan) {
+    let count = match plan.rate {
+        Some(_) => clients.len(),
+        None => THREADS_MIN.next_multiple_of(clients.len().max(1)),
+    };
     // A thread without accounts would not send its share of the rate.
-    let count = clients.len().min(accounts.len()).max(1);
+    let count = count.min(accounts.len()).max(1);
     let start_us = tracker.now_us();
     std::thread::scope(|scope| {
-        for (index, client) in clients.iter().take(count).enumerate() {
+        for (index, client) in clients.iter().cycle().take(count).enumerate() {
             let queues: Vec<AccountQueue<'_>> = accounts
                 .iter()
                 .zip(&tracker.accounts)
