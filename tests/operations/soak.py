@@ -32,6 +32,9 @@ TRANSFER_BYTES_MAX = 350
 ROUNDS = 3
 LOOKUPS = 2000
 SAMPLE_SECONDS = 0.1
+SEGMENT_BYTES = 64 << 20
+# What a transfer takes in the block log.
+LOGGED_BYTES = 211
 # The history index rests while the chain is busy. It has caught up when the node is idle for a second.
 IDLE_CPU_SECONDS = 0.05
 
@@ -122,6 +125,13 @@ class Soak:
                 file=sys.stderr,
             )
 
+    def fill_half_a_segment(self) -> None:
+        """A start reads the last segment of the log, so its size must not be a matter of chance."""
+        last = max((self.program.folder / NODE / "ledger").glob("*.log"))
+        transfers = (SEGMENT_BYTES // 2 - last.stat().st_size) % SEGMENT_BYTES // LOGGED_BYTES
+        seconds = transfers // 10_000 + 1
+        self.transfers += self.program(f"bench --seconds {seconds} --rate {transfers // seconds + 1}")["committed"]
+
     def wait_for(self, path: str) -> None:
         deadline = time.monotonic() + TIMEOUT_SECONDS
         while self.node.poll() is None and time.monotonic() < deadline:
@@ -162,6 +172,7 @@ class Soak:
 
     def measure_at(self, transfers: int) -> Measurement:
         self.load_until(transfers)
+        self.fill_half_a_segment()
         # A start executes the blocks after the newest snapshot, and their number is a matter of chance.
         self.program("snapshot take")
         self.wait_until_idle()

@@ -18,6 +18,7 @@
 //! page is read. It is an error, and never taken for a key that does not occur.
 
 mod entry;
+mod filter;
 mod folder;
 mod merge;
 mod open;
@@ -263,7 +264,7 @@ impl Index {
         self.remove_below(first)?;
         let before = self.partitions();
         let extents: Vec<Extent> = before.sealed.iter().map(|p| p.extent).collect();
-        let entries_max = bytes_max.min(PARTITION_BYTES_MAX) / IndexEntry::BYTES as u64;
+        let entries_max = bytes_max.min(PARTITION_BYTES_MAX) / sealed::ENTRY_BYTES;
         let group =
             merge::choose(&extents, first, entries_max).and_then(|at| before.sealed.get(at));
         let Some(group @ ([oldest, .., newest] | [oldest @ newest])) = group else {

@@ -1,10 +1,11 @@
 //! A sealed partition: the entries of consecutive blocks, sorted, in a file that never changes.
 //!
-//! The file is a header and pages of entries, each with a checksum (`docs/formats.md`). Keys are
-//! hashes, so they are evenly spread, and interpolation finds the page of a key in two or three
-//! reads. That needs no memory. Filters would take a byte for each entry, without a bound.
+//! The file is a header, pages of entries and a filter, all with checksums (`docs/formats.md`).
+//! Keys are hashes, so they are evenly spread, and interpolation finds the page of a key in two or
+//! three reads. Most partitions lack the key, which their filter tells without these.
 
-use super::entry::{Extent, IndexEntry, Span};
+use super::entry::{Extent, IndexEntry, IndexKey, Span};
+use super::filter;
 use crate::store::{Result, StoreError, disk, error::IoContext};
 use std::{
     fs::File,
@@ -18,7 +19,9 @@ pub(super) const NAME_END: &str = ".idx";
 const PAGE_BYTES: usize = 4096;
 const CHECKED_BYTES: usize = PAGE_BYTES - 4;
 const PAGE_ENTRIES: usize = CHECKED_BYTES / IndexEntry::BYTES;
-const PAGES_PER_WRITE: usize = 256;
+/// What an entry takes in a file, with its share of the filter and the checksums.
+pub(super) const ENTRY_BYTES: u64 = IndexEntry::BYTES as u64 + 3;
+const WRITE_BYTES: usize = 1 << 20;
 /// After this many guesses a search bisects, because some keys have many entries.
 const INTERPOLATIONS_MAX: u32 = 4;
 
@@ -56,14 +59,40 @@ impl Partition {
             span.first.0, span.last.0
         ));
         let temporary = disk::temporary_name(&path);
-        let written = write_file(&temporary, span, entries);
+        let written = write_pages(&temporary, span, entries).and_then(|written| {
+            written.write_filter()?;
+            disk::sync_all(&written.file, &temporary)?;
+            Ok(written)
+        });
         if written.is_err() {
             // It may be what has filled the disk.
             let _ = disk::remove_file(&temporary);
         }
-        let (file, extent) = written?;
+        let written = written?;
         disk::publish(&temporary, &path)?;
-        Ok(Self { path, extent, file })
+        Ok(Self { path, ..written })
+    }
+
+    /// Reads the entries again, because the size of the filter follows from their number.
+    fn write_filter(&self) -> Result<()> {
+        let blocks = filter::blocks(self.extent.entries);
+        let mut entries = self.entries().peekable();
+        let (mut offset, mut buffer) = (self.filter_offset(), Vec::new());
+        for number in 0..blocks {
+            let is_later = |entry: &IndexEntry| filter::block_of(entry.key, blocks) > number;
+            let mut bits = [0; filter::BITS_BYTES];
+            while let Some(entry) = entries.next_if(|entry| !entry.as_ref().is_ok_and(is_later)) {
+                filter::insert(&mut bits, entry?.key);
+            }
+            buffer.extend(bits);
+            buffer.extend(checksum(number, &bits));
+            if buffer.len() >= WRITE_BYTES || number + 1 == blocks {
+                disk::write_at(&self.file, &self.path, &buffer, offset)?;
+                offset += buffer.len() as u64;
+                buffer.clear();
+            }
+        }
+        Ok(())
     }
 
     pub const fn span(&self) -> &Span {
@@ -72,7 +101,28 @@ impl Partition {
 
     /// The length of the file.
     pub const fn bytes(&self) -> u64 {
+        let filter = filter::blocks(self.extent.entries).saturating_mul(filter::BLOCK_BYTES as u64);
+        self.filter_offset().saturating_add(filter)
+    }
+
+    const fn filter_offset(&self) -> u64 {
         (self.pages() + 1).saturating_mul(PAGE_BYTES as u64)
+    }
+
+    fn may_contain(&self, key: IndexKey) -> Result<bool> {
+        if self.extent.entries == 0 {
+            return Ok(false);
+        }
+        let number = filter::block_of(key, filter::blocks(self.extent.entries));
+        let offset = self.filter_offset() + number * filter::BLOCK_BYTES as u64;
+        let mut block = [0; filter::BLOCK_BYTES];
+        let read = self.file.read_exact_at(&mut block, offset);
+        read.map_err(|error| damaged(&self.path, &format!("cannot read its filter: {error}")))?;
+        let [bits @ .., a, b, c, d] = block;
+        match checksum(number, &bits) == [a, b, c, d] {
+            true => Ok(filter::may_contain(&bits, key)),
+            false => Err(damaged(&self.path, "its filter is damaged")),
+        }
     }
 
     const fn pages(&self) -> u64 {
@@ -108,6 +158,10 @@ impl Partition {
         limit: usize,
     ) -> Result<Vec<IndexEntry>> {
         let mut found = Vec::new();
+        let key = range.start().key;
+        if key == range.end().key && !self.may_contain(key)? {
+            return Ok(found);
+        }
         let mut page = self.last_page_up_to(range.end())?;
         while let Some((number, entries)) = page {
             let room = limit - found.len();
@@ -162,17 +216,17 @@ fn interpolate(part: u128, whole: u128, count: u64) -> u64 {
     u64::try_from(share).map_or(count - 1, |share| share.min(count - 1))
 }
 
-fn write_file(
+fn write_pages(
     path: &Path,
     span: Span,
     entries: impl Iterator<Item = Result<IndexEntry>>,
-) -> Result<(File, Extent)> {
+) -> Result<Partition> {
     let file = disk::create(path)?;
     let mut entries = entries.peekable();
     let (mut count, mut pages, mut buffer) = (0, 1, Vec::new());
     while entries.peek().is_some() {
         let offset = pages * PAGE_BYTES as u64;
-        while entries.peek().is_some() && buffer.len() < PAGES_PER_WRITE * PAGE_BYTES {
+        while entries.peek().is_some() && buffer.len() < WRITE_BYTES {
             let start = buffer.len();
             for entry in entries.by_ref().take(PAGE_ENTRIES) {
                 let encoded = entry?.encode(span.first);
@@ -193,8 +247,8 @@ fn write_file(
     buffer.extend(extent.encode());
     finish_page(&mut buffer, 0, 0);
     disk::write_at(&file, path, &buffer, 0)?;
-    disk::sync_all(&file, path)?;
-    Ok((file, extent))
+    let path = path.to_owned();
+    Ok(Partition { path, extent, file })
 }
 
 /// Fills the page that begins at `start` with zeros, and adds its checksum.

@@ -203,7 +203,7 @@ fn a_damaged_partition_is_an_error_and_then_takes_the_older_ones_with_it() {
         bytes
             .iter_mut()
             .skip(5_000)
-            .step_by(4096)
+            .step_by(64)
             .for_each(|byte| *byte ^= 1);
         fs::write(file, bytes).unwrap();
     };
@@ -226,6 +226,28 @@ fn a_damaged_partition_is_an_error_and_then_takes_the_older_ones_with_it() {
     let index = Index::open(dir.path()).unwrap();
     assert_eq!(index.from(), Some(Height(3)));
     add_again(&index, 2);
+}
+
+#[test]
+fn few_missing_keys_cause_a_search_of_the_entries() {
+    let missing = (0..2_000).map(|at| IndexKey::of(&id(2, at)));
+    let dir = tempfile::tempdir().unwrap();
+    let mut searches = 0;
+    let index = Index::open(dir.path()).unwrap();
+    for key in missing {
+        if index.up_to().is_none() || sealed_files(dir.path()).is_empty() {
+            index.clear().unwrap();
+            append(&index, 1..=1, LARGE).unwrap();
+            // A search shows itself by an error, because every page of entries is damaged.
+            let file = &sealed_files(dir.path())[0];
+            let mut bytes = fs::read(file).unwrap();
+            bytes[4096..4096 * (1 + (LARGE + FREQUENT).div_ceil(170) as usize)].fill(0);
+            fs::write(file, bytes).unwrap();
+        }
+        searches += usize::from(find(&index, key).is_err());
+        assert!(searches < 20);
+    }
+    assert!(find(&index, IndexKey::of(&id(1, 1))).is_err());
 }
 
 #[test]
