@@ -90,6 +90,9 @@ pub struct CommitSignature {
     pub signature: Signature,
 }
 
+/// Whether the caller knows that this is a valid signature of the vote by the key.
+pub type IsVerified<'a> = &'a dyn Fn(&Vote, &PublicKey, &Signature) -> bool;
+
 /// The proof that a block is final: precommits for it by a quorum.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Certificate {
@@ -173,6 +176,17 @@ impl Certificate {
         chain: &ChainId,
         set: &ValidatorSet,
     ) -> Result<(), CertificateError> {
+        self.verify_new_for((height, block), chain, set, &|_, _, _| false)
+    }
+
+    /// Like [`Self::verify_for`], but does not verify again what the caller has verified.
+    pub fn verify_new_for(
+        &self,
+        (height, block): (Height, BlockHash),
+        chain: &ChainId,
+        set: &ValidatorSet,
+        is_verified: IsVerified<'_>,
+    ) -> Result<(), CertificateError> {
         if (self.height, self.block) != (height, block) {
             let (found, found_height, expected) = (self.block, self.height, block);
             return Err(CertificateError::OtherBlock {
@@ -182,7 +196,7 @@ impl Certificate {
                 height,
             });
         }
-        let signed = self.verified_power(chain, set, false)?;
+        let signed = self.power_of_signers(chain, set, false, is_verified)?;
         if set.is_quorum(signed) {
             Ok(())
         } else {
@@ -203,6 +217,17 @@ impl Certificate {
         set: &ValidatorSet,
         skip_unknown: bool,
     ) -> Result<Power, CertificateError> {
+        self.power_of_signers(chain, set, skip_unknown, &|_, _, _| false)
+    }
+
+    fn power_of_signers(
+        &self,
+        chain: &ChainId,
+        set: &ValidatorSet,
+        skip_unknown: bool,
+        is_verified: IsVerified<'_>,
+    ) -> Result<Power, CertificateError> {
+        let mut power = Power(0);
         let mut batch = Batch::with_capacity(self.signatures.len().min(VALIDATORS_MAX));
         let mut counted = Vec::new();
         let mut previous: Option<Address> = None;
@@ -216,6 +241,11 @@ impl Certificate {
             }
             previous = Some(*validator);
             match set.get(validator) {
+                Some(known)
+                    if is_verified(&self.vote(*validator), &known.public_key, signature) =>
+                {
+                    power.0 += known.power.0;
+                }
                 Some(known) => {
                     let bytes = self.vote(*validator).sign_bytes(chain);
                     batch.add(&known.public_key, Domain::Vote, &bytes, signature);
@@ -225,7 +255,6 @@ impl Certificate {
                 None => return Err(CertificateError::UnknownValidator(*validator)),
             }
         }
-        let mut power = Power(0);
         for (validator, is_valid) in counted.into_iter().zip(batch.verify()) {
             if !is_valid {
                 return Err(CertificateError::InvalidSignature(validator.address));

@@ -327,49 +327,58 @@ fn check_operation(
     }
 }
 
+/// The result of verifying each of some transactions, in their order.
+pub type Verdicts = Vec<Result<VerifiedTransaction, TransactionError>>;
+
 /// Verifies many transactions at once: first the size and the chain of each, then all signatures in one batch.
-pub fn verify_batch(
-    transactions: Vec<Untrusted<SignedTransaction>>,
+pub fn verify_batch(transactions: Vec<Untrusted<SignedTransaction>>, chain: &ChainId) -> Verdicts {
+    let verdicts = verify_sources(vec![transactions], chain).pop();
+    verdicts.unwrap_or_default()
+}
+
+/// Like [`verify_batch`], for the transactions of several senders in one batch. An invalid
+/// signature costs the other sources little.
+pub fn verify_sources(
+    sources: Vec<Vec<Untrusted<SignedTransaction>>>,
     chain: &ChainId,
-) -> Vec<Result<VerifiedTransaction, TransactionError>> {
-    let mut batch = Batch::with_capacity(transactions.len());
-    let prepared: Vec<_> = transactions
-        .into_iter()
-        .map(|untrusted| {
-            let signed = untrusted.into_verified();
-            let encoded = codec::encode(&signed);
-            let (found, max) = (encoded.len(), TRANSACTION_BYTES_MAX);
-            if found > max {
-                return Err(TransactionError::TooLarge { found, max });
-            }
-            if signed.transaction.chain != *chain {
-                let (found, expected) = (signed.transaction.chain, *chain);
-                return Err(TransactionError::WrongChain { found, expected });
-            }
-            // The signature is the last field and has a fixed size, so the signed payload is the encoding without it.
-            let payload = &encoded[..encoded.len() - 64];
-            let sender = &signed.transaction.sender;
-            batch.add(
-                sender,
-                Domain::TransactionPayload,
-                payload,
-                &signed.signature,
-            );
-            Ok(VerifiedTransaction::derive(signed, &encoded))
-        })
-        .collect();
-    let mut verdicts = batch.verify().into_iter();
-    prepared
-        .into_iter()
-        .map(|item| {
-            let transaction = item?;
-            if verdicts.next() == Some(true) {
-                Ok(transaction)
-            } else {
-                Err(TransactionError::InvalidSignature)
-            }
-        })
-        .collect()
+) -> Vec<Verdicts> {
+    let mut batch = Batch::with_capacity(sources.iter().map(Vec::len).sum());
+    let mut all: Vec<Verdicts> = Vec::with_capacity(sources.len());
+    for source in sources {
+        let added = source.into_iter().map(|one| add_to(&mut batch, one, chain));
+        all.push(added.collect());
+        batch.end_source();
+    }
+    let in_batch = all.iter_mut().flatten().filter(|added| added.is_ok());
+    for (verdict, is_valid) in in_batch.zip(batch.verify()) {
+        if !is_valid {
+            *verdict = Err(TransactionError::InvalidSignature);
+        }
+    }
+    all
+}
+
+/// Checks size and chain. The result is verified only if the batch says so.
+fn add_to(
+    batch: &mut Batch,
+    untrusted: Untrusted<SignedTransaction>,
+    chain: &ChainId,
+) -> Result<VerifiedTransaction, TransactionError> {
+    let signed = untrusted.into_verified();
+    let encoded = codec::encode(&signed);
+    let (found, max) = (encoded.len(), TRANSACTION_BYTES_MAX);
+    if found > max {
+        return Err(TransactionError::TooLarge { found, max });
+    }
+    if signed.transaction.chain != *chain {
+        let (found, expected) = (signed.transaction.chain, *chain);
+        return Err(TransactionError::WrongChain { found, expected });
+    }
+    // The signature is the last field and has a fixed size, so the signed payload is the encoding without it.
+    let payload = &encoded[..encoded.len() - 64];
+    let (sender, signature) = (&signed.transaction.sender, &signed.signature);
+    batch.add(sender, Domain::TransactionPayload, payload, signature);
+    Ok(VerifiedTransaction::derive(signed, &encoded))
 }
 
 impl Untrusted<SignedTransaction> {

@@ -7,7 +7,7 @@
 
 use super::{Header, transaction_ids_hash};
 use crate::{
-    certificate::{Certificate, CertificateError},
+    certificate::{Certificate, CertificateError, IsVerified},
     hash::{Address, BlockHash, CertificateHash, ChainId, TxId, ValidatorSetHash},
     protocol::{Rules, UnsupportedProtocol},
     units::{Height, TimestampMs},
@@ -78,6 +78,16 @@ impl HeaderContext<'_> {
         header: &Header,
         parent_certificate: Option<&Certificate>,
     ) -> Result<(), HeaderError> {
+        self.check_new(header, parent_certificate, &|_, _, _| false)
+    }
+
+    /// Like [`Self::check`], but does not verify again the votes that the caller has verified.
+    pub fn check_new(
+        &self,
+        header: &Header,
+        parent_certificate: Option<&Certificate>,
+        is_verified: IsVerified<'_>,
+    ) -> Result<(), HeaderError> {
         header.check_alone(self.chain)?;
         header.check_after(self.parent)?;
         let rules =
@@ -89,8 +99,9 @@ impl HeaderContext<'_> {
         header.check_proposer(self.voters)?;
         header.check_parent_certificate(parent_certificate)?;
         if let (Some(parent), Some(certificate)) = (self.parent, parent_certificate) {
+            let block = (parent.height, header.parent);
             certificate
-                .verify_for(parent.height, header.parent, self.chain, self.parent_voters)
+                .verify_new_for(block, self.chain, self.parent_voters, is_verified)
                 .map_err(HeaderError::ParentCertificate)?;
         }
         Ok(())

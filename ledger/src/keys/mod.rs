@@ -1,10 +1,16 @@
 //! Ed25519 keys and signatures, validated by the rules of ZIP 215.
 //!
 //! The same rules apply to single signatures and batches, and to transactions, votes and certificates. With two sets of rules, a
-//! crafted signature could be valid for some nodes only and split the chain.
+//! crafted signature could be valid for some nodes only and split the chain. So `ed25519-dalek`, whose rules
+//! are others, holds keys and signs, but never verifies.
+
+mod batch;
+
+pub use batch::Batch;
 
 use crate::hash::{Address, Domain, Hasher, fixed_bytes};
-use ed25519_zebra as zebra;
+use batch::{Equation, point_of};
+use ed25519_dalek::{Signer, SigningKey};
 use std::fmt;
 
 /// A public key. It need not be a valid curve point.
@@ -19,7 +25,10 @@ fixed_bytes!(Signature, 64);
 
 /// A secret key. It is zeroized when dropped and never printed.
 #[derive(Clone)]
-pub struct SecretKey(zebra::SigningKey);
+pub struct SecretKey(SigningKey);
+
+// Fails to compile without the feature of `ed25519-dalek` that wipes keys.
+const _: fn(&SecretKey) -> &dyn zeroize::ZeroizeOnDrop = |key| &key.0;
 
 /// The signature does not match the key and the signed bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -29,16 +38,16 @@ pub struct InvalidSignature;
 impl SecretKey {
     /// Derives the key from a 32-byte seed.
     pub fn from_seed(seed: [u8; 32]) -> Self {
-        Self(zebra::SigningKey::from(seed))
+        Self(SigningKey::from_bytes(&seed))
     }
 
     /// The seed, for the key file and for the network transport, which uses the same identity.
     pub fn seed(&self) -> [u8; 32] {
-        self.0.into()
+        self.0.to_bytes()
     }
 
     pub fn public_key(&self) -> PublicKey {
-        PublicKey(zebra::VerificationKeyBytes::from(&self.0).into())
+        PublicKey(self.0.verifying_key().to_bytes())
     }
 
     pub fn address(&self) -> Address {
@@ -47,7 +56,8 @@ impl SecretKey {
 
     /// Signs `bytes` in a domain.
     pub fn sign(&self, domain: Domain, bytes: &[u8]) -> Signature {
-        Signature(self.0.sign(&domain_tagged(domain, bytes)).into())
+        let message = [&domain_tag(domain), bytes].concat();
+        Signature(self.0.sign(&message).to_bytes())
     }
 }
 
@@ -73,10 +83,7 @@ impl PublicKey {
     /// This is false for bytes that are not a curve point, and for points of small order, such as all zeros: by ZIP 215 a fixed
     /// signature is valid for them.
     pub fn can_be_owned(&self) -> bool {
-        let mut empty = [0; 64];
-        empty[0] = 1; // R is the neutral point, s is 0
-        let is_point = zebra::VerificationKey::try_from(self.0).is_ok();
-        is_point && self.verify(Domain::Vote, b"", &Signature(empty)).is_err()
+        point_of(self).is_some_and(|point| !point.is_small_order())
     }
 
     pub fn verify(
@@ -85,60 +92,16 @@ impl PublicKey {
         bytes: &[u8],
         signature: &Signature,
     ) -> Result<(), InvalidSignature> {
-        let key = zebra::VerificationKey::try_from(self.0).map_err(|_| InvalidSignature)?;
-        key.verify(
-            &zebra::Signature::from(signature.0),
-            &domain_tagged(domain, bytes),
-        )
-        .map_err(|_| InvalidSignature)
+        let equation = Equation::new(self, [&domain_tag(domain), bytes], signature);
+        equation.holds().then_some(()).ok_or(InvalidSignature)
     }
 }
 
-fn domain_tagged(domain: Domain, bytes: &[u8]) -> Vec<u8> {
-    let mut message = Vec::with_capacity(bytes.len() + 8);
-    message.extend_from_slice(b"tintype");
-    message.push(domain as u8);
-    message.extend_from_slice(bytes);
-    message
-}
-
-/// Signatures to verify together. This costs less than half as much as verifying each alone, and gives the same results.
-#[derive(Default)]
-pub struct Batch {
-    items: Vec<zebra::batch::Item>,
-}
-
-impl Batch {
-    pub fn with_capacity(capacity: usize) -> Self {
-        Self {
-            items: Vec::with_capacity(capacity),
-        }
-    }
-
-    pub fn add(&mut self, key: &PublicKey, domain: Domain, bytes: &[u8], signature: &Signature) {
-        let message = domain_tagged(domain, bytes);
-        self.items.push(zebra::batch::Item::from((
-            key.0.into(),
-            signature.0.into(),
-            &message,
-        )));
-    }
-
-    /// Verifies all signatures and returns whether each is valid, in the order in which they were added. If the batch fails,
-    /// every signature is verified alone.
-    pub fn verify(self) -> Vec<bool> {
-        let mut batch = zebra::batch::Verifier::new();
-        for item in &self.items {
-            batch.queue(item.clone());
-        }
-        if batch.verify(rand_core::OsRng).is_ok() {
-            return vec![true; self.items.len()];
-        }
-        self.items
-            .into_iter()
-            .map(|item| item.verify_single().is_ok())
-            .collect()
-    }
+/// What every signed message begins with.
+const fn domain_tag(domain: Domain) -> [u8; 8] {
+    let mut tag = *b"tintype\0";
+    tag[7] = domain as u8;
+    tag
 }
 
 #[cfg(test)]

@@ -1,6 +1,78 @@
 //! Checks signatures, alone and in batches.
 
+use super::batch::all_hold;
 use super::*;
+use curve25519_dalek::{EdwardsPoint, Scalar, constants::EIGHT_TORSION};
+use ed25519_zebra as zebra;
+use proptest::prelude::*;
+use sha2::{Digest, Sha512};
+
+/// Whether a signature is valid. Fails unless this is the same alone, in a batch and for zebra.
+fn is_valid_everywhere(key: [u8; 32], message: &[u8], signature: [u8; 64]) -> bool {
+    let item = zebra::batch::Item::from((key.into(), signature.into(), message));
+    let expected = item.verify_single().is_ok();
+    let equation = || Equation::new(&PublicKey(key), [&[], message], &Signature(signature));
+    assert_eq!(equation().holds(), expected);
+    assert_eq!(all_hold(&[equation(), equation()]), expected);
+    expected
+}
+
+proptest! {
+    #[test]
+    fn keys_and_signatures_are_those_of_zebra(seed: [u8; 32], bytes: Vec<u8>, flip in 0..1024_usize) {
+        let (key, theirs) = (SecretKey::from_seed(seed), zebra::SigningKey::from(seed));
+        let message = [b"tintype", &[Domain::Vote as u8][..], &bytes].concat();
+        let (mut public, mut signature) = (key.public_key().0, key.sign(Domain::Vote, &bytes).0);
+        prop_assert_eq!(signature, <[u8; 64]>::from(theirs.sign(&message)));
+        if let Some(byte) = public.iter_mut().chain(&mut signature).nth(flip / 8) {
+            *byte ^= 1 << (flip % 8);
+        }
+        prop_assert_eq!(is_valid_everywhere(public, &message, signature), flip >= 768);
+    }
+
+    /// Only the cofactored equation accepts all of these.
+    #[test]
+    fn points_of_mixed_order_are_valid(secrets: [[u8; 32]; 2], torsion in [0..8_usize, 0..8]) {
+        let [a, r] = secrets.map(Scalar::from_bytes_mod_order);
+        let mixed = |secret, at: usize| (EdwardsPoint::mul_base(&secret) + EIGHT_TORSION[at]).compress().0;
+        let (key, nonce) = (mixed(a, torsion[0]), mixed(r, torsion[1]));
+        let k = Scalar::from_bytes_mod_order_wide(&Sha512::digest([nonce, key].concat()).into());
+        let signature = [nonce, (r + k * a).to_bytes()].concat().try_into().unwrap();
+        prop_assert!(is_valid_everywhere(key, b"", signature));
+    }
+}
+
+/// Without random factors their errors would add up to nothing.
+#[test]
+fn two_invalid_signatures_do_not_cancel_out() {
+    let key = SecretKey::from_seed([7; 32]);
+    let mut batch = Batch::default();
+    for error in [Scalar::ONE, -Scalar::ONE] {
+        let mut signature = key.sign(Domain::Vote, b"yes");
+        let s = Scalar::from_bytes_mod_order(signature.0[32..].try_into().unwrap());
+        signature.0[32..].copy_from_slice((s + error).as_bytes());
+        batch.add(&key.public_key(), Domain::Vote, b"yes", &signature);
+    }
+    assert_eq!(batch.verify(), [false, false]);
+}
+
+#[test]
+fn an_invalid_signature_is_found_in_any_part_and_source_of_a_large_batch() {
+    let key = SecretKey::from_seed([7; 32]);
+    let signature = key.sign(Domain::Vote, b"yes");
+    for invalid in [0, 2_099] {
+        let mut batch = Batch::default();
+        for at in 0..2_100 {
+            let bytes: &[u8] = if at == invalid { b"no" } else { b"yes" };
+            batch.add(&key.public_key(), Domain::Vote, bytes, &signature);
+            if at % 100 == 50 {
+                batch.end_source();
+            }
+        }
+        let expected: Vec<bool> = (0..2_100).map(|at| at != invalid).collect();
+        assert_eq!(batch.verify(), expected);
+    }
+}
 
 #[test]
 fn a_signature_holds_for_its_key_domain_and_bytes_only() {
@@ -50,15 +122,8 @@ fn signatures_match_the_vectors() {
         let bytes = |field: &str| hex::decode(vector[field].as_str().unwrap()).unwrap();
         let key: [u8; 32] = bytes("public_key").try_into().unwrap();
         let signature: [u8; 64] = bytes("signature").try_into().unwrap();
-        let item = zebra::batch::Item::from((key.into(), signature.into(), &bytes("message")));
-        let mut batch = zebra::batch::Verifier::new();
-        batch.queue(item.clone());
-        let found = [
-            item.verify_single().is_ok(),
-            batch.verify(rand_core::OsRng).is_ok(),
-        ];
-        let valid = vector["valid"].as_bool().unwrap();
-        assert_eq!(found, [valid; 2], "{}", vector["name"]);
+        let found = is_valid_everywhere(key, &bytes("message"), signature);
+        assert_eq!(Some(found), vector["valid"].as_bool(), "{}", vector["name"]);
     }
 }
 
@@ -86,6 +151,7 @@ fn edge_case_points_verify_the_same_alone_and_in_a_batch() {
         for r in points {
             let key: PublicKey = key.parse().unwrap();
             let signature: Signature = format!("{r}{}", "00".repeat(32)).parse().unwrap();
+            assert!(is_valid_everywhere(key.0, b"Zcash", signature.0));
             let single = key.verify(Domain::Vote, b"Zcash", &signature).is_ok();
             let mut batch = Batch::default();
             batch.add(&key, Domain::Vote, b"Zcash", &signature);

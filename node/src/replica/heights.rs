@@ -259,6 +259,8 @@ impl Replica {
             certificate: certificate.clone(),
             outcomes: executed.outcomes.iter().map(|(_, o)| *o).collect(),
         };
+        // Peers may read the block as soon as it is written, with this node's precommit.
+        self.consensus.sync_signatures(step.journal)?;
         step.journal.commit(&committed)?;
         if let Some(parent) = &block.parent_certificate {
             // It may contain votes that never reached this node.

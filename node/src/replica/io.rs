@@ -5,6 +5,7 @@ use super::{
     evidence::Equivocation,
     mempool,
     message::{Message, WalRecord},
+    signature_cache::SignatureCache,
 };
 use crate::replica::{Alarm, Journal};
 use ledger::{
@@ -46,6 +47,7 @@ pub struct Config {
     /// How long an idle chain pauses between two blocks.
     pub idle: Duration,
     pub mempool: mempool::Limits,
+    pub signatures: SignatureCache,
 }
 
 /// What a replica starts from.

@@ -1,8 +1,8 @@
 //! The pure core of a node: consensus, mempool and execution as one state machine.
 //!
 //! [`Replica::step`] takes one [`Input`] and the time, and returns [`Effect`]s for the runtime to apply in order. [`Replica::submit`]
-//! takes a client's transactions, and also returns the answers. The disk is an argument ([`Journal`]), because the reasons for a
-//! signature must be durable before the signature exists. There is no clock, no network and no randomness: the same inputs give the same
+//! takes a client's transactions, and also returns the answers. The disk is an argument ([`Journal`]), because a signature
+//! and its reasons must be durable before any effect shows it. There is no clock, no network and no randomness: the same inputs give the same
 //! effects. So a simulation can run a whole network in one thread from one seed, and replay every failure.
 //!
 //! # The life of a block
@@ -134,6 +134,7 @@ impl Replica {
             state.height(),
             state.next_validators(),
             config.timeouts,
+            config.signatures.clone(),
         );
         let mut replica = Self {
             address: config.key.address(),
@@ -166,8 +167,7 @@ impl Replica {
         // Before any block: a report of waiting transactions must contain them.
         replica.restore_transactions(restored);
         replica.begin_first_height(wal, step)?;
-        replica.run_consensus(step)?;
-        let effects = replica.take_effects();
+        let effects = replica.finish(step)?;
         Ok((replica, effects))
     }
 
@@ -242,8 +242,7 @@ impl Replica {
         if !self.halted {
             self.handle(input, step)?;
         }
-        self.run_consensus(step)?;
-        Ok(self.take_effects())
+        self.finish(step)
     }
 
     fn handle(&mut self, input: Input, step: &mut StepContext<'_>) -> Result<(), ConsensusError> {
@@ -297,8 +296,7 @@ impl Replica {
         journal: &mut dyn Journal,
     ) -> Result<(Answers, Vec<Effect>), ConsensusError> {
         let answers = self.add_client_transactions(transactions);
-        self.run_consensus(&mut StepContext { now, journal })?;
-        Ok((answers, self.take_effects()))
+        Ok((answers, self.finish(&mut StepContext { now, journal })?))
     }
 
     /// The height after [`state`](Self::state), which this node decides next.
@@ -310,7 +308,10 @@ impl Replica {
         self.effects.push(effect);
     }
 
-    fn take_effects(&mut self) -> Vec<Effect> {
-        std::mem::take(&mut self.effects)
+    /// Ends a step. This is the only way for effects to leave the replica.
+    fn finish(&mut self, step: &mut StepContext<'_>) -> Result<Vec<Effect>, ConsensusError> {
+        self.run_consensus(step)?;
+        self.consensus.sync_signatures(step.journal)?;
+        Ok(std::mem::take(&mut self.effects))
     }
 }

@@ -1,39 +1,45 @@
 //! Verifies signatures of votes and proposals, and remembers valid ones, since the same signatures arrive repeatedly.
 //!
-//! The replica and the threads that check gossip each have their own cache.
+//! The replica and the thread that checks messages share one cache, so a vote is verified once.
 
 use super::library_types::{Content, sign_bytes};
 use ledger::{
-    hash::{ChainId, Hash, hash},
-    keys::{PublicKey, Signature},
+    certificate::Vote,
+    hash::{ChainId, Domain, Hash, hash},
+    keys::{Batch, PublicKey, Signature},
 };
-use std::collections::HashSet;
+use std::{
+    collections::HashSet,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+};
 
 /// Signatures that are remembered. If there are more, all are forgotten.
 const REMEMBERED_MAX: usize = 1 << 14;
 
-/// Valid signatures of one chain.
-#[derive(Debug)]
+/// The hash of what was signed, the key and the signature.
+type CacheEntry = (Hash, PublicKey, Signature);
+
+/// Valid signatures of one chain. Clones share them. The cache saves time, and changes no result.
+#[derive(Clone, Debug)]
 pub struct SignatureCache {
     chain: ChainId,
-    known: HashSet<(Hash, PublicKey, Signature)>,
+    known: Arc<Mutex<HashSet<CacheEntry>>>,
 }
 
 impl SignatureCache {
     pub fn new(chain: ChainId) -> Self {
         Self {
             chain,
-            known: HashSet::new(),
+            known: Arc::default(),
         }
     }
 
     /// Whether a signature is valid.
-    pub fn is_valid(&mut self, content: Content, key: &PublicKey, signature: &Signature) -> bool {
-        let Some((domain, bytes)) = sign_bytes(&self.chain, content) else {
+    pub fn is_valid(&self, content: Content, key: &PublicKey, signature: &Signature) -> bool {
+        let Some((entry, domain, bytes)) = self.entry(content, key, signature) else {
             return false;
         };
-        let entry = (hash(domain, &bytes), *key, *signature);
-        if self.known.contains(&entry) {
+        if self.known().contains(&entry) {
             return true;
         }
         let is_valid = key.verify(domain, &bytes, signature).is_ok();
@@ -43,18 +49,60 @@ impl SignatureCache {
         is_valid
     }
 
-    /// Adds a signature that this node has made itself, without verifying it.
-    pub fn insert_own(&mut self, content: Content, key: PublicKey, signature: Signature) {
-        if let Some((domain, bytes)) = sign_bytes(&self.chain, content) {
-            self.remember((hash(domain, &bytes), key, signature));
+    /// Whether the signature of a vote is remembered as valid.
+    pub fn has(&self, vote: &Vote, key: &PublicKey, signature: &Signature) -> bool {
+        let entry = self.entry(Content::Vote((*vote).into()), key, signature);
+        entry.is_some_and(|(entry, ..)| self.known().contains(&entry))
+    }
+
+    /// Verifies votes in one batch, which is cheaper, and remembers the valid ones.
+    pub fn verify_together(&self, votes: impl IntoIterator<Item = (Vote, PublicKey, Signature)>) {
+        let (mut batch, mut new) = (Batch::default(), Vec::new());
+        for (vote, key, signature) in votes {
+            if let Some((entry, domain, bytes)) =
+                self.entry(Content::Vote(vote.into()), &key, &signature)
+                && !new.contains(&entry)
+                && !self.known().contains(&entry)
+            {
+                batch.add(&key, domain, &bytes, &signature);
+                new.push(entry);
+            }
+        }
+        for (entry, is_valid) in new.into_iter().zip(batch.verify()) {
+            if is_valid {
+                self.remember(entry);
+            }
         }
     }
 
-    fn remember(&mut self, entry: (Hash, PublicKey, Signature)) {
-        if self.known.len() >= REMEMBERED_MAX {
-            self.known.clear();
+    /// Adds a signature that this node has made itself, without verifying it.
+    pub fn insert_own(&self, content: Content, key: PublicKey, signature: Signature) {
+        if let Some((entry, ..)) = self.entry(content, &key, &signature) {
+            self.remember(entry);
         }
-        self.known.insert(entry);
+    }
+
+    /// Also returns what was signed.
+    fn entry(
+        &self,
+        content: Content,
+        key: &PublicKey,
+        signature: &Signature,
+    ) -> Option<(CacheEntry, Domain, Vec<u8>)> {
+        let (domain, bytes) = sign_bytes(&self.chain, content)?;
+        Some(((hash(domain, &bytes), *key, *signature), domain, bytes))
+    }
+
+    fn remember(&self, entry: CacheEntry) {
+        let mut known = self.known();
+        if known.len() >= REMEMBERED_MAX {
+            known.clear();
+        }
+        known.insert(entry);
+    }
+
+    fn known(&self) -> MutexGuard<'_, HashSet<CacheEntry>> {
+        self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -62,7 +110,7 @@ impl SignatureCache {
 mod tests {
     use super::*;
     use ledger::{
-        certificate::{SignedContent, Vote, VoteKind},
+        certificate::{SignedContent, VoteKind},
         keys::SecretKey,
         units::{Height, Round},
     };
@@ -88,8 +136,8 @@ mod tests {
         let signature = good.sign(&CHAIN, &key);
         let mut forged = signature;
         forged.0[40] ^= 1;
-        let mut verified = SignatureCache::new(CHAIN);
-        let mut is_valid = |vote: Vote, signature| {
+        let verified = SignatureCache::new(CHAIN);
+        let is_valid = |vote: Vote, signature| {
             verified.is_valid(Content::Vote(vote.into()), &public, &signature)
         };
         for _ in 0..2 {
@@ -97,6 +145,13 @@ mod tests {
             assert!(!is_valid(good, forged));
             assert!(!is_valid(other, signature));
         }
-        assert_eq!(verified.known.len(), 1);
+        assert_eq!(verified.known().len(), 1);
+
+        let shared = SignatureCache::new(CHAIN);
+        let votes = [(good, forged), (good, signature), (other, signature)];
+        let together = votes.map(|(vote, signature)| (vote, public, signature));
+        Clone::clone(&shared).verify_together(together);
+        let found = votes.map(|(vote, signature)| shared.has(&vote, &public, &signature));
+        assert_eq!(found, [false, true, false]);
     }
 }

@@ -1,6 +1,5 @@
 //! Finds out who signed a consensus message. The replica uses it for the messages that it processes, and the gossip threads for those
-//! that they forward. Each has its own [cache of signatures](super::signature_cache).
-//! So an honest vote is verified twice.
+//! that they forward. They share a [cache of signatures](super::signature_cache).
 
 use super::{
     library_types::Content,

@@ -201,7 +201,10 @@ impl Replica {
             voters: self.state.next_validators(),
             parent_voters: &self.state.validators().current,
         };
-        if let Err(error) = context.check(&block.header, block.parent_certificate.as_ref()) {
+        let is_verified =
+            |vote: &_, key: &_, signature: &_| self.config.signatures.has(vote, key, signature);
+        let certificate = block.parent_certificate.as_ref();
+        if let Err(error) = context.check_new(&block.header, certificate, &is_verified) {
             return Validity::Invalid(error.to_string());
         }
         match Execution::run(&self.state, block) {

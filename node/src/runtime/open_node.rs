@@ -127,6 +127,7 @@ impl Node {
             evidence: Arc::new(EvidenceFolder::new(&dir.evidence(), &jobs)),
             vote_inclusion: Arc::new(VoteInclusion::new(public_key.address())),
             instruments: Arc::new(Instruments::new(&config.software.version)),
+            signatures: replica::signature_cache::SignatureCache::new(id.chain_id),
             network: network.clone(),
             events,
         };
@@ -300,6 +301,7 @@ impl Node {
             },
             idle: Duration::from_millis(timing.idle_block_interval_ms),
             mempool: replica::mempool::Limits::default(),
+            signatures: self.owners.signatures.clone(),
         };
         let now = replica_thread::now();
         let (replica, first) = Replica::start(config, start, now, &mut self.journal)?;

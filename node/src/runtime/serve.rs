@@ -252,6 +252,7 @@ fn create_peer_service(node: &Node, context: &SyncContext, backend: &Handle) -> 
         replica: owners.replica.clone(),
         snapshots: Arc::clone(&owners.snapshots),
         pictured: Arc::clone(&owners.pictured),
+        signatures: owners.signatures.clone(),
         evidence: Arc::clone(&owners.evidence),
         alarms: Arc::clone(&owners.alarms),
         absence: Arc::clone(&owners.absence),

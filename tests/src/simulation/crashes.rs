@@ -18,6 +18,7 @@ impl Simulation {
             timeouts: Timeouts::default(),
             idle: Duration::from_millis(1000),
             mempool: Limits::default(),
+            signatures: node::replica::signature_cache::SignatureCache::new(self.origin.chain),
         };
         let crash_in = self.world.crash_every.map(|n| self.random.below(n));
         let now = self.now();

@@ -95,7 +95,7 @@ fn what_is_pure_stays_pure() {
         "File::open",
     ];
     // Verifying signatures in a batch needs random factors. The result does not depend on them.
-    let random_but = "ledger/src/keys/mod.rs";
+    let random_but = "ledger/src/keys/batch.rs";
     let is_pure = |file: &File| {
         file.is_within("node/src/replica/")
             || (file.is_within("ledger/src/") && !file.is_within("ledger/src/store"))

@@ -11,23 +11,13 @@ pub(super) struct Host {
     pub(super) next_timer: u64,
     /// Whether the write-ahead log is being replayed. Then nothing is appended to it.
     pub(super) replaying: bool,
+    /// Whether this node has signed something since the write-ahead log was last synced.
+    pub(super) has_signed: bool,
     pub(super) verified: SignatureCache,
     pub(super) timeouts: Timeouts,
     /// The timeouts for the first round of the current height.
     pub(super) first_round: Timeouts,
     pub(super) actions: Vec<Action>,
-}
-
-/// Whether the write-ahead log must be on disk before this effect. Otherwise a node that crashes could contradict what it has signed.
-const fn needs_durable_log(effect: &Effect<Chain>) -> bool {
-    matches!(
-        effect,
-        Effect::StartRound(..)
-            | Effect::SignVote(..)
-            | Effect::SignProposal(..)
-            | Effect::PublishConsensusMsg(..)
-            | Effect::PublishLivenessMsg(..)
-    )
 }
 
 impl Host {
@@ -38,9 +28,6 @@ impl Host {
         journal: &mut dyn Journal,
     ) -> Result<Resume<Chain>, JournalError> {
         use Effect as E;
-        if needs_durable_log(&effect) {
-            self.sync(journal)?;
-        }
         match effect {
             E::CancelAllTimeouts(_) => self.timers.clear(),
             E::CancelTimeout(timeout, _) => self.timers.retain(|(t, _)| *t != timeout),
@@ -102,15 +89,6 @@ impl Host {
         }
     }
 
-    fn sync(&self, journal: &mut dyn Journal) -> Result<(), JournalError> {
-        // Replayed records are durable already.
-        if self.replaying {
-            Ok(())
-        } else {
-            journal.sync()
-        }
-    }
-
     fn append(
         &self,
         height: Height,
@@ -124,6 +102,7 @@ impl Host {
     }
 
     fn sign_vote(&mut self, vote: Vote) -> SignedMessage<Chain, Vote> {
+        self.has_signed = true;
         let signed = self.guard.vote(vote);
         let (content, key) = (Content::Vote(signed.message), self.guard.public_key());
         self.verified.insert_own(content, key, signed.signature);
@@ -131,6 +110,7 @@ impl Host {
     }
 
     fn sign_proposal(&mut self, proposal: Proposal) -> SignedMessage<Chain, Proposal> {
+        self.has_signed = true;
         let signed = self.guard.proposal(proposal);
         let (content, key) = (Content::Proposal(signed.message), self.guard.public_key());
         self.verified.insert_own(content, key, signed.signature);

@@ -3,7 +3,7 @@
 //! The library implements Tendermint (Buchman, Kwon, Milosevic 2018) as a coroutine that yields effects. This module does what it leaves
 //! to its host, and what keeps a node from voting twice:
 //!
-//! - The write-ahead log is durable *before* each signature, and before anything is published.
+//! - A signature, and all that led to it, is durable before it leaves the replica.
 //! - The sign guard returns the earlier vote or proposal if the same height, round and step is signed again.
 //! - Timers of an earlier height never reach the library, whose timeouts have no height.
 //! - Certificates count only known signers, each once, and every signature is verified.
@@ -142,6 +142,7 @@ impl Consensus {
         decided: LedgerHeight,
         set: &LedgerSet,
         timeouts: Timeouts,
+        verified: SignatureCache,
     ) -> Self {
         let address = Address(key.address());
         let params = Params {
@@ -163,7 +164,8 @@ impl Consensus {
             timers: Vec::new(),
             next_timer: 0,
             replaying: false,
-            verified: SignatureCache::new(chain),
+            has_signed: false,
+            verified,
             first_round: timeouts,
             timeouts,
             actions: Vec::new(),
@@ -224,6 +226,15 @@ impl Consensus {
         self.library.reset_entries_index();
         self.host.replaying = false;
         Ok(())
+    }
+
+    /// Makes what this node has signed durable. Call this before a signature leaves the replica, as
+    /// an effect or in a certificate. One that is lost before that was never seen by anybody.
+    pub fn sync_signatures(&mut self, journal: &mut dyn Journal) -> Result<(), JournalError> {
+        match std::mem::take(&mut self.host.has_signed) {
+            true => journal.sync(),
+            false => Ok(()),
+        }
     }
 
     /// Removes and returns what consensus has asked for since the last call.

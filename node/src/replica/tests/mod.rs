@@ -108,6 +108,7 @@ impl Node {
             timeouts: Timeouts::default(),
             idle: Duration::from_secs(1),
             mempool: mempool::Limits::default(),
+            signatures: signature_cache::SignatureCache::new(genesis(5).chain_id()),
         };
         let start = Start {
             state,

@@ -3,6 +3,7 @@
 use super::peer_heads::PeerHeads;
 use crate::{
     handle::Handle,
+    replica::signature_cache::SignatureCache,
     runtime::{
         chain_view::ChainView,
         identity::Identity,
@@ -25,6 +26,7 @@ use std::sync::Arc;
 pub struct PeerService {
     pub id: Arc<Identity>,
     pub network: Network,
+    pub signatures: SignatureCache,
     pub chain: Arc<ChainView>,
     pub replica: ReplicaHandle,
     pub snapshots: Arc<SnapshotService>,

@@ -5,7 +5,7 @@ use super::{
 };
 use crate::{
     handle::Event,
-    replica::{Alarm, Committed, Effect, Timer, message::Message},
+    replica::{Alarm, Committed, Effect, Timer, message::Message, signature_cache::SignatureCache},
     runtime::{
         chain_view::ChainView,
         identity::Identity,
@@ -54,6 +54,7 @@ pub struct Owners {
     pub vote_inclusion: Arc<VoteInclusion>,
     pub absence: Arc<AbsenceWatch>,
     pub instruments: Arc<Instruments>,
+    pub signatures: SignatureCache,
     pub network: Network,
     pub events: broadcast::Sender<Event>,
 }

@@ -83,6 +83,7 @@ impl ReplicaThread {
             timeouts: Timeouts::default(),
             idle: Duration::from_secs(1),
             mempool: mempool::Limits::default(),
+            signatures: node::replica::signature_cache::SignatureCache::new(validator.chain),
         };
         let start = Start {
             state: State::genesis(genesis)?,

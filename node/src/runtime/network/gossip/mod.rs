@@ -108,7 +108,7 @@ impl GossipThreads {
         let weak = || Arc::downgrade(service);
         let (vote_service, attestation_service) = (weak(), weak());
         let mut checker = MessageChecker {
-            verified: SignatureCache::new(service.id.chain_id),
+            verified: service.signatures.clone(),
             filter: MessageFilter::default(),
         };
         let check_votes = move |(received_at, gossip): (Instant, Gossip)| {
@@ -262,7 +262,7 @@ impl MessageChecker {
         if !self.filter.is_wanted(message, position, at.now) {
             return Err(DropReason::Superfluous);
         }
-        let verified = &mut self.verified;
+        let verified = &self.verified;
         let is_valid = |content, key: &_, signature: &_| verified.is_valid(content, key, signature);
         signer(message, set, is_valid).map_err(|error| match error {
             SignerError::NotAllowed => DropReason::UnknownSigner,
