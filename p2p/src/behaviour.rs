@@ -4,6 +4,7 @@ use crate::{
     PROTOCOL_VERSION,
     backlog::Backlogs,
     config::{Config, Limits},
+    direct::Direct,
     error::Error,
     frames::FrameCodec,
     gossip::{Channel, EDITION_BYTES, FIRST_EDITION, message_id},
@@ -25,7 +26,7 @@ use libp2p::{
     identify,
     identity::Keypair,
     ping, request_response,
-    swarm::NetworkBehaviour,
+    swarm::{NetworkBehaviour, behaviour::toggle::Toggle},
 };
 use std::{collections::HashMap, io, time::Duration};
 
@@ -140,6 +141,7 @@ pub(crate) struct Behaviour {
     pub(crate) incoming: IncomingLimiter,
     ping: ping::Behaviour,
     pub(crate) identify: identify::Behaviour,
+    pub(crate) direct: Toggle<Direct>,
     /// Gossip of consensus messages. It has its own streams and queues, so that votes never wait behind transactions.
     pub(crate) consensus: Gossipsub,
     /// Gossip of all other channels.
@@ -214,6 +216,7 @@ fn behaviour(
             .with_request_timeout(limits.request_timeout)
             .with_max_concurrent_streams(REQUEST_STREAMS_MAX),
     );
+    let direct = config.has_direct_streams.then(|| Direct::new(chain));
     Ok(Behaviour {
         limits: connection_limits::Behaviour::new(connection_limits(limits)),
         blocked: allow_block_list::Behaviour::default(),
@@ -221,6 +224,7 @@ fn behaviour(
         incoming: IncomingLimiter::new(incoming_max(limits), handshakes),
         ping: ping::Behaviour::new(ping),
         identify: identify::Behaviour::new(identify),
+        direct: direct.transpose()?.into(),
         consensus: gossip(chain, config.receives_gossip, true)?,
         gossip: gossip(chain, config.receives_gossip, false)?,
         requests,

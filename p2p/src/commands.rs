@@ -1,6 +1,7 @@
 //! What the handle and the network task exchange: commands, and the state that both see.
 
 use crate::{
+    direct::Link,
     error::RequestError,
     faults::Fault,
     frames::EncodedRequest,
@@ -14,7 +15,7 @@ use std::{
     net::{IpAddr, Ipv4Addr},
     sync::{Mutex, MutexGuard, PoisonError},
 };
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot, watch};
 
 /// A command to the network task.
 pub(crate) enum Command {
@@ -52,6 +53,7 @@ pub(crate) struct CommandQueues {
 #[derive(Default)]
 pub(crate) struct SharedState {
     pub(crate) counters: Counters,
+    pub(crate) links: watch::Sender<Vec<Link>>,
     peers: Mutex<Vec<PeerInfo>>,
     listening: Mutex<Vec<Multiaddr>>,
     /// The last argument of [`crate::Network::prefer`], until the task takes it.

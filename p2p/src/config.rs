@@ -26,6 +26,8 @@ pub struct Config {
     /// Whether this node subscribes to gossip and forwards it. A node that does not costs its peers no bandwidth. Peers
     /// notice it when it sends requests.
     pub receives_gossip: bool,
+    /// Whether this node has direct streams. Its peers then send it only what it asks for.
+    pub has_direct_streams: bool,
     /// What this node tells its peers about its program.
     pub software: Software,
     pub limits: Limits,
@@ -42,6 +44,7 @@ impl Config {
             peers: Vec::new(),
             name_servers: Vec::new(),
             receives_gossip: true,
+            has_direct_streams: false,
             software: Software::default(),
             limits: Limits::default(),
         }

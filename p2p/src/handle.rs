@@ -4,11 +4,12 @@ use crate::{
     Event, Fault, Metrics, Multiaddr, Peer, PeerInfo, PublishOutcome, Request, Response, Verdict,
     commands::{Command, CommandQueues, SharedState, lock},
     config::Config,
+    direct::{DirectLink, GREETING_BYTES_MAX, Link},
     error::{Error, PublishError, RequestError},
     frames::EncodedRequest,
     gossip::{Channel, EDITION_BYTES, FIRST_EDITION, GossipId},
     messages::{WireRequest, WireResponse},
-    metrics::add,
+    metrics::{add, add_bytes},
     task,
 };
 use ledger::codec;
@@ -21,7 +22,7 @@ use std::{
     task::{Context, Poll},
     time::Duration,
 };
-use tokio::sync::{Semaphore, mpsc, oneshot};
+use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 
 /// The capacity of the queue of commands to the network task, which processes tens of thousands per second.
 const COMMANDS_MAX: usize = 8192;
@@ -166,8 +167,40 @@ impl Network {
         Ok(Publication(outcome))
     }
 
+    /// The peers that get consensus messages, and their greetings.
+    pub fn links(&self) -> watch::Receiver<Vec<Link>> {
+        self.0.shared.links.subscribe()
+    }
+
+    /// Sends consensus messages to one peer, in one write if they are small. It never waits: a peer
+    /// that does not read loses the oldest ones. Each may have [`Channel::bytes_max`] bytes.
+    pub fn send(&self, to: &DirectLink, messages: &[Arc<[u8]>]) {
+        let counters = &self.0.shared.counters;
+        for outbox in &to.outboxes {
+            add_bytes(&counters.gossip_slow_peer, outbox.push(messages));
+        }
+        add_bytes(&counters.gossip_out_messages, messages.len());
+        add_bytes(
+            &counters.gossip_out_bytes,
+            messages.iter().map(|m| m.len()).sum(),
+        );
+    }
+
+    /// Replaces this node's greeting to one peer.
+    pub fn greet(&self, to: &DirectLink, greeting: &[u8]) -> Result<(), PublishError> {
+        let (found, max) = (greeting.len(), GREETING_BYTES_MAX);
+        if found > max {
+            return Err(PublishError::TooLarge { found, max });
+        }
+        to.outboxes.iter().for_each(|outbox| outbox.greet(greeting));
+        Ok(())
+    }
+
     /// Reports the node's verdict on a message. Call this once for each [`crate::Gossip`].
     pub fn verdict(&self, id: GossipId, from: Peer, verdict: Verdict) {
+        if id.is_direct() && verdict != Verdict::Reject {
+            return;
+        }
         let sent = self
             .0
             .commands

@@ -1,4 +1,4 @@
-//! The peer-to-peer network: gossip on three channels, requests with answers, and connections that are restored when
+//! The peer-to-peer network: gossip on three channels, direct streams for votes, requests with answers, and connections that are restored when
 //! they are lost. It carries bytes and knows nothing of consensus, blocks or states.
 //!
 //! # Specification
@@ -16,11 +16,13 @@
 //! - **Gossip** is forwarded only after the node has accepted it ([`Network::verdict`]), within [`VERDICT_TIMEOUT`]. A
 //!   message's id is the hash of its channel and content. The same content is delivered only once within about
 //!   [`DUPLICATE_CACHE_TIME`]. Payloads carry the signatures of their authors, so gossip adds none.
+//! - **Direct streams** carry consensus messages to one peer, in order ([`Network::send`]). They arrive as
+//!   [`Event::Gossip`], under the same limits, and are never forwarded. [`Network::links`] lists who has one.
 //! - **Requests** end exactly once, with an answer or a [`RequestError`], within the request timeout. An answer of the
 //!   wrong kind, or with more items than requested, is `Malformed`. If a [`Reply`] is dropped, the requester gets
 //!   `Refused`.
 //! - **Discovery.** Configured peers are redialled indefinitely. Every peer is asked for the addresses of other peers,
-//!   which are dialled until the target number is reached. So one known address is enough to find the whole network.
+//!   which are dialled until the target number is reached, and preferred ones beyond it. So one known address is enough to find the whole network.
 //!   A peer that has moved is dialled at its new address, and a host with a new key under that key.
 //!
 //! # Trust model
@@ -44,6 +46,7 @@ mod backlog;
 mod behaviour;
 mod commands;
 mod config;
+mod direct;
 mod dns;
 mod error;
 mod event;
@@ -66,6 +69,7 @@ mod versions;
 pub use address_book::ADDRESSES_MAX;
 pub use behaviour::{DUPLICATE_CACHE_TIME, VERDICT_TIMEOUT};
 pub use config::{Config, Limits};
+pub use direct::{DirectLink, GREETING_BYTES_MAX, Link};
 pub use error::{Error, PublishError, RequestError};
 pub use event::{Event, Reply};
 pub use faults::Fault;

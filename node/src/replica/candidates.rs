@@ -79,6 +79,8 @@ pub(super) struct IncompleteBlock {
     /// The first round in which the block was proposed.
     round: Round,
     have: HashMap<TxId, VerifiedTransaction>,
+    have_bytes: u64,
+    missing: HashSet<TxId>,
     /// Whether the transactions are larger than a block may be. Then no more of them are fetched.
     too_large: bool,
 }
@@ -90,21 +92,29 @@ impl IncompleteBlock {
         proposal: SignedProposal,
         have: impl Fn(&TxId) -> Option<VerifiedTransaction>,
     ) -> Self {
-        let ids = compact.transactions.iter();
-        let have = ids.filter_map(|id| Some((*id, have(id)?))).collect();
-        let round = proposal.proposal.round;
+        let (round, count) = (proposal.proposal.round, compact.transactions.len());
+        let (mut found, mut missing) = (HashMap::with_capacity(count), HashSet::new());
+        for id in &compact.transactions {
+            match have(id) {
+                Some(transaction) => found.extend([(*id, transaction)]),
+                None => missing.extend([*id]),
+            }
+        }
         Self {
             compact,
             proposals: Proposals::from([(round, proposal)]),
             round,
-            have,
+            have_bytes: found.values().map(VerifiedTransaction::encoded_bytes).sum(),
+            have: found,
+            missing,
             too_large: false,
         }
     }
 
+    /// In the order of the block.
     fn missing(&self) -> Vec<TxId> {
         let ids = self.compact.transactions.iter();
-        ids.filter(|id| !self.have.contains_key(id))
+        ids.filter(|id| self.missing.contains(id))
             .copied()
             .collect()
     }
@@ -259,6 +269,11 @@ impl Candidates {
         self.incomplete.insert(hash, incomplete);
     }
 
+    /// Whether a block is here, with all its transactions or not.
+    pub(super) fn knows(&self, hash: &BlockHash) -> bool {
+        self.complete.contains_key(hash) || self.is_incomplete(hash)
+    }
+
     /// Whether a block lacks transactions.
     pub(super) fn is_incomplete(&self, hash: &BlockHash) -> bool {
         self.incomplete.contains_key(hash)
@@ -299,7 +314,8 @@ impl Candidates {
         hash: &BlockHash,
         bytes_max: u64,
     ) -> Option<Vec<BlockProposal>> {
-        let incomplete = self.incomplete.get_mut(hash)?;
+        let incomplete = self.incomplete.get_mut(hash);
+        let incomplete = incomplete.filter(|i| !i.too_large && i.have_bytes > bytes_max)?;
         // A block has extra room for one approval of an upgrade by each validator.
         let approvals = incomplete
             .have
@@ -309,8 +325,7 @@ impl Candidates {
             .take(VALIDATORS_MAX)
             .map(|t| t.encoded_bytes())
             .sum();
-        let bytes: u64 = incomplete.have.values().map(|t| t.encoded_bytes()).sum();
-        if bytes - free <= bytes_max {
+        if incomplete.have_bytes - free <= bytes_max {
             return None;
         }
         incomplete.too_large = true;
@@ -318,22 +333,25 @@ impl Candidates {
         Some(incomplete.proposals.values().map(|p| p.proposal).collect())
     }
 
-    /// Adds the bodies of transactions to an incomplete block. Others are ignored.
-    pub(super) fn add_bodies(&mut self, hash: &BlockHash, bodies: Vec<VerifiedTransaction>) {
-        let incomplete = self.incomplete.get_mut(hash);
-        let Some(incomplete) = incomplete.filter(|i| !i.too_large) else {
-            return;
-        };
-        let missing: HashSet<TxId> = incomplete.missing().into_iter().collect();
-        let wanted = bodies.into_iter().filter(|t| missing.contains(&t.id()));
-        incomplete.have.extend(wanted.map(|t| (t.id(), t)));
+    /// Adds transactions to the incomplete blocks that lack them, and returns these blocks.
+    pub(super) fn add_bodies(&mut self, bodies: &[VerifiedTransaction]) -> Vec<BlockHash> {
+        let mut grown = Vec::new();
+        for (hash, incomplete) in self.incomplete.iter_mut().filter(|(_, i)| !i.too_large) {
+            let before = incomplete.have_bytes;
+            for body in bodies.iter().filter(|t| incomplete.missing.remove(&t.id())) {
+                incomplete.have_bytes += body.encoded_bytes();
+                incomplete.have.insert(body.id(), body.clone());
+            }
+            grown.extend((incomplete.have_bytes > before).then_some(*hash));
+        }
+        grown
     }
 
     /// Assembles a block if it has all its transactions. Returns whether it did.
     pub(super) fn try_complete(&mut self, hash: &BlockHash) -> bool {
         let incomplete = self.incomplete.remove(hash);
         match incomplete {
-            Some(incomplete) if incomplete.missing().is_empty() => {
+            Some(incomplete) if incomplete.missing.is_empty() && !incomplete.too_large => {
                 let round = incomplete.round;
                 let (block, proposals) = incomplete.assemble();
                 self.insert_proposed(Arc::new(block), Some(round), proposals);

@@ -37,6 +37,7 @@ mod proposal;
 mod proposers;
 mod recent_votes;
 mod refusal;
+pub mod router;
 pub mod signature_cache;
 pub mod signer;
 mod startup;
@@ -258,12 +259,10 @@ impl Replica {
                     epoch,
                     from_validator,
                 };
+                self.receive_bodies(&transactions, step)?;
                 self.add_gossiped_transactions(transactions, source);
             }
-            Input::Bodies {
-                block,
-                transactions,
-            } => self.receive_bodies(block, transactions, step)?,
+            Input::Bodies { transactions, .. } => self.receive_bodies(&transactions, step)?,
             Input::PeerHead {
                 peer,
                 height,

@@ -6,6 +6,7 @@ use super::{
     sync::SyncContext,
     transactions::{TransactionTracker, pictured::PicturedBodies},
     upgrades::Upgrades,
+    verifier::Verifier,
 };
 use crate::{
     handle::{
@@ -28,7 +29,7 @@ use ledger::{
         FailedOperation, Preview, State, StateView,
         entries::{Account, Key},
     },
-    transaction::{SignedTransaction, VerifiedTransaction, verify_batch},
+    transaction::{SignedTransaction, VerifiedTransaction},
     units::{Height, Nonce},
     untrusted::Untrusted,
     validators::ValidatorSet,
@@ -51,6 +52,7 @@ pub struct FullNode {
     pub pictured: Arc<PicturedBodies>,
     /// Whether this node fetches the blocks from before its history.
     pub backfills: bool,
+    pub verifier: Verifier,
 }
 
 impl FullNode {
@@ -72,9 +74,8 @@ impl FullNode {
     /// Verifies the signatures, adds valid transactions to the mempool, and stores the accepted ones on disk. Returns an answer for each
     /// transaction, in order.
     async fn verify_and_submit(&self, transactions: Vec<Untrusted<SignedTransaction>>) -> Answers {
-        let (count, chain_id) = (transactions.len(), self.context.id.chain_id);
-        let checked =
-            tokio::task::spawn_blocking(move || verify_batch(transactions, &chain_id)).await;
+        let count = transactions.len();
+        let checked = self.verifier.verify(transactions).await;
         let not_ready = |why: &str| Refusal::NotReady(why.into());
         if !self.context.replica.is_running() {
             return vec![Err(not_ready(NO_STATE)); count];
@@ -82,7 +83,7 @@ impl FullNode {
         if let Some(why) = self.health.alarms.needs_upgrade() {
             return vec![Err(not_ready(&why)); count];
         }
-        let Ok(checked) = checked else {
+        let Some(checked) = checked else {
             return vec![Err(not_ready("it is stopping")); count];
         };
         let valid = checked.iter().filter_map(|c| c.as_ref().ok().cloned());

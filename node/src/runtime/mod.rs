@@ -21,6 +21,7 @@ mod network;
 mod open_node;
 mod pruning;
 mod recovery;
+mod relay;
 mod replica_thread;
 mod serve;
 mod snapshots;
@@ -28,6 +29,8 @@ mod spaces;
 mod sync;
 mod transactions;
 mod upgrades;
+mod verifier;
+mod work_queue;
 
 pub use error::NodeError;
 pub use recovery::{

@@ -11,6 +11,7 @@ use super::{
     },
     pruning::{self, Pruning, PruningThread},
     recovery::{FolderState, RecoveredNode},
+    relay::Relay,
     replica_thread::{
         self, EffectHandler, Owners, ReplicaHandle, ReplicaRequest, ReplicaThread,
         evidence::EvidenceFolder, journal::DiskJournal,
@@ -128,6 +129,7 @@ impl Node {
             vote_inclusion: Arc::new(VoteInclusion::new(public_key.address())),
             instruments: Arc::new(Instruments::new(&config.software.version)),
             signatures: replica::signature_cache::SignatureCache::new(id.chain_id),
+            relay: Arc::new(Relay::new(network.clone())),
             network: network.clone(),
             events,
         };
@@ -279,6 +281,10 @@ impl Node {
         start.restored = transactions.take_restored(id, &start.state);
         chain.start_from(start);
         replica.set_running();
+        let (height, sets) = (start.state.height(), start.state.validators());
+        self.owners
+            .relay
+            .route(|router, _| router.begin(height, sets));
     }
 
     fn start_replica(

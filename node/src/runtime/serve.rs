@@ -13,6 +13,7 @@ use super::{
     replica_thread::Owners,
     spaces::{self, Spaces, SpacesNode},
     sync::{BannedPeers, SyncContext, SyncStatus, trust::wait_for_false_block},
+    verifier::Verifier,
 };
 use crate::{
     api::{self, ApiConfig},
@@ -57,7 +58,7 @@ pub async fn serve(
     let context = Arc::new(create_sync_context(&node, banned_peers));
     let health = create_health(&context, owners);
     let charts = Arc::new(Charts::open(node.dir.charts()));
-    let backend = create_backend(&node, &context, &health, spaces.as_ref(), &charts);
+    let backend = create_backend(&node, &context, &health, spaces.as_ref(), &charts)?;
     let peers = Arc::new(create_peer_service(&node, &context, &backend));
 
     let http = listener.local_addr().map_err(unbound)?;
@@ -211,9 +212,9 @@ fn create_backend(
     health: &Arc<Health>,
     spaces: Option<&Arc<Spaces>>,
     charts: &Arc<Charts>,
-) -> Handle {
+) -> Result<Handle, NodeError> {
     let (owners, config) = (&node.owners, &node.config);
-    match spaces {
+    Ok(match spaces {
         Some(spaces) => Arc::new(SpacesNode {
             spaces: Arc::clone(spaces),
             context: Arc::clone(context),
@@ -230,8 +231,11 @@ fn create_backend(
             past: node.past.clone(),
             pictured: Arc::clone(&owners.pictured),
             backfills: config.sync.backfill,
+            verifier: Verifier::start(node.id.chain_id).map_err(NodeError::os(
+                "cannot start the threads that verify signatures",
+            ))?,
         }),
-    }
+    })
 }
 
 fn create_api_config(node: &Node) -> Result<ApiConfig, NodeError> {
@@ -252,6 +256,7 @@ fn create_peer_service(node: &Node, context: &SyncContext, backend: &Handle) -> 
         replica: owners.replica.clone(),
         snapshots: Arc::clone(&owners.snapshots),
         pictured: Arc::clone(&owners.pictured),
+        relay: Arc::clone(&owners.relay),
         signatures: owners.signatures.clone(),
         evidence: Arc::clone(&owners.evidence),
         alarms: Arc::clone(&owners.alarms),
@@ -277,6 +282,7 @@ async fn start_network(
     p2p_config.advertise = multiaddresses(&config.p2p.advertise)?;
     p2p_config.software = config.software.clone();
     p2p_config.receives_gossip = !follows_spaces;
+    p2p_config.has_direct_streams = !follows_spaces;
     Ok(Network::start(p2p_config).await?)
 }
 

@@ -89,7 +89,8 @@ pub(crate) fn message_id(topic: &str, data: &[u8]) -> MessageId {
 /// Identifies a publication on its channel.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct GossipId {
-    hash: [u8; 32],
+    /// `None` for a message on a direct stream.
+    hash: Option<[u8; 32]>,
     pub(crate) channel: Channel,
     /// The size of the publication in bytes.
     pub(crate) bytes: usize,
@@ -97,7 +98,7 @@ pub struct GossipId {
 
 impl GossipId {
     pub(crate) fn new(id: &MessageId, channel: Channel, bytes: usize) -> Option<Self> {
-        let hash = id.0.as_slice().try_into().ok()?;
+        let hash = Some(id.0.as_slice().try_into().ok()?);
         Some(Self {
             hash,
             channel,
@@ -105,15 +106,28 @@ impl GossipId {
         })
     }
 
-    pub(crate) fn to_message_id(self) -> MessageId {
-        MessageId::new(&self.hash)
+    pub(crate) const DIRECT: Self = Self {
+        hash: None,
+        channel: Channel::Consensus,
+        bytes: 0,
+    };
+
+    /// Whether the message has come on a direct stream.
+    pub const fn is_direct(&self) -> bool {
+        self.hash.is_none()
+    }
+
+    pub(crate) fn to_message_id(self) -> Option<MessageId> {
+        self.hash.map(|hash| MessageId::new(&hash))
     }
 }
 
 impl fmt::Debug for GossipId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let [a, b, c, d, ..] = self.hash;
-        write!(f, "GossipId({a:02x}{b:02x}{c:02x}{d:02x})")
+        match self.hash {
+            Some([a, b, c, d, ..]) => write!(f, "GossipId({a:02x}{b:02x}{c:02x}{d:02x})"),
+            None => f.write_str("GossipId(direct)"),
+        }
     }
 }
 
@@ -137,6 +151,8 @@ pub struct Gossip {
 pub enum Verdict {
     /// The message is valid and new. Forward it.
     Accept,
+    /// The message is valid and new, and all peers get it in another way. Do not forward it.
+    Keep,
     /// Do not forward the message, but nobody is at fault: it is old, too early, or cannot be checked.
     Ignore,
     /// The message is proven invalid, and the peer that forwarded it should have noticed. Counts as

@@ -13,7 +13,7 @@ fn an_id_names_topic_and_content() {
     assert_eq!(message_id("a", b"bc"), id);
     assert_ne!(message_id("ab", b"c"), id);
     let named = GossipId::new(&id, Channel::Consensus, 2).expect("32 bytes");
-    assert_eq!(named.to_message_id(), id);
+    assert_eq!(named.to_message_id(), Some(id));
 }
 
 /// A peer uses up its quarter. Others still get room until the channel's limit is reached. Released permits make room again.

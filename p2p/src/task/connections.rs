@@ -3,6 +3,7 @@
 use super::Task;
 use crate::{
     behaviour::{Gossipsub, protocol_version},
+    direct::Link,
     event::Event,
     faults::{Fault, Outcome},
     gossip::Channel,
@@ -193,6 +194,22 @@ impl Task {
             self.connections.open_count(),
         );
         self.update_peers();
+        self.update_links();
+    }
+
+    pub(super) fn update_links(&self) {
+        let streams = self.swarm.behaviour().direct.as_ref();
+        let announced = self.connections.0.iter().filter(|(_, c)| c.announced);
+        let links = announced.filter_map(|(id, connected)| {
+            let direct = streams.and_then(|streams| streams.link(id));
+            let is_reached = direct.is_some() || connected.subscribed.contains(&Channel::Consensus);
+            is_reached.then(|| Link {
+                peer: connected.peer,
+                is_configured: self.dialing.is_configured(id),
+                direct,
+            })
+        });
+        self.shared.links.send_replace(links.collect());
     }
 
     pub(super) fn on_identify(&mut self, event: identify::Event) {
@@ -245,7 +262,9 @@ impl Task {
     /// A peer has subscribed to a channel of this chain.
     pub(super) fn on_subscribed(&mut self, id: PeerId, channel: Channel) {
         if let Some(connected) = self.connections.0.get_mut(&id) {
-            connected.subscribed.insert(channel);
+            if connected.subscribed.insert(channel) {
+                self.update_links();
+            }
             self.announce_if_ready(id);
         }
     }
@@ -273,6 +292,7 @@ impl Task {
             tracing::debug!(peer = %id, "connected");
             // First, so that whoever receives the event finds the peer in the list.
             self.update_peers();
+            self.update_links();
             self.connection_events.connected(peer);
             self.connection_events.flush(&self.events);
             self.dialing.on_connected(&id);

@@ -30,7 +30,7 @@ const PAUSES_PER_DISCOVERY: u32 = 3;
 
 pub(super) struct Dialing {
     pub(super) configured: Configured,
-    /// The preferred peers. They are dialled like other discovered peers.
+    /// The preferred peers. They are dialled even if enough others are connected.
     preferred: HashSet<PeerId>,
     book: AddressBook,
     pub(super) backoff: Backoff,
@@ -91,7 +91,8 @@ impl Task {
         // Peers that have dialled this node do not count. Otherwise an attacker could be the only peers that it knows.
         let connected = self.connections.dialled() + dialling;
         let missing = self.limits.peers_target.saturating_sub(connected);
-        if missing == 0 {
+        let is_absent = |peer: &PeerId| *peer != self.local && !self.connections.contains(peer);
+        if missing == 0 && !self.dialing.preferred.iter().any(is_absent) {
             return;
         }
         let (connections, faults) = (&self.connections, &self.faults);
@@ -99,18 +100,23 @@ impl Task {
             book,
             dials,
             configured,
+            preferred,
             ..
         } = &mut self.dialing;
         let wanted = |peer: &PeerId| {
             let dialled =
                 |purpose: &Purpose| matches!(purpose, Purpose::Discovered(p) if p == peer);
-            !connections.contains(peer)
+            (missing > 0 || preferred.contains(peer))
+                && !connections.contains(peer)
                 && !faults.is_blocked(peer)
                 && !dials.values().any(dialled)
                 // Configured peers have their own schedule.
                 && !configured.dials(peer)
         };
-        let count = missing.min(DIALS_AT_ONCE_MAX);
+        let count = match missing {
+            0 => DIALS_AT_ONCE_MAX.saturating_sub(dialling),
+            _ => missing.min(DIALS_AT_ONCE_MAX),
+        };
         for (peer, addresses) in book.take_due(count, now, random(), wanted) {
             let options = DialOpts::peer_id(peer)
                 .addresses(addresses)

@@ -3,6 +3,7 @@
 use super::Task;
 use crate::{
     config::Limits,
+    direct::DirectEvent,
     event::Event,
     faults::Fault,
     gossip::{Channel, EDITION_BYTES, Gossip, GossipId, PublishOutcome, Verdict},
@@ -161,7 +162,8 @@ impl Task {
                 let Some(channel) = self.topics.get(&message.topic).copied() else {
                     return;
                 };
-                if !self.deliver(propagation_source, channel, &message_id, message.data) {
+                let id = GossipId::new(&message_id, channel, message.data.len());
+                if !id.is_some_and(|id| self.deliver(propagation_source, id, message.data)) {
                     add(&self.shared.counters.gossip_dropped, 1);
                     self.gossipsub(channel).report_message_validation_result(
                         &message_id,
@@ -190,14 +192,25 @@ impl Task {
         }
     }
 
+    pub(super) fn on_direct(&mut self, event: DirectEvent) {
+        match event {
+            DirectEvent::Message(source, data) => {
+                if !self.deliver(source, GossipId::DIRECT, data) {
+                    add(&self.shared.counters.gossip_dropped, 1);
+                }
+            }
+            DirectEvent::Malformed(source) => self.penalize(source, Fault::Malformed),
+            DirectEvent::Changed(source) => {
+                if self.rates.count(source, Instant::now()) == Pace::Flood {
+                    self.penalize(source, Fault::Flood);
+                }
+                self.update_links();
+            }
+        }
+    }
+
     /// Passes a message to the node. Returns false if the message must be dropped.
-    fn deliver(
-        &mut self,
-        source: PeerId,
-        channel: Channel,
-        message_id: &gossipsub::MessageId,
-        mut data: Vec<u8>,
-    ) -> bool {
+    fn deliver(&mut self, source: PeerId, id: GossipId, mut data: Vec<u8>) -> bool {
         add(&self.shared.counters.gossip_in_messages, 1);
         add_bytes(&self.shared.counters.gossip_in_bytes, data.len());
         match self.rates.count(source, Instant::now()) {
@@ -211,11 +224,11 @@ impl Task {
         let Some(from) = self.announce(source) else {
             return false;
         };
-        let Some(id) = GossipId::new(message_id, channel, data.len()) else {
-            return false;
-        };
-        // The message filter accepts no shorter messages.
-        data.truncate(data.len().saturating_sub(EDITION_BYTES));
+        let channel = id.channel;
+        if !id.is_direct() {
+            // The message filter accepts no shorter messages.
+            data.truncate(data.len().saturating_sub(EDITION_BYTES));
+        }
         let is_preferred = self.dialing.is_preferred(&source);
         let permit = self
             .gossip_limiter
@@ -236,19 +249,19 @@ impl Task {
     pub(super) fn on_verdict(&mut self, id: GossipId, from: Peer, verdict: Verdict) {
         let acceptance = match verdict {
             Verdict::Accept => MessageAcceptance::Accept,
-            Verdict::Ignore => MessageAcceptance::Ignore,
+            Verdict::Keep | Verdict::Ignore => MessageAcceptance::Ignore,
             Verdict::Reject => MessageAcceptance::Reject,
         };
-        self.gossipsub(id.channel).report_message_validation_result(
-            &id.to_message_id(),
-            &from.id(),
-            acceptance,
-        );
+        if let Some(message) = id.to_message_id() {
+            let gossipsub = self.gossipsub(id.channel);
+            gossipsub.report_message_validation_result(&message, &from.id(), acceptance);
+        }
         match verdict {
             Verdict::Accept => {
                 self.backlogs.gossiped(id.bytes);
                 self.rates.refund(from.id());
             }
+            Verdict::Keep => self.rates.refund(from.id()),
             Verdict::Ignore => {}
             Verdict::Reject => {
                 add(&self.shared.counters.gossip_rejected, 1);

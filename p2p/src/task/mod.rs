@@ -236,7 +236,7 @@ impl Task {
                 done,
             } => self.publish(channel, data, done),
             Command::Verdict { id, from, verdict } => {
-                if verdict == Verdict::Accept {
+                if matches!(verdict, Verdict::Accept | Verdict::Keep) {
                     let limiter = &mut self.swarm.behaviour_mut().incoming;
                     limiter.count_delivery(&from.id());
                 }
@@ -272,6 +272,7 @@ impl Task {
             SwarmEvent::Behaviour(
                 BehaviourEvent::Consensus(event) | BehaviourEvent::Gossip(event),
             ) => self.on_gossip(event),
+            SwarmEvent::Behaviour(BehaviourEvent::Direct(event)) => self.on_direct(event),
             SwarmEvent::Behaviour(BehaviourEvent::Requests(event)) => self.on_requests(event),
             SwarmEvent::Behaviour(BehaviourEvent::Identify(event)) => self.on_identify(event),
             SwarmEvent::Behaviour(BehaviourEvent::Ping(event)) => self.on_ping(&event),

@@ -7,6 +7,7 @@ mod addresses;
 mod cable;
 mod connections;
 mod cuts;
+mod direct;
 mod free_ports;
 mod gossip;
 mod name_server;

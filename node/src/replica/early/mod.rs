@@ -28,6 +28,8 @@ pub(super) struct EarlyMessages {
     /// The votes that let a node leave the latest round.
     round_ended: Option<(Round, Message)>,
     round_skipped: Option<(Round, Message)>,
+    /// A quorum's precommits for one block.
+    decision: Option<Message>,
 }
 
 impl EarlyMessages {
@@ -38,6 +40,7 @@ impl EarlyMessages {
         self.proposals.contains_key(&Round(0))
             || !self.polkas.is_empty()
             || self.round_ended.is_some()
+            || self.decision.is_some()
             || self.round_skipped.is_some()
             || set.has_correct_validator(Power(voters.map(|v| v.power.0).sum()))
     }
@@ -71,7 +74,11 @@ impl EarlyMessages {
             }
             Message::RoundEnded(votes) => {
                 let round = round_of(votes);
-                keep_newest(&mut self.round_ended, round, message);
+                if votes.common_block().is_some() {
+                    self.decision.get_or_insert(message);
+                } else {
+                    keep_newest(&mut self.round_ended, round, message);
+                }
             }
             Message::RoundSkipped(votes) => {
                 let round = round_of(votes);
@@ -88,6 +95,7 @@ impl EarlyMessages {
         proposals
             .chain(votes.map(Message::Vote))
             .chain(self.polkas.into_values())
+            .chain(self.decision)
             .chain(rounds.map(|(_, message)| message))
     }
 }

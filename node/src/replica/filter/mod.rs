@@ -171,11 +171,10 @@ const fn may_repeat(at: TimestampMs, now: Now) -> bool {
 }
 
 fn subject(message: &Message) -> Subject {
-    let set = |VoteSet(votes): &VoteSet, kind| {
-        let first = votes.first().map(|v| v.vote);
-        let block = first.and_then(|v| v.block);
-        let round = first.map_or(Round(0), |v| v.round);
-        Subject::Set(round, kind, block.filter(|_| kind == SetKind::Polka))
+    let set = |votes: &VoteSet, kind| {
+        let round = votes.0.first().map_or(Round(0), |v| v.vote.round);
+        let block = votes.common_block();
+        Subject::Set(round, kind, block.filter(|_| kind != SetKind::RoundSkipped))
     };
     match message {
         Message::Vote(signed) => {

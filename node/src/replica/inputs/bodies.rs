@@ -150,15 +150,14 @@ impl Replica {
         }
     }
 
-    /// Processes the bodies of transactions that were requested.
+    /// Gives transactions to the blocks that lack them. Gossip often arrives just after a proposal.
     pub(crate) fn receive_bodies(
         &mut self,
-        block: BlockHash,
-        transactions: Vec<VerifiedTransaction>,
+        transactions: &[VerifiedTransaction],
         step: &mut StepContext<'_>,
     ) -> Result<(), ConsensusError> {
-        self.candidates.add_bodies(&block, transactions);
-        self.complete(block, step)
+        let mut grown = self.candidates.add_bodies(transactions).into_iter();
+        grown.try_for_each(|block| self.complete(block, step))
     }
 
     /// Assembles a block if it has all its transactions. A block that is too large is invalid, even if it is incomplete.

@@ -48,7 +48,17 @@ impl Replica {
             return Ok(());
         }
         if about == height && self.phase == HeightPhase::UnderWay {
-            return self.receive_current(message, step);
+            let decided = match &message {
+                Message::RoundEnded(votes) => votes.common_block(),
+                _ => None,
+            };
+            self.receive_current(message, step)?;
+            if decided.is_some_and(|block| !self.candidates.knows(&block)) {
+                // A peer sends a decision when it has the block, and the proposal too if it can.
+                self.block_sync.record_height(from, height.next());
+                self.request_blocks(false);
+            }
+            return Ok(());
         }
         // During a pause, `height` is about to begin. Its validators are known, and so are those of the height after it.
         let sets = self.state.validators();
@@ -153,12 +163,22 @@ impl Replica {
             v.vote.validator != self.address || self.consensus.has_signed(&v.vote)
         };
         let votes = VoteSet(votes.0.iter().filter(is_allowed).copied().collect());
-        match round_of(skip, &votes) {
-            Some(c) => self
-                .consensus
-                .feed(library::Input::RoundCertificate(c), step.journal),
-            None => Ok(()),
+        if let Some(certificate) = round_of(skip, &votes) {
+            let input = library::Input::RoundCertificate(certificate);
+            self.consensus.feed(input, step.journal)?;
         }
+        // Malachite ignores the set if it knows that the round is over, although it may decide.
+        if !skip && votes.common_block().is_some() && !self.consensus.is_decided() {
+            for vote in votes
+                .0
+                .into_iter()
+                .filter(|v| v.vote.validator != self.address)
+            {
+                self.consensus
+                    .feed(library::Input::Vote(vote.into()), step.journal)?;
+            }
+        }
+        Ok(())
     }
 
     fn receive_proposal(

@@ -55,6 +55,14 @@ impl From<&Block> for CompactBlock {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VoteSet(pub Vec<SignedVote>);
 
+impl VoteSet {
+    /// The block that all votes are for, if there is one.
+    pub fn common_block(&self) -> Option<BlockHash> {
+        let block = self.0.first()?.vote.block;
+        block.filter(|_| self.0.iter().all(|signed| signed.vote.block == block))
+    }
+}
+
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Message {
     Vote(SignedVote),
@@ -74,8 +82,12 @@ impl Message {
     /// # Errors
     /// [`CodecError`] if the message is malformed, or a list in it is too long.
     pub fn decode(bytes: &[u8]) -> Result<Self, CodecError> {
-        let message = codec::decode(bytes, MESSAGE_BYTES_MAX)?;
-        let bounded = match &message {
+        let message: Self = codec::decode(bytes, MESSAGE_BYTES_MAX)?;
+        message.check_bounds().map(|()| message)
+    }
+
+    pub(super) fn check_bounds(&self) -> Result<(), CodecError> {
+        let bounded = match self {
             Self::Vote(_) => true,
             Self::Proposal(_, block) => block.transactions.len() <= PROPOSAL_TRANSACTIONS_MAX,
             Self::Polka(votes) | Self::RoundEnded(votes) | Self::RoundSkipped(votes) => {
@@ -83,9 +95,17 @@ impl Message {
             }
         };
         if bounded {
-            Ok(message)
+            Ok(())
         } else {
             Err(CodecError::Malformed("a list is empty or too long".into()))
+        }
+    }
+
+    pub fn votes(&self) -> &[SignedVote] {
+        match self {
+            Self::Vote(vote) => std::slice::from_ref(vote),
+            Self::Proposal(..) => &[],
+            Self::Polka(votes) | Self::RoundEnded(votes) | Self::RoundSkipped(votes) => &votes.0,
         }
     }
 

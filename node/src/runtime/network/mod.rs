@@ -1,5 +1,4 @@
-//! Serves peers: checks their gossip before it is forwarded, answers their requests, and asks each peer every second for its latest
-//! block.
+//! Serves peers: checks their gossip before it is forwarded, answers their requests, and asks them for their latest block.
 
 mod approvals;
 mod branches;
@@ -23,6 +22,7 @@ use branches::{Branch, branch_of};
 use ledger::{
     block::{CertifiedHeader, Header},
     codec,
+    units::Height,
 };
 use p2p::{Event, Fault, Payload, Peer, Request, Response};
 use peer_heads::check_head;
@@ -36,6 +36,8 @@ use tokio::{sync::mpsc, task::JoinHandle};
 
 /// How often peers are asked for their latest block.
 const ASK_HEADS_EVERY: Duration = Duration::from_secs(1);
+/// In how many of these turns a validator that keeps up asks each peer once.
+const TURNS_FOR_ALL_PEERS: usize = 5;
 /// The maximum size of a header with its certificate.
 const HEAD_BYTES_MAX: usize = 64 << 10;
 
@@ -51,8 +53,10 @@ pub async fn serve(
     interval.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     let mut spreading = std::pin::pin!(approvals::spread(&service));
     let mut keeping = std::pin::pin!(pictured::keep(&service));
+    let mut linking = std::pin::pin!(service.relay.follow_links());
     loop {
         tokio::select! {
+            never = &mut linking => match never {},
             never = &mut keeping => match never {},
             never = &mut spreading => match never {},
             event = events.recv() => match event {
@@ -63,10 +67,7 @@ pub async fn serve(
                 let connected: BTreeSet<Peer> =
                     service.network.peers().into_iter().map(|info| info.peer).collect();
                 service.heads.retain(&connected);
-                head_requests.0.retain(|_, task| !task.is_finished());
-                for peer in connected {
-                    head_requests.ask(&service, peer);
-                }
+                head_requests.ask_due(&service, connected);
             }
         }
     }
@@ -75,17 +76,37 @@ pub async fn serve(
 /// The peers that are being asked for their latest block. Each is asked one question at a time, so that a silent peer does not use up the
 /// slots of other requests.
 #[derive(Default)]
-struct HeadRequests(HashMap<Peer, JoinHandle<()>>);
+struct HeadRequests {
+    tasks: HashMap<Peer, JoinHandle<()>>,
+    turn: usize,
+    /// This node's height in the last two turns.
+    heights: [Height; 2],
+}
 
 impl HeadRequests {
+    /// A validator that keeps up with the chain learns little from the answers, and asks only some.
+    fn ask_due(&mut self, service: &Arc<PeerService>, connected: BTreeSet<Peer>) {
+        self.tasks.retain(|_, task| !task.is_finished());
+        let (height, [before, last]) = (service.chain.latest(), self.heights);
+        (self.heights, self.turn) = ([last, height], self.turn.wrapping_add(1));
+        let keeps_up = service.replica.is_voting()
+            && height > before
+            && service.chain.highest_certified() <= height.next()
+            && service.heads.count() >= connected.len();
+        let turns = if keeps_up { TURNS_FOR_ALL_PEERS } else { 1 };
+        for peer in connected.into_iter().skip(self.turn % turns).step_by(turns) {
+            self.ask(service, peer);
+        }
+    }
+
     fn ask(&mut self, service: &Arc<PeerService>, peer: Peer) {
-        if self.0.get(&peer).is_none_or(JoinHandle::is_finished) {
+        if self.tasks.get(&peer).is_none_or(JoinHandle::is_finished) {
             let service = Arc::clone(service);
             let task = tokio::spawn(async move {
                 ask_head(Arc::clone(&service), peer).await;
                 ask_absence(&service, peer).await;
             });
-            self.0.insert(peer, task);
+            self.tasks.insert(peer, task);
         }
     }
 }

@@ -14,6 +14,7 @@ use crate::{
             diagnostics::Diagnostics,
             instruments::{DropReason, Instruments},
         },
+        relay::Relay,
         replica_thread::{ReplicaHandle, evidence::EvidenceFolder},
         snapshots::SnapshotService,
         transactions::pictured::PicturedBodies,
@@ -26,6 +27,7 @@ use std::sync::Arc;
 pub struct PeerService {
     pub id: Arc<Identity>,
     pub network: Network,
+    pub relay: Arc<Relay>,
     pub signatures: SignatureCache,
     pub chain: Arc<ChainView>,
     pub replica: ReplicaHandle,

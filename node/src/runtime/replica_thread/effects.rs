@@ -13,6 +13,7 @@ use crate::{
             absence::AbsenceWatch, alarms::Alarms, changes, instruments::Instruments,
             vote_inclusion::VoteInclusion,
         },
+        relay::Relay,
         snapshots::SnapshotService,
         transactions::{TransactionTracker, pictured::PicturedBodies},
     },
@@ -22,21 +23,19 @@ use ledger::{
     block::CertifiedHeader,
     codec,
     envelope::{Attestation, AttestedRoot},
-    hash::{Domain, Hash, StateRoot, TxId, hash},
+    hash::{StateRoot, TxId},
     keys::SecretKey,
     units::Height,
 };
 use p2p::{Channel, Fault, Network, Peer};
 use std::{
     cmp::Reverse,
-    collections::{BinaryHeap, HashSet},
+    collections::BinaryHeap,
     sync::Arc,
     time::{Duration, Instant},
 };
 use tokio::{runtime::Handle as Tokio, sync::broadcast};
 
-/// Consensus messages that are remembered, to recognize those that are sent again. When there are more, all are forgotten.
-const SENT_MAX: usize = 4096;
 /// A node that is this many blocks behind what others have proven is catching up, which takes seconds. Its votes are not expected until
 /// it has caught up.
 const CATCHING_UP_MIN: u64 = 100;
@@ -54,6 +53,7 @@ pub struct Owners {
     pub vote_inclusion: Arc<VoteInclusion>,
     pub absence: Arc<AbsenceWatch>,
     pub instruments: Arc<Instruments>,
+    pub relay: Arc<Relay>,
     pub signatures: SignatureCache,
     pub network: Network,
     pub events: broadcast::Sender<Event>,
@@ -82,9 +82,6 @@ pub struct EffectHandler {
     fetches: BlockFetches,
     key: SecretKey,
     id: Arc<Identity>,
-    /// Hashes of the consensus messages that were sent. A repeated message is published as a new edition; otherwise peers would ignore it
-    /// as known.
-    sent: HashSet<Hash>,
 }
 
 impl EffectHandler {
@@ -101,14 +98,13 @@ impl EffectHandler {
             owners,
             key,
             id,
-            sent: HashSet::new(),
         }
     }
 
     pub fn apply(&mut self, effect: Effect) {
         let owners = &self.owners;
         match effect {
-            Effect::Broadcast(message) => self.broadcast(&message),
+            Effect::Broadcast(message) => self.broadcast(message),
             Effect::SetTimer(timer, after) => {
                 self.timers.0.push(Reverse((Instant::now() + after, timer)));
             }
@@ -167,6 +163,9 @@ impl EffectHandler {
         if let Some(validators) = chain.record_validators(&executed.state) {
             network.prefer(validators);
         }
+        let (certificate, sets) = (&committed.certificate, executed.state.validators());
+        let relay = &self.owners.relay;
+        relay.route(|router, now| router.commit(certificate, sets, now));
         self.observe(committed);
         chain.publish(committed);
         self.owners.pictured.record_block(committed);
@@ -267,27 +266,16 @@ impl EffectHandler {
         }
     }
 
-    fn broadcast(&mut self, message: &Message) {
+    /// The message leaves with the next [`Relay::route`], in one write with the others of its step.
+    fn broadcast(&mut self, message: Message) {
         if matches!(message, Message::Proposal(..)) {
             // Send the waiting transactions first: the proposal may contain them, and peers should not have to ask for them.
             self.envelopes.send();
         }
-        if let Message::Vote(signed) = message {
+        if let Message::Vote(signed) = &message {
             self.owners.absence.record_own_vote(&signed.vote);
         }
-        let bytes = codec::encode(message);
-        if self.sent.len() >= SENT_MAX {
-            self.sent.clear();
-        }
-        let is_new = self.sent.insert(hash(Domain::Vote, &bytes));
-        let network = &self.owners.network;
-        let result = if is_new {
-            network.publish(Channel::Consensus, bytes)
-        } else {
-            network.publish_again(Channel::Consensus, bytes)
-        };
-        if let Err(error) = result {
-            tracing::warn!(%error, "cannot send a consensus message");
-        }
+        let relay = &self.owners.relay;
+        relay.prepare(|router, now| router.broadcast(message, now));
     }
 }

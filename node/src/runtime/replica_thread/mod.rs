@@ -75,6 +75,7 @@ impl ReplicaThread {
             self.effects.envelopes.send_due(now);
             self.publish_obstacles(now);
             let due = self.effects.timers.first().into_iter();
+            let due = due.chain(self.effects.owners.relay.tick());
             let due = due.chain(self.effects.envelopes.next_due()).min();
             let wait = due.map_or(POLL_INTERVAL, |at| {
                 at.saturating_duration_since(now).min(POLL_INTERVAL)
@@ -174,6 +175,7 @@ impl ReplicaThread {
         for effect in effects {
             self.effects.apply(effect);
         }
+        self.effects.owners.relay.route(|_, _| ());
         handle.set_mempool_count(self.replica.mempool().count());
         handle.set_voting(self.replica.is_voting());
     }

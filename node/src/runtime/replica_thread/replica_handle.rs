@@ -72,6 +72,32 @@ pub type ReportAccepted = Box<dyn FnOnce(usize) + Send>;
 pub struct ReplicaHandle {
     requests: SyncSender<ReplicaRequest>,
     figures: Arc<ReplicaFigures>,
+    envelopes: Arc<EnvelopeCounts>,
+}
+
+/// How many gossiped envelopes have arrived, and how many of them are checked and passed on.
+#[derive(Default)]
+pub struct EnvelopeCounts {
+    queued: AtomicUsize,
+    checked: AtomicUsize,
+}
+
+impl EnvelopeCounts {
+    pub fn record_queued(&self) {
+        self.queued.fetch_add(1, Ordering::Relaxed);
+    }
+
+    pub fn record_checked(&self, count: usize) {
+        self.checked.fetch_add(count, Ordering::Release);
+    }
+
+    pub fn queued(&self) -> usize {
+        self.queued.load(Ordering::Relaxed)
+    }
+
+    pub fn checked(&self) -> usize {
+        self.checked.load(Ordering::Acquire)
+    }
 }
 
 /// Figures that only the replica's thread writes.
@@ -88,8 +114,16 @@ pub struct ReplicaFigures {
 impl ReplicaHandle {
     pub fn new() -> (Self, Receiver<ReplicaRequest>) {
         let (requests, receiver) = sync_channel(WAITING_MAX);
-        let figures = Arc::default();
-        (Self { requests, figures }, receiver)
+        let handle = Self {
+            requests,
+            figures: Arc::default(),
+            envelopes: Arc::default(),
+        };
+        (handle, receiver)
+    }
+
+    pub fn envelopes(&self) -> &EnvelopeCounts {
+        &self.envelopes
     }
 
     /// Sends a request without waiting. Returns false if the replica is overloaded or has stopped.

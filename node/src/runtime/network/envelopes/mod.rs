@@ -25,8 +25,8 @@ use ledger::{
     envelope::{Envelope, EnvelopeId},
     keys::{PublicKey, Signature},
     state::{State, entries::Account},
-    transaction::Transaction,
-    transaction::verify_batch,
+    transaction::{SignedTransaction, Transaction, Verdicts, verify_sources},
+    units::Height,
     untrusted::Untrusted,
 };
 use p2p::{Gossip, Peer, Verdict};
@@ -166,15 +166,38 @@ fn is_admissible(transaction: &Transaction, state: &State) -> bool {
         }
 }
 
-/// Checks a gossiped envelope and passes its transactions to the replica.
-pub fn check(service: &PeerService, filter: &Arc<EnvelopeFilter>, gossip: Gossip) {
-    let verdict = |verdict| service.network.verdict(gossip.id, gossip.from, verdict);
-    let Ok(envelope) = Envelope::decode(&gossip.data) else {
-        return service.drop_gossip(&gossip, DropReason::Malformed);
-    };
+/// An envelope that its origin has signed, while its transactions are verified.
+struct OpenedEnvelope {
+    gossip: Gossip,
+    origin: PublicKey,
+    epoch: Height,
+    of_validator: Option<ValidatorEnvelope>,
+}
+
+/// Checks gossiped envelopes, all their transactions in one batch, and passes these to the replica.
+pub fn check(service: &PeerService, filter: &Arc<EnvelopeFilter>, batch: Vec<Gossip>) {
+    let opened = batch
+        .into_iter()
+        .filter_map(|gossip| open(service, filter, gossip));
+    let (envelopes, transactions): (Vec<_>, Vec<_>) = opened.unzip();
+    let verdicts = verify_sources(transactions, &service.id.chain_id);
+    for (envelope, verdicts) in envelopes.into_iter().zip(verdicts) {
+        pass_on(service, envelope, verdicts);
+    }
+}
+
+fn open(
+    service: &PeerService,
+    filter: &Arc<EnvelopeFilter>,
+    gossip: Gossip,
+) -> Option<(OpenedEnvelope, Vec<Untrusted<SignedTransaction>>)> {
+    let dropped = |reason| service.drop_gossip(&gossip, reason);
+    let envelope = Envelope::decode(&gossip.data);
+    let envelope = envelope.map_err(|_| dropped(DropReason::Malformed)).ok()?;
     let newest = service.chain.newest_state();
     let Some(state) = newest.filter(|_| service.replica.is_running()) else {
-        return service.drop_gossip(&gossip, DropReason::NotReady);
+        dropped(DropReason::NotReady);
+        return None;
     };
     let claimed = envelope.claim();
     // A false claim to be a validator is detected below, and no node forwards it.
@@ -182,30 +205,38 @@ pub fn check(service: &PeerService, filter: &Arc<EnvelopeFilter>, gossip: Gossip
     let from_validator = state.next_validators().get(&origin.address()).is_some();
     let contents_cost = contents_cost(claimed.transactions.len(), gossip.data.len());
     let forwarder = (!from_validator).then(|| service.network.address_of(gossip.from));
-    if let Err(reason) = filter.admit(claimed, contents_cost, forwarder, &state) {
-        return service.drop_gossip(&gossip, reason);
-    }
-    let Ok(envelope) = envelope.verify_origin(&service.id.chain_id) else {
-        return service.drop_gossip(&gossip, DropReason::Forged);
-    };
-    let transactions: Vec<_> = envelope
-        .transactions
-        .into_iter()
-        .map(Untrusted::new)
-        .collect();
+    let admitted = filter.admit(claimed, contents_cost, forwarder, &state);
+    admitted.map_err(dropped).ok()?;
+    let envelope = envelope.verify_origin(&service.id.chain_id);
+    let envelope = envelope.map_err(|_| dropped(DropReason::Forged)).ok()?;
     let of_validator = from_validator.then(|| {
         filter.remember(envelope.signature);
         ValidatorEnvelope {
             filter: Arc::clone(filter),
             validator: origin,
-            transactions: transactions.len(),
+            transactions: envelope.transactions.len(),
             contents_cost,
         }
     });
-    let checked: Result<Vec<_>, _> = verify_batch(transactions, &service.id.chain_id)
-        .into_iter()
-        .collect();
-    let Ok(transactions) = checked else {
+    let opened = OpenedEnvelope {
+        gossip,
+        origin,
+        epoch: envelope.epoch,
+        of_validator,
+    };
+    let transactions = envelope.transactions.into_iter().map(Untrusted::new);
+    Some((opened, transactions.collect()))
+}
+
+fn pass_on(service: &PeerService, envelope: OpenedEnvelope, verdicts: Verdicts) {
+    let OpenedEnvelope {
+        gossip,
+        origin,
+        epoch,
+        of_validator,
+    } = envelope;
+    let verdict = |verdict| service.network.verdict(gossip.id, gossip.from, verdict);
+    let Ok(transactions) = verdicts.into_iter().collect::<Result<Vec<_>, _>>() else {
         // This is the fault of the origin, which has signed the envelope, and not of the peer that forwarded it.
         verdict(Verdict::Ignore);
         service.instruments.count_dropped(DropReason::Forged);
@@ -217,13 +248,24 @@ pub fn check(service: &PeerService, filter: &Arc<EnvelopeFilter>, gossip: Gossip
         }
         return;
     };
-    verdict(Verdict::Accept);
+    let from_validator = of_validator.is_some();
+    // The origin sends to all its peers.
+    let all_have_it = from_validator
+        && gossip.from.public_key() == origin
+        && !service
+            .relay
+            .route(|router, _| router.has_peer_without(&origin.address()));
+    verdict(if all_have_it {
+        Verdict::Keep
+    } else {
+        Verdict::Accept
+    });
     let report_accepted = of_validator.map(|envelope| -> ReportAccepted {
         Box::new(move |accepted| envelope.charge_for_rejected(accepted, Instant::now()))
     });
     let input = Input::GossipedTransactions {
         transactions,
-        epoch: envelope.epoch,
+        epoch,
         from_validator,
     };
     let request = ReplicaRequest::Gossip {

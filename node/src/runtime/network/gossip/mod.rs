@@ -11,38 +11,23 @@
 //! count against nobody. Nor do superfluous messages of a validator, which are [not forwarded](crate::replica::filter). The replica
 //! checks everything again and does not rely on this module.
 
+mod consensus;
+
 use super::{
     PeerService,
     envelopes::{self, EnvelopeFilter},
 };
-use crate::replica::{
-    Input, Now,
-    filter::MessageFilter,
-    message::{Message, SignedVote},
-    signature_cache::SignatureCache,
-    signer::{SignerError, signer},
-};
 use crate::runtime::{
-    lock,
     monitoring::instruments::DropReason,
-    replica_thread::{ReplicaRequest, now},
+    work_queue::{QueueLimits, WorkQueue, verifying_threads},
 };
-use ledger::{
-    envelope::Attestation,
-    keys::PublicKey,
-    state::entries::ValidatorSets,
-    units::{Height, Round},
-};
+use consensus::MessageChecker;
+use ledger::envelope::Attestation;
 use p2p::{Channel, Gossip, VERDICT_TIMEOUT, Verdict};
 use std::{
     convert::Infallible,
     io,
-    panic::{AssertUnwindSafe, catch_unwind},
-    sync::{
-        Arc, Mutex,
-        mpsc::{Receiver, SyncSender, TrySendError, sync_channel},
-    },
-    thread,
+    sync::{Arc, mpsc::Receiver},
     time::{Duration, Instant},
 };
 
@@ -53,41 +38,10 @@ const ATTESTATIONS_WAITING_MAX: usize = 256;
 /// How long a consensus message waits for the replica while the node starts. Older messages are ignored. This leaves room for messages
 /// from the end of a long start, and each verdict arrives before the network has forgotten the message.
 const WAIT_FOR_REPLICA_MAX: Duration = VERDICT_TIMEOUT.saturating_sub(Duration::from_secs(3));
-/// Threads that verify envelopes: as many as there are likely to be idle cores, and one more.
-const VERIFYING_MAX: usize = 4;
-
-/// A queue, and the threads that process its items. They end when the queue is dropped.
-struct WorkQueue<T>(SyncSender<T>);
-
-impl<T: Send + 'static> WorkQueue<T> {
-    fn start<W>(name: &str, waiting_max: usize, workers: Vec<W>) -> io::Result<Self>
-    where
-        W: FnMut(T) + Send + 'static,
-    {
-        let (sender, receiver) = sync_channel(waiting_max);
-        let receiver = Arc::new(Mutex::new(receiver));
-        for mut work in workers {
-            let receiver = Arc::clone(&receiver);
-            let run = move || {
-                loop {
-                    let next = lock(&receiver).recv();
-                    let Ok(item) = next else { return };
-                    // A panic must cost only the message that caused it, and not the whole channel.
-                    let _ = catch_unwind(AssertUnwindSafe(|| work(item)));
-                }
-            };
-            thread::Builder::new().name(name.into()).spawn(run)?;
-        }
-        Ok(Self(sender))
-    }
-
-    /// Queues an item, or returns it if there is no room.
-    fn enqueue(&self, item: T) -> Result<(), T> {
-        self.0.try_send(item).map_err(|error| match error {
-            TrySendError::Full(item) | TrySendError::Disconnected(item) => item,
-        })
-    }
-}
+/// The bytes of the messages that a thread takes at once if they wait. Their signatures are verified
+/// in one batch: about 2,000 transactions, or 100 votes.
+const ENVELOPES_BATCH_BYTES: usize = 400 << 10;
+const CONSENSUS_BATCH_BYTES: usize = 16 << 10;
 
 /// The queues of all channels.
 pub struct GossipThreads {
@@ -107,42 +61,56 @@ impl GossipThreads {
         // Weak, so that a waiting thread keeps no part of a stopped node alive.
         let weak = || Arc::downgrade(service);
         let (vote_service, attestation_service) = (weak(), weak());
-        let mut checker = MessageChecker {
-            verified: service.signatures.clone(),
-            filter: MessageFilter::default(),
-        };
-        let check_votes = move |(received_at, gossip): (Instant, Gossip)| {
+        let mut checker = MessageChecker::new(service.signatures.clone());
+        let check_votes = move |batch: Vec<(Instant, Gossip)>| {
+            let waited = batch
+                .first()
+                .map(|(at, _)| at.elapsed())
+                .unwrap_or_default();
             // Returns at once when the other end of the channel was dropped: the replica runs.
-            let _ = replica_starts
-                .recv_timeout(WAIT_FOR_REPLICA_MAX.saturating_sub(received_at.elapsed()));
+            let _ = replica_starts.recv_timeout(WAIT_FOR_REPLICA_MAX.saturating_sub(waited));
             if let Some(service) = vote_service.upgrade() {
-                check_consensus(&service, &mut checker, gossip);
+                let batch = batch.into_iter().map(|(_, gossip)| gossip);
+                consensus::check(&service, &mut checker, batch);
             }
         };
-        let check_attestations = move |gossip| {
+        let check_attestations = move |batch: Vec<Gossip>| {
             if let Some(service) = attestation_service.upgrade() {
-                check_attestation(&service, &gossip);
+                batch
+                    .iter()
+                    .for_each(|one| check_attestation(&service, one));
             }
         };
         let filter = Arc::new(EnvelopeFilter::new());
         let check_envelopes = |_| {
             let (service, filter) = (weak(), Arc::clone(&filter));
-            move |gossip| {
+            move |batch: Vec<Gossip>| {
                 if let Some(service) = service.upgrade() {
-                    envelopes::check(&service, &filter, gossip);
+                    let count = batch.len();
+                    envelopes::check(&service, &filter, batch);
+                    service.replica.envelopes().record_checked(count);
                 }
             }
         };
-        let envelopes = (0..VERIFYING_MAX).map(check_envelopes).collect();
+        let envelopes = (0..verifying_threads()).map(check_envelopes).collect();
+        let bytes = |gossip: &Gossip| gossip.data.len();
+        let limits = |waiting_max, batch_max| QueueLimits {
+            waiting_max,
+            batch_max,
+            weight: bytes,
+        };
+        let consensus = QueueLimits {
+            waiting_max: CONSENSUS_WAITING_MAX,
+            batch_max: CONSENSUS_BATCH_BYTES,
+            weight: |(_, gossip): &(Instant, Gossip)| gossip.data.len(),
+        };
+        let transactions = limits(TRANSACTIONS_WAITING_MAX, ENVELOPES_BATCH_BYTES);
+        let attestations = limits(ATTESTATIONS_WAITING_MAX, 0);
         Ok(Self {
             // One thread, so that a validator's messages stay in order.
-            consensus: WorkQueue::start("votes", CONSENSUS_WAITING_MAX, vec![check_votes])?,
-            transactions: WorkQueue::start("envelopes", TRANSACTIONS_WAITING_MAX, envelopes)?,
-            attestations: WorkQueue::start(
-                "attestations",
-                ATTESTATIONS_WAITING_MAX,
-                vec![check_attestations],
-            )?,
+            consensus: WorkQueue::start("votes", consensus, vec![check_votes])?,
+            transactions: WorkQueue::start("envelopes", transactions, envelopes)?,
+            attestations: WorkQueue::start("attestations", attestations, vec![check_attestations])?,
         })
     }
 
@@ -153,127 +121,15 @@ impl GossipThreads {
                 let queued = self.consensus.enqueue((Instant::now(), gossip));
                 queued.map_err(|(_, gossip)| gossip)
             }
-            Channel::Transactions => self.transactions.enqueue(gossip),
+            Channel::Transactions => {
+                let queued = self.transactions.enqueue(gossip);
+                queued.map(|()| service.replica.envelopes().record_queued())
+            }
             Channel::Attestations => self.attestations.enqueue(gossip),
         };
         if let Err(gossip) = left_out {
             service.drop_gossip(&gossip, DropReason::QueueFull);
         }
-    }
-}
-
-fn check_consensus(service: &PeerService, checker: &mut MessageChecker, gossip: Gossip) {
-    let Ok(message) = Message::decode(&gossip.data) else {
-        return service.drop_gossip(&gossip, DropReason::Malformed);
-    };
-    let newest = service.chain.newest_state();
-    let Some(state) = newest.filter(|_| service.replica.is_running()) else {
-        return service.drop_gossip(&gossip, DropReason::NotReady);
-    };
-    let from = gossip.from.public_key();
-    let chain_position = ChainPosition {
-        current_height: state.height().next(),
-        round: service.replica.round(),
-        sets: state.validators(),
-        now: now(),
-    };
-    let timing = match checker.check(&message, from, &chain_position) {
-        Ok(timing) => timing,
-        Err(reason) => return service.drop_gossip(&gossip, reason),
-    };
-    service
-        .network
-        .verdict(gossip.id, gossip.from, timing.verdict());
-    if let Message::Vote(SignedVote { vote, .. }) = &message
-        && timing != MessageTiming::FarAhead
-    {
-        let is_direct = from.address() == vote.validator;
-        service.absence.record_vote(vote, is_direct);
-    }
-    let request = ReplicaRequest::Gossip {
-        input: Input::Message { from, message },
-        report_accepted: None,
-        permit: gossip.permit,
-    };
-    if !service.replica.send(request) {
-        service.instruments.count_dropped(DropReason::QueueFull);
-    }
-}
-
-/// When a consensus message has arrived that the replica needs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum MessageTiming {
-    InTime,
-    /// The vote no longer counts, but it shows that its signer is present, or has voted twice.
-    Late,
-    /// The validators of its height are not known yet, so it is not verified. The replica only
-    /// needs to know that somebody is so far ahead.
-    FarAhead,
-}
-
-impl MessageTiming {
-    const fn verdict(self) -> Verdict {
-        match self {
-            Self::InTime => Verdict::Accept,
-            Self::Late | Self::FarAhead => Verdict::Ignore,
-        }
-    }
-}
-
-/// This node's position in the chain when it checks a message.
-struct ChainPosition<'a> {
-    current_height: Height,
-    round: Round,
-    sets: &'a ValidatorSets,
-    now: Now,
-}
-
-/// Checks consensus messages, and remembers the earlier ones that the next verdict depends on.
-struct MessageChecker {
-    verified: SignatureCache,
-    filter: MessageFilter,
-}
-
-impl MessageChecker {
-    /// Decides whether the replica needs a consensus message.
-    fn check(
-        &mut self,
-        message: &Message,
-        from: PublicKey,
-        at: &ChainPosition<'_>,
-    ) -> Result<MessageTiming, DropReason> {
-        let about = message.height();
-        let is_past = about < at.current_height;
-        let set = if is_past && matches!(message, Message::Vote(_)) {
-            &at.sets.current
-        } else if is_past {
-            return Err(DropReason::Late);
-        } else if about == at.current_height {
-            &at.sets.next
-        } else if about == at.current_height.next() {
-            &at.sets.after_next
-        } else {
-            let is_hint = self.filter.accepts_hint(from, at.now);
-            return is_hint
-                .then_some(MessageTiming::FarAhead)
-                .ok_or(DropReason::Ahead);
-        };
-        let position = (at.current_height, at.round);
-        if !self.filter.is_wanted(message, position, at.now) {
-            return Err(DropReason::Superfluous);
-        }
-        let verified = &self.verified;
-        let is_valid = |content, key: &_, signature: &_| verified.is_valid(content, key, signature);
-        signer(message, set, is_valid).map_err(|error| match error {
-            SignerError::NotAllowed => DropReason::UnknownSigner,
-            SignerError::Unproven => DropReason::Unproven,
-            SignerError::Forged => DropReason::Forged,
-        })?;
-        self.filter.record_passed(message, position, at.now);
-        Ok(match is_past {
-            true => MessageTiming::Late,
-            false => MessageTiming::InTime,
-        })
     }
 }
 
@@ -300,6 +156,3 @@ fn check_attestation(service: &PeerService, gossip: &Gossip) {
         .verdict(gossip.id, gossip.from, Verdict::Accept);
     chain.record_attestation(node, claim, &service.alarms);
 }
-
-#[cfg(test)]
-mod tests;

@@ -8,8 +8,8 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-/// How far a peer that follows the chain can seem behind. Its status is up to a second old.
-const FOLLOWING_BLOCKS_MAX: u64 = 1_000;
+/// How far a peer that follows the chain can seem behind. Its status is up to five seconds old.
+const FOLLOWING_BLOCKS_MAX: u64 = 5_000;
 
 /// The last status of each connected peer.
 #[derive(Default)]

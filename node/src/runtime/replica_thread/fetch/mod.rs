@@ -25,10 +25,14 @@ use std::{
     sync::{Arc, Mutex, MutexGuard},
     time::Duration,
 };
-use tokio::{runtime::Handle as Tokio, task::JoinSet};
+use tokio::{runtime::Handle as Tokio, task::JoinSet, time::Instant};
 
 /// How long a peer may take for each answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
+/// How much later than a proposal an envelope arrives that was sent before it.
+const GOSSIP_LAG: Duration = Duration::from_millis(2);
+/// The longest wait for envelopes that are being verified: a quarter of the wait for a proposal.
+const GOSSIP_WAIT_MAX: Duration = Duration::from_millis(125);
 
 /// What each fetch needs: the network to ask, and the replica to pass the answer to.
 #[derive(Clone)]
@@ -52,6 +56,8 @@ pub struct BlockFetches {
 struct BlockFetch {
     peers: Arc<Mutex<PeerOrder>>,
     missing: Arc<Missing>,
+    /// Until when gossip may bring the bodies, which is cheaper.
+    gossip_until: Option<Instant>,
     /// Each task asks one peer after the other. They end when the fetch is dropped.
     tasks: JoinSet<()>,
 }
@@ -95,9 +101,12 @@ impl BlockFetches {
     pub fn fetch_bodies(&mut self, targets: &FetchTargets, block: BlockHash, missing: Vec<TxId>) {
         let fetch = self.bodies.entry(block).or_default();
         *fetch.missing.lock() = missing.into_iter().collect();
+        let until = *fetch
+            .gossip_until
+            .get_or_insert(Instant::now() + GOSSIP_WAIT_MAX);
         for _ in 0..fetch.new_task_count(&self.fetcher.network, targets) {
             let (peers, missing) = (Arc::clone(&fetch.peers), Arc::clone(&fetch.missing));
-            let task = fetch_bodies(self.fetcher.clone(), peers, block, missing);
+            let task = fetch_bodies(self.fetcher.clone(), peers, block, missing, until);
             fetch.tasks.spawn_on(task, &self.tokio);
         }
     }
@@ -256,12 +265,37 @@ async fn fetch_bodies(
     peers: Arc<Mutex<PeerOrder>>,
     block: BlockHash,
     missing: Arc<Missing>,
+    gossip_until: Instant,
 ) {
+    if Instant::now() < gossip_until {
+        let _ =
+            tokio::time::timeout_at(gossip_until, await_gossip(&fetcher, block, &missing)).await;
+    }
     while !missing.lock().is_empty()
         && let Some(peer) = fetcher.next_peer(&peers)
     {
         fetch_bodies_from(&fetcher, peer, block, &missing).await;
     }
+}
+
+/// Waits for the envelopes that were sent before the proposal, and no longer counts their
+/// transactions as missing. Under load most are here, and wait for their signatures to be verified.
+async fn await_gossip(fetcher: &Fetcher, block: BlockHash, missing: &Missing) {
+    tokio::time::sleep(GOSSIP_LAG).await;
+    let envelopes = fetcher.replica.envelopes();
+    let queued = envelopes.queued();
+    while envelopes.checked() < queued {
+        tokio::time::sleep(GOSSIP_LAG).await;
+    }
+    let ids = missing.lock().iter().copied().collect();
+    let transactions = fetcher.replica.transactions(ids, false).await;
+    for transaction in &transactions {
+        missing.lock().remove(&transaction.id());
+    }
+    fetcher.replica.send(ReplicaRequest::Input(Input::Bodies {
+        block,
+        transactions,
+    }));
 }
 
 /// Fetches the missing bodies that a peer has.

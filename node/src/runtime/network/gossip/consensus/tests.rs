@@ -1,5 +1,4 @@
-//! Checks which messages are forwarded, which are passed to the replica, and which count against the peer that forwarded them. Also
-//! checks that the channels' queues do not block each other.
+//! Checks which messages are forwarded, which are passed to the replica, and which count against the peer that forwarded them.
 
 use super::*;
 use crate::replica::message::{CompactBlock, SignedProposal, SignedVote, VoteSet};
@@ -13,7 +12,6 @@ use ledger::{
     units::{Round, TimestampMs},
     validators::ValidatorSet,
 };
-use std::sync::mpsc::channel;
 
 const CHAIN: ChainId = ChainId([7; 32]);
 
@@ -231,32 +229,4 @@ fn a_proposal_is_forwarded_only_with_its_own_block() {
         "parent"
     );
     assert_eq!(changed(&|c| c.header.time.0 += 1), REJECTED, "header");
-}
-
-/// One queue's work hangs: the queue fills up and returns further items. Another queue continues in order, even after an item whose work
-/// panics.
-#[test]
-fn queues_do_not_wait_for_each_other() {
-    let (stop, hang) = channel::<()>();
-    let (begun, begins) = channel();
-    let work = move |_: u32| {
-        let _ = begun.send(());
-        let _ = hang.recv();
-    };
-    let slow = WorkQueue::start("slow", 2, vec![work]).unwrap();
-    assert_eq!(slow.enqueue(0), Ok(()));
-    begins.recv().unwrap();
-    let taken: Vec<_> = (1..=3).map(|i| slow.enqueue(i)).collect();
-    assert_eq!(taken, [Ok(()), Ok(()), Err(3)], "room for two");
-
-    let (done, results) = channel();
-    let work = move |i: u32| {
-        assert_ne!(i, 1, "a bug");
-        done.send(i).unwrap();
-    };
-    let quick = WorkQueue::start("quick", 4, vec![work]).unwrap();
-    (0..4).for_each(|i| assert_eq!(quick.enqueue(i), Ok(())));
-    drop(quick);
-    assert_eq!(results.iter().collect::<Vec<_>>(), [0, 2, 3]);
-    drop((stop, slow));
 }

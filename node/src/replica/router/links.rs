@@ -1,0 +1,187 @@
+//! The peers of a router: what each needs, and from that what this node asks of each.
+
+use super::{held::HeldMessage, packet::Needs};
+use ledger::{hash::Address, keys::PublicKey};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+/// The most relays between two validators. It also ends a request that goes round in a circle.
+const RELAYS_MAX: u8 = 6;
+/// Peers that get votes although they are neither validators nor configured: the oldest ones.
+const STRANGERS_MAX: usize = 8;
+/// The validators from which a node without a vote gets the decided blocks.
+const FEEDERS: usize = 2;
+
+/// A connected peer, as the network reports it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PeerLink {
+    pub key: PublicKey,
+    pub is_configured: bool,
+    /// The number of its direct stream, higher for a newer one. `None` if only gossip reaches it.
+    pub stream: Option<u64>,
+    /// `None` until it has said something.
+    pub needs: Option<Needs>,
+}
+
+#[derive(Debug)]
+pub(super) struct LinkState {
+    pub link: PeerLink,
+    /// What it gets: the signers that it needs, or none if too many strangers came before it.
+    pub served: BTreeSet<Address>,
+    /// What this node has last asked of it.
+    told: Option<Needs>,
+    /// When it may next get messages again.
+    pub repeat_from: Duration,
+}
+
+impl LinkState {
+    /// A set of votes has no one signer. It goes to each peer for which this node relays at all.
+    pub fn needs_relayed(&self, message: &HeldMessage, own: &Address) -> bool {
+        match &message.signer {
+            Some(signer) => self.served.contains(signer),
+            None => self.served.iter().any(|signer| signer != own),
+        }
+    }
+
+    pub fn wants_blocks(&self) -> bool {
+        self.link.needs.as_ref().is_some_and(|needs| needs.blocks)
+    }
+}
+
+/// All peers, by the addresses of their keys. The network bounds their number.
+#[derive(Debug, Default)]
+pub(super) struct Links(pub BTreeMap<Address, LinkState>);
+
+impl Links {
+    /// Replaces the peers. Returns those that need something else than before.
+    pub fn replace(&mut self, links: Vec<PeerLink>) -> BTreeSet<Address> {
+        let (mut before, mut changed) = (std::mem::take(&mut self.0), BTreeSet::new());
+        for link in links {
+            let address = link.key.address();
+            let known = before.remove(&address);
+            let known = known.filter(|known| known.link.stream == link.stream);
+            if known
+                .as_ref()
+                .is_none_or(|known| known.link.needs != link.needs)
+            {
+                changed.insert(address);
+            }
+            let (told, repeat_from) =
+                known.map_or_else(Default::default, |k| (k.told, k.repeat_from));
+            let served = BTreeSet::new();
+            let state = LinkState {
+                link,
+                served,
+                told,
+                repeat_from,
+            };
+            self.0.insert(address, state);
+        }
+        changed
+    }
+
+    /// Whether some peer gets consensus messages by gossip alone.
+    pub fn need_gossip(&self) -> bool {
+        self.0.values().any(|peer| peer.link.stream.is_none())
+    }
+
+    /// Decides who gets votes.
+    pub fn serve(&mut self, validators: &BTreeSet<Address>) {
+        let mut peers: Vec<_> = self.0.iter_mut().collect();
+        peers.sort_by_key(|(_, peer)| peer.link.stream);
+        let mut strangers = 0;
+        for (address, peer) in peers {
+            let asked = peer
+                .link
+                .needs
+                .iter()
+                .flat_map(|needs| needs.signers.keys());
+            peer.served = asked.filter(|a| validators.contains(a)).copied().collect();
+            if !peer.served.is_empty() && !peer.link.is_configured && !validators.contains(address)
+            {
+                strangers += 1;
+                if strangers > STRANGERS_MAX {
+                    peer.served.clear();
+                }
+            }
+        }
+    }
+
+    /// Up to `count` peers with a direct stream, others for each `turn`. They are validators, unless
+    /// fewer of these are connected: then they are all peers.
+    pub fn choose(
+        &self,
+        validators: &BTreeSet<Address>,
+        count: usize,
+        turn: usize,
+    ) -> Vec<Address> {
+        let direct = self.0.iter().filter(|(_, peer)| peer.link.stream.is_some());
+        let direct = direct.map(|(address, _)| *address);
+        let chosen: Vec<_> = direct.clone().filter(|a| validators.contains(a)).collect();
+        if chosen.len() < count {
+            return direct.collect();
+        }
+        let first = turn.wrapping_mul(count) % chosen.len();
+        chosen.into_iter().cycle().skip(first).take(count).collect()
+    }
+
+    /// The signers whose messages this node must get, for itself or for its peers.
+    fn wanted(&self, own: &Address, validators: &BTreeSet<Address>) -> BTreeMap<Address, u8> {
+        let mut wanted = BTreeMap::new();
+        if validators.contains(own) || self.need_gossip() {
+            wanted.extend(validators.iter().map(|signer| (*signer, 0)));
+        } else {
+            for peer in self.0.values() {
+                let asked = peer.link.needs.iter().flat_map(|needs| &needs.signers);
+                let asked =
+                    asked.filter(|(a, relays)| peer.served.contains(a) && **relays < RELAYS_MAX);
+                for (signer, relays) in asked {
+                    let fewest = wanted.entry(*signer).or_insert(RELAYS_MAX);
+                    *fewest = (*fewest).min(relays + 1);
+                }
+            }
+        }
+        wanted.remove(own);
+        wanted
+    }
+
+    /// What to ask of each peer, where that is not what it was last told. A signer is asked for its
+    /// own messages, unless it gossips them. All peers are asked for those of one that is not here.
+    pub fn new_needs(
+        &mut self,
+        own: &Address,
+        validators: &BTreeSet<Address>,
+        turn: usize,
+    ) -> Vec<(PublicKey, Needs)> {
+        let wanted = self.wanted(own, validators);
+        let is_unreached = |signer: &&Address| *signer != own && !self.0.contains_key(signer);
+        let unreached: BTreeSet<Address> =
+            validators.iter().filter(is_unreached).copied().collect();
+        let mut relayed = wanted.clone();
+        relayed.retain(|signer, _| unreached.contains(signer));
+        let feeders = match validators.contains(own) {
+            true => Vec::new(),
+            false => self.choose(validators, FEEDERS, turn),
+        };
+        let (gossips, mut new) = (self.need_gossip(), Vec::new());
+        for (address, peer) in &mut self.0 {
+            let mut signers = relayed.clone();
+            if !peer.link.needs.as_ref().is_some_and(|needs| needs.gossips) {
+                signers.extend(wanted.get_key_value(address));
+            }
+            let needs = Needs {
+                signers,
+                blocks: feeders.contains(address),
+                gossips,
+                unreached: unreached.clone(),
+            };
+            if peer.link.stream.is_some() && peer.told.as_ref() != Some(&needs) {
+                peer.told = Some(needs.clone());
+                new.push((peer.link.key, needs));
+            }
+        }
+        new
+    }
+}

@@ -1,0 +1,212 @@
+//! Checks consensus messages, from direct streams and from gossip. Valid ones go to the router,
+//! which relays them, and to the replica.
+
+use crate::replica::{
+    Input, Now,
+    filter::MessageFilter,
+    message::{Message, SignedVote},
+    router::{Packet, Router},
+    signature_cache::SignatureCache,
+    signer::{SignerError, signer},
+};
+use crate::runtime::{
+    monitoring::instruments::DropReason,
+    network::PeerService,
+    replica_thread::{ReplicaRequest, now},
+};
+use ledger::{
+    keys::PublicKey,
+    state::{State, entries::ValidatorSets},
+    units::{Height, Round},
+    validators::ValidatorSet,
+};
+use p2p::{Gossip, Verdict};
+
+/// The most votes that are verified in one batch, before their messages are checked one by one.
+const BATCH_VOTES_MAX: usize = 256;
+
+/// Checks messages in the order of their arrival.
+pub(super) fn check(
+    service: &PeerService,
+    checker: &mut MessageChecker,
+    batch: impl Iterator<Item = Gossip>,
+) {
+    let messages: Vec<_> = batch.filter_map(|gossip| decode(service, gossip)).collect();
+    if let Some(state) = service.chain.newest_state() {
+        let all = messages.iter().map(|(_, message)| message);
+        checker.verify_together(all, &ChainPosition::of(service, &state));
+    }
+    for (gossip, message) in messages {
+        pass_on(service, checker, gossip, message);
+    }
+}
+
+/// Also answers a peer that is stuck.
+fn decode(service: &PeerService, gossip: Gossip) -> Option<(Gossip, Message)> {
+    let packet = match gossip.id.is_direct() {
+        true => Packet::decode(&gossip.data),
+        false => Message::decode(&gossip.data).map(Packet::Message),
+    };
+    match packet {
+        Ok(Packet::Message(message)) => return Some((gossip, message)),
+        Ok(stuck) => {
+            let from = gossip.from.public_key();
+            service
+                .relay
+                .route(|router, now| router.help(&from, &stuck, now));
+        }
+        Err(_) => service.drop_gossip(&gossip, DropReason::Malformed),
+    }
+    None
+}
+
+fn pass_on(service: &PeerService, checker: &mut MessageChecker, gossip: Gossip, message: Message) {
+    let newest = service.chain.newest_state();
+    let Some(state) = newest.filter(|_| service.replica.is_running()) else {
+        return service.drop_gossip(&gossip, DropReason::NotReady);
+    };
+    let from = gossip.from.public_key();
+    let timing = match checker.check(&message, from, &ChainPosition::of(service, &state)) {
+        Ok(timing) => timing,
+        Err(reason) => return service.drop_gossip(&gossip, reason),
+    };
+    let mut verdict = timing.verdict();
+    if timing != MessageTiming::FarAhead {
+        let relay = |router: &mut Router, now| {
+            router.receive(&from, message.clone(), !gossip.id.is_direct(), now);
+            router.gossips()
+        };
+        if !service.relay.route(relay) && verdict == Verdict::Accept {
+            verdict = Verdict::Keep;
+        }
+        if let Message::Vote(SignedVote { vote, .. }) = &message {
+            let is_direct = from.address() == vote.validator;
+            service.absence.record_vote(vote, is_direct);
+        }
+    }
+    service.network.verdict(gossip.id, gossip.from, verdict);
+    let request = ReplicaRequest::Gossip {
+        input: Input::Message { from, message },
+        report_accepted: None,
+        permit: gossip.permit,
+    };
+    if !service.replica.send(request) {
+        service.instruments.count_dropped(DropReason::QueueFull);
+    }
+}
+
+/// When a consensus message has arrived that the replica needs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum MessageTiming {
+    InTime,
+    /// The vote no longer counts, but it shows that its signer is present, or has voted twice.
+    Late,
+    /// The validators of its height are not known yet, so it is not verified. The replica only
+    /// needs to know that somebody is so far ahead.
+    FarAhead,
+}
+
+impl MessageTiming {
+    const fn verdict(self) -> Verdict {
+        match self {
+            Self::InTime => Verdict::Accept,
+            Self::Late | Self::FarAhead => Verdict::Ignore,
+        }
+    }
+}
+
+/// This node's position in the chain when it checks a message.
+struct ChainPosition<'a> {
+    current_height: Height,
+    round: Round,
+    sets: &'a ValidatorSets,
+    now: Now,
+}
+
+impl<'a> ChainPosition<'a> {
+    fn of(service: &PeerService, state: &'a State) -> Self {
+        Self {
+            current_height: state.height().next(),
+            round: service.replica.round(),
+            sets: state.validators(),
+            now: now(),
+        }
+    }
+
+    /// The validators that may sign a message.
+    fn signers(&self, message: &Message) -> Result<&'a ValidatorSet, DropReason> {
+        match message.height().0.checked_sub(self.current_height.0) {
+            None if matches!(message, Message::Vote(_)) => Ok(&self.sets.current),
+            None => Err(DropReason::Late),
+            Some(0) => Ok(&self.sets.next),
+            Some(1) => Ok(&self.sets.after_next),
+            Some(_) => Err(DropReason::Ahead),
+        }
+    }
+}
+
+/// Checks consensus messages, and remembers the earlier ones that the next verdict depends on.
+pub(super) struct MessageChecker {
+    verified: SignatureCache,
+    filter: MessageFilter,
+}
+
+impl MessageChecker {
+    pub(super) fn new(verified: SignatureCache) -> Self {
+        let filter = MessageFilter::default();
+        Self { verified, filter }
+    }
+
+    /// Verifies the votes that [`Self::check`] is going to need, so that it finds them in the cache.
+    fn verify_together<'a>(&self, all: impl Iterator<Item = &'a Message>, at: &ChainPosition<'_>) {
+        let position = (at.current_height, at.round);
+        let wanted = all.filter(|message| self.filter.is_wanted(message, position, at.now));
+        let known = wanted.filter_map(|message| Some((message, at.signers(message).ok()?)));
+        let worthwhile = known.filter(|(message, set)| {
+            !message.votes().is_empty() && signer(message, set, |_, _, _| true).is_ok()
+        });
+        let votes = worthwhile.flat_map(|(message, set)| {
+            message
+                .votes()
+                .iter()
+                .filter_map(|SignedVote { vote, signature }| {
+                    Some((*vote, set.get(&vote.validator)?.public_key, *signature))
+                })
+        });
+        self.verified.verify_together(votes.take(BATCH_VOTES_MAX));
+    }
+
+    /// Decides whether the replica needs a consensus message.
+    fn check(
+        &mut self,
+        message: &Message,
+        from: PublicKey,
+        at: &ChainPosition<'_>,
+    ) -> Result<MessageTiming, DropReason> {
+        let set = match at.signers(message) {
+            Err(DropReason::Ahead) if self.filter.accepts_hint(from, at.now) => {
+                return Ok(MessageTiming::FarAhead);
+            }
+            set => set?,
+        };
+        let position = (at.current_height, at.round);
+        if !self.filter.is_wanted(message, position, at.now) {
+            return Err(DropReason::Superfluous);
+        }
+        let verified = &self.verified;
+        let is_valid = |content, key: &_, signature: &_| verified.is_valid(content, key, signature);
+        signer(message, set, is_valid).map_err(|error| match error {
+            SignerError::NotAllowed => DropReason::UnknownSigner,
+            SignerError::Unproven => DropReason::Unproven,
+            SignerError::Forged => DropReason::Forged,
+        })?;
+        self.filter.record_passed(message, position, at.now);
+        Ok(match message.height() < at.current_height {
+            true => MessageTiming::Late,
+            false => MessageTiming::InTime,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests;
