@@ -112,6 +112,10 @@ python-client:
 hostile *ARGS="list":
     cargo run --release --locked -p tintype-hostile -- {{ARGS}}
 
+# Measure scenarios of docs/benchmarks.md against a baseline; `just benchmark --help` lists them.
+benchmark *ARGS:
+    PYTHONPATH=tests/releases:tests/operations python3 tests/benchmarks/benchmark.py {{ARGS}}
+
 # Run the benchmarks of the state tree. For a whole network, use `tintype bench`.
 bench:
     cargo bench --locked -p tintype-ledger

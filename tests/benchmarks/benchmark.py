@@ -1,0 +1,129 @@
+"""Measures the figures of docs/benchmarks.md. Prints a Markdown table for each scenario.
+
+Needs Linux, and root or user namespaces. A missed goal is a result; a failed run is an error.
+"""
+
+import argparse
+import json
+import os
+import shutil
+import signal
+import subprocess
+import sys
+from collections.abc import Callable
+from datetime import date
+from pathlib import Path
+
+import cometbft
+import distance
+import flame
+import speed
+import states
+from program import ROOT
+from results import Result, machine, with_section
+from settings import RUNS, Settings
+
+PAGE = ROOT / "docs/benchmarks.md"
+DEFAULT = (
+    *(speed.transfers, speed.many_accounts, speed.one_validator, speed.latency),
+    *(speed.validators_13, speed.validators_25, speed.idle),
+)
+OTHERS = (
+    *(speed.build, distance.distance, distance.distant_join, cometbft.cometbft),
+    *(speed.history, speed.snapshots, speed.large_snapshots, states.pauses, states.starts, states.replay),
+    *(states.tree, states.jmt, states.proofs, states.store, states.index, flame.flame),
+)
+SCENARIOS: dict[str, Callable[[Settings], Result]] = {one.__name__.replace("_", "-"): one for one in DEFAULT + OTHERS}
+
+
+def executable(text: str) -> Path:
+    found = shutil.which(text) or shutil.which(os.path.abspath(text))
+    if not found:
+        raise argparse.ArgumentTypeError(f"{text} is no program")
+    return Path(found).resolve()
+
+
+def count(text: str) -> int:
+    if not text.isdecimal() or int(text) == 0:
+        raise argparse.ArgumentTypeError(f"`{text}` is no positive number")
+    return int(text)
+
+
+def counts(text: str) -> list[int]:
+    return sorted(set(map(count, text.split(","))))
+
+
+def parser() -> argparse.ArgumentParser:
+    listed = (f"  {name:<16} {'*' if one in DEFAULT else ' '} {one.__doc__}" for name, one in SCENARIOS.items())
+    made = argparse.ArgumentParser(
+        prog="just benchmark",
+        description=__doc__,
+        epilog="\n".join(["scenarios (* by default):", *listed]),
+        formatter_class=argparse.RawDescriptionHelpFormatter,
+    )
+    add = made.add_argument
+    add("scenarios", nargs="*", metavar="SCENARIO")
+    add("--program", type=executable, metavar="PATH", help="the program to measure [default: build this checkout]")
+    add("--baseline", type=executable, metavar="PATH", help="the program of --baseline-commit [default: build it]")
+    add("--baseline-commit", default="1807688", metavar="COMMIT", help="[default: 1807688, to which the goals refer]")
+    add("--cometbft", type=executable, metavar="PATH", help="CometBFT's program, with its tool `load` beside it")
+    add("--runs", type=count, metavar="N", help=f"runs of each side [default: {RUNS}, or as the scenario says]")
+    add("--seconds", type=count, default=10, metavar="S", help="seconds of load in each run [default: 10]")
+    add("--accounts", type=count, default=1000, metavar="N", help="senders, for the cost of a feature [default: 1000]")
+    add("--sizes", type=counts, metavar="N,N", help="entries of the states; a scenario with one takes the largest")
+    add("--json", action="store_true", help="print a line of JSON for each scenario, with the figures of all runs")
+    add("--write", action="store_true", help="also write tables and plots into docs/benchmarks.md")
+    return made
+
+
+def method(name: str, result: Result, settings: Settings) -> str:
+    words = ["git", "describe", "--always", "--dirty= with changes", "--exclude=*"]
+    commit = subprocess.run(words, cwd=ROOT, capture_output=True, text=True).stdout.strip() or "an unknown commit"
+    sizes = f"--sizes {','.join(map(str, settings.sizes))}" if settings.sizes else ""
+    command = " ".join(filter(None, ["just benchmark", name, result.options, sizes]))
+    return f"`{command}`, at {commit} on {date.today()}, on {machine()}."
+
+
+def run(name: str, settings: Settings, as_json: bool) -> None:
+    if settings.writes:
+        # Fails before the measurement if its result would have no place.
+        with_section(PAGE.read_text(), name, "")
+    result = SCENARIOS[name](settings)
+    how = method(name, result, settings)
+    text = f"{result.table}\n\n{how}"
+    document = {"scenario": name, "method": how, "rows": result.rows}
+    print(json.dumps(document) if as_json else f"## {name}\n\n{text}\n", flush=True)
+    if settings.writes:
+        PAGE.write_text(with_section(PAGE.read_text(), name, text))
+        for file, svg in result.plots.items():
+            (PAGE.parent / "plots" / file).write_text(svg)
+
+
+def main() -> int:
+    command = parser()
+    given = command.parse_intermixed_args()
+    names = given.scenarios or [name for name, one in SCENARIOS.items() if one in DEFAULT]
+    if unknown := [name for name in names if name not in SCENARIOS]:
+        command.error(f"there is no scenario `{unknown[0]}`; choose from {', '.join(SCENARIOS)}")
+    programs = given.program, given.baseline, given.baseline_commit, given.cometbft
+    settings = Settings(*programs, given.runs, given.seconds, given.accounts, given.sizes, given.write)
+    failed = []
+    for name in names:
+        print(f"== {name}: {SCENARIOS[name].__doc__}", file=sys.stderr)
+        try:
+            run(name, settings, given.json)
+        except (AssertionError, OSError, subprocess.SubprocessError) as error:
+            print(f"\nerror: {name}: {error}", file=sys.stderr)
+            failed.append(name)
+    if failed:
+        print(f"error: no result for {', '.join(failed)}", file=sys.stderr)
+    return 1 if failed else 0
+
+
+if __name__ == "__main__":
+    # So that temporary folders are removed.
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    try:
+        sys.exit(main())
+    except KeyboardInterrupt:
+        sys.exit(130)

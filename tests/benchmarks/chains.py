@@ -1,0 +1,103 @@
+"""Starts Tintype networks in namespaces of their own, and loads them with `tintype bench`."""
+
+import json
+import re
+import shlex
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from hosts import Host, network
+from meter import Counters, counters, output, processes_in, sampled, under_load
+from program import eventually
+
+# No benchmark reaches this snapshot interval.
+NEVER = 1_000_000_000
+LOW_RATE = 50
+
+
+@dataclass
+class Load:
+    """The report of `tintype bench`, and what the nodes used meanwhile."""
+
+    report: Any
+    used: Counters
+    nodes: int
+
+    @property
+    def rate(self) -> float:
+        return float(self.report["committed_per_second"])
+
+    @property
+    def p50(self) -> float:
+        return float(self.report["latency_ms"]["p50"])
+
+    def per_block_and_node(self, total: float) -> float:
+        return total / self.used.blocks / self.nodes
+
+
+@dataclass
+class Chain:
+    """Nodes of `program`, as `host` sees them. Commands use the folder `testnet` by default."""
+
+    host: Host
+    program: Path
+    url: str = ""
+
+    def __call__(self, line: str, program: Path | None = None) -> Any:
+        return json.loads(output(self.host, [program or self.program, "--json", *shlex.split(line)]))
+
+    def pids(self) -> list[int]:
+        return processes_in(self.host.folder.parent, "node")
+
+    def get(self, path: str) -> str:
+        status, body = self.host.get(self.url + path)
+        assert status == 200, f"{path}: {status} {body}"
+        return body
+
+    def metrics(self, *names: str) -> list[float]:
+        values = dict(re.findall(r"^tintype_(\w+) (\S+)$", self.get("/metrics"), re.MULTILINE))
+        return [float(values[name]) for name in names]
+
+    def load(self, client: Path, seconds: int, options: str = "") -> Load:
+        """Runs `bench` of the program `client`, which fails if a transfer is lost or roots differ."""
+        pids, line = self.pids(), f"bench --seconds {seconds} {options}"
+        report, samples = sampled(
+            lambda: self(line, client), lambda: counters(pids, *self.metrics("height", "transactions_total")), seconds
+        )
+        if report["ended_early"] and not report["refused"] and "--rate" not in options:
+            # The machine was slow while `bench` estimated how many transfers to sign.
+            return self.load(client, seconds, f"{options} --rate-max {2 * round(report['committed_per_second'])}")
+        assert not report["ended_early"] and not report["refused"], f"`{line}` is incomplete: {report}"
+        return Load(report, under_load(samples, report["committed"]), len(pids))
+
+    def await_snapshot(self) -> None:
+        """A chain with generated entries takes a snapshot of its first block."""
+        eventually("the node has a snapshot", lambda: self.metrics("snapshot_height")[0])
+
+    def start(self, options: str = "") -> None:
+        """Returns when all nodes of the testnet run, and the first block is final."""
+        nodes = self(f"testnet --detach {options}")["nodes"]
+        assert len(self.pids()) == len(nodes), f"cannot find the processes of {len(nodes)} nodes"
+        self.url = nodes[0]["http"]
+
+
+@contextmanager
+def stopped_testnet(program: Path) -> Iterator[Chain]:
+    with network(["testnet"]) as (host,):
+        yield Chain(host, program)
+
+
+@contextmanager
+def testnet(program: Path, options: str = "") -> Iterator[Chain]:
+    with stopped_testnet(program) as chain:
+        chain.start(options)
+        yield chain
+
+
+def fetch_seconds(log: Path) -> float | None:
+    """How long a node took to fetch and verify a snapshot, once its log says so."""
+    found = re.search(r"fetched and verified the snapshot.*fetch_ms=(\d+)", log.read_text())
+    return int(found[1]) / 1e3 if found else None

@@ -1,0 +1,130 @@
+"""Compares four validators of an installed CometBFT with four of Tintype.
+
+The two do different work for a transaction, see `WORK`. CometBFT runs with the fastest settings
+that we found, under the load of its own tool.
+"""
+
+import json
+import os
+import re
+import sys
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from chains import LOW_RATE
+from hosts import Host, network
+from meter import Counters, counters, output, processes_in, sampled, under_load
+from program import eventually
+from results import Figures, Result
+from settings import Settings
+from speed import BLOCK_CPU, P50, RATE, at_full_load, at_low_rate
+
+WORK = """\
+| for each transaction | Tintype | CometBFT with its `kvstore` in the same process |
+|---|---|---|
+| signature | every validator verifies one | none |
+| execution | checks nonce and balance, and changes two accounts | writes one key, always the same |
+| state root | of a Merkle tree, in the same block | a count of the transactions, in the next block |
+| state | in memory, with a snapshot on disk every 100 blocks | in memory |
+| blocks and votes | synced to disk | synced to disk |
+| index | by id, and the history of each account | none, or by id and by event |
+| size | about 250 bytes | the same |
+| full load | as many as are committed | the best of offered rates that rise by half |
+| latency ends | when the client has the block | when `broadcast_tx_commit` answers |"""
+
+SETTINGS = {
+    "proxy_app": "kvstore",
+    "log_level": "error",
+    "consensus.timeout_commit": "0s",
+    "consensus.peer_gossip_sleep_duration": "2ms",
+    "mempool.size": 50_000,
+    "mempool.recheck": False,
+    "p2p.flush_throttle_timeout": "1ms",
+    "p2p.send_rate": 1_000_000_000,
+    "p2p.recv_rate": 1_000_000_000,
+    # Each client that waits for its commit holds a subscription.
+    "rpc.max_subscription_clients": 1000,
+}
+ADDRESSES = [f"127.0.0.{number}" for number in range(1, 5)]
+RPC = [f"{address}:26657" for address in ADDRESSES]
+# `load` sends this many bytes in hexadecimal, which makes them as long as a transfer.
+PAYLOAD_BYTES = 125
+OFFERED_FIRST, OFFERED_MAX = 2000, 1_000_000
+
+
+def configured(text: str, settings: dict[str, Any]) -> str:
+    """Changes settings in the text of a `config.toml`, which must have them all."""
+    for name, value in settings.items():
+        section, _, key = name.rpartition(".")
+        head = rf"^\[{section}\]$" if section else r"\A"
+        line = re.search(rf"{head}(?:(?!^\[).)*?^{key} = ([^\n]*)", text, re.MULTILINE | re.DOTALL)
+        assert line, f"this CometBFT lacks the setting `{name}`"
+        text = text[: line.start(1)] + json.dumps(value) + text[line.end(1) :]
+    return text
+
+
+def progress(host: Host, node: str = RPC[0]) -> tuple[int, int]:
+    """The blocks and the transactions that a node has committed."""
+    info = json.loads(host.get(f"http://{node}/abci_info")[1])["result"]["response"]
+    return int(info.get("last_block_height", 0)), json.loads(info["data"])["size"]
+
+
+@contextmanager
+def running(program: Path, indexer: str) -> Iterator[tuple[Host, Callable[[], Counters]]]:
+    with network(["cometbft"]) as (host,):
+        host.run([program, "testnet", "--home", "home", "--o", ".", "--starting-ip-address", ADDRESSES[0]])
+        for number, address in enumerate(ADDRESSES):
+            home = host.folder / f"node{number}"
+            own = {"rpc.laddr": f"tcp://{RPC[number]}", "p2p.laddr": f"tcp://{address}:26656"}
+            file = home / "config/config.toml"
+            file.write_text(configured(file.read_text(), {**SETTINGS, **own, "tx_index.indexer": indexer}))
+            host.spawn([program, "start", "--home", home], log=home.name)
+        eventually("all nodes commit blocks", lambda: all(progress(host, node)[0] for node in RPC))
+        pids = processes_in(host.folder, "start")
+        assert len(pids) == len(RPC), "cannot find the processes of CometBFT"
+        yield host, lambda: counters(pids, *progress(host))
+
+
+def committed_per_second(program: Path, indexer: str, seconds: int, offered: int) -> float:
+    endpoints = ",".join(f"ws://{node}/websocket" for node in RPC)
+    options = f"-c 1 -T {seconds} -r {offered // len(RPC)} -s {PAYLOAD_BYTES} --broadcast-tx-method async"
+    with running(program, indexer) as (host, probe):
+        load = partial(output, host, [program.with_name("load"), *options.split(), "--endpoints", endpoints])
+        _, samples = sampled(load, probe, seconds)
+    used = under_load(samples, samples[-1].transactions)
+    return used.transactions / used.seconds
+
+
+def measure_cometbft(program: Path, indexer: str, seconds: int) -> Figures:
+    # `load` does not wait for commits, and too much of it slows the nodes. So look for the best rate.
+    offered, best = OFFERED_FIRST, 0.0
+    while offered < OFFERED_MAX and (rate := committed_per_second(program, indexer, seconds, offered)) > best:
+        offered, best = offered * 3 // 2, rate
+    client = [sys.executable, "-B", str(Path(__file__).with_name("cometbft_client.py")), str(LOW_RATE), str(seconds)]
+    with running(program, indexer) as (host, probe):
+        p50, samples = sampled(partial(output, host, [*client, *RPC]), probe, seconds)
+    used = under_load(samples, LOW_RATE * seconds)
+    return {RATE: best, P50: float(p50), BLOCK_CPU: 1e3 * used.cpu_seconds / used.blocks / len(RPC)}
+
+
+def cometbft(settings: Settings) -> Result:
+    """four validators beside those of CometBFT; needs --cometbft (three runs)"""
+    program = settings.cometbft
+    assert program, "name CometBFT's program with --cometbft PATH; docs/benchmarks.md says how to install it"
+    assert os.access(program.with_name("load"), os.X_OK), f"CometBFT's tool `load` must be in {program.parent}"
+
+    def ours() -> Figures:
+        figures = at_full_load(settings, "", settings.program) | at_low_rate(settings, len(RPC), settings.program)
+        return {name: figures[name] for name in (RATE, P50, BLOCK_CPU)}
+
+    with network(["cometbft"]) as (host,):
+        name = f"CometBFT {host.run([program, 'version', '--home', 'home']).strip()}"
+    theirs = {name: "null", "the same with its index": "kv"}
+    sides = {side: partial(measure_cometbft, program, indexer, settings.seconds) for side, indexer in theirs.items()}
+    result = settings.compare({"Tintype": ours, **sides}, runs=3)
+    result.table += f"\n\n{WORK}"
+    result.options += " --cometbft PATH"
+    return result

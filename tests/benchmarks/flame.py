@@ -1,0 +1,65 @@
+"""Profiles four validators under full load with `perf`, and sums up the time of each part."""
+
+import shutil
+import subprocess
+from collections import Counter
+
+from chains import testnet
+from results import Result, markdown, number
+from settings import Settings
+
+# A stack counts for the first part of which a frame has one of the words.
+PARTS = {
+    "checking signatures": ("ed25519", "curve25519", "verify_batch"),
+    "the state: execution, tree, hashing": ("ledger::state",),
+    "snapshots": ("snapshot::", "zstd", "ZSTD"),
+    "index": ("sled", "store::index"),
+    "encryption between peers": ("chacha20", "poly1305", "snow::", "libp2p_noise"),
+    "gossip and other networking": ("libp2p", "gossipsub", "yamux", "p2p::"),
+    "consensus, mempool, blocks": ("node::replica", "malachite", "node::runtime"),
+    "HTTP": ("hyper", "axum", "node::api", "serde_json"),
+    "kernel": ("entry_SYSCALL", "do_syscall", "asm_"),
+    "the rest": ("",),
+}
+
+
+def folded(script: str) -> "Counter[str]":
+    """Counts the stacks in the output of `perf script`, each as `thread;outermost;...;innermost`."""
+    stacks: Counter[str] = Counter()
+    for sample in filter(str.strip, script.split("\n\n")):
+        thread, *frames = sample.strip().splitlines()
+        names = (frame.split(maxsplit=1)[-1].replace(";", ",") for frame in reversed(frames))
+        stacks[";".join([thread.strip(), *names])] += 1
+    return stacks
+
+
+def shares(stacks: "Counter[str]") -> dict[str, float]:
+    found = dict.fromkeys(PARTS, 0.0)
+    for stack, samples in stacks.items():
+        part = next(part for part, words in PARTS.items() if any(word in stack for word in words))
+        found[part] += samples / stacks.total()
+    return found
+
+
+def flame(settings: Settings) -> Result:
+    """where four validators spend their time; needs perf, and inferno to draw"""
+    assert shutil.which("perf"), "this needs `perf`: `apt-get install linux-perf`"
+    assert not settings.writes or shutil.which("inferno-flamegraph"), "the graph needs `cargo install inferno`"
+    with testnet(settings.program, "--snapshot-interval 20") as chain:
+        data, nodes = chain.host.folder / "perf.data", ",".join(map(str, chain.pids()))
+        record = ["perf", "record", "-q", "-F", "199", "--call-graph", "dwarf,16384", "-p", nodes, "-o", str(data)]
+        load = chain.host.command([settings.program, "bench", "--seconds", str(settings.seconds)])
+        subprocess.run([*record, "--", *load], stdout=subprocess.DEVNULL, check=True)
+        script = ["perf", "script", "--no-inline", "-F", "comm,ip,sym", "-i", str(data)]
+        stacks = folded(subprocess.run(script, capture_output=True, text=True, check=True).stdout)
+    assert stacks, "perf took no samples"
+    parts = shares(stacks)
+    table = markdown(["part", "share, %"], ([part, number(100 * share)] for part, share in parts.items()))
+    result = Result([parts], table, f"--seconds {settings.seconds}")
+    if settings.writes:
+        draw = ["inferno-flamegraph", "--minwidth", "0.2", "--title", "Four validators under full load"]
+        lines = "".join(f"{stack} {samples}\n" for stack, samples in stacks.items())
+        svg = subprocess.run(draw, input=lines, stdout=subprocess.PIPE, text=True, check=True).stdout
+        # Without the comments in the library's script.
+        result.plots["flame.svg"] = "".join(line for line in svg.splitlines(True) if not line.lstrip().startswith("//"))
+    return result

@@ -1,0 +1,150 @@
+"""Runs the sides of a comparison in turns, and turns figures into tables, plots and documents."""
+
+import math
+import re
+import subprocess
+import sys
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+from statistics import median
+from typing import Any
+
+# The names are those of the table, with their units.
+Figures = dict[str, float]
+
+
+@dataclass(frozen=True)
+class Goal:
+    """A bound for the ratio of the first side to the second, or for the first side's own figure."""
+
+    at_least: float = 0
+    at_most: float = math.inf
+    is_ratio: bool = True
+
+    def is_met(self, figure: float, ratio: float | None) -> bool:
+        value = ratio if self.is_ratio else figure
+        return value is not None and self.at_least <= value <= self.at_most
+
+    def __str__(self) -> str:
+        word, bound = ("at least", self.at_least) if self.at_least else ("at most", self.at_most)
+        return f"{word} {'x ' if self.is_ratio else ''}{number(bound)}"
+
+
+@dataclass(frozen=True)
+class Plot:
+    """Lines over the number of entries, by the names of their figures."""
+
+    file: str
+    title: str
+    lines: Sequence[str]
+
+
+@dataclass
+class Result:
+    rows: list[dict[str, Any]]
+    table: str
+    # The options that repeat the measurement.
+    options: str
+    plots: dict[str, str] = field(default_factory=dict)
+
+
+def number(value: float) -> str:
+    """Three significant digits, because no run repeats more."""
+    rounded = float(f"{value:.3g}")
+    return f"{rounded:,.0f}" if abs(rounded) >= 100 else f"{rounded:g}"
+
+
+def markdown(head: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
+    first, *others = (f"| {' | '.join(cells)} |" for cells in (head, *rows))
+    return "\n".join([first, "|" + "---|" * len(head), *others])
+
+
+def measured(what: str, measure: Callable[[], Figures]) -> Figures:
+    print(f"{what} ... ", end="", file=sys.stderr, flush=True)
+    figures = measure()
+    print("; ".join(f"{name}: {number(value)}" for name, value in list(figures.items())[:4]), file=sys.stderr)
+    return figures
+
+
+def in_turns(sides: Mapping[str, Callable[[], Figures]], runs: int) -> dict[str, list[Figures]]:
+    """The speed of a machine drifts, so the sides take turns, and no side is always first."""
+    figures: dict[str, list[Figures]] = {side: [] for side in sides}
+    for run in range(runs):
+        for side in reversed(list(sides)) if run % 2 else sides:
+            figures[side].append(measured(f"run {run + 1} of {runs}, {side}", sides[side]))
+    return figures
+
+
+def compared(runs: Mapping[str, Sequence[Figures]], goals: Mapping[str, Goal]) -> list[dict[str, Any]]:
+    """A row for each figure. Its ratio is that of the medians of the first two sides."""
+    rows = []
+    for name in dict.fromkeys(name for side in runs.values() for figures in side for name in figures):
+        values = {side: [figures[name] for figures in runs[side] if name in figures] for side in runs}
+        ours, theirs, *_ = (*values.values(), [])
+        has_ratio = len(ours) == len(theirs) > 0 and all(theirs)
+        ratio = median(ours) / median(theirs) if has_ratio else None
+        goal = goals.get(name)
+        rows.append(
+            {
+                "measure": name,
+                "runs": values,
+                "medians": {side: median(found) for side, found in values.items() if found},
+                "ratio": ratio,
+                "ratios": [a / b for a, b in zip(ours, theirs, strict=True)] if has_ratio else [],
+                "goal": str(goal) if goal else None,
+                "is_met": goal.is_met(median(ours), ratio) if goal else None,
+            }
+        )
+    return rows
+
+
+def with_spread(middle: float | None, values: Sequence[float]) -> str:
+    if middle is None:
+        return "-"
+    low, high = number(min(values)), number(max(values))
+    return number(middle) if low == high else f"{number(middle)} ({low} to {high})"
+
+
+def comparison_table(rows: Sequence[Mapping[str, Any]]) -> str:
+    has_goals = any(row["goal"] for row in rows)
+
+    def cells(row: Mapping[str, Any]) -> list[str]:
+        sides = [with_spread(row["medians"].get(side), values) for side, values in row["runs"].items()]
+        goal = f"{row['goal']}: {'met' if row['is_met'] else 'missed'}" if row["goal"] else ""
+        return [row["measure"], *sides, with_spread(row["ratio"], row["ratios"]), *[goal] * has_goals]
+
+    return markdown(["measure", *rows[0]["runs"], "ratio", *["goal"] * has_goals], map(cells, rows))
+
+
+def sizes_table(rows: Sequence[Figures]) -> str:
+    """A column for each size, and a row for each figure."""
+    names = dict.fromkeys(name for row in rows for name in row if name != "entries")
+    lines = ([name, *(number(row[name]) if name in row else "-" for row in rows)] for name in names)
+    return markdown(["entries", *(f"{row['entries']:,}" for row in rows)], lines)
+
+
+def drawn(plot: Plot, rows: Sequence[Figures]) -> str:
+    """The plot as SVG."""
+    lines = ", ".join(f"'-' with linespoints linewidth 2 pointtype 7 title '{line}'" for line in plot.lines)
+    script = f"""set terminal svg size 760,400 background 'white' noenhanced
+        set title '{plot.title}'; set xlabel 'entries'; set logscale x; set yrange [0:]; set grid
+        set format x '%.0s %c'; set format y '%.1s %c'; set key below
+        plot {lines}\n"""
+    for line in plot.lines:
+        script += "".join(f"{row['entries']} {row[line]}\n" for row in rows) + "e\n"
+    return subprocess.run(["gnuplot"], input=script, stdout=subprocess.PIPE, text=True, check=True).stdout
+
+
+def with_section(page: str, scenario: str, text: str) -> str:
+    """Replaces what stands between the markers of a scenario."""
+    between = re.compile(rf"(<!-- just benchmark {re.escape(scenario)} -->\n).*?(<!-- end -->)", re.DOTALL)
+    assert between.search(page), f"the page lacks the markers of `{scenario}`"
+    return between.sub(lambda found: f"{found[1]}\n{text}\n\n{found[2]}", page, count=1)
+
+
+def machine() -> str:
+    info = Path("/proc/cpuinfo").read_text()
+    model = re.search(r"^model name\s*: (.*)", info, re.MULTILINE)
+    cores = len(re.findall(r"^processor", info, re.MULTILINE))
+    return f"{cores} x {model[1] if model else 'an unknown processor'}{', AVX-512' if 'avx512f' in info else ''}"

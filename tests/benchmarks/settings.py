@@ -1,0 +1,48 @@
+"""What the command line chose: the programs, and how long and how often to measure."""
+
+import subprocess
+import sys
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from functools import cached_property, partial
+from pathlib import Path
+
+from program import ROOT, TARGET, build
+from results import Figures, Goal, Result, compared, comparison_table, in_turns
+
+RUNS = 5
+
+
+@dataclass
+class Settings:
+    given_program: Path | None
+    given_baseline: Path | None
+    baseline_commit: str
+    cometbft: Path | None
+    runs: int | None
+    seconds: int
+    accounts: int
+    sizes: list[int] | None
+    writes: bool
+
+    @cached_property
+    def program(self) -> Path:
+        if self.given_program:
+            return self.given_program
+        subprocess.run(["cargo", "build", "--release", "--locked"], cwd=ROOT, stdout=sys.stderr, check=True)
+        return TARGET / "release" / "tintype"
+
+    @cached_property
+    def baseline(self) -> Path:
+        return self.given_baseline or build(self.baseline_commit)
+
+    def compare(
+        self, sides: Mapping[str, Callable[[], Figures]], goals: Mapping[str, Goal] | None = None, runs: int = RUNS
+    ) -> Result:
+        runs = self.runs or runs
+        rows = compared(in_turns(sides, runs), goals or {})
+        return Result(rows, comparison_table(rows), f"--runs {runs} --seconds {self.seconds}")
+
+    def against_baseline(self, measure: Callable[[Path], Figures], goals: Mapping[str, Goal] | None = None) -> Result:
+        programs = {"this program": self.program, f"`{self.baseline_commit}`": self.baseline}
+        return self.compare({side: partial(measure, program) for side, program in programs.items()}, goals)

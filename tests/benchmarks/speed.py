@@ -1,0 +1,186 @@
+"""Scenarios that compare this program with a baseline, and with itself without a feature.
+
+Each run has a new chain, and `bench` of this program loads both sides.
+"""
+
+import os
+import resource
+import subprocess
+import sys
+import tempfile
+import time
+from functools import partial
+from pathlib import Path
+
+from chains import LOW_RATE, NEVER, Load, testnet
+from meter import SERIAL_THREAD, cpu_seconds
+from program import ROOT, source_of
+from results import Figures, Goal, Result
+from settings import Settings
+
+RATE, P50, BLOCK_CPU = "transfers/s", "p50, ms", "CPU a block and node, ms"
+# Nodes connect and exchange their heads for a moment after the first block.
+SETTLE_SECONDS = 3
+# Threads below this share of a node's CPU time get no row of their own.
+THREAD_SHARE_MIN = 0.01
+
+
+def throughput(load: Load) -> Figures:
+    return {
+        RATE: load.rate,
+        "CPU a transfer and node, µs": 1e6 * load.used.cpu_seconds / load.used.transactions / load.nodes,
+        "transfers a block": load.used.transactions / load.used.blocks,
+        "cores that the nodes use": load.used.cpu_seconds / load.used.seconds,
+    }
+
+
+def at_low_rate(settings: Settings, validators: int, program: Path) -> Figures:
+    with testnet(program, f"--validators {validators}") as chain:
+        load = chain.load(settings.program, settings.seconds, f"--rate {LOW_RATE}")
+    return {
+        P50: load.p50,
+        BLOCK_CPU: load.per_block_and_node(1e3 * load.used.cpu_seconds),
+        "KB a block and node": load.per_block_and_node(load.used.loopback_bytes / 1e3),
+        "packets a block and node": load.per_block_and_node(load.used.loopback_packets),
+        "p99, ms": load.report["latency_ms"]["p99"],
+        "blocks/s": load.used.blocks / load.used.seconds,
+    }
+
+
+def at_full_load(settings: Settings, options: str, program: Path) -> Figures:
+    with testnet(program) as chain:
+        return throughput(chain.load(settings.program, settings.seconds, options))
+
+
+def transfers(settings: Settings) -> Result:
+    """four validators under full load"""
+    return settings.against_baseline(partial(at_full_load, settings, ""), {RATE: Goal(at_least=1.6)})
+
+
+def many_accounts(settings: Settings) -> Result:
+    """the same, from 20,000 accounts"""
+    return settings.against_baseline(partial(at_full_load, settings, "--accounts 20000"), {RATE: Goal(at_least=1.4)})
+
+
+def one_validator(settings: Settings) -> Result:
+    """one validator against the signature ceiling; its threads and its serial share"""
+    share = "share of the baseline's ceiling"
+
+    def measure(program: Path) -> Figures:
+        with testnet(program, "--validators 1") as chain:
+            # The baseline measures it for both sides, so that faster signatures do not move the goal.
+            ceiling = chain("bench --seconds 1 --rate 1 --accounts 2", settings.baseline)["ceiling_per_second"]
+            load = chain.load(settings.program, settings.seconds)
+        used, serial = load.used, load.used.threads.get(SERIAL_THREAD)
+        assert serial, f"the node has no thread `{SERIAL_THREAD}`"
+        busiest = sorted(used.threads.items(), key=lambda thread: -thread[1])
+        threads = {f"`{name}`": s for name, s in busiest if s >= THREAD_SHARE_MIN * used.cpu_seconds}
+        threads["other threads"] = max(used.cpu_seconds - sum(threads.values()), 0)
+        return {
+            RATE: load.rate,
+            share: load.rate / ceiling,
+            "the baseline's ceiling, signatures/s": ceiling,
+            "serial share of the CPU time": serial / used.cpu_seconds,
+            "bound by the serial thread, transfers/s": used.transactions / serial,
+            **throughput(load),
+            **{f"CPU a transfer in {name}, µs": 1e6 * s / used.transactions for name, s in threads.items()},
+        }
+
+    return settings.against_baseline(measure, {share: Goal(at_least=0.65, is_ratio=False)})
+
+
+def latency(settings: Settings) -> Result:
+    """four validators at 50 transfers/s: latency, and CPU a block"""
+    half = Goal(at_most=1 / 2)
+    return settings.against_baseline(partial(at_low_rate, settings, 4), {P50: half, BLOCK_CPU: half})
+
+
+def validators_13(settings: Settings) -> Result:
+    """13 validators at 50 transfers/s: bytes on the wire"""
+    goals = {"KB a block and node": Goal(at_most=15, is_ratio=False)}
+    return settings.against_baseline(partial(at_low_rate, settings, 13), goals)
+
+
+def validators_25(settings: Settings) -> Result:
+    """25 validators at 50 transfers/s: latency, and CPU a block"""
+    fifth = Goal(at_most=1 / 5)
+    return settings.against_baseline(partial(at_low_rate, settings, 25), {P50: fifth, BLOCK_CPU: fifth})
+
+
+def idle(settings: Settings) -> Result:
+    """four validators without transactions"""
+    name = "CPU of four nodes, % of a core"
+
+    def measure(program: Path) -> Figures:
+        with testnet(program) as chain:
+            pids = chain.pids()
+            time.sleep(min(SETTLE_SECONDS, settings.seconds))
+            [height] = chain.metrics("height")
+            begun, before = time.monotonic(), cpu_seconds(pids)
+            time.sleep(settings.seconds)
+            seconds, used = time.monotonic() - begun, cpu_seconds(pids) - before
+            return {name: 100 * used / seconds, "blocks/s": (chain.metrics("height")[0] - height) / seconds}
+
+    return settings.against_baseline(measure, {name: Goal(at_most=1 / 3)})
+
+
+def cold_build(source: Path) -> Figures:
+    subprocess.run(["cargo", "fetch", "--locked"], cwd=source, check=True)
+    with tempfile.TemporaryDirectory(prefix="tintype-build-") as target:
+        begun, before = time.monotonic(), resource.getrusage(resource.RUSAGE_CHILDREN)
+        line = ["cargo", "build", "--quiet", "--release", "--locked", "--target-dir", target]
+        # A wrapper such as sccache would make the build warm.
+        subprocess.run(line, cwd=source, env={**os.environ, "RUSTC_WRAPPER": ""}, stdout=sys.stderr, check=True)
+        after = resource.getrusage(resource.RUSAGE_CHILDREN)
+        return {
+            "CPU minutes": (after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime) / 60,
+            "minutes": (time.monotonic() - begun) / 60,
+            "program, MB": Path(target, "release/tintype").stat().st_size / 1e6,
+        }
+
+
+def build(settings: Settings) -> Result:
+    """a cold release build of this checkout and of the baseline's commit (one run)"""
+    with source_of(settings.baseline_commit) as old:
+        sides = {"this program": partial(cold_build, ROOT), f"`{settings.baseline_commit}`": partial(cold_build, old)}
+        result = settings.compare(sides, {"CPU minutes": Goal(at_most=0.7)}, runs=1)
+    result.options = f"--runs {settings.runs or 1}"
+    return result
+
+
+def with_options(settings: Settings, options: str, has_history: bool = True) -> Figures:
+    with testnet(settings.program, options) as chain:
+        if not has_history:
+            chain("testnet down")
+            for file in chain.host.folder.glob("testnet/*/tintype.toml"):
+                assert "history = true" in file.read_text(), f"{file} lacks the setting `history`"
+                file.write_text(file.read_text().replace("history = true", "history = false"))
+            chain.start()
+            # Returns when the nodes follow the chain.
+            chain("tx transfer alice bob 1")
+        if "--entries" in options:
+            chain.await_snapshot()
+        return throughput(chain.load(settings.program, settings.seconds, f"--accounts {settings.accounts}"))
+
+
+def cost(settings: Settings, with_it: str, without: str, has_history: bool = True) -> Result:
+    run = partial(with_options, settings)
+    result = settings.compare({"with": partial(run, with_it), "without": partial(run, without, has_history)}, runs=10)
+    result.options += f" --accounts {settings.accounts}"
+    return result
+
+
+def history(settings: Settings) -> Result:
+    """the cost of the index of histories (ten runs)"""
+    return cost(settings, "", "", has_history=False)
+
+
+def snapshots(settings: Settings) -> Result:
+    """the cost of snapshots and pictures every 100 blocks (ten runs)"""
+    return cost(settings, "--snapshot-interval 100", f"--snapshot-interval {NEVER}")
+
+
+def large_snapshots(settings: Settings) -> Result:
+    """the cost of a snapshot every 20 blocks, with 1 M entries (ten runs)"""
+    state = f"--entries {max(settings.sizes or [1_000_000])}"
+    return cost(settings, f"{state} --snapshot-interval 20", f"{state} --snapshot-interval {NEVER}")

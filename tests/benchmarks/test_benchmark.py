@@ -1,0 +1,121 @@
+"""Tests the arithmetic of the benchmark tool, and runs one scenario for a moment."""
+
+import io
+import json
+import subprocess
+import sys
+import unittest
+from contextlib import redirect_stderr
+from functools import partial
+
+import benchmark
+from cometbft import configured
+from flame import folded, shares
+from meter import Counters, under_load
+from program import binary
+from results import Goal, compared, comparison_table, in_turns, number, sizes_table, with_section
+
+
+def tool(*words):
+    return subprocess.run([sys.executable, benchmark.__file__, *words], capture_output=True, text=True)
+
+
+def sample(second, blocks, transactions):
+    return Counters(second, blocks, transactions, second / 2, 1000 * blocks, blocks, {"replica": second / 4})
+
+
+class Comparisons(unittest.TestCase):
+    def test_sides_take_turns_in_changing_order(self):
+        order = []
+
+        def measure(side):
+            order.append(side)
+            return {"position": len(order)}
+
+        with redirect_stderr(io.StringIO()):
+            runs = in_turns({side: partial(measure, side) for side in "ab"}, 3)
+        self.assertEqual("".join(order), "abbaab")
+        self.assertEqual([run["position"] for run in runs["b"]], [2, 3, 6])
+
+    def test_a_table_has_medians_spreads_and_verdicts(self):
+        runs = {
+            "new": [{"rate": rate, "KB": 16, "own": 1} for rate in (3000, 1000, 2000)],
+            "old": [{"rate": rate, "KB": 80} for rate in (1000, 1000, 1250)],
+        }
+        goals = {"rate": Goal(at_least=2), "KB": Goal(at_most=15, is_ratio=False), "own": Goal(at_most=1)}
+        self.assertEqual(
+            comparison_table(compared(runs, goals)).splitlines(),
+            [
+                "| measure | new | old | ratio | goal |",
+                "|---|---|---|---|---|",
+                "| rate | 2,000 (1,000 to 3,000) | 1,000 (1,000 to 1,250) | 2 (1 to 3) | at least x 2: met |",
+                "| KB | 16 | 80 | 0.2 | at most 15: missed |",
+                "| own | 1 | - | - | at most x 1: missed |",
+            ],
+        )
+
+    def test_there_is_no_ratio_to_zero(self):
+        [row] = compared({"new": [{"pause": 1}], "old": [{"pause": 0}]}, {})
+        self.assertIsNone(row["ratio"])
+
+    def test_numbers_have_three_digits(self):
+        numbers = [number(value) for value in (0, 0.012345, 99.96, 12_345.6, 1e7)]
+        self.assertEqual(numbers, ["0", "0.0123", "100", "12,300", "10,000,000"])
+
+    def test_a_size_may_lack_a_figure(self):
+        table = sizes_table([{"entries": 1000, "s": 1, "series": 2}, {"entries": 2000, "s": 3}])
+        self.assertEqual(table, "| entries | 1,000 | 2,000 |\n|---|---|---|\n| s | 1 | 3 |\n| series | 2 | - |")
+
+
+class Measuring(unittest.TestCase):
+    def test_only_the_load_counts(self):
+        # Eight transactions fund the accounts, and blocks go on after the load.
+        totals = [(1, 0), (2, 4), (3, 8), (4, 8), (10, 18), (30, 58), (50, 98), (56, 108), (57, 108)]
+        used = under_load([sample(second, *total) for second, total in enumerate(totals)], committed=100)
+        self.assertEqual(used, Counters(2, 40, 80, 1, 40_000, 40, {"replica": 0.5}))
+
+    def test_a_load_between_two_samples_is_an_error(self):
+        with self.assertRaisesRegex(AssertionError, "raise --seconds"):
+            under_load([sample(0, 1, 0), sample(1, 2, 50), sample(2, 3, 100)], committed=100)
+
+    def test_a_stack_counts_for_the_first_part_that_matches(self):
+        verifying = "votes \n\t 1f curve25519::mul\n\t 2f node::runtime::check\n\n"
+        stacks = folded(3 * verifying + "disk \n\t 3f [unknown]\n\n")
+        self.assertEqual(stacks, {"votes;node::runtime::check;curve25519::mul": 3, "disk;[unknown]": 1})
+        found = {part: share for part, share in shares(stacks).items() if share}
+        self.assertEqual(found, {"checking signatures": 0.75, "the rest": 0.25})
+
+    def test_a_setting_of_cometbft_changes_only_in_its_section(self):
+        text = 'size = 1\n[rpc]\n# [a] size = 0\nsize = 2\n[p2p]\nsize = 3\nladdr = ""\n'
+        self.assertEqual(configured(text, {"rpc.size": "5s"}), text.replace("2\n", '"5s"\n'))
+        self.assertEqual(configured(text, {"size": False}), text.replace("1", "false"))
+        with self.assertRaisesRegex(AssertionError, "lacks the setting `rpc.laddr`"):
+            configured(text, {"rpc.laddr": "x"})
+
+
+class Tool(unittest.TestCase):
+    def test_each_scenario_replaces_only_its_own_section_of_the_page(self):
+        page = benchmark.PAGE.read_text()
+        for name in benchmark.SCENARIOS:
+            page = with_section(page, name, f"old {name}")
+        self.assertEqual(with_section(page, "latency", r"new \1"), page.replace("old latency", r"new \1"))
+        self.assertEqual(page.count("<!-- end -->"), len(benchmark.SCENARIOS))
+
+    def test_bad_arguments_are_refused(self):
+        for words, message in [
+            (["idel"], "no scenario `idel`"),
+            (["--runs", "0"], "`0` is no positive number"),
+            (["--baseline", "missing"], "missing is no program"),
+        ]:
+            done = tool(*words)
+            self.assertEqual((done.returncode, done.stdout), (2, ""))
+            self.assertIn(message, done.stderr)
+
+    def test_a_scenario_gives_its_figures_although_another_fails(self):
+        programs = "--program", binary(), "--baseline", binary()
+        done = tool("cometbft", "idle", *programs, "--runs", "1", "--seconds", "1", "--json")
+        self.assertEqual((done.returncode, done.stderr.splitlines()[-1]), (1, "error: no result for cometbft"))
+        cpu, _blocks = json.loads(done.stdout)["rows"]
+        [[ours], [theirs]] = cpu["runs"].values()
+        self.assertGreater(ours, 0)
+        self.assertEqual((cpu["ratio"], cpu["goal"]), (ours / theirs, "at most x 0.333"))

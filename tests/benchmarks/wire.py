@@ -1,0 +1,46 @@
+"""Usage: TAP TAP MILLISECONDS. Passes frames between two tap devices, each after this delay.
+
+Not every kernel has netem. VDE's `wirefilter` handles each frame of 1,500 bytes in two processes,
+and takes a large share of a small machine. Here the kernel hands over up to 64 KB of TCP segments
+as one frame (GSO), while TCP still counts its windows in segments of the usual size.
+"""
+
+import fcntl
+import os
+import select
+import struct
+import sys
+import time
+from collections import deque
+from contextlib import suppress
+
+# From linux/if_tun.h: a tap with a virtio header, and with offloads of checksums and TCP.
+TUNSETIFF, TUNSETOFFLOAD = 0x400454CA, 0x400454D0
+TAP_FLAGS, OFFLOADS = 0x0002 | 0x1000 | 0x4000, 0x01 | 0x02 | 0x04
+FRAME_BYTES_MAX = 1 << 17
+
+
+def tap(name: str) -> int:
+    device = os.open("/dev/net/tun", os.O_RDWR)
+    fcntl.ioctl(device, TUNSETIFF, struct.pack("16sH22x", name.encode(), TAP_FLAGS))
+    fcntl.ioctl(device, TUNSETOFFLOAD, OFFLOADS)
+    return device
+
+
+def main(left: int, right: int, seconds: float) -> None:
+    # A wire that waits for a core is longer than it should be.
+    with suppress(PermissionError):
+        os.nice(-15)
+    # TCP's windows bound what is in flight.
+    in_flight: deque[tuple[float, int, bytes]] = deque()
+    while True:
+        timeout = max(in_flight[0][0] - time.monotonic(), 0) if in_flight else None
+        for device in select.select([left, right], [], [], timeout)[0]:
+            other = right if device == left else left
+            in_flight.append((time.monotonic() + seconds, other, os.read(device, FRAME_BYTES_MAX)))
+        while in_flight and in_flight[0][0] <= time.monotonic():
+            os.write(*in_flight.popleft()[1:])
+
+
+if __name__ == "__main__":
+    main(tap(sys.argv[1]), tap(sys.argv[2]), float(sys.argv[3]) / 1e3)
