@@ -199,3 +199,47 @@ fn a_body_that_the_header_does_not_name_is_refused() {
         Err(HeaderError::OtherParentCertificate)
     );
 }
+
+#[test]
+fn only_the_first_block_must_be_later_than_the_genesis() {
+    let (set, first) = (set(), header(None));
+    let check = |header: &Header, parent: Option<&Header>, genesis_time| {
+        let context = HeaderContext {
+            chain: &CHAIN,
+            genesis_time: TimestampMs(genesis_time),
+            parent,
+            voters: &set,
+            parent_voters: &set,
+        };
+        context.check(header, parent.map(certificate).as_ref())
+    };
+    assert_eq!(check(&first, None, 999), Ok(()));
+    let (found, genesis) = (first.time, TimestampMs(1_000));
+    let too_early = HeaderError::BeforeGenesis { found, genesis };
+    assert_eq!(check(&first, None, 1_000), Err(too_early));
+    assert_eq!(check(&header(Some(&first)), Some(&first), 9_000), Ok(()));
+    let before_the_rule = Header {
+        protocol_version: 5,
+        ..first
+    };
+    assert_eq!(check(&before_the_rule, None, 1_000), Ok(()));
+}
+
+#[test]
+fn the_first_block_and_no_other_lacks_a_parent_certificate() {
+    let (first, refused) = (header(None), Err(HeaderError::OtherParentCertificate));
+    let beside = certificate(&first);
+    let first_naming_one = Header {
+        parent_certificate: beside.hash(),
+        ..first.clone()
+    };
+    let second_naming_none = Header {
+        parent_certificate: CertificateHash::default(),
+        ..header(Some(&first))
+    };
+    assert_eq!(first.check_parent_certificate(None), Ok(()));
+    for header in [first_naming_one, second_naming_none] {
+        assert_eq!(header.check_parent_certificate(None), refused);
+        assert_eq!(header.check_parent_certificate(Some(&beside)), refused);
+    }
+}

@@ -3,8 +3,9 @@
 use super::*;
 use crate::{
     block::Header,
-    hash::{BlockHash, ChainId},
-    test_chain::{certified, header, keys, validator_set},
+    genesis::Predecessor,
+    hash::{BlockHash, ChainId, StateRoot},
+    test_chain::{certified, genesis, header, keys, validator_set},
     units::TimestampMs,
 };
 
@@ -79,4 +80,55 @@ fn a_trusted_block_verifies_its_own_chain_in_both_directions_and_again_offline()
         root.verify(&honest[&Height(29)], clock, &few, |_| Err(()))
             .is_ok()
     );
+}
+
+#[test]
+fn a_restored_genesis_vouches_for_earlier_heights_with_the_block_that_it_continues() {
+    let (height, hash) = (Height(15), BlockHash([7; 32]));
+    let mut restored = genesis("restored", &keys(1, 2), vec![]);
+    restored.continues = Some(Predecessor {
+        chain_id: ChainId([1; 32]),
+        height,
+        block: hash,
+        state_root: StateRoot([8; 32]),
+        impersonator: None,
+    });
+    let block_for = |height| match TrustRoot::of_genesis(&restored, Height(height)).unwrap() {
+        TrustRoot::Block(checkpoint) => Some(checkpoint),
+        TrustRoot::Header(_) => None,
+    };
+    let last = Some(Checkpoint { height, hash });
+    assert_eq!([14, 15, 16].map(block_for), [last, last, None]);
+}
+
+#[test]
+fn a_missing_header_is_asked_for_once() {
+    let (all, mut asked) = (chain(1), vec![]);
+    let first = &all[&Height(1)];
+    let root = TrustRoot::Header(TrustedHeader::block(first.checkpoint(), first.clone()).unwrap());
+    let fetch = |height| {
+        asked.push(height);
+        Err(())
+    };
+    let result = root.verify(
+        &all[&Height(29)],
+        &Clock::TIMELESS,
+        &HeaderPath::new(),
+        fetch,
+    );
+    let (height, source) = (Height(15), ());
+    assert_eq!(result, Err(FollowError::Fetch { height, source }));
+    assert_eq!(asked, [height]);
+}
+
+#[test]
+fn known_headers_lead_around_a_missing_one_and_are_part_of_the_path() {
+    let (all, clock) = (chain(1), &Clock::TIMELESS);
+    let root = TrustRoot::Block(all[&Height(2)].checkpoint());
+    let known = [2, 9, 10, 19, 20].map(|h| (Height(h), all[&Height(h)].clone()));
+    let path = root.verify(&all[&Height(29)], clock, &known.into(), |_| Err(()));
+    let path = path.unwrap();
+    assert!(path.len() > 1, "{path:?}");
+    root.verify(&all[&Height(29)], clock, &path, |_| Err(()))
+        .unwrap();
 }

@@ -2,10 +2,14 @@
 
 use crate::{
     codec,
-    hash::Address,
-    light::{AnswerError, LightBlock, TrustedHeader, VerifiedState, records_range},
+    hash::{Address, BlockHash},
+    light::{
+        AnswerError, Checkpoint, LightBlock, TrustedHeader, VerifiedState, read_records,
+        records_range,
+    },
     state::{
-        entries::{Account, Key, Record},
+        State,
+        entries::{Account, Entry, Key, Record, Space, ValidatorSets},
         tree::{EntryRef, PageLimits, Place, Tree},
     },
     test_chain::{certify, genesis, keys},
@@ -43,6 +47,10 @@ fn tree() -> Tree {
             (key, codec::encode(&record(n)))
         }));
     }
+    tree_of(entries)
+}
+
+pub(super) fn tree_of(entries: Vec<(Key, Vec<u8>)>) -> Tree {
     let mut entries: Vec<_> = entries
         .into_iter()
         .map(|(key, value)| (key.place(), key.encode(), value))
@@ -162,4 +170,61 @@ fn an_empty_page_that_is_not_the_last_is_refused() {
     let proof = codec::encode(&tree.prove_range(short, limits));
     let refused = state.records("notes", None, &proof).unwrap_err();
     assert!(matches!(refused, AnswerError::EmptyPage), "{refused}");
+}
+
+#[test]
+fn spaces_and_records_are_proven() {
+    let space = Space {
+        owner: Address([9; 32]),
+        writers: vec![],
+        changes: 1,
+        deposit: Amount(1),
+    };
+    let keys = [Space::key("notes"), Record::key(&("notes".into(), vec![1]))];
+    let values = [codec::encode(&space), codec::encode(&record(1))];
+    let tree = tree_of(keys.iter().cloned().zip(values).collect());
+    let state = state_of(&tree);
+    let answer = state.space("notes", &prove(&tree, &keys[0])).unwrap();
+    assert_eq!(answer.into_value(), Some(space));
+    let answer = state.record("notes", &[1], &prove(&tree, &keys[1]));
+    assert_eq!(answer.unwrap().into_value(), Some(record(1)));
+}
+
+#[test]
+fn the_state_of_the_genesis_proves_its_validators() {
+    let genesis = genesis("made-up", &keys(1, 4), vec![]);
+    let (verified, whole) = (VerifiedState::genesis(&genesis), State::genesis(&genesis));
+    let (verified, whole) = (verified.unwrap(), whole.unwrap());
+    assert_eq!(
+        (verified.time(), verified.root()),
+        (genesis.time, whole.root())
+    );
+    let proof = prove(whole.tree(), &ValidatorSets::key(&()));
+    let sets = verified.validators(&proof).unwrap().into_value().unwrap();
+    assert_eq!(sets.next, genesis.validator_set().unwrap());
+}
+
+#[test]
+fn a_checkpoint_gives_the_state_of_its_own_block_only() {
+    let mut header = super::header(super::CHAIN, 9, &keys(1, 4));
+    header.state_root = tree().root();
+    let state = |height, hash| VerifiedState::block(Checkpoint { height, hash }, &header);
+    let own = state(Height(9), header.hash()).unwrap();
+    assert_eq!((own.time(), own.root()), (header.time, header.state_root));
+    assert_eq!(state(Height(8), header.hash()), None);
+    assert_eq!(state(Height(9), BlockHash([1; 32])), None);
+}
+
+#[test]
+fn records_of_another_space_are_not_listed() {
+    let (tree, range) = (tree(), records_range("other", None).unwrap());
+    let limits = PageLimits {
+        entries: 9,
+        bytes: u64::MAX,
+    };
+    let proof = tree.prove_range(range, limits);
+    let proven = proof.verify(tree.root(), range).unwrap();
+    assert_eq!(read_records("other", &proven).unwrap().records.len(), 9);
+    let refused = read_records("notes", &proven).unwrap_err();
+    assert!(matches!(refused, AnswerError::Unreadable(_)), "{refused}");
 }

@@ -187,6 +187,9 @@ fn a_block_is_trusted_by_its_hash() {
         hash: block.header.hash(),
     };
     assert_eq!(checkpoint.to_string().parse(), Ok(checkpoint));
+    let json = serde_json::to_value(checkpoint).unwrap();
+    assert_eq!(json, checkpoint.to_string());
+    assert_eq!(serde_json::from_value(json).ok(), Some(checkpoint));
     for wrong in ["150", "150:", ":ab", "150:abcdef01", "x:y"] {
         assert!(wrong.parse::<Checkpoint>().is_err(), "{wrong}");
     }

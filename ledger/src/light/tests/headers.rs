@@ -7,6 +7,7 @@ use crate::{
     hash::ChainId,
     keys::SecretKey,
     light::{LightError, verify_skipping},
+    protocol::LEGACY,
     test_chain::{certify, keys, validator_set},
     units::{Height, Power},
     validators::ValidatorSet,
@@ -97,4 +98,13 @@ fn header_certificate_and_set_must_belong_together() {
     refused("not", &|h| h.header.time.0 += 1);
     refused("2/3", &|h| h.certificate = certify(&h.header, &by(1, 2)));
     refused("does not verify", &|h| h.certificate.round.0 += 1);
+}
+
+/// No node runs that version, but its chains are migrated.
+#[test]
+fn a_header_of_the_legacy_protocol_is_verified() {
+    let mut old = certified(9, &keys(1, 4));
+    old.header.protocol_version = LEGACY;
+    old.certificate = certify(&old.header, &keys(1, 4));
+    assert_eq!(verify_skipping(&CHAIN, &set(), &old, &set()), Ok(()));
 }

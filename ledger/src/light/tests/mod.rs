@@ -1,8 +1,11 @@
 //! Builds chains of headers for the tests, with validators that change as each test needs.
 
 mod answers;
+mod certificates;
 mod following;
 mod headers;
+mod limits;
+mod pictures;
 
 use super::{LightBlock, TrustedHeader};
 use crate::{

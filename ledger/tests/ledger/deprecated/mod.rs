@@ -38,6 +38,9 @@ fn old_names_mean_what_the_new_ones_do() {
         source: (),
     };
     assert!(!failed.is_lie());
+    assert!(!LightError::OtherProtocol(700).is_lie());
+    let (asked, found) = (Height(1), Height(2));
+    assert!(FollowError::<()>::OtherHeight { asked, found }.is_lie());
 }
 
 #[test]
