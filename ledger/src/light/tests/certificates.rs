@@ -5,8 +5,8 @@ use super::CHAIN;
 use crate::{
     certificate::{Certificate, CertificateError, SignedContent, Vote, VoteKind},
     hash::{BlockHash, ChainId},
-    keys::SecretKey,
-    test_chain::{key, keys},
+    keys::{PublicKey, SecretKey, Signature},
+    test_chain::{key, keys, validator_set},
     units::{Height, Power, Round},
     validators::{Validator, ValidatorSet},
 };
@@ -60,4 +60,33 @@ fn a_quorum_has_more_than_two_thirds_of_the_power() {
     assert_eq!(check(&[]), short(0));
     let disordered = CertificateError::Disordered(keys[1].address());
     assert_eq!(check(&[3, 1]), Err(disordered));
+}
+
+#[test]
+fn a_vote_that_the_caller_has_verified_counts_once_and_is_not_verified_again() {
+    let (keys, set) = (keys(1, 4), validator_set(&keys(1, 4)));
+    // Only an invalid signature can show whether it is verified.
+    let mut forged = signed_by(&keys[..3]);
+    forged.signatures[1].signature.0[0] ^= 1;
+    let check = |certificate: &Certificate, known: usize| {
+        let is_verified = |vote: &Vote, key: &PublicKey, signature: &Signature| {
+            let listed = forged.signatures[known];
+            (*vote, key.address(), *signature)
+                == (
+                    forged.vote(listed.validator),
+                    listed.validator,
+                    listed.signature,
+                )
+        };
+        certificate.verify_new_for((Height(3), BLOCK), &CHAIN, &set, &is_verified)
+    };
+    assert_eq!(check(&forged, 1), Ok(()));
+    let invalid = CertificateError::InvalidSignature(keys[1].address());
+    assert_eq!(check(&forged, 0), Err(invalid));
+    let twice = [0, 0, 2].map(|at| keys[at].clone());
+    let disordered = CertificateError::Disordered(keys[0].address());
+    assert_eq!(check(&signed_by(&twice), 0), Err(disordered));
+    let (signed, total) = (Power(2), Power(4));
+    let short = CertificateError::NoQuorum { signed, total };
+    assert_eq!(check(&signed_by(&keys[..2]), 0), Err(short));
 }
