@@ -81,7 +81,7 @@ pub fn hash(domain: Domain, bytes: &[u8]) -> Hash {
 }
 
 /// A 32-byte SHA-256 digest of any kind.
-#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Default, PartialEq, Eq, Hash)]
 pub struct Hash(pub [u8; 32]);
 
 /// Implements a fixed-size byte string: lower-case hex in human-readable formats, raw bytes in the canonical codec.
@@ -94,6 +94,20 @@ macro_rules! fixed_bytes {
         impl $name {
             pub const fn as_bytes(&self) -> &[u8; $len] {
                 &self.0
+            }
+        }
+
+        impl Ord for $name {
+            #[inline]
+            fn cmp(&self, other: &Self) -> std::cmp::Ordering {
+                $crate::hash::compare_bytes(&self.0, &other.0)
+            }
+        }
+
+        impl PartialOrd for $name {
+            #[inline]
+            fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
+                Some(self.cmp(other))
             }
         }
 
@@ -153,7 +167,7 @@ fixed_bytes!(Hash, 32);
 macro_rules! named_hash {
     ($(#[$doc:meta])* $name:ident $(, $parse:expr)?) => {
         $(#[$doc])*
-        #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+        #[derive(Clone, Copy, Default, PartialEq, Eq, Hash)]
         pub struct $name(pub [u8; 32]);
 
         fixed_bytes!($name, 32 $(, $parse)?);
@@ -225,12 +239,23 @@ pub struct ParseHexError {
 /// by byte would cost one call for each.
 const GROUP: usize = 16;
 
+/// The order of the bytes. The derived one calls `memcmp`, which is slow for keys of sorted maps.
+#[inline]
+pub(crate) fn compare_bytes<const N: usize>(a: &[u8; N], b: &[u8; N]) -> std::cmp::Ordering {
+    let ((a, a_rest), (b, b_rest)) = (a.as_chunks::<8>(), b.as_chunks::<8>());
+    match a.iter().zip(b).find(|(a, b)| a != b) {
+        Some((a, b)) => u64::from_be_bytes(*a).cmp(&u64::from_be_bytes(*b)),
+        None if a_rest.is_empty() => std::cmp::Ordering::Equal,
+        None => a_rest.cmp(b_rest),
+    }
+}
+
 pub(crate) fn serialize_bytes<const N: usize, S: serde::Serializer>(
     bytes: &[u8; N],
     serializer: S,
 ) -> Result<S::Ok, S::Error> {
     if serializer.is_human_readable() {
-        return serializer.serialize_str(&hex::encode(bytes));
+        return serializer.serialize_str(const_hex::Buffer::<N>::new().format(bytes));
     }
     use serde::ser::SerializeTuple;
     let (groups, rest) = bytes.as_chunks::<GROUP>();
@@ -246,11 +271,13 @@ pub(crate) fn serialize_bytes<const N: usize, S: serde::Serializer>(
 
 pub(crate) fn parse_hex<const N: usize>(text: &str) -> Result<[u8; N], ParseHexError> {
     let (digits, mut bytes) = (crate::text::without_hex_prefix(text), [0u8; N]);
-    hex::decode_to_slice(digits, &mut bytes).map_err(|_| ParseHexError {
-        expected: N * 2,
-        found: digits.chars().count(),
-    })?;
-    Ok(bytes)
+    match digits.len() == N * 2 && const_hex::decode_to_slice(digits, &mut bytes).is_ok() {
+        true => Ok(bytes),
+        false => Err(ParseHexError {
+            expected: N * 2,
+            found: digits.chars().count(),
+        }),
+    }
 }
 
 pub(crate) fn deserialize_bytes<

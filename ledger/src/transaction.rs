@@ -177,15 +177,18 @@ struct VerifiedContent {
 }
 
 impl VerifiedTransaction {
+    #[inline]
     pub fn id(&self) -> TxId {
         self.0.id
     }
 
+    #[inline]
     pub fn sender(&self) -> Address {
         self.0.sender
     }
 
     /// The length of the encoded transaction.
+    #[inline]
     pub fn encoded_bytes(&self) -> u64 {
         u64::from(self.0.encoded_bytes)
     }
@@ -215,6 +218,7 @@ impl VerifiedTransaction {
 impl Deref for VerifiedTransaction {
     type Target = Transaction;
 
+    #[inline]
     fn deref(&self) -> &Transaction {
         &self.0.signed.transaction
     }

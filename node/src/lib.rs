@@ -3,6 +3,7 @@
 pub mod api;
 pub mod audit;
 pub mod config;
+mod digest_map;
 mod fair_queue;
 pub mod handle;
 pub mod past;

@@ -32,14 +32,14 @@ use std::{collections::HashMap, io, time::Duration};
 
 /// The heartbeat interval of gossip. A heartbeat repairs the mesh and announces messages that peers may have missed.
 /// Messages themselves are sent immediately.
-const HEARTBEAT: Duration = Duration::from_millis(400);
+const HEARTBEAT: Duration = Duration::from_secs(1);
 /// The number of heartbeats for which messages are cached. Within this time verdicts are possible, and peers can
 /// request messages that they have missed.
-const HEARTBEATS_CACHED: usize = 15;
+const HEARTBEATS_CACHED: usize = 6;
 /// The number of heartbeats for which a message is announced to peers.
-const HEARTBEATS_ANNOUNCED: usize = 8;
+const HEARTBEATS_ANNOUNCED: usize = 3;
 /// The maximum time for a verdict on a gossip message. A later verdict has no effect.
-pub const VERDICT_TIMEOUT: Duration = Duration::from_millis(400 * HEARTBEATS_CACHED as u64);
+pub const VERDICT_TIMEOUT: Duration = Duration::from_secs(HEARTBEATS_CACHED as u64);
 /// How long duplicates of a message are recognised. This is longer than messages are announced. It is shorter than
 /// libp2p's default of a minute, because the ids of all messages of this time are kept in memory.
 pub const DUPLICATE_CACHE_TIME: Duration = Duration::from_secs(15);

@@ -1,9 +1,9 @@
 """Checks that a node's cost follows its state, not its age: `just soak`.
 
-One validator commits transfers from `tintype bench`, once with a limit for its ledger and once without. The node is
-measured after the first transfers and after all of them, and runs without a restart in between. Progress goes to
-standard error, and the result to standard output as JSON. The exit code is 1 if a goal is missed. It needs Linux, and
-room in TMPDIR.
+Two networks of one validator commit transfers from `tintype bench`, a young one a tenth of those of an old one. Neither
+is restarted meanwhile. Then both are measured in turns, so that a machine that gets slower or faster affects both. This
+is done once with a limit for the ledger and once without. Progress goes to standard error, and the result to standard
+output as JSON. The exit code is 1 if a goal is missed. It needs Linux, and room in TMPDIR.
 """
 
 import argparse
@@ -28,9 +28,9 @@ LIMITED = ("ledger", "index", "history")
 OVER_LIMIT_MAX = 1.2
 SLOWDOWN_MAX = 1.25
 TRANSFER_BYTES_MAX = 350
-# A measurement takes the median of this many rounds of load.
-ROUNDS = 3
-LOOKUPS = 2000
+# A measurement takes the median of this many turns.
+TURNS = 5
+LOOKUPS = 500
 SAMPLE_SECONDS = 0.1
 SEGMENT_BYTES = 64 << 20
 # What a transfer takes in the block log.
@@ -56,6 +56,7 @@ class Measurement:
     restart_ms: float
     # Only the first restart follows a long run. These show how much restarts vary.
     later_restarts_ms: list[float]
+    restart_read_bytes: int
     folder_bytes: dict[str, int]
 
 
@@ -103,8 +104,7 @@ class Soak:
         return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
     def load_until(self, transfers: int) -> None:
-        first = len(self.rounds)
-        while self.transfers < transfers or len(self.rounds) < first + ROUNDS:
+        while self.transfers < transfers:
             self.wait_for("/ready")
             # Signing takes as long as the load itself, so sign little more than can be committed.
             best = max((past.per_second for past in self.rounds), default=0)
@@ -170,23 +170,42 @@ class Soak:
         self.wait_for("/v1/validators")
         return round((time.perf_counter() - begun) * 1000, 1)
 
-    def measure_at(self, transfers: int) -> Measurement:
-        self.load_until(transfers)
+    def read_bytes(self) -> int:
+        """What the process has read since its start, from the disk or its cache."""
+        return int(Path(f"/proc/{self.node.pid}/io").read_text().split()[1])
+
+    def come_to_rest(self) -> None:
         self.fill_half_a_segment()
         # A start executes the blocks after the newest snapshot, and their number is a matter of chance.
         self.program("snapshot take")
         self.wait_until_idle()
-        last = self.rounds[-ROUNDS:]
-        return Measurement(
-            transfers=self.transfers,
-            per_second=statistics.median(past.per_second for past in last),
-            cpu_seconds_per_transfer=statistics.median(past.cpu_seconds_per_transfer for past in last),
-            memory_bytes=max(past.memory_bytes for past in last),
-            folder_bytes=self.folder_bytes(),
-            lookup_ms=self.lookup_ms(),
-            restart_ms=self.restart_ms(),
-            later_restarts_ms=[self.restart_ms(), self.restart_ms()],
+
+
+def measure(soaks: list[Soak]) -> list[Measurement]:
+    for _ in range(TURNS):
+        for soak in soaks:
+            soak.load_until(soak.transfers + 1)
+            soak.wait_until_idle()
+    for soak in soaks:
+        soak.come_to_rest()
+    sizes = [soak.folder_bytes() for soak in soaks]
+    lookups = [[soak.lookup_ms() for soak in soaks] for _ in range(TURNS)]
+    first_restarts = [(soak.restart_ms(), soak.read_bytes()) for soak in soaks]
+    restarts = [[soak.restart_ms() for soak in soaks] for _ in range(TURNS)]
+    return [
+        Measurement(
+            transfers=soak.transfers,
+            per_second=statistics.median(past.per_second for past in soak.rounds[-TURNS:]),
+            cpu_seconds_per_transfer=statistics.median(past.cpu_seconds_per_transfer for past in soak.rounds[-TURNS:]),
+            memory_bytes=max(past.memory_bytes for past in soak.rounds[-TURNS:]),
+            folder_bytes=sizes[index],
+            lookup_ms=statistics.median(turn[index] for turn in lookups),
+            restart_ms=first_restarts[index][0],
+            later_restarts_ms=[turn[index] for turn in restarts],
+            restart_read_bytes=first_restarts[index][1],
         )
+        for index, soak in enumerate(soaks)
+    ]
 
 
 def goal(value: float, at_most: float) -> dict[str, Any]:
@@ -195,9 +214,13 @@ def goal(value: float, at_most: float) -> dict[str, Any]:
 
 def run(options: argparse.Namespace, keep_bytes: int | None) -> dict[str, Any]:
     print(f"with a limit of {keep_bytes:,} bytes" if keep_bytes else "without a limit", file=sys.stderr)
-    with sandbox(binary()) as program:
+    with sandbox(binary()) as program, sandbox(binary()) as other:
         soak = Soak(program, keep_bytes, options.round_seconds)
-        early, end = soak.measure_at(options.early), soak.measure_at(options.transfers)
+        soak.load_until(options.transfers)
+        young = Soak(other, keep_bytes, options.round_seconds)
+        # The turns add transfers, too.
+        young.load_until(options.early - round(TURNS * options.round_seconds * soak.rounds[-1].per_second))
+        early, end = measure([young, soak])
         first_block = program.status(NODE)["earliest_block"]
     goals = {"restart_ratio": goal(end.restart_ms / early.restart_ms, SLOWDOWN_MAX)}
     if keep_bytes:
@@ -228,7 +251,7 @@ def positive(text: str) -> int:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--transfers", type=positive, default=20_000_000, help="transfers in all")
-    parser.add_argument("--early", type=positive, help="transfers at the first measurement [default: a tenth]")
+    parser.add_argument("--early", type=positive, help="transfers of the young network [default: a tenth]")
     parser.add_argument("--keep-bytes", type=positive, default=1 << 30, help="the limit, in bytes")
     parser.add_argument("--round-seconds", type=positive, default=10, help="duration of each round of load")
     parser.add_argument("--only", choices=("pruned", "unpruned"), help="leave out the other run")

@@ -327,7 +327,7 @@ impl Worker<'_> {
     fn send(&mut self, batch: &[(usize, usize)]) -> bool {
         let bytes = |&(queue, index): &(usize, usize)| {
             let transaction = self.queues.get(queue)?.account.transactions.get(index)?;
-            Some(hex::encode(&transaction.1))
+            Some(const_hex::encode(&transaction.1))
         };
         let body: Vec<String> = batch.iter().filter_map(bytes).collect();
         let answers: Option<Vec<TransactionAnswer>> = self

@@ -65,14 +65,26 @@ pub fn encode<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
     encode_expecting(value, BYTES_EXPECTED)
 }
 
+/// Unlike [`std::io::Write`], it is inlined, so each integer is copied without a call.
+struct Appender<'a>(&'a mut Vec<u8>);
+
+impl bincode::enc::write::Writer for Appender<'_> {
+    #[inline]
+    fn write(&mut self, bytes: &[u8]) -> Result<(), bincode::error::EncodeError> {
+        self.0.extend_from_slice(bytes);
+        Ok(())
+    }
+}
+
 /// Encodes `value` into a buffer with the capacity `expected`, which grows if needed.
 fn encode_expecting<T: Serialize + ?Sized>(value: &T, expected: usize) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(expected);
+    let writer = Appender(&mut bytes);
     #[allow(
         clippy::expect_used,
         reason = "writing our own types to memory cannot fail"
     )]
-    bincode::serde::encode_into_std_write(value, &mut bytes, config::<ENCODED_BYTES_MAX>())
+    bincode::serde::encode_into_writer(value, writer, config::<ENCODED_BYTES_MAX>())
         .expect("own types encode");
     bytes
 }

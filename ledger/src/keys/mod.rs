@@ -14,12 +14,12 @@ use ed25519_dalek::{Signer, SigningKey};
 use std::fmt;
 
 /// A public key. It need not be a valid curve point.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct PublicKey(pub [u8; 32]);
 fixed_bytes!(PublicKey, 32, crate::text::parse_public_key);
 
 /// A signature that is not verified yet.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Signature(pub [u8; 64]);
 fixed_bytes!(Signature, 64);
 

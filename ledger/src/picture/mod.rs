@@ -41,7 +41,7 @@ pub const IN_FLIGHT_MAX: usize = 500_000;
 
 /// The first half of a transaction's id. It identifies a transaction that another report lists in full. Nobody can find two transactions with
 /// the same 16 bytes, so the list of an honest node cannot be mistaken for one of another transaction.
-#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Default, PartialEq, Eq, Hash)]
 pub struct TxIdPrefix(pub [u8; 16]);
 
 fixed_bytes!(TxIdPrefix, 16);

@@ -177,8 +177,8 @@ fn decode_text(text: &str) -> DecodeResult {
     let malformed = |why: &str| TransactionError::Malformed(why.to_owned());
     let text = text.trim();
     let digits = ledger::text::without_hex_prefix(text);
-    let bytes = if digits.bytes().all(|b| b.is_ascii_hexdigit()) {
-        hex::decode(digits).map_err(|_| malformed("an odd number of hex digits"))?
+    let bytes = if const_hex::check_raw(digits) {
+        const_hex::decode(digits).map_err(|_| malformed("an odd number of hex digits"))?
     } else {
         let standard = text.replace('-', "+").replace('_', "/");
         let decoded = BASE64.decode(standard);

@@ -4,6 +4,7 @@
 //! and everything stored here was checked against it. So all copies of a block are the same.
 
 use super::message::{CompactBlock, SignedProposal};
+use crate::digest_map::DigestMap;
 use ledger::{
     block::Block,
     certificate::BlockProposal,
@@ -78,7 +79,7 @@ pub(super) struct IncompleteBlock {
     proposals: Proposals,
     /// The first round in which the block was proposed.
     round: Round,
-    have: HashMap<TxId, VerifiedTransaction>,
+    have: DigestMap<TxId, VerifiedTransaction>,
     have_bytes: u64,
     missing: HashSet<TxId>,
     /// Whether the transactions are larger than a block may be. Then no more of them are fetched.
@@ -93,7 +94,8 @@ impl IncompleteBlock {
         have: impl Fn(&TxId) -> Option<VerifiedTransaction>,
     ) -> Self {
         let (round, count) = (proposal.proposal.round, compact.transactions.len());
-        let (mut found, mut missing) = (HashMap::with_capacity(count), HashSet::new());
+        let (mut found, mut missing) = (DigestMap::default(), HashSet::new());
+        found.reserve(count);
         for id in &compact.transactions {
             match have(id) {
                 Some(transaction) => found.extend([(*id, transaction)]),
@@ -329,7 +331,7 @@ impl Candidates {
             return None;
         }
         incomplete.too_large = true;
-        incomplete.have = HashMap::new();
+        incomplete.have = DigestMap::default();
         Some(incomplete.proposals.values().map(|p| p.proposal).collect())
     }
 

@@ -71,7 +71,7 @@ pub fn run(dir: &NodeDir, change: impl Fn(&mut Config)) -> Result<(), NodeError>
         tracing::warn!("{warning}");
     }
     // Signals are received as long as the process lives, also while the node starts over.
-    let signals = async_runtime(1)?;
+    let signals = async_runtime(1, "signals")?;
     let (stop, stopping) = watch::channel(false);
     signals.spawn(async move {
         signal_to_stop().await;
@@ -112,16 +112,25 @@ pub fn run_until(
     let banned_peers = BannedPeers::default();
     loop {
         // Each run has its own async runtime. Shutting it down drops what still uses the node's parts, which the next run opens anew.
-        let runtime = async_runtime(2)?;
+        // The network has one thread: a second one costs more in wake-ups than it saves.
+        let (runtime, api) = (
+            async_runtime(1, "network")?,
+            async_runtime(api_threads(), "http")?,
+        );
         let mut stop = stopping.clone();
         let stopped = async move {
             let _ = stop.wait_for(|stop| *stop).await;
         };
         let ended = match http.try_clone() {
-            Ok(http) => runtime.block_on(serve(recovered, http, banned_peers.clone(), stopped)),
+            Ok(http) => {
+                let http = (http, api.handle());
+                runtime.block_on(serve(recovered, http, banned_peers.clone(), stopped))
+            }
             Err(source) => Err(NodeError::os("cannot share the HTTP socket")(source)),
         };
-        runtime.shutdown_timeout(Duration::from_secs(2));
+        for runtime in [api, runtime] {
+            runtime.shutdown_timeout(Duration::from_secs(2));
+        }
         let (ended, folder_threads, lock) = ended?;
         let starts_over = ended == ExitReason::StartOver;
         if !starts_over || !wait_for_folder(&folder_threads, stopping) {
@@ -155,9 +164,15 @@ pub fn listen(config: &Config) -> Result<std::net::TcpListener, NodeError> {
     Ok(listener)
 }
 
-fn async_runtime(count: usize) -> Result<tokio::runtime::Runtime, NodeError> {
+/// Decoding transactions costs about a quarter of verifying them.
+fn api_threads() -> usize {
+    work_queue::verifying_threads().div_ceil(4).max(2)
+}
+
+fn async_runtime(count: usize, name: &str) -> Result<tokio::runtime::Runtime, NodeError> {
     tokio::runtime::Builder::new_multi_thread()
         .worker_threads(count)
+        .thread_name(name)
         .enable_all()
         .build()
         .map_err(NodeError::os("cannot start threads"))

@@ -34,7 +34,7 @@ use tokio::{net::TcpListener, sync::watch, task::JoinHandle};
 /// the folder. They end when nothing else uses it, and the lock must be kept until then.
 pub async fn serve(
     recovered: RecoveredNode,
-    http: std::net::TcpListener,
+    (http, api_runtime): (std::net::TcpListener, &tokio::runtime::Handle),
     banned_peers: BannedPeers,
     stop: impl Future<Output = ()> + Send + 'static,
 ) -> Result<(ExitReason, FolderThreads, DirLock), NodeError> {
@@ -43,7 +43,7 @@ pub async fn serve(
     let spaces = Spaces::of_config(config, genesis, &key.public_key(), own)?.map(Arc::new);
     let address = config.http.address;
     let unbound = |source| NodeError::Http { address, source };
-    let listener = TcpListener::from_std(http).map_err(unbound)?;
+    let listener = within(api_runtime, || TcpListener::from_std(http)).map_err(unbound)?;
     let (network, network_events) = start_network(config, key, genesis, spaces.is_some()).await?;
 
     let OpenNode {
@@ -72,7 +72,8 @@ pub async fn serve(
     let api_config = create_api_config(&node)?;
     let until_stop = wait_for_stop(stopping.clone());
     let watch_task = start_watch(health, &charts, &backend, owners, &jobs);
-    let api_task = jobs.spawn_task("api", api::serve(backend, listener, api_config, until_stop));
+    let api = api::serve(backend, listener, api_config, until_stop);
+    let api_task = within(api_runtime, || jobs.spawn_task("api", api));
     let trust_task = spawn_trust_check(node.config.sync.trust, &context, &stop_sender);
     let ended = match &spaces {
         Some(spaces) => {
@@ -100,6 +101,11 @@ pub async fn serve(
         return Err(error);
     }
     Ok((ended?, folder_threads, lock))
+}
+
+fn within<T>(runtime: &tokio::runtime::Handle, act: impl FnOnce() -> T) -> T {
+    let _entered = runtime.enter();
+    act()
 }
 
 /// Starts the task that handles the network's events. Only a node that stops expects them to end.

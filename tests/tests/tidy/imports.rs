@@ -32,7 +32,7 @@ const ORDERS: [(&str, &str); 7] = [
     ),
     (
         "node/src/replica",
-        "heights > inputs > {filter, proposal, validation} > io > {mempool, proposers} > {consensus, recent_votes} > \
+        "heights > inputs > {filter, router, proposal, validation} > io > {mempool, proposers} > {consensus, recent_votes} > \
          {candidates, early, evidence, signer, startup} > message",
     ),
     (

@@ -1,7 +1,7 @@
 //! Applies the operations of one transaction on top of the block's changes so far. The changes are kept only if no operation
 //! fails.
 
-use super::{Execution, Overlay, from_overlay, write};
+use super::{Execution, Overlay, from_overlay};
 use crate::{
     codec,
     genesis::Parameters,
@@ -16,6 +16,7 @@ use crate::{
     units::{Amount, Power, Version},
     validators::ValidatorSet,
 };
+use std::collections::btree_map::Entry as Slot;
 
 /// The changes by the operations of one transaction, not yet part of the block.
 pub(super) struct Attempt<'e, 'a> {
@@ -57,7 +58,7 @@ impl From<UnreadableEntry> for Abort {
 impl Attempt<'_, '_> {
     pub fn read<E: Entry>(&self, name: &E::Name) -> Result<Option<E>, UnreadableEntry> {
         let key = E::key(name);
-        let place = key.place();
+        let place = self.execution.place(&key);
         match self.changed.get(&place) {
             Some(entry) => decoded(from_overlay(place, entry), &key),
             None => self.execution.read(name),
@@ -65,11 +66,20 @@ impl Attempt<'_, '_> {
     }
 
     pub fn write<E: Entry>(&mut self, name: &E::Name, entry: &E) {
-        write(&mut self.changed, &E::key(name), Some(codec::encode(entry)));
+        self.set(&E::key(name), Some(codec::encode(entry)));
     }
 
     pub fn remove<E: Entry>(&mut self, name: &E::Name) {
-        write(&mut self.changed, &E::key(name), None);
+        self.set(&E::key(name), None);
+    }
+
+    fn set(&mut self, key: &Key, value: Option<Vec<u8>>) {
+        match self.changed.entry(self.execution.place(key)) {
+            Slot::Occupied(slot) => slot.into_mut().1 = value,
+            Slot::Vacant(slot) => {
+                slot.insert((key.encode(), value));
+            }
+        }
     }
 
     pub fn operation(&mut self, operation: &Operation) -> Result<(), Abort> {

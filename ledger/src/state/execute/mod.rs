@@ -38,7 +38,7 @@ use crate::{
     validators::ValidatorSet,
 };
 use attempt::{Abort, ApprovedChange, Attempt};
-use std::{collections::BTreeMap, sync::Arc};
+use std::{cell::Cell, collections::BTreeMap, sync::Arc};
 
 /// Snapshots that users may request from one regular snapshot to the next. So nobody can keep all nodes busy with snapshots.
 const REQUESTED_PER_INTERVAL_MAX: u64 = 10;
@@ -74,6 +74,8 @@ pub struct Execution<'a> {
     /// The validator sets after this block, if no further change is approved.
     sets: ValidatorSets,
     changed: Overlay,
+    /// The places of the last two accounts. A transfer needs them seven times.
+    recent_places: Cell<[Option<(Address, Place)>; 2]>,
     /// Whether a transaction has asked for a snapshot.
     requests_snapshot: bool,
     bytes: u64,
@@ -120,6 +122,7 @@ impl<'a> Execution<'a> {
                 after_next: sets.after_next.clone(),
             },
             changed: Overlay::new(),
+            recent_places: Cell::default(),
             requests_snapshot: false,
             bytes: 0,
             outcomes: Vec::new(),
@@ -335,7 +338,7 @@ impl<'a> Execution<'a> {
 
     fn read<E: Entry>(&self, name: &E::Name) -> Result<Option<E>, UnreadableEntry> {
         let key = E::key(name);
-        let place = key.place();
+        let place = self.place(&key);
         match self.changed.get(&place) {
             Some(entry) => decoded(from_overlay(place, entry), &key),
             None => decoded(self.parent.tree().get(&place), &key),
@@ -343,7 +346,22 @@ impl<'a> Execution<'a> {
     }
 
     fn write<E: Entry>(&mut self, name: &E::Name, entry: &E) {
-        write(&mut self.changed, &E::key(name), Some(codec::encode(entry)));
+        let key = E::key(name);
+        let value = (key.encode(), Some(codec::encode(entry)));
+        self.changed.insert(self.place(&key), value);
+    }
+
+    fn place(&self, key: &Key) -> Place {
+        let (Key::Account(address), [last, before]) = (key, self.recent_places.get()) else {
+            return key.place();
+        };
+        let mut recent = [last, before].into_iter().flatten();
+        let known = recent.find(|(known, _)| known == address);
+        known.map(|(_, place)| place).unwrap_or_else(|| {
+            let place = key.place();
+            self.recent_places.set([Some((*address, place)), last]);
+            place
+        })
     }
 }
 
@@ -363,10 +381,6 @@ pub(super) fn check_admissible(
         std::cmp::Ordering::Greater => Err(Inadmissible::FutureNonce { found, expected }),
         std::cmp::Ordering::Equal => Ok(()),
     }
-}
-
-fn write(overlay: &mut Overlay, key: &Key, value: Option<Vec<u8>>) {
-    overlay.insert(key.place(), (key.encode(), value));
 }
 
 fn from_overlay(place: Place, (key, value): &(Vec<u8>, Option<Vec<u8>>)) -> Option<EntryRef<'_>> {

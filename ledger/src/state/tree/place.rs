@@ -9,7 +9,7 @@ use std::fmt;
 pub const PLACE_BITS: u16 = 256;
 
 /// The position of an entry in the tree. The owner of the entries derives it from the key.
-#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Default, PartialEq, Eq, Hash)]
 pub struct Place(pub [u8; 32]);
 
 fixed_bytes!(Place, 32);

@@ -320,7 +320,7 @@ impl Index {
         result
     }
 
-    /// Makes the open partition durable. sled also does this by itself twice a second.
+    /// Makes the open partition durable. sled also does this by itself every ten seconds.
     pub fn flush(&self) -> Result<()> {
         self.0.open.flush()
     }

@@ -40,6 +40,9 @@ pub(super) fn guarded<T>(path: &Path, call: impl FnOnce() -> sled::Result<T>) ->
     }
 }
 
+/// What a crash loses of an index is added again from the log, so syncing it is not urgent.
+const FLUSH_EVERY_MS: u64 = 10_000;
+
 /// Opens the database. Waits a short time if it is in use: a dropped database releases its file only when its threads have ended.
 pub(in crate::store) fn open_sled(dir: &Path) -> sled::Result<sled::Db> {
     let deadline = Instant::now() + CLOSE_TIMEOUT;
@@ -47,6 +50,7 @@ pub(in crate::store) fn open_sled(dir: &Path) -> sled::Result<sled::Db> {
         let opened = sled::Config::new()
             .path(dir)
             .cache_capacity(CACHE_BYTES)
+            .flush_every_ms(Some(FLUSH_EVERY_MS))
             .open();
         match opened {
             Err(sled::Error::Io(error)) if is_locked(&error) && Instant::now() < deadline => {

@@ -23,8 +23,8 @@ use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
 use synced_length::SyncedLength;
 
-/// The size at which the WAL is rewritten without the entries that are no longer needed.
-pub const WAL_BYTES_MAX: u64 = 64 << 20;
+/// The size at which the WAL is rewritten without the entries that are no longer needed. A start reads all of it.
+pub const WAL_BYTES_MAX: u64 = 8 << 20;
 pub(super) const NAME: &str = "promises";
 
 const NEVER_SIGNED: u8 = 0;

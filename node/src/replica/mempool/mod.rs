@@ -17,7 +17,7 @@ mod queue;
 mod reports;
 mod source;
 
-use crate::replica::Refusal;
+use crate::{digest_map::DigestMap, replica::Refusal};
 use ledger::{
     genesis::Parameters,
     hash::{Address, TxId},
@@ -30,7 +30,7 @@ pub use source::Source;
 use nonces::Nonces;
 use queue::{PendingTransaction, Queue};
 use reports::Reports;
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A block is closed after this many accounts whose next transaction does not fit into it. Searching further would read the whole pool
 /// for a few bytes.
@@ -75,7 +75,7 @@ pub enum MempoolChange {
 pub struct Mempool {
     limits: Limits,
     senders: BTreeMap<Address, Queue>,
-    by_id: HashMap<TxId, (Address, Nonce)>,
+    by_id: DigestMap<TxId, VerifiedTransaction>,
     by_arrival: BTreeMap<u64, (Address, Nonce)>,
     /// Transactions by the last height at which they are valid.
     by_expiry: BTreeSet<(Height, u64)>,
@@ -131,12 +131,7 @@ impl Mempool {
 
     /// Returns a pending transaction.
     pub fn get(&self, id: &TxId) -> Option<&VerifiedTransaction> {
-        match self.by_id.get(id) {
-            Some((sender, nonce)) => {
-                Some(&self.senders.get(sender)?.pending.get(nonce)?.transaction)
-            }
-            None => self.reports.get(id),
-        }
+        self.by_id.get(id).or_else(|| self.reports.get(id))
     }
 
     /// The nonce for an account's next transaction. `account` is the nonce in the current state.
@@ -156,8 +151,8 @@ impl Mempool {
         source: Source,
         head: &State,
     ) -> Result<bool, Refusal> {
-        if let Some((sender, nonce)) = self.by_id.get(&transaction.id()).copied() {
-            self.merge_source(&sender, nonce, source);
+        if self.by_id.contains_key(&transaction.id()) {
+            self.merge_source(&transaction.sender(), transaction.nonce, source);
             return Ok(false);
         }
         if transaction.report().is_some() {
@@ -273,7 +268,7 @@ impl Mempool {
         let arrival = self.arrivals;
         self.arrivals += 1;
         self.bytes = self.bytes.saturating_add(transaction.encoded_bytes());
-        self.by_id.insert(transaction.id(), (sender, nonce));
+        self.by_id.insert(transaction.id(), transaction.clone());
         self.changes.push(MempoolChange::Added(transaction.id()));
         self.by_arrival.insert(arrival, (sender, nonce));
         self.by_expiry.insert((transaction.last_valid, arrival));
@@ -293,7 +288,9 @@ impl Mempool {
             from_validator,
         };
         queue.pending.insert(nonce, pending);
-        self.ahead.insert(arrival);
+        if nonce > next {
+            self.ahead.insert(arrival);
+        }
         queue.advance(next, &mut self.ahead);
         while self.ahead.len() > self.limits.transactions_max / 4 {
             let Some(oldest) = self.ahead.first().copied() else {
@@ -359,7 +356,7 @@ impl Mempool {
     pub fn fill(&self, execution: &mut Execution<'_>, max: usize) -> Vec<VerifiedTransaction> {
         let mut taken = self.reports.fill(execution);
         let mut too_large = 0;
-        let mut taken_to: HashMap<Address, Nonce> = HashMap::new();
+        let mut taken_to = DigestMap::<Address, Nonce>::default();
         for (arrival, (sender, nonce)) in &self.by_arrival {
             let Some(queue) = self.senders.get(sender) else {
                 continue;
@@ -400,12 +397,12 @@ impl Mempool {
         self.epoch = head.last_snapshot_height();
         self.reports.remove_settled(head);
         let mut touched = BTreeSet::new();
-        let mut ids = HashSet::new();
+        let mut ids = DigestMap::default();
         let committed = committed.into_iter().filter(|t| t.uses_nonce());
         for transaction in committed {
             let (id, sender, nonce) = (transaction.id(), transaction.sender(), transaction.nonce);
             touched.insert(sender);
-            ids.insert(id);
+            ids.insert(id, ());
             for competitor in self.nonces.record_used(sender, nonce, id) {
                 self.changes.push(MempoolChange::Dropped {
                     id: competitor,
@@ -424,7 +421,7 @@ impl Mempool {
                 let Some(transaction) = self.remove_entry(arrival) else {
                     continue;
                 };
-                if !ids.contains(&transaction.id()) {
+                if !ids.contains_key(&transaction.id()) {
                     let why = match self.nonces.used_by(sender, found) {
                         Some(by) => Refusal::NonceUsed {
                             nonce: found,

@@ -4,12 +4,12 @@
 //! other, so different nodes may keep different ones. With this record, each node can report the other transaction as dropped as soon as
 //! a block decides.
 
-use crate::fair_queue::FairQueue;
+use crate::{digest_map::DigestMap, fair_queue::FairQueue};
 use ledger::{
     hash::{Address, TxId},
     units::Nonce,
 };
-use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 
 /// Used nonces that are remembered: those of the last three seconds at 20,000 transactions a second.
 const USED_MAX: usize = 1 << 16;
@@ -20,8 +20,10 @@ const COMPETING_MAX: u64 = 10_000;
 /// The nonces that were used last, and the transactions that compete for unused ones.
 #[derive(Debug, Default)]
 pub(super) struct Nonces {
-    used: HashMap<(Address, Nonce), TxId>,
-    used_order: VecDeque<(Address, Nonce)>,
+    /// The used nonces of each account, which ascend.
+    used: DigestMap<Address, VecDeque<(Nonce, TxId)>>,
+    /// The account of each, oldest first.
+    used_order: VecDeque<Address>,
     competing: FairQueue<Address, (Nonce, TxId)>,
     competing_numbers: BTreeMap<(Address, Nonce, TxId), u64>,
 }
@@ -29,7 +31,9 @@ pub(super) struct Nonces {
 impl Nonces {
     /// The transaction that used a nonce, if that was recently.
     pub(super) fn used_by(&self, sender: Address, nonce: Nonce) -> Option<TxId> {
-        self.used.get(&(sender, nonce)).copied()
+        let used = self.used.get(&sender)?;
+        let at = used.binary_search_by_key(&nonce, |(nonce, _)| *nonce);
+        Some(used[at.ok()?].1)
     }
 
     /// Remembers a transaction that was refused because another one with its nonce is pending.
@@ -53,13 +57,18 @@ impl Nonces {
 
     /// Records which transaction has used a nonce. Returns those that competed for it, which can no longer be in any block.
     pub(super) fn record_used(&mut self, sender: Address, nonce: Nonce, id: TxId) -> Vec<TxId> {
-        if self.used.insert((sender, nonce), id).is_none() {
-            self.used_order.push_back((sender, nonce));
-        }
+        self.used.entry(sender).or_default().push_back((nonce, id));
+        self.used_order.push_back(sender);
         if self.used_order.len() > USED_MAX
             && let Some(oldest) = self.used_order.pop_front()
+            && let Some(used) = self.used.get_mut(&oldest)
         {
-            self.used.remove(&oldest);
+            used.pop_front();
+            if used.is_empty() {
+                self.used.remove(&oldest);
+            } else if used.len() < used.capacity() / 4 {
+                used.shrink_to(used.len() * 2);
+            }
         }
         if self.competing.is_empty() {
             return Vec::new();

@@ -37,6 +37,7 @@ pub async fn keep(service: &Arc<PeerService>) -> Infallible {
 
 async fn save(service: &Arc<PeerService>) -> Infallible {
     loop {
+        service.pictured.is_unsaved().await;
         sleep(CHECK_EVERY).await;
         let service = Arc::clone(service);
         let _ =
@@ -46,6 +47,7 @@ async fn save(service: &Arc<PeerService>) -> Infallible {
 
 async fn fetch_all(service: &Arc<PeerService>) -> Infallible {
     loop {
+        service.pictured.has_reports().await;
         sleep(CHECK_EVERY).await;
         let reports = service.pictured.take_reports();
         if service.chain.highest_certified() <= service.chain.latest().after(BLOCKS_BEHIND_MAX) {

@@ -16,7 +16,7 @@ pub use replica_handle::{ReplicaHandle, ReplicaRequest, ReportAccepted};
 
 use crate::replica::{ConsensusError, Effect, Input, Replica};
 use journal::DiskJournal;
-use queue::RequestQueue;
+use queue::{RequestQueue, Submission};
 use replica_handle::WAITING_MAX;
 use std::{
     sync::{
@@ -29,6 +29,8 @@ use std::{
 
 /// How often the thread checks whether to stop, and publishes what prevents this node or the chain from working.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// Votes wait while this many transactions enter the mempool, which takes about 10 ms.
+const SUBMITTED_TOGETHER_MAX: usize = 8192;
 
 /// The replica with its journal, its requests and the handler of its effects.
 pub struct ReplicaThread {
@@ -124,14 +126,7 @@ impl ReplicaThread {
             ReplicaRequest::Submit {
                 transactions,
                 answer,
-            } => {
-                let submitted = self.replica.submit(transactions, now(), &mut self.journal);
-                let (answers, effects) = submitted?;
-                // Record the accepted transactions as pending before their client gets the answer.
-                self.apply(effects);
-                let _ = answer.send(answers);
-                Ok(())
-            }
+            } => self.submit((transactions, answer)),
             ReplicaRequest::Bodies { ids, answer, .. } => {
                 let found = ids.iter();
                 let found = found.filter_map(|id| self.replica.transaction(id).cloned());
@@ -159,6 +154,27 @@ impl ReplicaThread {
             }
             ReplicaRequest::Wake => Ok(()),
         }
+    }
+
+    /// Submits together what all waiting clients have sent. Otherwise the first would begin a block,
+    /// and a validator that needs no votes of others would commit it alone.
+    fn submit(&mut self, first: Submission) -> Result<(), ConsensusError> {
+        let (mut all, mut clients, mut next) = (Vec::new(), Vec::new(), Some(first));
+        while let Some((transactions, answer)) = next.take() {
+            clients.push((transactions.len(), answer));
+            all.extend(transactions);
+            if all.len() < SUBMITTED_TOGETHER_MAX {
+                next = self.requests.next_submission();
+            }
+        }
+        let (answers, effects) = self.replica.submit(all, now(), &mut self.journal)?;
+        // Record the accepted transactions as pending before their client gets the answer.
+        self.apply(effects);
+        let mut answers = answers.into_iter();
+        for (count, answer) in clients {
+            let _ = answer.send(answers.by_ref().take(count).collect());
+        }
+        Ok(())
     }
 
     fn step(&mut self, input: Input) -> Result<(), ConsensusError> {

@@ -1,17 +1,22 @@
 //! Orders the requests that wait for the replica's thread: consensus first, then transactions and queries.
 
-use crate::replica::{Input, message::Message};
+use crate::replica::{Answers, Input, message::Message};
 use crate::runtime::replica_thread::ReplicaRequest;
+use ledger::transaction::VerifiedTransaction;
 use std::{
     collections::VecDeque,
     sync::mpsc::{Receiver, RecvTimeoutError},
     time::Duration,
 };
+use tokio::sync::oneshot;
 
 /// After this many consensus requests in a row another request gets a turn, so that a flood of one kind cannot block the other.
 const CONSENSUS_IN_A_ROW_MAX: usize = 64;
 /// A proposal lets up to this many earlier requests go first, since they may bring the transactions that it contains.
 const BEFORE_PROPOSAL_MAX: usize = 64;
+
+/// A client's transactions, and the way to answer it.
+pub type Submission = (Vec<VerifiedTransaction>, oneshot::Sender<Answers>);
 
 /// The requests that wait, in two queues.
 pub struct RequestQueue {
@@ -68,6 +73,32 @@ impl RequestQueue {
     /// # Errors
     /// The channel's errors.
     pub fn next(&mut self, within: Duration) -> Result<ReplicaRequest, RecvTimeoutError> {
+        self.receive();
+        match self.pop() {
+            Some(request) => Ok(request),
+            None => self.receiver.recv_timeout(within),
+        }
+    }
+
+    /// Returns the next request of those besides consensus, if it is a submission.
+    pub fn next_submission(&mut self) -> Option<Submission> {
+        self.receive();
+        match self.others.pop_front()? {
+            (
+                _,
+                ReplicaRequest::Submit {
+                    transactions,
+                    answer,
+                },
+            ) => Some((transactions, answer)),
+            other => {
+                self.others.push_front(other);
+                None
+            }
+        }
+    }
+
+    fn receive(&mut self) {
         while self.consensus.len() + self.others.len() < self.waiting_max
             && let Ok(request) = self.receiver.try_recv()
         {
@@ -78,10 +109,6 @@ impl RequestQueue {
                 &mut self.others
             };
             queue.push_back((self.received, request));
-        }
-        match self.pop() {
-            Some(request) => Ok(request),
-            None => self.receiver.recv_timeout(within),
         }
     }
 
@@ -146,6 +173,21 @@ mod tests {
         let order = order(requests);
         assert!(order.starts_with("ct"));
         assert_eq!(order.len(), 1001);
+    }
+
+    #[test]
+    fn submissions_are_taken_together_up_to_another_request() {
+        let submission = || ReplicaRequest::Submit {
+            transactions: vec![],
+            answer: oneshot::channel().0,
+        };
+        let (sender, receiver) = sync_channel(5);
+        for request in [submission(), vote(), submission(), envelope(), submission()] {
+            assert!(sender.try_send(request).is_ok());
+        }
+        let mut queue = RequestQueue::new(receiver, 10);
+        assert_eq!(std::iter::from_fn(|| queue.next_submission()).count(), 2);
+        assert_eq!((queue.consensus.len(), queue.others.len()), (1, 2));
     }
 
     #[test]

@@ -11,6 +11,7 @@ mod restore;
 mod waiters;
 
 use crate::{
+    digest_map::DigestMap,
     handle::{Refusal, TransactionStatus},
     replica::mempool::MempoolChange,
     runtime::{
@@ -27,7 +28,6 @@ use ledger::{
 };
 use std::{
     cmp::Reverse,
-    collections::HashMap,
     ops::ControlFlow,
     path::{Path, PathBuf},
     sync::{
@@ -55,11 +55,11 @@ pub struct TransactionTracker {
 #[derive(Default)]
 struct TrackedTransactions {
     /// The transactions in the mempool, which limits their number, and since when each is there.
-    pending: HashMap<TxId, Instant>,
+    pending: DigestMap<TxId, Instant>,
     /// How long those waited that were committed since this was last read, in total, and their number.
     waited: (Duration, u32),
     /// The pending transactions that are in the file.
-    accepted: HashMap<TxId, Accepted>,
+    accepted: DigestMap<TxId, Accepted>,
     /// Whether the file may also have transactions that were dropped.
     has_dropped_in_file: bool,
     dropped: DroppedTransactions,

@@ -27,6 +27,7 @@ use std::{
     sync::{Arc, Mutex},
     time::{Duration, Instant},
 };
+use tokio::sync::watch;
 
 /// Three full mempools. Beyond this, the transactions of the oldest pictures go.
 const BYTES_MAX: u64 = 192 << 20;
@@ -47,6 +48,8 @@ pub struct PicturedBodies {
     file: Mutex<PathBuf>,
     kept: Mutex<KeptBodies>,
     jobs: Jobs,
+    /// Signals that there may be work: reports to fetch, or a file to write.
+    changes: watch::Sender<()>,
 }
 
 #[derive(Default)]
@@ -101,6 +104,29 @@ impl PicturedBodies {
             file: Mutex::new(path),
             kept: Mutex::new(kept),
             jobs: jobs.clone(),
+            changes: watch::Sender::default(),
+        }
+    }
+
+    /// Returns when there are reports to take.
+    pub async fn has_reports(&self) {
+        self.until(|kept| !kept.reports.is_empty()).await;
+    }
+
+    /// Returns when the file lacks something.
+    pub async fn is_unsaved(&self) {
+        self.until(|kept| kept.is_unsaved || kept.failed_at.is_some())
+            .await;
+    }
+
+    async fn until(&self, holds: fn(&KeptBodies) -> bool) {
+        let mut changes = self.changes.subscribe();
+        while !holds(&lock(&self.kept)) && changes.changed().await.is_ok() {}
+    }
+
+    fn signal(&self, kept: &KeptBodies) {
+        if kept.is_unsaved || !kept.reports.is_empty() {
+            self.changes.send_replace(());
         }
     }
 
@@ -114,6 +140,7 @@ impl PicturedBodies {
                 kept.reports.push((transaction.clone(), own));
             }
         }
+        self.signal(&kept);
         if !committed.executed.state.is_at_snapshot_height() {
             return;
         }
@@ -132,6 +159,7 @@ impl PicturedBodies {
             tracing::warn!(%oldest, "no room for the dropped transactions of a picture: its export will be incomplete");
             kept.forget_before(oldest.next());
         }
+        self.signal(&kept);
     }
 
     /// The reports that were committed since the last call.
@@ -146,6 +174,7 @@ impl PicturedBodies {
             kept.bytes < FETCHED_BYTES_MAX || kept.bodies.contains_key(&transaction.id());
         if has_room {
             kept.insert((height..=height, transaction));
+            self.signal(&kept);
         }
         has_room
     }
