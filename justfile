@@ -140,6 +140,14 @@ fuzz TARGET="" *ARGS="":
 sim SEED *ARGS="":
     cargo run --release --locked -p tintype-tests --bin simulate -- --seed {{SEED}} {{ARGS}}
 
+# Search for violations in the simulated networks of COUNT seeds, on all cores.
+search FIRST="1" COUNT="100000":
+    cargo run --release --locked -p tintype-tests --bin simulate -- --search --seed {{FIRST}} --seeds {{COUNT}}
+
+# Run one seed of the search again, and print everything that happens.
+replay SEED:
+    cargo run --release --locked -p tintype-tests --bin simulate -- --replay --seed {{SEED}}
+
 # Check the licences, sources and advisories of all dependencies; needs cargo-deny and the internet.
 deny *CHECKS="":
     cargo deny check {{CHECKS}}

@@ -349,6 +349,31 @@ impl Candidates {
         grown
     }
 
+    /// Whether a timer runs for each block whose transactions are still wanted.
+    pub(super) fn is_fetching_all(&self) -> bool {
+        let mut incomplete = self.incomplete.iter();
+        incomplete.all(|(hash, block)| block.too_large || self.fetch_timers.contains(hash))
+    }
+
+    /// Whether each round is within reach, and has few blocks besides those that a quorum wants.
+    pub(super) fn is_bounded(
+        &self,
+        is_within_reach: impl Fn(Round) -> bool,
+        has_quorum_support: impl Fn(&BlockHash) -> bool,
+    ) -> bool {
+        let complete = self.complete.iter();
+        let blocks = complete
+            .filter_map(|(hash, block)| Some((hash, block.round?)))
+            .chain(self.incomplete.iter().map(|(hash, i)| (hash, i.round)));
+        blocks.clone().all(|(_, round)| {
+            let of_round = blocks.clone().filter(|(_, other)| *other == round);
+            let unsupported = of_round.clone().filter(|(h, _)| !has_quorum_support(h));
+            is_within_reach(round)
+                && (of_round.count() <= BLOCKS_PER_ROUND_MAX
+                    || unsupported.count() <= BLOCKS_PER_ROUND_MAX)
+        })
+    }
+
     /// Assembles a block if it has all its transactions. Returns whether it did.
     pub(super) fn try_complete(&mut self, hash: &BlockHash) -> bool {
         let incomplete = self.incomplete.remove(hash);

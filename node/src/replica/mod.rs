@@ -28,6 +28,7 @@ pub mod evidence;
 pub mod filter;
 mod heights;
 mod inputs;
+mod invariants;
 mod io;
 pub mod journal;
 pub mod library_types;

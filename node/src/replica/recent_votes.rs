@@ -52,6 +52,15 @@ impl RecentVotes {
         }
     }
 
+    /// Whether the heights are few, and the newest has only a few votes of each validator.
+    pub(super) fn is_bounded(&self) -> bool {
+        let is_bounded = |(_, height): (_, &HeightVotes)| {
+            height.votes.len() <= height.validators.len()
+                && height.votes.values().all(|votes| votes.len() <= VOTES_MAX)
+        };
+        self.0.len() <= HEIGHTS_MAX && self.0.last_key_value().is_none_or(is_bounded)
+    }
+
     /// Returns evidence if the signer of a vote has signed a different one before. It is returned only once for each validator and
     /// height.
     pub(super) fn find_double_vote(

@@ -2,7 +2,7 @@
 //!
 //! The same seed gives the same run, so a failure in continuous integration can be replayed locally. With `--from`, the networks continue a real
 //! one from an exported snapshot: they have its state, and each transaction waits where it waited in the picture. So many seeds show what can
-//! happen next.
+//! happen next. With `--search`, each seed also chooses the size of its network and the faults.
 
 #![allow(
     clippy::print_stdout,
@@ -21,11 +21,15 @@ use ledger::{
     state::State,
     transaction::VerifiedTransaction,
 };
-use std::{collections::BTreeSet, fmt, io::Write, process::ExitCode};
-use tests::simulation::{Origin, Report, Simulation, World, client, waiting_with};
+use std::{collections::BTreeSet, fmt, io::Write, ops::Range, process::ExitCode};
+use tests::simulation::{
+    Findings, Origin, Report, Simulation, World, client, run_seed, waiting_with,
+};
 
 /// The least number of simulated validators, so that one may crash.
 const VALIDATORS_MIN: usize = 4;
+/// A search says how far it is after this many seeds.
+const SEEDS_PER_LINE: u64 = 1_000;
 
 /// Run simulated networks whose messages get lost and whose nodes crash, and check that they agree
 #[derive(Parser)]
@@ -45,6 +49,12 @@ struct Arguments {
     /// Continue a real network from a file of `tintype snapshot export`, with the transactions that were waiting
     #[arg(long, value_name = "FILE")]
     from: Option<String>,
+    /// Let each seed choose its network and faults, and check that it recovers. Uses all cores
+    #[arg(long, conflicts_with_all = ["heights", "calm", "from"])]
+    search: bool,
+    /// Run one seed of the search, and print its world and each message, block and fault
+    #[arg(long, conflicts_with_all = ["heights", "calm", "from", "search", "seeds"])]
+    replay: bool,
 }
 
 /// A network in an exported snapshot.
@@ -117,8 +127,61 @@ fn print(seed: u64, report: &Report) {
     line(format_args!("trace         {}", report.trace));
 }
 
+fn search(seeds: Range<u64>) -> Result<(), String> {
+    let mut findings = Findings::default();
+    let mut next = seeds.start;
+    while next < seeds.end {
+        let (end, known) = (
+            seeds.end.min(next.saturating_add(SEEDS_PER_LINE)),
+            findings.failures.len(),
+        );
+        findings.search(next..end);
+        for failure in &findings.failures[known..] {
+            line(format_args!("{failure}"));
+        }
+        next = end;
+        let (first, last, failed) = (seeds.start, end - 1, findings.failures.len());
+        let resume = match seeds.end - end {
+            0 => String::new(),
+            left => format!("; resume: just search {end} {left}"),
+        };
+        line(format_args!(
+            "seeds {first} to {last}: {failed} failed{resume}"
+        ));
+    }
+    for (name, total) in &findings.totals {
+        line(format_args!("{total:>12}  {name}"));
+    }
+    let rounds = findings.rounds_after_faults;
+    line(format_args!(
+        "{rounds:>12}  rounds at most for a height after the faults"
+    ));
+    match findings.failures.len() {
+        0 => Ok(()),
+        failed => Err(format!(
+            "{failed} of {} seeds failed",
+            seeds.end - seeds.start
+        )),
+    }
+}
+
+fn replay(seed: u64) -> Result<(), String> {
+    line(format_args!("{:#?}", World::of_seed(seed)));
+    let report = run_seed(seed, Some(line)).map_err(|failure| failure.what)?;
+    print(seed, &report);
+    Ok(())
+}
+
 fn run() -> Result<(), String> {
     let arguments = Arguments::parse();
+    let end = arguments.seed.checked_add(arguments.seeds);
+    let seeds = arguments.seed..end.ok_or("--seed plus --seeds must be below 2^64")?;
+    if arguments.search {
+        return search(seeds);
+    }
+    if arguments.replay {
+        return replay(arguments.seed);
+    }
     let from = arguments.from.as_deref().map(Exported::read).transpose()?;
     if let Some(exported) = &from {
         let height = exported.state.height();
@@ -128,7 +191,6 @@ fn run() -> Result<(), String> {
             "continuing from height {height} with {waiting} waiting transactions\n"
         ));
     }
-    let seeds = arguments.seed..arguments.seed.saturating_add(arguments.seeds);
     for seed in seeds {
         let report = simulate(seed, &arguments, from.as_ref());
         print(

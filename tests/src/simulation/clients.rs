@@ -1,6 +1,6 @@
 //! Sources of transactions: a client that makes payments, and validators that approve changes of the validator set.
 
-use super::{Event, Simulation, Violation};
+use super::{Event, Node, Simulation, Violation};
 use ledger::{
     hash::Address,
     keys::SecretKey,
@@ -9,12 +9,12 @@ use ledger::{
     untrusted::Untrusted,
 };
 
-/// When the client is this many transactions ahead of the committed nonce, it starts again from the committed one.
-const AHEAD_MAX: u64 = 50;
 /// How often validators send approvals, in simulated microseconds.
 const APPROVE_EVERY_US: u64 = 400_000;
 /// Number of blocks after which they approve the next change.
-const BLOCKS_PER_CHANGE: u64 = 6;
+const BLOCKS_PER_CHANGE: u64 = 4;
+/// A payment that can conflict with others is valid for fewer blocks than this.
+const VALID_BLOCKS_MAX: u64 = 8;
 
 impl Simulation {
     /// Sends a payment through a random node. If that node crashes, the payment can be lost; the client then sends it again.
@@ -24,57 +24,58 @@ impl Simulation {
         if self.world.transactions_per_second == 0 {
             return Ok(());
         }
-        let node = usize::try_from(self.random.below(self.nodes.len() as u64)).unwrap_or(0);
+        let node = self.random.index(self.nodes.len());
         let Some(replica) = &self.nodes[node].replica else {
             return Ok(());
         };
-        let account = replica
-            .state()
-            .account(&self.client.address())
-            .unwrap_or_default();
-        if self.client_nonce.0 > account.nonce.0 + AHEAD_MAX || self.client_nonce < account.nonce {
-            self.client_nonce = account.nonce;
-        }
         let next = replica.next_nonce(&self.client.address());
         let next = next.map_err(|error| self.unexpected(node, error.to_string()))?;
-        self.client_nonce = next.next();
+        let last_valid = match self.world.payments_conflict {
+            true => (replica.state().height()).after(1 + self.random.below(VALID_BLOCKS_MAX)),
+            false => Height(u64::MAX),
+        };
         let to = Address([u8::try_from(next.0 % 251).unwrap_or(0); 32]);
         let amount = Amount(1);
-        let transaction = self.signed(&self.client, next, Operation::Transfer { to, amount });
+        let transfer = Operation::Transfer { to, amount };
+        let transaction = self.signed(&self.client, next, last_valid, transfer);
         self.submit(node, transaction)
     }
 
     /// Lets every running validator approve the current change. The joining nodes become validators one after another, then leave one after
     /// another, and so on.
     pub(super) fn send_approvals(&mut self) -> Result<(), Violation> {
-        self.schedule(APPROVE_EVERY_US, Event::SendApprovals);
         let joining = self.world.joining as u64;
-        let height = self.committed.last_key_value().map_or(0, |(h, _)| h.0);
-        let change = height / BLOCKS_PER_CHANGE;
-        let candidate = self.nodes.len() - 1 - usize::try_from(change % joining).unwrap_or(0);
+        if joining == 0 {
+            return Ok(());
+        }
+        self.schedule(APPROVE_EVERY_US, Event::SendApprovals);
+        let change = self.height().0 / BLOCKS_PER_CHANGE;
+        let candidate = self.world.nodes - 1 - usize::try_from(change % joining).unwrap_or(0);
         let joins = (change / joining).is_multiple_of(2);
         let operation = Operation::Approve {
             proposal: Proposal::Validator {
-                public_key: self.nodes[candidate].key.public_key(),
+                public_key: self.nodes[candidate].public_key,
                 power: Power(u64::from(joins)),
             },
         };
         for node in 0..self.nodes.len() {
-            let key = self.nodes[node].key.clone();
+            let Node { key, address, .. } = &self.nodes[node];
             let Some(replica) = &self.nodes[node].replica else {
                 continue;
             };
-            if replica
-                .state()
-                .next_validators()
-                .get(&key.address())
-                .is_none()
-            {
+            let (state, sets) = (replica.state(), replica.state().validators());
+            let nonce = replica.next_nonce(address);
+            let nonce = nonce.map_err(|error| self.unexpected(node, error.to_string()))?;
+            let is_done = sets
+                .after_next
+                .get(&self.nodes[candidate].address)
+                .is_some()
+                == joins;
+            let is_pending = nonce > state.account(address).unwrap_or_default().nonce;
+            if is_done || is_pending || sets.next.get(address).is_none() {
                 continue;
             }
-            let nonce = replica.next_nonce(&key.address());
-            let nonce = nonce.map_err(|error| self.unexpected(node, error.to_string()))?;
-            let transaction = self.signed(&key, nonce, operation.clone());
+            let transaction = self.signed(key, nonce, Height(u64::MAX), operation.clone());
             self.submit(node, transaction)?;
         }
         Ok(())
@@ -85,7 +86,6 @@ impl Simulation {
         node: usize,
         transaction: VerifiedTransaction,
     ) -> Result<(), Violation> {
-        let id = transaction.id();
         let mut accepted_at = None;
         self.let_act(node, |replica, now, disk| {
             let height = replica.state().height();
@@ -98,7 +98,12 @@ impl Simulation {
         // A node that crashed meanwhile gave no answer.
         let node_runs = self.nodes[node].replica.is_some();
         if let Some(height) = accepted_at.filter(|_| node_runs) {
-            self.submissions.accept(node, id, height);
+            self.submissions.accept(node, &transaction, height);
+            self.report.accepted += 1;
+            if self.is_honest(node) {
+                let is_awaited = !self.have_faults_ended();
+                self.accepted.add(node, transaction.clone(), is_awaited);
+            }
             self.nodes[node].disk.store_accepted(height, transaction);
         }
         Ok(())
@@ -108,13 +113,19 @@ impl Simulation {
         clippy::expect_used,
         reason = "the simulation's own transactions are valid"
     )]
-    fn signed(&self, key: &SecretKey, nonce: Nonce, operation: Operation) -> VerifiedTransaction {
+    fn signed(
+        &self,
+        key: &SecretKey,
+        nonce: Nonce,
+        last_valid: Height,
+        operation: Operation,
+    ) -> VerifiedTransaction {
         let chain = self.origin.chain;
         let signed: SignedTransaction = Transaction {
             chain,
             sender: key.public_key(),
             nonce,
-            last_valid: Height(u64::MAX),
+            last_valid,
             operations: vec![operation],
         }
         .sign(key);

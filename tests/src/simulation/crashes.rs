@@ -2,13 +2,18 @@
 
 use super::{EPOCH_MS, Event, Node, Simulation, Violation};
 use ledger::units::{Height, TimestampMs};
-use node::replica::{
-    Config, ConsensusError, Replica, Timeouts, VotingStart, filter::MessageFilter, mempool::Limits,
-};
+use node::replica::{Config, Input, Replica, Timeouts, VotingStart, filter::MessageFilter};
 use std::time::Duration;
+
+/// How long a crashed node is down: up to one of these times.
+const DOWN_US_MAX: [u64; 4] = [400_000, 400_000, 400_000, 3_000_000];
 
 impl Simulation {
     pub(super) fn restart(&mut self, node: usize) -> Result<(), Violation> {
+        if self.has_quit(node) {
+            return Ok(());
+        }
+        self.note(format_args!("node {node} starts"));
         let config = Config {
             key: self.nodes[node].key.clone(),
             chain: self.origin.chain,
@@ -17,56 +22,34 @@ impl Simulation {
             protocol_max: self.nodes[node].protocol_max,
             timeouts: Timeouts::default(),
             idle: Duration::from_millis(1000),
-            mempool: Limits::default(),
-            signatures: node::replica::signature_cache::SignatureCache::new(self.origin.chain),
+            mempool: self.world.mempool,
+            signatures: self.signatures.clone(),
         };
         let crash_in = self.world.crash_every.map(|n| self.random.below(n));
-        let now = self.now();
-        let Node {
-            disk,
-            replica,
-            filter,
-            starts,
-            ..
-        } = &mut self.nodes[node];
-        *starts += 1;
-        *filter = MessageFilter::default();
-        *replica = None;
-        disk.crash_in = crash_in;
-        let start = disk.start(&self.origin);
-        match Replica::start(config, start, now, disk) {
-            Ok((started, effects)) => {
-                *replica = Some(started);
-                self.apply_effects(node, effects)
-            }
-            Err(error) => self.handle_error(node, &error),
-        }
-    }
-
-    pub(super) fn handle_error(
-        &mut self,
-        node: usize,
-        error: &ConsensusError,
-    ) -> Result<(), Violation> {
-        let seed = self.world.seed;
-        match error {
-            ConsensusError::Journal(_) => {
-                self.crash(node);
-                Ok(())
-            }
-            ConsensusError::Library(what) => Err(Violation::Unexpected {
-                seed,
-                node,
-                what: what.clone(),
-            }),
-        }
+        let (now, started) = (self.now(node), self.next_number());
+        let this = &mut self.nodes[node];
+        this.started = started;
+        this.awaits_blocks.clear();
+        this.filter = MessageFilter::default();
+        this.replica = None;
+        this.disk.crash_in = crash_in;
+        let result = Replica::start(config, this.disk.start(), now, &mut this.disk);
+        let result = result.map(|(replica, effects)| {
+            this.replica = Some(replica);
+            effects
+        });
+        self.end_step(node, result)?;
+        self.schedule(0, Event::AskHeads { node, started });
+        let approvals = self.nodes[node].disk.approvals.clone();
+        self.step(node, Input::UpgradeApprovals(approvals))
     }
 
     pub(super) fn crash(&mut self, node: usize) {
         self.report.crashes += 1;
         self.report.crashes_in_upgrade += u64::from(self.is_switching(node));
         self.add_to_trace(b"crash");
-        let wipe = self.random.chance(self.world.wipe_percent) && self.all_can_vote();
+        self.note(format_args!("node {node} crashes"));
+        let wipe = self.random.chance(self.world.wipe_percent) && self.can_spare_a_vote();
         let Node {
             disk,
             replica,
@@ -77,25 +60,26 @@ impl Simulation {
         disk.crash(&mut self.random);
         if wipe {
             self.submissions.record_wipe(node);
-            disk.wipe();
+            self.accepted.record_wipe(node);
+            disk.wipe(&self.origin);
             *acknowledged = Height::GENESIS;
             self.report.wipes += 1;
+            self.note(format_args!("node {node} loses its data"));
         }
-        let after = 1_000 + self.random.below(400_000);
+        let down_us_max = self.random.pick(&DOWN_US_MAX);
+        let after = 1_000 + self.random.below(down_us_max);
         self.schedule(after, Event::Restart(node));
     }
 
-    /// Whether every node can vote. A node is only wiped then: if two of four could not vote, the chain would stop for ever.
-    fn all_can_vote(&self) -> bool {
-        let committed = self
-            .committed
-            .last_key_value()
-            .map(|(h, _)| *h)
-            .unwrap_or_default();
-        self.nodes.iter().all(|n| match n.disk.voting() {
-            Some(VotingStart::Always) => true,
-            Some(VotingStart::From(height)) => height <= committed,
-            Some(VotingStart::Learning(_)) | None => false,
-        })
+    /// Whether a quorum is left if one more validator cannot vote. A node is only wiped then: it
+    /// votes again after some blocks, which the others must decide.
+    fn can_spare_a_vote(&self) -> bool {
+        let cannot_vote = |node: &usize| match self.nodes[*node].disk.voting() {
+            Some(VotingStart::Always) => false,
+            Some(VotingStart::From(height)) => height > self.height(),
+            Some(VotingStart::Learning(_)) | None => true,
+        };
+        let faulty = self.world.dishonest() + usize::from(self.world.outdated_node);
+        faulty + self.honest().filter(cannot_vote).count() < self.world.tolerated()
     }
 }

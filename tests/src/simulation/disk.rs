@@ -1,14 +1,18 @@
 //! A simulated disk. Synced data survives a crash. Of unsynced data a random prefix survives.
 
-use super::{origin::Origin, random::Random};
+use super::{origin::Origin, pruning::Snapshot, random::Random};
 use ledger::{
     block::{Block, CertifiedHeader, CommittedBlock},
     codec,
     state::Execution,
     transaction::VerifiedTransaction,
     units::Height,
+    upgrade::ApprovalPool,
 };
-use node::replica::{Journal, JournalError, Start, VotingStart, message::WalRecord};
+use node::replica::{
+    Journal, JournalError, Start, VotingStart, mempool::MempoolChange, message::WalRecord,
+};
+use std::sync::Arc;
 
 /// What the write-ahead log knows about earlier signatures, like [`ledger::store::Wal`].
 #[derive(Clone, Copy, Debug, Default)]
@@ -19,13 +23,17 @@ struct Signed {
     highest_unknown: Option<Height>,
 }
 
-#[derive(Clone, Debug, Default)]
-pub struct Disk {
-    /// The height of the state that the network begins with.
-    origin: Height,
+#[derive(Debug)]
+pub(super) struct Disk {
+    /// The newest snapshot, or the state that the network begins with.
+    snapshot: Snapshot,
     wal: Vec<(Height, Vec<u8>)>,
     unsynced: Vec<(Height, Vec<u8>)>,
-    log: Vec<CommittedBlock>,
+    /// The blocks that are not pruned. They include all after the snapshot.
+    log: Vec<Arc<CommittedBlock>>,
+    /// The blocks that the simulation has not checked yet.
+    written: Vec<Arc<CommittedBlock>>,
+    pub approvals: ApprovalPool,
     /// The transactions that the node has accepted from clients, with its height at that time.
     accepted: Vec<(Height, VerifiedTransaction)>,
     /// `None` after a wipe. Nothing is logged then until [`Journal::allow_voting_from`] says from which height on the node votes.
@@ -35,8 +43,49 @@ pub struct Disk {
 }
 
 impl Disk {
-    pub fn log(&self) -> &[CommittedBlock] {
-        &self.log
+    /// The height of the last block.
+    pub fn height(&self) -> Height {
+        let last = self.log.last().map(|c| c.block.header.height);
+        last.unwrap_or(self.snapshot.state.height())
+    }
+
+    /// The blocks from a height on. None if the first of them is pruned.
+    pub fn blocks_from(&self, height: Height) -> &[Arc<CommittedBlock>] {
+        let first = self
+            .log
+            .iter()
+            .position(|c| c.block.header.height == height);
+        first.map_or(&[], |first| &self.log[first..])
+    }
+
+    pub fn has_pruned(&self, height: Height) -> bool {
+        height <= self.height() && self.blocks_from(height).is_empty()
+    }
+
+    pub fn take_written(&mut self) -> Vec<Arc<CommittedBlock>> {
+        std::mem::take(&mut self.written)
+    }
+
+    pub const fn snapshot(&self) -> &Snapshot {
+        &self.snapshot
+    }
+
+    /// Replaces the snapshot. Of the blocks up to it `blocks_kept` stay, or else all.
+    pub fn store_snapshot(&mut self, snapshot: Snapshot, blocks_kept: Option<u64>) {
+        let height = snapshot.state.height();
+        if let Some(kept) = blocks_kept {
+            (self.log).retain(|c| c.block.header.height.after(kept) > height);
+        }
+        self.snapshot = snapshot;
+    }
+
+    /// A restart does not bring back what the node has reported as dropped.
+    pub fn forget_dropped(&mut self, changes: &[MempoolChange]) {
+        for change in changes {
+            if let MempoolChange::Dropped { id, .. } = change {
+                self.accepted.retain(|(_, accepted)| accepted.id() != *id);
+            }
+        }
     }
 
     /// Writes an accepted transaction, before its client gets the answer.
@@ -57,48 +106,54 @@ impl Disk {
     }
 
     /// The disk of a new node that has never signed anything.
-    pub fn new(origin: Height) -> Self {
+    pub fn new(origin: &Origin) -> Self {
         Self {
-            origin,
+            snapshot: Snapshot {
+                state: origin.state.clone(),
+                head: origin.head.clone(),
+            },
+            wal: Vec::new(),
+            unsynced: Vec::new(),
+            log: Vec::new(),
+            written: Vec::new(),
+            approvals: ApprovalPool::default(),
+            accepted: Vec::new(),
             signed: Some(Signed::default()),
-            ..Self::default()
+            crash_in: None,
         }
     }
 
     /// Deletes everything, including the record that the node has never signed.
-    pub fn wipe(&mut self) {
-        *self = Self {
-            origin: self.origin,
-            ..Self::default()
-        };
+    pub fn wipe(&mut self, origin: &Origin) {
+        *self = Self::new(origin);
+        self.signed = None;
     }
 
     /// From which height on the node can vote if it starts now. `None` after a wipe.
     pub fn voting(&self) -> Option<VotingStart> {
-        let decided = self
-            .log
-            .last()
-            .map_or(self.origin, |c| c.block.header.height);
         let Signed {
             highest,
             highest_unknown,
         } = self.signed?;
         Some(VotingStart::resume(
-            decided.next(),
+            self.height().next(),
             highest,
             highest_unknown,
         ))
     }
 
-    /// The initial data of a replica. Executes every block again and compares the result with its header.
+    /// The initial data of a replica. Executes the blocks after the snapshot again, and compares each
+    /// result with its header.
     ///
     /// # Panics
     /// If a block in the log does not match its own header.
     #[allow(clippy::expect_used, reason = "the simulation's own log must be valid")]
-    pub fn start(&self, origin: &Origin) -> Start {
-        let mut state = origin.state.clone();
-        let mut head = origin.head.clone();
-        for committed in &self.log {
+    pub fn start(&self) -> Start {
+        let Snapshot {
+            mut state,
+            mut head,
+        } = self.snapshot.clone();
+        for committed in self.blocks_from(state.height().next()) {
             let block: Block = committed.block.clone().from_own_log();
             let executed = Execution::run(&state, &block).expect("the block was executed before");
             let outcomes = committed.verified_outcomes();
@@ -176,7 +231,9 @@ impl Journal for Disk {
     fn commit(&mut self, block: &CommittedBlock) -> Result<(), JournalError> {
         self.count_operation()?;
         let height = block.block.header.height;
-        self.log.push(block.clone());
+        let block = Arc::new(block.clone());
+        self.written.push(Arc::clone(&block));
+        self.log.push(block);
         self.wal.retain(|(h, _)| *h > height);
         self.unsynced.retain(|(h, _)| *h > height);
         // A crash can also come after the write, before the replica learns that it succeeded.

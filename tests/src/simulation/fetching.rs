@@ -1,6 +1,9 @@
-//! Requests between replicas.
+//! Requests between nodes. A request and its answer each cross a link, like any message.
 
-use super::{BLOCKS_AT_ONCE, Event, Simulation, Violation};
+use super::{
+    Event, Simulation, Violation, key,
+    network::{Answer, Packet},
+};
 use ledger::{
     block::CommittedBlock,
     hash::{BlockHash, TxId},
@@ -10,84 +13,170 @@ use ledger::{
 use node::replica::Input;
 use std::{collections::BTreeSet, sync::Arc};
 
-/// How long an answer takes, in simulated microseconds.
-const ANSWER_US: u64 = 1_000;
+/// Most blocks in one answer.
+const BLOCKS_AT_ONCE: usize = 16;
+/// As in a real node: how often it asks for the peers' heads, and when it gives up a request.
+const ASK_HEADS_EVERY_US: u64 = 1_000_000;
+const REQUEST_TIMEOUT_US: u64 = 10_000_000;
 
-/// What a replica requests from another one.
+/// What a node requests from another one.
 #[derive(Clone, Debug)]
 pub(super) enum Fetch {
+    /// The last block. The asker has committed this height.
+    Head(Height),
     /// The proposal of a block that is not decided yet.
     Proposal(Height, Round, BlockHash),
     /// Some transactions of a block.
     Bodies(BlockHash, Vec<TxId>),
     /// Committed blocks: the first height, and the number of blocks.
     Blocks(Height, u32),
+    /// The newest snapshot.
+    Snapshot,
 }
 
 impl Simulation {
     /// Asks the first source and a random one. The replica repeats the effect while something is missing.
     pub(super) fn fetch_from_some(&mut self, asker: usize, targets: &[PublicKey], wanted: &Fetch) {
-        let other = self.random.below(targets.len() as u64);
-        let other = targets.get(usize::try_from(other).unwrap_or(0));
+        let other = targets.get(self.random.index(targets.len()));
         let peers: BTreeSet<&PublicKey> = targets.first().into_iter().chain(other).collect();
         for peer in peers {
-            self.fetch(asker, peer, wanted.clone());
+            if let Some(peer) = self.index_of(peer) {
+                self.request(asker, peer, wanted.clone());
+            }
         }
     }
 
-    pub(super) fn fetch(&mut self, asker: usize, peer: &PublicKey, wanted: Fetch) {
-        if let Some(peer) = self.index_of(peer) {
-            self.schedule(
-                ANSWER_US,
-                Event::Fetch {
-                    asker,
-                    peer,
-                    wanted,
-                },
-            );
+    /// Requests blocks. The replica gets exactly one answer, which is empty after a timeout.
+    pub(super) fn fetch_blocks(&mut self, asker: usize, peer: PublicKey, wanted: Fetch) {
+        let number = self.next_number();
+        self.nodes[asker].awaits_blocks.insert(number);
+        let timeout = Event::GiveUp {
+            asker,
+            peer,
+            number,
+        };
+        self.schedule(REQUEST_TIMEOUT_US, timeout);
+        if let Some(peer) = self.index_of(&peer) {
+            self.send(asker, peer, Packet::Request(number, wanted));
         }
     }
 
-    pub(super) fn answer_fetch(
+    pub(super) fn give_up(
         &mut self,
         asker: usize,
-        peer: usize,
-        wanted: Fetch,
+        peer: PublicKey,
+        number: u64,
     ) -> Result<(), Violation> {
-        let key = self.nodes[peer].key.public_key();
-        let replica = self.nodes[peer].replica.as_ref();
-        let input = match wanted {
-            Fetch::Proposal(height, round, block) => {
-                let Some(message) = replica.and_then(|r| r.proposal(height, round, &block)) else {
-                    return Ok(());
+        if !self.nodes[asker].awaits_blocks.remove(&number) {
+            return Ok(());
+        }
+        let blocks = Vec::new();
+        self.step(asker, Input::Blocks { peer, blocks })
+    }
+
+    fn request(&mut self, asker: usize, peer: usize, wanted: Fetch) {
+        let number = self.next_number();
+        self.send(asker, peer, Packet::Request(number, wanted));
+    }
+
+    /// Asks all peers for their heads, now and again until the node stops.
+    pub(super) fn ask_heads(&mut self, node: usize, started: u64) {
+        if self.nodes[node].started != started || self.nodes[node].replica.is_none() {
+            return;
+        }
+        self.schedule(ASK_HEADS_EVERY_US, Event::AskHeads { node, started });
+        for peer in self.others(node) {
+            self.request(node, peer, Fetch::Head(self.nodes[node].disk.height()));
+        }
+        // Peers that never answer other requests announce the newest head, which does exist.
+        let Some((&height, newest)) = self.chain.last_key_value() else {
+            return;
+        };
+        let block = newest.certificate.block;
+        for peer in 0..self.world.silent_peers {
+            let input = Input::PeerHead {
+                peer: key(2_000 + peer).public_key(),
+                height,
+                block,
+                proven: true,
+            };
+            self.send_as_stranger(node, input);
+        }
+    }
+
+    pub(super) fn answer(&self, node: usize, wanted: Fetch) -> Option<Answer> {
+        let (peer, disk) = (self.nodes[node].public_key, &self.nodes[node].disk);
+        let replica = self.nodes[node].replica.as_ref()?;
+        Some(match wanted {
+            Fetch::Head(of_asker) => {
+                let block = replica.head().map(|head| head.certificate.block);
+                let head = Input::PeerHead {
+                    peer,
+                    height: replica.state().height(),
+                    block: block.unwrap_or_default(),
+                    proven: true,
                 };
-                // Requested messages skip the filter.
-                let from = key;
-                return self.step(asker, Input::Message { from, message });
+                Answer::Head(head, disk.has_pruned(of_asker.next()))
             }
+            Fetch::Proposal(height, round, block) => Answer::Other(Input::Message {
+                from: peer,
+                message: replica.proposal(height, round, &block)?,
+            }),
             Fetch::Bodies(block, missing) => {
-                let body = |id| replica?.transaction(id).cloned();
-                Input::Bodies {
+                let body = |id| replica.transaction(id).cloned();
+                Answer::Other(Input::Bodies {
                     block,
                     transactions: missing.iter().filter_map(body).collect(),
-                }
+                })
             }
             Fetch::Blocks(height, max) => {
-                let wanted = |c: &&CommittedBlock| c.block.header.height >= height;
-                let log = self.nodes[peer].disk.log();
-                let blocks = log.iter().filter(wanted);
-                let block = |c: &CommittedBlock| {
+                let block = |c: &Arc<CommittedBlock>| {
                     let block = Arc::new(c.block.clone().from_own_log());
                     (block, c.certificate.clone())
                 };
+                let blocks = disk.blocks_from(height).iter();
                 let count = BLOCKS_AT_ONCE.min(max as usize);
-                Input::Blocks {
-                    peer: key,
-                    blocks: blocks.take(count).map(block).collect(),
-                }
+                let blocks = blocks.take(count).map(block).collect();
+                Answer::Other(Input::Blocks { peer, blocks })
             }
-        };
-        self.send(asker, &input);
-        Ok(())
+            Fetch::Snapshot => Answer::Snapshot(Box::new(disk.snapshot().clone())),
+        })
+    }
+
+    pub(super) fn receive_answer(
+        &mut self,
+        peer: usize,
+        asker: usize,
+        number: u64,
+        answer: Answer,
+    ) -> Result<(), Violation> {
+        // A request ends with the process that made it. A wiped validator relies on this: a head
+        // from before the wipe would let it vote too early.
+        if number < self.nodes[asker].started {
+            return Ok(());
+        }
+        match answer {
+            Answer::Head(head, has_pruned) => {
+                if has_pruned {
+                    self.request(asker, peer, Fetch::Snapshot);
+                }
+                self.step(asker, head)
+            }
+            Answer::Snapshot(snapshot) => self.start_over_from(asker, *snapshot),
+            Answer::Other(Input::Blocks { .. })
+                if !self.nodes[asker].awaits_blocks.remove(&number) =>
+            {
+                Ok(())
+            }
+            // Requested messages skip the filter.
+            Answer::Other(input) => self.step(asker, input),
+        }
+    }
+
+    /// The node with this key. If two nodes share the key, a random one of them, because a peer cannot tell them apart.
+    fn index_of(&mut self, key: &PublicKey) -> Option<usize> {
+        let has_key = |node: &usize| self.nodes[*node].public_key == *key;
+        let matching: Vec<usize> = (0..self.nodes.len()).filter(has_key).collect();
+        matching.get(self.random.index(matching.len())).copied()
     }
 }

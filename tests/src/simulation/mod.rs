@@ -1,113 +1,168 @@
 //! Simulates a network of replicas in one thread.
 //!
-//! Everything follows from a seed, so each failure can be replayed. The simulation delays, loses and repeats messages. Nodes crash at any
-//! disk operation and between any two effects, crash again while they restart, and lose their data. Two nodes can share a key, peers can
-//! forge messages, and a validator can propose and vote at random.
+//! Everything follows from a seed, so each failure can be replayed. `docs/reliability.md` lists the
+//! faults and the checks.
 //!
-//! The simulation checks that
-//! - no two nodes commit different blocks at the same height;
-//! - no key signs two votes or proposals for the same height, round and step;
-//! - no node loses a block that it reported as committed;
-//! - all nodes end with the same state root;
-//! - the pictures of waiting transactions are true.
+//! - The world: `world` has the settings, `swarm` chooses them from a seed, `search` runs many.
+//! - A node: `effects` drives its replica, beside `disk`, `clocks`, `fetching` and `pruning`. All
+//!   that it sends goes through `network`.
+//! - What happens to it: `clients`, `upgrades`, `partitions`, `crashes` and `malicious`.
+//! - The checks: `chain`, `accepted`, `pictures` and `recovery`.
 
+mod accepted;
+mod chain;
 mod clients;
+mod clocks;
 mod crashes;
 mod disk;
 mod effects;
 mod fetching;
 mod malicious;
+mod network;
 mod origin;
+mod partitions;
 mod pictures;
+mod pruning;
 mod random;
+mod recovery;
+mod search;
+mod swarm;
 mod upgrades;
 mod world;
 
 pub use origin::{Origin, waiting_with};
 pub use random::Random;
-pub use world::{Report, Violation, World};
+pub use search::{Failure, Findings, run_seed};
+pub use world::{Malice, Report, Violation, World};
 
+use accepted::Accepted;
+use chain::{Choice, Position};
+use clocks::Clock;
 use disk::Disk;
-use fetching::Fetch;
 use ledger::{
-    certificate::VoteKind,
-    hash::{Address, BlockHash, Domain, Hash, Hasher, StateRoot, ValidatorSetHash},
-    keys::SecretKey,
+    block::CommittedBlock,
+    hash::{Address, Domain, Hasher},
+    keys::{PublicKey, SecretKey},
     protocol::{NEWEST, OLDEST},
-    units::{Height, Nonce, Round, TimestampMs},
+    transaction::VerifiedTransaction,
+    units::Height,
 };
+use network::{Link, Packet};
 use node::replica::{
-    ConsensusError, Effect, Input, Now, Replica,
-    filter::MessageFilter,
-    message::{CompactBlock, Message},
-    signer::is_signed_for,
+    Input, Now, Replica, Timer, filter::MessageFilter, message::CompactBlock,
+    signature_cache::SignatureCache,
 };
 use pictures::Submissions;
+use recovery::Progress;
 use std::{
-    cmp::Reverse,
-    collections::{BTreeMap, BinaryHeap},
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    sync::Arc,
 };
 
-/// Most blocks in one answer.
-const BLOCKS_AT_ONCE: usize = 16;
 /// Blocks from one picture to the next.
 const SNAPSHOT_INTERVAL: u64 = 4;
 /// Start of the simulated wall clock, in milliseconds since the Unix epoch.
 const EPOCH_MS: u64 = 1_700_000_000_000;
 
 enum Event {
-    Deliver(usize, Input),
-    Fetch {
+    Arrive {
+        from: usize,
+        to: usize,
+        packet: Packet,
+    },
+    FromStranger(usize, Input),
+    Timer {
+        node: usize,
+        started: u64,
+        timer: Timer,
+    },
+    AskHeads {
+        node: usize,
+        started: u64,
+    },
+    /// A request for blocks times out.
+    GiveUp {
         asker: usize,
-        peer: usize,
-        wanted: Fetch,
+        peer: PublicKey,
+        number: u64,
     },
     Restart(usize),
-    AnnounceHead(usize),
     SendPayment,
     SendApprovals,
-    Misbehave,
     ApproveUpgrade,
+    Misbehave,
+    ChangeLinks,
+    JumpClocks,
+    EndFaults,
 }
 
 struct Node {
     key: SecretKey,
+    public_key: PublicKey,
+    address: Address,
     disk: Disk,
+    clock: Clock,
     replica: Option<Replica>,
     filter: MessageFilter,
-    /// Number of starts. A timer that was set before a restart does not fire after it.
-    starts: u64,
+    /// The number of its last start. Timers and requests from before it are void.
+    started: u64,
+    /// The numbers of its open requests for blocks.
+    awaits_blocks: BTreeSet<u64>,
     /// The last height that the node reported as committed.
     acknowledged: Height,
     /// The highest protocol version of its program.
     protocol_max: u32,
+    /// Its approval of the upgrade, once it has signed one.
+    approval: Option<VerifiedTransaction>,
 }
 
-/// A validator can sign one message for each of these. `None` stands for a proposal.
-type Position = (Address, Height, Round, Option<VoteKind>);
+impl Node {
+    fn new(key: SecretKey, origin: &Origin, protocol_max: u32) -> Self {
+        Self {
+            public_key: key.public_key(),
+            address: key.address(),
+            key,
+            disk: Disk::new(origin),
+            clock: Clock::TRUE,
+            replica: None,
+            filter: MessageFilter::default(),
+            started: 0,
+            awaits_blocks: BTreeSet::new(),
+            acknowledged: Height::GENESIS,
+            protocol_max,
+            approval: None,
+        }
+    }
+}
 
-/// A network of replicas with simulated clocks, disks and connections.
+/// A network of replicas with simulated clocks, disks and links.
 pub struct Simulation {
     world: World,
     random: Random,
     origin: Origin,
     now_us: u64,
+    /// The last number that an event, a request or a start got.
     sequence: u64,
-    /// Times and sequence numbers of the scheduled events.
-    queue: BinaryHeap<Reverse<(u64, u64)>>,
-    /// Events by sequence number. For a timer the first value is the start count of its node.
-    events: BTreeMap<u64, (u64, Event)>,
+    /// The scheduled events, by time and number.
+    events: BTreeMap<(u64, u64), Box<Event>>,
+    /// The malicious nodes come first, then the one whose key runs twice. Its twin comes last, so
+    /// that the index of every other node is that of its key.
     nodes: Vec<Node>,
-    committed: BTreeMap<Height, (BlockHash, StateRoot)>,
-    /// Hashes of everything that validators signed.
-    signed: BTreeMap<Position, Hash>,
-    /// The validator set of the newest block.
-    last_set: Option<ValidatorSetHash>,
-    /// Blocks that the malicious validator can propose again, newest first.
+    /// By sender and receiver.
+    links: Vec<Vec<Link>>,
+    /// The first block that any node has written at each height.
+    chain: BTreeMap<Height, Arc<CommittedBlock>>,
+    /// Everything that honest validators have signed.
+    signed: BTreeMap<Position, Choice>,
+    /// Blocks that malicious validators can propose again, newest first.
     seen_blocks: Vec<CompactBlock>,
+    /// All replicas share it, so that no vote is verified twice.
+    signatures: SignatureCache,
     client: SecretKey,
-    client_nonce: Nonce,
     submissions: Submissions,
+    accepted: Accepted,
+    progress: Progress,
     trace: Hasher,
     report: Report,
 }
@@ -140,134 +195,141 @@ impl Simulation {
     /// If a replica does not start.
     pub fn start(world: World, mut origin: Origin) -> Result<Self, Violation> {
         let waiting = std::mem::take(&mut origin.waiting);
-        // The node that shares a key comes last, so that the index of every other node is that of its key.
-        let nodes = world.nodes + usize::from(world.twin);
-        let node = |i| Node {
-            key: key(i % world.nodes),
-            disk: Disk::new(origin.state.height()),
-            replica: None,
-            filter: MessageFilter::default(),
-            starts: 0,
-            acknowledged: Height::GENESIS,
-            protocol_max: if world.outdated_node && i == 1 {
-                OLDEST
-            } else {
-                NEWEST
-            },
+        let keys = (0..world.nodes).chain(world.twin.then_some(world.malicious));
+        let node = |i| {
+            let is_outdated = world.outdated_node && i == world.dishonest();
+            Node::new(key(i), &origin, if is_outdated { OLDEST } else { NEWEST })
         };
-        let nodes: Vec<Node> = (0..nodes).map(node).collect();
         let mut simulation = Self {
             random: Random::new(world.seed),
-            origin,
             now_us: 0,
             sequence: 0,
-            queue: BinaryHeap::new(),
             events: BTreeMap::new(),
-            nodes,
-            committed: BTreeMap::new(),
+            nodes: keys.map(node).collect(),
+            links: Vec::new(),
+            chain: BTreeMap::new(),
             signed: BTreeMap::new(),
-            last_set: None,
             seen_blocks: Vec::new(),
+            signatures: SignatureCache::new(origin.chain),
             client: client(),
-            client_nonce: Nonce(0),
             submissions: Submissions::default(),
+            accepted: Accepted::default(),
+            progress: Progress::default(),
             trace: Hasher::new(Domain::Genesis),
             report: Report::default(),
+            origin,
             world,
         };
+        simulation.links = simulation.good_links();
+        simulation.let_clocks_drift();
         for i in 0..simulation.nodes.len() {
             simulation.restart(i)?;
-            simulation.schedule(500_000, Event::AnnounceHead(i));
         }
         for (node, transaction) in waiting {
             let node = node % simulation.nodes.len();
             simulation.submit(node, transaction)?;
         }
-        simulation.schedule(0, Event::SendPayment);
-        if world.malicious {
-            simulation.schedule(0, Event::Misbehave);
-        }
-        if world.joining > 0 {
-            simulation.schedule(0, Event::SendApprovals);
-        }
-        if world.upgrade_at.is_some() {
-            simulation.schedule(0, Event::ApproveUpgrade);
+        for event in [
+            Event::SendPayment,
+            Event::SendApprovals,
+            Event::ApproveUpgrade,
+            Event::Misbehave,
+            Event::ChangeLinks,
+            Event::JumpClocks,
+        ] {
+            simulation.schedule(0, event);
         }
         Ok(simulation)
     }
 
-    /// Runs until all honest nodes have committed `height`.
+    /// Runs with faults that never end, until all honest nodes have committed `height`.
     ///
     /// # Errors
     /// [`Violation`] if something happened that must never happen, or if `events_max` events were not enough.
     pub fn run(mut self, height: u64, events_max: u64) -> Result<Report, Violation> {
-        let seed = self.world.seed;
-        for _ in 0..events_max {
-            let has_reached = |n: &Node| {
-                n.replica
-                    .as_ref()
-                    .is_some_and(|r| r.state().height().0 >= height)
-            };
-            let honest = self
-                .nodes
-                .iter()
-                .enumerate()
-                .filter(|(i, _)| self.is_honest(*i));
-            if honest.map(|(_, node)| node).all(has_reached) {
-                self.check_pictures()?;
-                return Ok(self.finish());
-            }
-            let Some(Reverse((at, sequence))) = self.queue.pop() else {
-                break;
-            };
-            self.now_us = at;
-            if let Some((starts, event)) = self.events.remove(&sequence) {
-                self.handle(starts, event)?;
-            }
-        }
         let height_of = |n: &Node| n.replica.as_ref().map_or(0, |r| r.state().height().0);
-        let heights = self.nodes.iter().map(height_of).collect();
+        for _ in 0..events_max {
+            if self.honest().all(|i| height_of(&self.nodes[i]) >= height) {
+                return self.finish();
+            }
+            self.handle_next()?;
+        }
         Err(Violation::Stalled {
-            seed,
+            seed: self.world.seed,
             events: events_max,
-            heights,
+            heights: self.nodes.iter().map(height_of).collect(),
         })
+    }
+
+    fn finish(mut self) -> Result<Report, Violation> {
+        self.check_pictures()?;
+        let heights = self.honest().map(|i| self.nodes[i].disk.height());
+        let height = heights.min().unwrap_or_default();
+        let root = self.chain.get(&height).map(|c| c.block.header.state_root);
+        Ok(Report {
+            height: height.0,
+            root: root.unwrap_or_default(),
+            elapsed_ms: self.now_us / 1000,
+            trace: self.trace.finish(),
+            ..self.report
+        })
+    }
+
+    fn handle_next(&mut self) -> Result<(), Violation> {
+        // The client's next payment is always scheduled.
+        let Some(((at_us, _), event)) = self.events.pop_first() else {
+            return Err(self.unexpected(0, "nothing is scheduled".into()));
+        };
+        self.now_us = at_us;
+        match *event {
+            Event::Arrive { from, to, packet } => self.receive(from, to, packet)?,
+            Event::FromStranger(node, input) => self.step_filtered(node, input)?,
+            Event::Timer { node, started, .. } if self.nodes[node].started != started => {}
+            Event::Timer { node, timer, .. } => self.step(node, Input::Timer(timer))?,
+            Event::AskHeads { node, started } => self.ask_heads(node, started),
+            Event::GiveUp {
+                asker,
+                peer,
+                number,
+            } => self.give_up(asker, peer, number)?,
+            Event::Restart(node) => self.restart(node)?,
+            Event::SendPayment => self.send_payment()?,
+            Event::SendApprovals => self.send_approvals()?,
+            Event::ApproveUpgrade => self.approve_upgrade()?,
+            Event::Misbehave => self.misbehave_again(),
+            Event::ChangeLinks => self.change_links_again()?,
+            Event::JumpClocks => self.jump_clocks(),
+            Event::EndFaults => self.end_faults(),
+        }
+        Ok(())
+    }
+
+    fn schedule(&mut self, after_us: u64, event: Event) {
+        let at = (self.now_us + after_us, self.next_number());
+        self.events.insert(at, Box::new(event));
+    }
+
+    const fn next_number(&mut self) -> u64 {
+        self.sequence += 1;
+        self.sequence
     }
 
     /// Whether a node is not malicious and does not share its key.
     fn is_honest(&self, node: usize) -> bool {
-        !self.can_sign_twice(&self.nodes[node].key.address())
+        self.honest().contains(&node)
     }
 
-    /// Whether a validator can sign conflicting messages: the first one, if it is malicious or its key runs on two nodes.
-    fn can_sign_twice(&self, validator: &Address) -> bool {
-        (self.world.twin || self.world.malicious) && *validator == self.nodes[0].key.address()
+    fn honest(&self) -> std::ops::Range<usize> {
+        self.world.dishonest()..self.world.nodes
     }
 
-    fn finish(mut self) -> Report {
-        let honest = (0..self.nodes.len()).filter(|i| self.is_honest(*i));
-        let heights = honest.filter_map(|i| Some(self.nodes[i].replica.as_ref()?.state().height()));
-        let height = heights.min().unwrap_or_default();
-        self.report.height = height.0;
-        self.report.root = self
-            .committed
-            .get(&height)
-            .map(|(_, root)| *root)
-            .unwrap_or_default();
-        self.report.elapsed_ms = self.now_us / 1000;
-        self.report.trace = self.trace.finish();
-        self.report
+    fn others(&self, node: usize) -> impl Iterator<Item = usize> + use<> {
+        (0..self.nodes.len()).filter(move |other| *other != node)
     }
 
-    fn schedule(&mut self, after_us: u64, event: Event) {
-        let starts = match &event {
-            Event::Deliver(node, Input::Timer(_)) => self.nodes.get(*node).map_or(0, |n| n.starts),
-            _ => 0,
-        };
-        self.sequence += 1;
-        self.queue
-            .push(Reverse((self.now_us + after_us, self.sequence)));
-        self.events.insert(self.sequence, (starts, event));
+    /// What the wall clock of a node shows.
+    fn now(&self, node: usize) -> Now {
+        self.nodes[node].clock.read(self.now_us)
     }
 
     fn add_to_trace(&mut self, bytes: &[u8]) {
@@ -280,161 +342,19 @@ impl Simulation {
             .chain(bytes);
     }
 
-    fn now(&self) -> Now {
-        Now {
-            unix: TimestampMs(EPOCH_MS + 1 + self.now_us / 1000),
+    /// Writes a line to the world's log, if it has one.
+    fn note(&self, what: fmt::Arguments<'_>) {
+        if let Some(log) = self.world.log {
+            let (ms, us) = (self.now_us / 1000, self.now_us % 1000);
+            log(format_args!("{ms:>7}.{us:03} ms  {what}"));
         }
     }
 
-    fn handle(&mut self, starts: u64, event: Event) -> Result<(), Violation> {
-        match event {
-            Event::Deliver(node, input) => {
-                let is_timer = matches!(input, Input::Timer(_));
-                if is_timer && self.nodes[node].starts != starts {
-                    return Ok(());
-                }
-                self.report.messages += u64::from(!is_timer);
-                if let Input::Message { message, .. } = &input
-                    && !self.passes_filter(node, message)
-                {
-                    return Ok(());
-                }
-                self.step(node, input)
-            }
-            Event::Restart(node) => self.restart(node),
-            Event::Fetch {
-                asker,
-                peer,
-                wanted,
-            } => self.answer_fetch(asker, peer, wanted),
-            Event::AnnounceHead(node) => {
-                self.schedule(500_000, Event::AnnounceHead(node));
-                self.announce_head(node);
-                self.announce_head_by_silent_peers(node);
-                Ok(())
-            }
-            Event::SendPayment => self.send_payment(),
-            Event::SendApprovals => self.send_approvals(),
-            Event::ApproveUpgrade => self.approve_upgrade(),
-            Event::Misbehave => {
-                self.misbehave_again();
-                Ok(())
-            }
-        }
-    }
-
-    /// Whether a message reaches the replica. The runtime of a real node filters messages in the same way.
-    fn passes_filter(&mut self, node: usize, message: &Message) -> bool {
-        let now = self.now();
-        let Node {
-            replica: Some(replica),
-            filter,
-            ..
-        } = &mut self.nodes[node]
-        else {
-            return false;
-        };
-        let current = replica.state().height().next();
-        let is_forged = match message {
-            Message::Proposal(signed, compact) => !is_signed_for(&signed.proposal, compact),
-            _ => false,
-        };
-        if self.world.unfiltered || is_forged || message.height() > current.next() {
-            // The replica must handle these itself.
-            return true;
-        }
-        let at = (current, replica.round());
-        let wanted = filter.is_wanted(message, at, now);
-        if wanted {
-            filter.record_passed(message, at, now);
-        }
-        wanted
-    }
-
-    fn announce_head(&mut self, node: usize) {
-        let peer = self.nodes[node].key.public_key();
-        let Some(replica) = &self.nodes[node].replica else {
-            return;
-        };
-        let height = replica.state().height();
-        let block = replica
-            .head()
-            .map(|h| h.certificate.block)
-            .unwrap_or_default();
-        for other in (0..self.nodes.len()).filter(|o| *o != node) {
-            self.send(
-                other,
-                &Input::PeerHead {
-                    peer,
-                    height,
-                    block,
-                    proven: true,
-                },
-            );
-        }
-    }
-
-    /// Peers that never answer requests announce the newest head, which does exist.
-    fn announce_head_by_silent_peers(&mut self, to: usize) {
-        let Some((&height, &(block, _))) = self.committed.last_key_value() else {
-            return;
-        };
-        for peer in 0..self.world.silent_peers {
-            let input = Input::PeerHead {
-                peer: key(2_000 + peer).public_key(),
-                height,
-                block,
-                proven: true,
-            };
-            self.schedule(1, Event::Deliver(to, input));
-        }
-    }
-
-    /// Sends over a network that delays, loses and repeats messages.
-    fn send(&mut self, to: usize, input: &Input) {
-        if self.is_from_own_key(to, input) {
-            return;
-        }
-        if self.random.chance(self.world.loss_percent) {
-            return;
-        }
-        let copies = 1 + u64::from(self.random.chance(self.world.duplicate_percent));
-        for _ in 0..copies {
-            let delay = 500 + self.random.below(self.world.delay_us_max);
-            self.schedule(delay, Event::Deliver(to, input.clone()));
-        }
-    }
-
-    /// Nodes that share a key do not hear each other: a node drops messages from its own key.
-    fn is_from_own_key(&self, to: usize, input: &Input) -> bool {
-        match input {
-            Input::Message { from, .. } => self.nodes[to].key.public_key() == *from,
-            _ => false,
-        }
-    }
-
-    fn step(&mut self, node: usize, input: Input) -> Result<(), Violation> {
-        self.let_act(node, |replica, now, disk| replica.step(input, now, disk))
-    }
-
-    /// Lets a replica do something, if it runs, and carries out its effects.
-    fn let_act(
-        &mut self,
-        node: usize,
-        act: impl FnOnce(&mut Replica, Now, &mut Disk) -> Result<Vec<Effect>, ConsensusError>,
-    ) -> Result<(), Violation> {
-        let now = self.now();
-        let Node {
-            disk,
-            replica: Some(replica),
-            ..
-        } = &mut self.nodes[node]
-        else {
-            return Ok(());
-        };
-        match act(replica, now, disk) {
-            Ok(effects) => self.apply_effects(node, effects),
-            Err(error) => self.handle_error(node, &error),
+    const fn unexpected(&self, node: usize, what: String) -> Violation {
+        Violation::Unexpected {
+            seed: self.world.seed,
+            node,
+            what,
         }
     }
 }

@@ -8,7 +8,8 @@ use ledger::{
     block::CommittedBlock,
     hash::{Address, TxId},
     picture::{TxIdPrefix, WaitingReport},
-    units::Height,
+    transaction::VerifiedTransaction,
+    units::{Height, Nonce},
 };
 use node::replica::mempool::MempoolChange;
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,12 +21,26 @@ pub(super) struct Submissions {
     accepted: BTreeMap<(usize, TxId), Height>,
     /// For each node and each transaction that it dropped, the node's height at that time.
     dropped: BTreeMap<(usize, TxId), Height>,
+    /// The sender, the nonce and the last valid height of each accepted transaction.
+    terms: BTreeMap<TxId, (Address, Nonce, Height)>,
     /// Nodes that have lost their data, and with it the transactions that they had accepted.
     wiped: BTreeSet<usize>,
 }
 
 impl Submissions {
-    pub(super) fn accept(&mut self, node: usize, id: TxId, height: Height) {
+    pub(super) fn accept(
+        &mut self,
+        node: usize,
+        transaction: &VerifiedTransaction,
+        height: Height,
+    ) {
+        let id = transaction.id();
+        let terms = (
+            transaction.sender(),
+            transaction.nonce,
+            transaction.last_valid,
+        );
+        self.terms.insert(id, terms);
         self.accepted.entry((node, id)).or_insert(height);
     }
 
@@ -54,15 +69,21 @@ type Reports = BTreeMap<(Height, Address), Vec<WaitingReport>>;
 /// The chain's blocks, as far as pictures need them.
 struct Chain {
     committed_at: BTreeMap<TxId, Height>,
+    nonce_used_at: BTreeMap<(Address, Nonce), Height>,
     reports: Reports,
 }
 
 impl Chain {
-    fn new(blocks: &[CommittedBlock]) -> Self {
+    fn new<'a>(blocks: impl Iterator<Item = &'a CommittedBlock>) -> Self {
+        let mut nonce_used_at = BTreeMap::new();
         let (mut committed_at, mut reports) = (BTreeMap::new(), Reports::new());
         for CommittedBlock { block, .. } in blocks {
             for signed in &block.transactions {
                 let transaction = &signed.transaction;
+                if transaction.uses_nonce() {
+                    let used = (transaction.sender.address(), transaction.nonce);
+                    nonce_used_at.insert(used, block.header.height);
+                }
                 match transaction.report() {
                     Some(report) => reports
                         .entry((report.height, transaction.sender.address()))
@@ -74,6 +95,7 @@ impl Chain {
         }
         Self {
             committed_at,
+            nonce_used_at,
             reports,
         }
     }
@@ -82,12 +104,10 @@ impl Chain {
 impl Simulation {
     /// Checks the complete reports of honest nodes.
     pub(super) fn check_pictures(&mut self) -> Result<(), Violation> {
-        let honest = (0..self.nodes.len()).filter(|node| self.is_honest(*node));
-        let logs = honest.map(|node| self.nodes[node].disk.log());
-        let chain = Chain::new(logs.max_by_key(|log| log.len()).unwrap_or_default());
+        let chain = Chain::new(self.chain.values().map(|committed| &**committed));
         self.report.false_reports = self.count_false_reports(&chain);
         for ((height, validator), pages) in &chain.reports {
-            let of_validator = |node: &usize| self.nodes[*node].key.address() == *validator;
+            let of_validator = |node: &usize| self.nodes[*node].address == *validator;
             let node = (0..self.nodes.len()).find(of_validator);
             let is_complete = pages.last().is_some_and(|page| page.is_last);
             let is_checked =
@@ -131,7 +151,13 @@ impl Simulation {
         let of_node = self.submissions.accepted.range((node, TxId([0; 32]))..);
         for ((_, id), accepted_at) in of_node.take_while(|((of, _), _)| *of == node) {
             let dropped_at = self.submissions.dropped.get(&(node, *id));
-            let is_dropped = dropped_at.is_some_and(|at| *at <= height);
+            // A crash can hide the report of a drop, so the reasons that the chain shows count too.
+            let is_void = |(sender, nonce, last_valid): &(Address, Nonce, Height)| {
+                let used_at = chain.nonce_used_at.get(&(*sender, *nonce));
+                *last_valid <= height || used_at.is_some_and(|at| *at <= height)
+            };
+            let is_dropped = dropped_at.is_some_and(|at| *at <= height)
+                || self.submissions.terms.get(id).is_some_and(is_void);
             let is_before = *accepted_at < height;
             let found = [own.contains(id), is_committed(id)];
             let is_right = match found {

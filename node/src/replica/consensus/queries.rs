@@ -125,6 +125,11 @@ impl Consensus {
         from_core_proposal(&full.proposal)
     }
 
+    /// The number of timers that still matter.
+    pub fn timer_count(&self) -> usize {
+        self.host.timers.len()
+    }
+
     /// Whether this node itself has signed a vote.
     pub fn has_signed(&self, vote: &ledger::certificate::Vote) -> bool {
         self.host.guard.has_signed(vote)

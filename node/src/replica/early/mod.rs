@@ -87,6 +87,15 @@ impl EarlyMessages {
         }
     }
 
+    /// Whether all limits hold, at a height with at most `signers_max` validators.
+    pub(super) fn is_bounded(&self, signers_max: usize) -> bool {
+        self.votes.len() <= signers_max
+            && (self.votes.values()).all(|votes| votes.len() <= VOTES_PER_SIGNER_MAX)
+            && self.proposals.keys().all(|r| r.0 < PROPOSED_ROUNDS_MAX)
+            && (self.proposals.values()).all(|kept| kept.len() <= PROPOSALS_PER_ROUND_MAX)
+            && self.polkas.len() <= POLKAS_MAX
+    }
+
     /// Returns all messages. Sets of votes come last, since they matter only if single votes are missing.
     pub(super) fn into_messages(self) -> impl Iterator<Item = Message> {
         let votes = self.votes.into_values().flatten();

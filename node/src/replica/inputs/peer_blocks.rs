@@ -159,6 +159,12 @@ impl BlockSync {
         self.is_late = self.fed_height.take() == Some(height);
     }
 
+    /// Whether the peers are few, and the queue has only the next blocks from `height` on.
+    pub(crate) fn is_bounded(&self, height: Height) -> bool {
+        let near = height..height.after(QUEUE_MAX as u64);
+        self.peers.len() <= PEERS_MAX && self.queue.keys().all(|queued| near.contains(queued))
+    }
+
     pub(crate) fn has_block(&self, height: Height) -> bool {
         self.queue.contains_key(&height)
     }

@@ -12,6 +12,7 @@
 //! Every transaction that enters or leaves the pool other than by a block is reported ([`Mempool::take_changes`]). This includes
 //! transactions that were refused because another one has used their nonce.
 
+mod invariants;
 mod nonces;
 mod queue;
 mod reports;

@@ -36,6 +36,14 @@ impl Nonces {
         Some(used[at.ok()?].1)
     }
 
+    /// Whether both records are within their limits, and agree with their indexes.
+    pub(super) fn is_bounded(&self) -> bool {
+        self.used.len() == self.used_order.len()
+            && self.used.len() <= USED_MAX
+            && self.competing.weight() == self.competing_numbers.len() as u64
+            && self.competing.weight() <= COMPETING_MAX
+    }
+
     /// Remembers a transaction that was refused because another one with its nonce is pending.
     pub(super) fn add_competing(&mut self, sender: Address, nonce: Nonce, id: TxId) {
         let key = (sender, nonce, id);

@@ -30,6 +30,12 @@ impl Reports {
         self.pages.values().find(|page| page.id() == *id)
     }
 
+    /// Whether one of the next blocks may contain each page. This bounds their number.
+    pub(super) fn are_acceptable(&self, head: &State) -> bool {
+        let mut pages = self.pages.iter();
+        pages.all(|((node, _), page)| page.report().is_some_and(|r| head.accepts_report(node, r)))
+    }
+
     /// The pages of one node.
     pub(super) fn of(&self, node: &Address) -> Vec<VerifiedTransaction> {
         let pages = self.pages.range((*node, 0)..=(*node, u32::MAX));

@@ -88,6 +88,11 @@ pub(super) struct Proposers {
 }
 
 impl Proposers {
+    /// Whether there is at most one record for each of so many validators, and few times.
+    pub(super) fn is_bounded(&self, validators: usize) -> bool {
+        self.records.len() <= validators && self.recent.len() <= RECENT_MAX
+    }
+
     /// Records that a height begins.
     pub(super) fn begin_height(&mut self, now: TimestampMs) {
         self.began = Some(now);

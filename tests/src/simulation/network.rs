@@ -1,0 +1,107 @@
+//! Everything that travels between nodes: messages, requests and answers.
+//!
+//! Each node has one directed [`Link`] to each other node. A packet crosses exactly one link, which
+//! can lose, repeat and delay it. Nothing is relayed, so a node hears only those whose link is up.
+
+use super::{Event, Simulation, Violation, fetching::Fetch, pruning::Snapshot};
+use ledger::transaction::VerifiedTransaction;
+use node::replica::{Input, message::Message};
+
+/// The way from one node to another. The way back is another link.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Link {
+    pub(super) is_up: bool,
+    /// The least time that a packet takes. The world adds a random delay to each.
+    pub(super) delay_us: u64,
+}
+
+impl Link {
+    pub(super) const GOOD: Self = Self {
+        is_up: true,
+        delay_us: 500,
+    };
+}
+
+/// What a node sends to another.
+#[derive(Clone, Debug)]
+pub(super) enum Packet {
+    Consensus(Message),
+    /// Transactions that the sender has accepted, as an input of the receiver's replica.
+    Gossip(Input),
+    UpgradeApproval(VerifiedTransaction),
+    /// A request, with a number that its answer repeats.
+    Request(u64, Fetch),
+    Answer(u64, Answer),
+}
+
+#[derive(Clone, Debug)]
+pub(super) enum Answer {
+    /// The peer's last block, and whether it has pruned the block that the asker needs next.
+    Head(Input, bool),
+    Snapshot(Box<Snapshot>),
+    Other(Input),
+}
+
+impl Simulation {
+    /// Sends a consensus message of a node's replica to all other nodes.
+    pub(super) fn broadcast(&mut self, from: usize, message: &Message) {
+        for to in self.others(from) {
+            if !self.withholds(from) {
+                self.send_forged_copy(to, message);
+                self.send(from, to, Packet::Consensus(message.clone()));
+            }
+        }
+    }
+
+    pub(super) fn send(&mut self, from: usize, to: usize, packet: Packet) {
+        self.send_late(from, to, packet, 0);
+    }
+
+    /// Sends a packet that its sender holds back for `held_us`.
+    pub(super) fn send_late(&mut self, from: usize, to: usize, packet: Packet, held_us: u64) {
+        let Link { is_up, delay_us } = self.links[from][to];
+        // A node does not connect to its own key.
+        let is_twin = self.nodes[from].public_key == self.nodes[to].public_key;
+        if !is_up || is_twin || self.random.chance(self.world.loss_percent) {
+            return;
+        }
+        let is_repeated = self.random.chance(self.world.duplicate_percent);
+        for packet in std::iter::repeat_n(packet, 1 + usize::from(is_repeated)) {
+            let after_us = held_us + delay_us + self.random.below(self.world.delay_us_max);
+            self.schedule(after_us, Event::Arrive { from, to, packet });
+        }
+    }
+
+    /// Sends from a peer that is not simulated, and that no fault of the network affects.
+    pub(super) fn send_as_stranger(&mut self, to: usize, input: Input) {
+        self.schedule(1, Event::FromStranger(to, input));
+    }
+
+    /// Hands a packet to its receiver, if that runs.
+    pub(super) fn receive(
+        &mut self,
+        from: usize,
+        to: usize,
+        packet: Packet,
+    ) -> Result<(), Violation> {
+        if self.nodes[to].replica.is_none() {
+            return Ok(());
+        }
+        self.report.messages += 1;
+        match packet {
+            Packet::Consensus(message) => {
+                let from = self.nodes[from].public_key;
+                self.step_filtered(to, Input::Message { from, message })
+            }
+            Packet::Gossip(input) => self.step(to, input),
+            Packet::UpgradeApproval(approval) => self.receive_approval(to, approval),
+            Packet::Request(number, wanted) => {
+                if let Some(answer) = self.answer(to, wanted) {
+                    self.send(to, from, Packet::Answer(number, answer));
+                }
+                Ok(())
+            }
+            Packet::Answer(number, answer) => self.receive_answer(from, to, number, answer),
+        }
+    }
+}

@@ -1,0 +1,89 @@
+//! Chooses a whole world from a seed.
+//!
+//! Each kind of fault is left out of many worlds (swarm testing; Groce and others, 2012). With all
+//! of them always on, one would hide another: a chain that crashes stop never gets to its upgrade.
+
+use super::{Malice, Random, World};
+use node::replica::mempool::Limits;
+
+/// Small networks are chosen most. They are cheap, and one faulty validator weighs most in them.
+const SIZES: [usize; 32] = [
+    4, 4, 4, 4, 4, 4, 4, 4, 4, 4, 4, 4, 4, 4, 4, 4, 5, 5, 5, 6, 6, 7, 7, 7, 7, 7, 8, 9, 10, 11, 12,
+    13,
+];
+/// A mempool that a few seconds without blocks fill.
+const SMALL_MEMPOOL: Limits = Limits {
+    transactions_max: 12,
+    bytes_max: 3_000,
+    per_sender_max: 10,
+};
+
+impl World {
+    /// The world that the search runs for a seed.
+    pub fn of_seed(seed: u64) -> Self {
+        // The run itself draws from `seed`, and must not repeat these numbers.
+        let random = &mut Random::new(Random::new(seed).number());
+        let nodes = random.pick(&SIZES);
+        let joining = match random.chance(50) {
+            true => random.index(4).min(nodes - 4),
+            false => 0,
+        };
+        let mut world = Self {
+            nodes,
+            joining,
+            faulty_blocks: 3 + random.below(8),
+            faulty_ms: 2_000 + random.below(14_000),
+            loss_percent: random.pick(&[0, 0, 0, 2, 10, 30]),
+            duplicate_percent: random.pick(&[0, 0, 10]),
+            delay_us_max: random.pick(&[1_000, 20_000, 20_000, 200_000, 900_000]),
+            partitions: random.chance(40),
+            one_way_partitions: random.chance(40),
+            slow_links: random.chance(40),
+            drift_percent_max: random.pick(&[0, 0, 5, 50]),
+            clock_jumps: random.chance(30),
+            crash_every: random.pick(&[None, None, Some(10), Some(30), Some(100)]),
+            blocks_kept: random.pick(&[None, None, Some(0), Some(2)]),
+            transactions_per_second: random.pick(&[0, 2, 5, 15]),
+            payments_conflict: random.chance(40),
+            mempool: random.pick(&[Limits::default(), Limits::default(), SMALL_MEMPOOL]),
+            forged_percent: random.pick(&[0, 0, 0, 50]),
+            silent_peers: random.pick(&[0, 0, 0, 0, 3]),
+            unfiltered: random.chance(25),
+            upgrade_at: random.chance(25).then(|| random.below(6)),
+            malice: Malice::random(random),
+            faulty_ones_quit: random.chance(60),
+            ..Self::calm(seed)
+        };
+        // A height takes more disk operations the more validators vote.
+        world.crash_every = world.crash_every.map(|n| n * nodes as u64);
+        world.choose_faulty_validators(random);
+        world
+    }
+
+    /// Shares out the faults that the validators tolerate, so that blocks must resume.
+    fn choose_faulty_validators(&mut self, random: &mut Random) {
+        for _ in 0..self.tolerated() {
+            match random.below(10) {
+                0..=3 => self.malicious += 1,
+                4 | 5 => self.twin = true,
+                6 | 7 => self.wipe_percent = 50,
+                _ => self.outdated_node = self.upgrade_at.is_some(),
+            }
+        }
+    }
+}
+
+impl Malice {
+    fn random(random: &mut Random) -> Self {
+        Self {
+            honest_percent: random.pick(&[0, 0, 50, 100]),
+            blocks_max: random.pick(&[1, 2, 4, 6]),
+            votes_max: random.pick(&[0, 0, 2, 8]),
+            echo_prevotes_percent: random.pick(&[0, 50, 100, 100]),
+            echo_precommits_percent: random.pick(&[0, 0, 50, 100]),
+            audiences: random.pick(&[1, 2, 2, 3]),
+            held_us_max: random.pick(&[5_000, 100_000, 1_000_000]),
+            every_us: random.pick(&[None, None, Some(700_000)]),
+        }
+    }
+}
