@@ -9,7 +9,7 @@ use ledger::{
     units::{Amount, Height, Nonce},
     untrusted::Untrusted,
 };
-use tests::simulation::{Origin, Report, Simulation, Violation, World, client};
+use tests::simulation::{Findings, Origin, Report, Simulation, Violation, World, client, run_seed};
 
 const EVENTS_MAX: u64 = 2_000_000;
 
@@ -28,6 +28,77 @@ fn run_all(worlds: impl Iterator<Item = World>, height: u64) -> Vec<Report> {
         failed[0]
     );
     results.into_iter().flatten().collect()
+}
+
+/// `docs/reliability.md` lists what each world checks.
+#[test]
+fn a_thousand_searched_worlds_keep_every_promise() {
+    let mut findings = Findings::default();
+    findings.search(1..1_001);
+    let failures: Vec<String> = findings.failures.iter().map(ToString::to_string).collect();
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
+    assert_eq!(findings.totals[0], ("worlds", 1_000));
+    for (name, total) in findings.totals {
+        assert!(total >= 10, "only {total} {name}");
+    }
+}
+
+#[test]
+fn the_search_has_every_size_and_combines_its_faults() {
+    let worlds: Vec<World> = (1..1_001).map(World::of_seed).collect();
+    for size in 4..=13 {
+        assert!(worlds.iter().any(|world| world.nodes == size), "{size}");
+    }
+    let faults = |world: &World| {
+        [
+            world.partitions,
+            world.one_way_partitions,
+            world.slow_links,
+            world.drift_percent_max > 0,
+            world.clock_jumps,
+            world.crash_every.is_some(),
+            world.wipe_percent > 0,
+            world.blocks_kept.is_some(),
+            world.upgrade_at.is_some(),
+            world.joining > 0,
+            world.twin,
+            world.malicious > 0,
+        ]
+    };
+    let faults: Vec<[bool; 12]> = worlds.iter().map(faults).collect();
+    for (a, b) in (0..12).flat_map(|a| (0..a).map(move |b| (a, b))) {
+        let has = |pair| faults.iter().any(|world| (world[a], world[b]) == pair);
+        let pairs = [(true, true), (true, false), (false, true)];
+        assert!(pairs.into_iter().all(has), "faults {a} and {b}");
+    }
+}
+
+#[test]
+fn a_network_that_has_lost_its_quorum_is_reported() {
+    let world = World {
+        malicious: 2,
+        faulty_ones_quit: true,
+        ..World::calm(1)
+    };
+    let result = Simulation::new(world).and_then(Simulation::run_until_recovered);
+    let is_reported = matches!(result, Err(Violation::NotRecovered { .. }));
+    assert!(is_reported, "{result:?}");
+}
+
+/// Two validators of four that sign everything are too many, and the simulation must see the result.
+#[test]
+fn a_fork_is_reported() {
+    let is_fork = |seed| {
+        let mut world = World {
+            malicious: 2,
+            partitions: true,
+            ..World::calm(seed)
+        };
+        world.malice.echo_prevotes_percent = 100;
+        world.malice.echo_precommits_percent = 100;
+        matches!(run(world, 10), Err(Violation::ConflictingBlocks { .. }))
+    };
+    assert!((0..50).any(is_fork));
 }
 
 #[test]
@@ -55,11 +126,11 @@ fn the_protocol_switches_while_nodes_crash_and_an_outdated_node_continues_once_r
         outdated_node: seed.is_multiple_of(3),
         nodes: if seed % 5 == 1 { 6 } else { 4 },
         joining: if seed % 5 == 1 { 2 } else { 0 },
-        malicious: seed % 15 == 2,
+        malicious: usize::from(seed % 15 == 2),
         crash_every: Some(800),
         ..World::rough(80_000 + seed)
     };
-    let reports = run_all((0..45).map(world), 16);
+    let reports = run_all((0..15).map(world), 16);
     for (seed, report) in (0..).zip(&reports) {
         let at = report
             .upgraded_at
@@ -76,28 +147,28 @@ fn the_protocol_switches_while_nodes_crash_and_an_outdated_node_continues_once_r
         assert!(report.transactions > 0, "seed {seed}: {report:?}");
     }
     let crashes: u64 = reports.iter().map(|r| r.crashes_in_upgrade).sum();
-    assert!(crashes > 300, "only {crashes} crashes around the switch");
+    assert!(crashes > 100, "only {crashes} crashes around the switch");
 }
 
 /// Each simulation checks the theorem in `docs/pictures.md`. In some of them a validator lies about what waits with it.
 #[test]
 fn pictures_show_what_was_accepted_and_not_yet_committed() {
-    let worlds = (0..1_000).map(|seed| World {
+    let worlds = (0..100).map(|seed| World {
         transactions_per_second: 100,
         crash_every: (seed % 2 == 0).then_some(600),
-        malicious: seed % 5 == 0,
+        malicious: usize::from(seed % 5 == 0),
         ..World::rough(70_000 + seed)
     });
     let reports = run_all(worlds, 9);
     let pictures: u64 = reports.iter().map(|r| r.pictures).sum();
     let waiting: u64 = reports.iter().map(|r| r.waiting).sum();
-    assert!(pictures > 5_000, "only {pictures} reports were checked");
+    assert!(pictures > 500, "only {pictures} reports were checked");
     assert!(
-        waiting > 5_000,
+        waiting > 500,
         "the reports had only {waiting} waiting transactions"
     );
     let lies: u64 = reports.iter().map(|r| r.false_reports).sum();
-    assert!(lies > 100, "only {lies} false reports were in a block");
+    assert!(lies > 10, "only {lies} false reports were in a block");
 }
 
 #[test]
@@ -109,51 +180,16 @@ fn the_same_seed_gives_the_same_trace() {
     let first = trace(7);
     assert_eq!(first, trace(7));
     assert_ne!(first, trace(8));
-}
-
-#[test]
-fn lost_and_repeated_messages_and_crashes_never_split_the_chain() {
-    let reports = run_all((0..200).map(World::rough), 10);
-    let crashes: u64 = reports.iter().map(|r| r.crashes).sum();
-    assert!(
-        crashes > 1_000,
-        "only {crashes} crashes, too few for a meaningful test"
-    );
-}
-
-#[test]
-fn wiped_validators_vote_again_but_never_sign_twice() {
-    let worlds = (0..50).map(|seed| World {
-        wipe_percent: 30,
-        crash_every: Some(800),
-        ..World::rough(10_000 + seed)
-    });
-    let reports = run_all(worlds, 15);
-    let wipes: u64 = reports.iter().map(|r| r.wipes).sum();
-    assert!(wipes > 10, "only {wipes} nodes lost their data");
-}
-
-#[test]
-fn the_validator_set_can_change_while_nodes_crash() {
-    let worlds = (0..40).map(|seed| World {
-        nodes: 7,
-        joining: 3,
-        crash_every: Some(600),
-        ..World::rough(20_000 + seed)
-    });
-    let reports = run_all(worlds, 40);
-    let changes: Vec<u64> = reports.iter().map(|r| r.set_changes).collect();
-    assert!(
-        changes.iter().all(|n| *n >= 2),
-        "each simulation needs at least two changes of the validator set: {changes:?}"
-    );
+    for seed in 1..=20 {
+        assert_eq!(run_seed(seed, None), run_seed(seed, Some(|_| ())));
+    }
 }
 
 #[test]
 fn a_validator_key_on_two_nodes_is_detected_and_does_not_split_the_chain() {
     // Each simulation also fails if two nodes commit different blocks, or if evidence accuses an honest validator.
-    let calm = (0..20).map(|seed| World::with_twin(20_000 + seed));
-    let rough = (0..20).map(|seed| World {
+    let calm = (0..5).map(|seed| World::with_twin(20_000 + seed));
+    let rough = (0..5).map(|seed| World {
         crash_every: Some(2_000),
         ..World::with_twin(25_000 + seed)
     });
@@ -170,11 +206,11 @@ fn a_validator_key_on_two_nodes_is_detected_and_does_not_split_the_chain() {
 fn a_validator_that_proposes_and_votes_at_random_does_not_stop_the_chain() {
     // Half of these run without the message filter. Replicas must not depend on it, because a message that it drops can still arrive as the
     // answer to a request.
-    let calm = (0..60).map(|seed| World {
+    let calm = (0..10).map(|seed| World {
         unfiltered: seed % 2 == 1,
         ..World::with_malicious(50_000 + seed)
     });
-    let rough = (0..40).map(|seed| World {
+    let rough = (0..5).map(|seed| World {
         crash_every: Some(2_000),
         ..World::with_malicious(60_000 + seed)
     });
@@ -188,14 +224,14 @@ fn a_validator_that_proposes_and_votes_at_random_does_not_stop_the_chain() {
 
 #[test]
 fn honest_validators_are_never_accused() {
-    let reports = run_all((0..20).map(|seed| World::rough(30_000 + seed)), 10);
+    let reports = run_all((0..5).map(|seed| World::rough(30_000 + seed)), 10);
     let evidence: Vec<u64> = reports.iter().map(|r| r.equivocations).collect();
     assert!(evidence.iter().all(|n| *n == 0), "{evidence:?}");
 }
 
 #[test]
 fn forged_transaction_lists_do_not_stop_or_split_the_chain() {
-    let worlds = (0..30).map(|seed| World {
+    let worlds = (0..10).map(|seed| World {
         forged_percent: 50,
         crash_every: Some(600),
         ..World::rough(40_000 + seed)
@@ -203,7 +239,7 @@ fn forged_transaction_lists_do_not_stop_or_split_the_chain() {
     let reports = run_all(worlds, 12);
     let committed: u64 = reports.iter().map(|r| r.transactions).sum();
     assert!(
-        committed > 200,
+        committed > 60,
         "only {committed} transactions were committed"
     );
 }

@@ -50,7 +50,7 @@ impl Simulation {
         }
         self.note(format_args!("all links are good"));
         let mut links = self.good_links();
-        for _ in 0..self.random.pick(&[0, 1, 1, 2]) {
+        for _ in 0..self.random.pick(&[0, 0, 1, 1, 2]) {
             let fault = self.random.pick(&kinds);
             self.add_fault(&mut links, fault);
         }
