@@ -102,6 +102,9 @@ impl Replica {
         }
         let votes_for = match &message {
             Message::Vote(vote) => vote.vote.block,
+            // It may be the answer to a request. If it is of no use, such as a block of a newer
+            // protocol, asking again must wait for the timer, or the requests never pause.
+            Message::Proposal(..) => return self.feed_message(message, step),
             _ => None,
         };
         self.feed_message(message, step)?;

@@ -106,6 +106,27 @@ fn a_missing_proposal_is_requested_when_a_quorum_votes_for_it() {
     assert_eq!(asked(&mut node), [], "it is here");
 }
 
+#[test]
+fn a_proposal_of_a_newer_protocol_is_requested_again_only_by_the_timer() {
+    let [proposer, second, third, own] = keys();
+    let (message, block) = proposal(&proposer);
+    let mut node = Node::start(&own);
+    node.replica.config.protocol_max = node.replica.state.protocol_version() - 1;
+    let requests = |node: &mut Node| {
+        let effects = std::mem::take(&mut node.effects).into_iter();
+        let is_request = |effect: &Effect| matches!(effect, Effect::FetchProposal { .. });
+        effects.filter(is_request).count()
+    };
+    for key in [&proposer, &second, &third] {
+        node.receive(&prevote(key, 0, Some(block)), NOW);
+    }
+    assert_eq!(requests(&mut node), 1);
+    node.receive(&message, NOW);
+    assert_eq!(requests(&mut node), 0);
+    node.step(Input::Timer(refetch(block)), NOW);
+    assert_eq!(requests(&mut node), 1);
+}
+
 fn other_peer(number: u8) -> PublicKey {
     SecretKey::from_seed([number; 32]).public_key()
 }
