@@ -107,7 +107,7 @@ impl Simulation {
     fn apply_effects(&mut self, node: usize, effects: Vec<Effect>) -> Result<(), Violation> {
         // A node can also crash between two effects. The remaining ones are then lost.
         let crash_at = match self.world.crash_every {
-            Some(n) if self.random.below(n * 2) == 0 => Some(self.random.index(effects.len() + 1)),
+            Some(n) if self.random.below(n * 2) == 0 => Some(self.random.index(effects.len())),
             _ => None,
         };
         let mut has_voted = false;

@@ -64,6 +64,8 @@ use std::{
 const SNAPSHOT_INTERVAL: u64 = 4;
 /// Start of the simulated wall clock, in milliseconds since the Unix epoch.
 const EPOCH_MS: u64 = 1_700_000_000_000;
+/// More scheduled packets and timers than this show that they multiply.
+const EVENTS_MAX: usize = 100_000;
 
 enum Event {
     Arrive {
@@ -281,6 +283,10 @@ impl Simulation {
             return Err(self.unexpected(0, "nothing is scheduled".into()));
         };
         self.now_us = at_us;
+        if self.events.len() > EVENTS_MAX {
+            let seed = self.world.seed;
+            return Err(Violation::Flood { seed });
+        }
         match *event {
             Event::Arrive { from, to, packet } => self.receive(from, to, packet)?,
             Event::FromStranger(node, input) => self.step_filtered(node, input)?,

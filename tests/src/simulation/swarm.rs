@@ -41,7 +41,7 @@ impl World {
             slow_links: random.chance(40),
             drift_percent_max: random.pick(&[0, 0, 5, 50]),
             clock_jumps: random.chance(30),
-            crash_every: random.pick(&[None, None, Some(8), Some(25), Some(60)]),
+            crash_every: random.pick(&[None, None, Some(10), Some(30), Some(80)]),
             blocks_kept: random.pick(&[None, None, Some(0), Some(2)]),
             transactions_per_second: random.pick(&[0, 1, 3, 10]),
             payments_conflict: random.chance(40),

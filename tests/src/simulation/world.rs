@@ -300,6 +300,8 @@ pub enum Violation {
         /// The height and round of each node.
         positions: String,
     },
+    #[error("seed {seed}: the packets or timers of the replicas multiply without bound")]
+    Flood { seed: u64 },
     /// The evidence is invalid, or accuses an honest validator.
     #[error("seed {seed}: node {node} wrongly accuses {accused:.8}: {why}")]
     FalseAccusation {
