@@ -355,23 +355,21 @@ impl Candidates {
         incomplete.all(|(hash, block)| block.too_large || self.fetch_timers.contains(hash))
     }
 
-    /// Whether each round is within reach, and has few blocks besides those that a quorum wants.
+    /// Whether each block's round is within reach, and at most `extra_max` blocks are beyond the
+    /// limits of their rounds.
     pub(super) fn is_bounded(
         &self,
         is_within_reach: impl Fn(Round) -> bool,
-        has_quorum_support: impl Fn(&BlockHash) -> bool,
+        extra_max: usize,
     ) -> bool {
-        let complete = self.complete.iter();
-        let blocks = complete
-            .filter_map(|(hash, block)| Some((hash, block.round?)))
-            .chain(self.incomplete.iter().map(|(hash, i)| (hash, i.round)));
-        blocks.clone().all(|(_, round)| {
-            let of_round = blocks.clone().filter(|(_, other)| *other == round);
-            let unsupported = of_round.clone().filter(|(h, _)| !has_quorum_support(h));
-            is_within_reach(round)
-                && (of_round.count() <= BLOCKS_PER_ROUND_MAX
-                    || unsupported.count() <= BLOCKS_PER_ROUND_MAX)
-        })
+        let complete = self.complete.values().filter_map(|complete| complete.round);
+        let mut rounds: Vec<Round> = complete
+            .chain(self.incomplete.values().map(|i| i.round))
+            .collect();
+        rounds.sort_unstable();
+        let extra = |of_round: &[Round]| of_round.len().saturating_sub(BLOCKS_PER_ROUND_MAX);
+        rounds.last().is_none_or(|last| is_within_reach(*last))
+            && rounds.chunk_by(Round::eq).map(extra).sum::<usize>() <= extra_max
     }
 
     /// Assembles a block if it has all its transactions. Returns whether it did.

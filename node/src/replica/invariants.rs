@@ -64,6 +64,8 @@ impl Replica {
             HeightPhase::Pausing | HeightPhase::Finished => next,
         };
         let sets = self.state.validators();
+        // Each round has at most one block with a quorum. Malachite forgets those of old rounds.
+        let quorums_max = self.round().0 as usize + 1 + self.consensus.polkas().count();
         let signers_max = sets.next.len().max(sets.after_next.len());
         [
             (
@@ -76,10 +78,8 @@ impl Replica {
             ),
             (
                 "proposed blocks are of rounds within reach, and a few for each",
-                self.candidates.is_bounded(
-                    |round| self.consensus.is_within_reach(round),
-                    |block| self.consensus.has_quorum_support(*block),
-                ),
+                self.candidates
+                    .is_bounded(|round| self.consensus.is_within_reach(round), quorums_max),
             ),
             (
                 "consensus has at most one timer of each kind",

@@ -1,7 +1,7 @@
 //! Requests between nodes. A request and its answer each cross a link, like any message.
 
 use super::{
-    Event, Simulation, Violation, key,
+    Event, Simulation, Violation,
     network::{Answer, Packet},
 };
 use ledger::{
@@ -95,7 +95,7 @@ impl Simulation {
         let block = newest.certificate.block;
         for peer in 0..self.world.silent_peers {
             let input = Input::PeerHead {
-                peer: key(2_000 + peer).public_key(),
+                peer: PublicKey([peer; 32]),
                 height,
                 block,
                 proven: true,

@@ -46,7 +46,7 @@ pub struct World {
     /// Percentage of proposals of which a peer sends a forged copy before the real one.
     pub forged_percent: u64,
     /// Number of peers that announce the newest head but never answer requests.
-    pub silent_peers: usize,
+    pub silent_peers: u8,
     /// Whether an additional node runs with the key of a validator, as after a copy of its folder.
     pub twin: bool,
     /// Whether the first node does not send its proposals. It votes normally.
