@@ -97,7 +97,11 @@ fn names_in_the_documents_exist() {
         root().join(path).exists() || files.iter().any(|f| f.path.ends_with(&end))
     };
     let mut breaches = Vec::new();
-    for name in ["docs/architecture.md", "docs/attacks.md"] {
+    for name in [
+        "docs/architecture.md",
+        "docs/attacks.md",
+        "docs/reliability.md",
+    ] {
         let text = fs::read_to_string(root().join(name)).unwrap();
         for (number, line) in prose(&text) {
             let quoted: Vec<&str> = line.split('`').skip(1).step_by(2).collect();

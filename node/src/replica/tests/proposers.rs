@@ -1,8 +1,5 @@
 //! Checks that a malicious proposer cannot harm the others for longer than its own turn, in whatever order it proposes blocks, and
 //! however large, expensive or far in the future they are.
-//!
-//! The simulation of a validator that acts at random missed a fault that contradictory proposals
-//! can cause, so these tests set up such orders by hand.
 
 use super::*;
 use ledger::{
