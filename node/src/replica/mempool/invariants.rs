@@ -55,7 +55,7 @@ impl Mempool {
             )?;
             ensure(
                 (transaction.sender(), transaction.nonce) == place
-                    && self.by_id.get(&transaction.id()) == Some(&place)
+                    && self.by_id.get(&transaction.id()) == Some(transaction)
                     && self.by_arrival.get(&arrival) == Some(&place)
                     && self.by_expiry.contains(&(transaction.last_valid, arrival)),
                 "each pending transaction is in every index",

@@ -38,8 +38,8 @@ impl Nonces {
 
     /// Whether both records are within their limits, and agree with their indexes.
     pub(super) fn is_bounded(&self) -> bool {
-        self.used.len() == self.used_order.len()
-            && self.used.len() <= USED_MAX
+        self.used.values().map(VecDeque::len).sum::<usize>() == self.used_order.len()
+            && self.used_order.len() <= USED_MAX
             && self.competing.weight() == self.competing_numbers.len() as u64
             && self.competing.weight() <= COMPETING_MAX
     }
