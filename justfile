@@ -121,16 +121,13 @@ bench:
     cargo bench --locked -p tintype-ledger
 
 # Compare the state tree with the crate `jmt`.
-peers:
-    cargo run --release --locked --manifest-path tests/peers/Cargo.toml
+peers: (benchmark "jmt --sizes 1000000")
 
-# Measure the generated part of docs/benchmarks.md and draw its plots, in about 35 minutes.
-figures:
-    cargo run --release --locked --manifest-path tests/figures/Cargo.toml
+# Write the tables and plots of large states in docs/benchmarks.md, in about 40 minutes.
+figures: (benchmark "tree jmt proofs store index starts replay large-snapshots pauses flame --write")
 
 # Measure what a feature costs, for example `just compare history --accounts 100000`.
-compare FEATURE *ARGS:
-    cargo run --release --locked -p tintype-tests --bin compare -- {{FEATURE}} {{ARGS}}
+compare FEATURE *ARGS: (benchmark FEATURE ARGS)
 
 # Fuzz one decoder until Ctrl-C or a failure, or list them; needs nightly Rust and cargo-fuzz.
 fuzz TARGET="" *ARGS="":

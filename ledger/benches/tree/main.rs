@@ -3,7 +3,7 @@
 //! Run it with `cargo bench -p tintype-ledger --bench tree`. `ENTRIES` (10000,100000,1000000,10000000) sets the sizes, `BATCH`
 //! (10000) the updates in a batch, and `ROUNDS` (5) the rounds of 60 batches. `CASE` (`held`, `roots8`) runs only one case. Each
 //! size runs in its own process, so that none inherits the heap of another. `TINTYPE_BENCH_OUT` names a file to which each
-//! measurement is appended as a line of JSON. `tests/peers` compares the tree with another one.
+//! measurement is appended as a line of JSON. `jmt.rs` measures another tree in the same way.
 
 #![allow(
     clippy::panic,

@@ -1,4 +1,4 @@
-//! Measurements of the state tree, for its own benchmark and for the comparison with other trees.
+//! Measures the updates of the state tree, and its memory.
 
 use crate::report::{Rounds, number, resident_bytes, size};
 use crate::workload::{Random, Value, keys};
@@ -34,8 +34,8 @@ pub fn changes(updates: &[([u8; 32], Value)]) -> Vec<Change<'_>> {
 }
 
 /// Applies batches to a tree in two cases: while its first version is kept as a snapshot, and while its last versions are kept
-/// too. Also measures dropping the oldest of those. Returns the updates a second in the first case.
-pub fn apply(entries: u64) -> f64 {
+/// too. Also measures dropping the oldest of those.
+pub fn apply(entries: u64) {
     let (batch, rounds) = (size("BATCH", 10_000), size("ROUNDS", 5));
     let (start, bytes) = filled(entries);
     number(
@@ -48,7 +48,6 @@ pub fn apply(entries: u64) -> f64 {
     let mut random = Random(12345);
     let batches = random.batches(batch as usize, entries);
     let batches: Vec<_> = batches.iter().map(|updates| changes(updates)).collect();
-    let mut held = 0.0;
     for (case, live) in [("held", 0), ("roots8", ROOTS_LIVE)] {
         if std::env::var("CASE").is_ok_and(|wanted| wanted != case) {
             continue;
@@ -74,13 +73,10 @@ pub fn apply(entries: u64) -> f64 {
             }
             black_box(tree.root());
         }
-        let updates = applied.report("tree", entries, case, ("updates", batch));
-        if live == 0 {
-            held = updates;
-        } else {
+        applied.report("tree", entries, case, ("updates", batch));
+        if live > 0 {
             dropped.report("tree", entries, "drop", ("updates", batch));
         }
     }
     black_box(start.root());
-    held
 }

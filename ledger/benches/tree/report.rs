@@ -40,8 +40,8 @@ impl Rounds {
     }
 
     /// Reports the time of steps that each process the same number of items. `things` has the name and the number of the items.
-    /// Returns the items a second, from the median of all steps.
-    pub fn report(&self, bench: &str, entries: u64, case: &str, things: (&str, u64)) -> f64 {
+    /// The items a second come from the median of all steps.
+    pub fn report(&self, bench: &str, entries: u64, case: &str, things: (&str, u64)) {
         let (name, each) = things;
         let mut times: Vec<Duration> = self.steps.iter().flatten().map(|took| took.0).collect();
         times.sort_unstable();
@@ -64,7 +64,6 @@ impl Rounds {
             r#"{{"bench":"{bench}","entries":{entries},"case":"{case}","{name}_per_step":{each},"steps":{},"{name}_per_second":{per_second:.0},"quiet_{name}_per_second":{quiet_per_second:.0},"cpu_ns_each":{cpu_ns:.0}}}"#,
             times.len()
         ));
-        per_second
     }
 }
 

@@ -1,4 +1,4 @@
-//! The workload for all trees that are compared (`tests/peers`): entries with a 32-byte key and a 48-byte value, like an account
+//! The workload for all trees that are compared (see `jmt.rs`): entries with a 32-byte key and a 48-byte value, like an account
 //! or a small record, and batches of updates to random entries.
 
 use sha2::{Digest, Sha256};

@@ -84,10 +84,6 @@ fn no_test_sleeps_to_let_something_happen() {
             "tests/hostile/src/pause.rs",
             "no test: attacks are paced by the clock",
         ),
-        (
-            "tests/figures/src/system.rs",
-            "no test: asks again until a deadline",
-        ),
     ];
     let breaches: Vec<_> = rust()
         .into_iter()

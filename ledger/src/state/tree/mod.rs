@@ -46,7 +46,7 @@
 //! (`prefetch`, and `prefetch_paths` in `apply`), copies of what older versions still use, and freeing old versions
 //! (`drop_tree`).
 //!
-//! The benchmark is `ledger/benches/tree`. `tests/peers` compares it with another tree.
+//! The benchmark is `ledger/benches/tree`. `just benchmark jmt` compares it with another tree.
 //!
 //! # Trust
 //! All input from outside goes through [`Tree::build`], [`Tree::join`], [`fold`], [`Proof::verify`] or [`RangeProof::verify`],

@@ -1,6 +1,14 @@
 //! Measures `jmt` with a hash map in memory as its storage, the fastest one for it. Removing replaced nodes is not measured.
 //!
 //! `jmt` expects hashes as keys, and does not skip bits that all keys share. So it gets hashes of the keys, which are computed beforehand.
+//!
+//! This is a program of its own, which `just benchmark jmt` builds outside the workspace.
+
+#![allow(dead_code, reason = "it shares modules with the benchmark of the tree")]
+
+mod out;
+mod report;
+mod workload;
 
 use crate::report::{Rounds, size};
 use crate::workload::{Random, Value, keys};
@@ -65,7 +73,7 @@ fn update((key, value): ([u8; 32], Value)) -> Update {
 }
 
 /// Measures updates per second on a tree with this many entries.
-pub fn apply(entries: u64) -> f64 {
+fn apply(entries: u64) {
     let (batch, batches) = (size("BATCH", 10_000), size("PEER_BATCHES", 6));
     let mut store = Store::default();
     for keys in keys(entries).chunks(FILL_BATCH) {
@@ -81,5 +89,9 @@ pub fn apply(entries: u64) -> f64 {
         let applied = rounds.measure(|| store.apply(updates));
         store.remove_replaced(&applied);
     }
-    rounds.report("jmt", entries, "held", ("updates", batch))
+    rounds.report("jmt", entries, "held", ("updates", batch));
+}
+
+fn main() {
+    out::each_size("1000000", apply);
 }
