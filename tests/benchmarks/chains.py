@@ -74,7 +74,6 @@ class Chain:
         return Load(report, under_load(samples, report["committed"]), len(pids))
 
     def await_snapshot(self) -> None:
-        """A chain with generated entries takes a snapshot of its first block."""
         eventually("the node has a snapshot", lambda: self.metrics("snapshot_height")[0])
 
     def start(self, options: str = "") -> None:

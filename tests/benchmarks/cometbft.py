@@ -8,6 +8,7 @@ import json
 import os
 import re
 import sys
+import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
@@ -15,7 +16,8 @@ from pathlib import Path
 from typing import Any
 
 from chains import LOW_RATE
-from hosts import Host, network
+from cometbft_client import TRANSACTION_BYTES
+from hosts import Host, checked, network
 from meter import Counters, counters, output, processes_in, sampled, under_load
 from program import eventually
 from results import Figures, Result
@@ -50,8 +52,6 @@ SETTINGS = {
 }
 ADDRESSES = [f"127.0.0.{number}" for number in range(1, 5)]
 RPC = [f"{address}:26657" for address in ADDRESSES]
-# `load` sends this many bytes in hexadecimal, which makes them as long as a transfer.
-PAYLOAD_BYTES = 125
 OFFERED_FIRST, OFFERED_MAX = 2000, 1_000_000
 
 
@@ -66,9 +66,15 @@ def configured(text: str, settings: dict[str, Any]) -> str:
     return text
 
 
+def ask(host: Host, node: str, method: str) -> Any:
+    status, body = host.get(f"http://{node}/{method}")
+    assert status == 200, f"{method}: {status} {body}"
+    return json.loads(body)["result"]
+
+
 def progress(host: Host, node: str = RPC[0]) -> tuple[int, int]:
     """The blocks and the transactions that a node has committed."""
-    info = json.loads(host.get(f"http://{node}/abci_info")[1])["result"]["response"]
+    info = ask(host, node, "abci_info")["response"]
     return int(info.get("last_block_height", 0)), json.loads(info["data"])["size"]
 
 
@@ -89,25 +95,30 @@ def running(program: Path, indexer: str) -> Iterator[tuple[Host, Callable[[], Co
 
 
 def committed_per_second(program: Path, indexer: str, seconds: int, offered: int) -> float:
+    """Counts as `tintype bench` does: from the first transaction until the last one is committed."""
     endpoints = ",".join(f"ws://{node}/websocket" for node in RPC)
-    options = f"-c 1 -T {seconds} -r {offered // len(RPC)} -s {PAYLOAD_BYTES} --broadcast-tx-method async"
-    with running(program, indexer) as (host, probe):
-        load = partial(output, host, [program.with_name("load"), *options.split(), "--endpoints", endpoints])
-        _, samples = sampled(load, probe, seconds)
-    used = under_load(samples, samples[-1].transactions)
-    return used.transactions / used.seconds
+    options = f"-c 1 -T {seconds + 1} -r {offered // len(RPC)} -s {TRANSACTION_BYTES} --broadcast-tx-method async"
+    with running(program, indexer) as (host, _):
+        # `load` sends once a second, and not in the first.
+        begun = time.monotonic() + 1
+        output(host, [program.with_name("load"), *options.split(), "--endpoints", endpoints])
+        eventually("the mempool is empty", lambda: ask(host, RPC[0], "num_unconfirmed_txs")["total"] == "0")
+        return progress(host)[1] / (time.monotonic() - begun)
 
 
 def measure_cometbft(program: Path, indexer: str, seconds: int) -> Figures:
-    # `load` does not wait for commits, and too much of it slows the nodes. So look for the best rate.
-    offered, best = OFFERED_FIRST, 0.0
-    while offered < OFFERED_MAX and (rate := committed_per_second(program, indexer, seconds, offered)) > best:
-        offered, best = offered * 3 // 2, rate
+    # `load` does not wait for commits, and too much of it slows the nodes. So the offered rate rises
+    # until it has brought no gain twice: once may be noise.
+    offered, rates = OFFERED_FIRST, [0.0]
+    while offered < OFFERED_MAX and max(rates) in rates[-2:]:
+        rates.append(committed_per_second(program, indexer, seconds, offered))
+        print(f"{rates[-1]:.0f} of {offered}/s, ", end="", file=sys.stderr, flush=True)
+        offered = offered * 3 // 2
     client = [sys.executable, "-B", str(Path(__file__).with_name("cometbft_client.py")), str(LOW_RATE), str(seconds)]
     with running(program, indexer) as (host, probe):
         p50, samples = sampled(partial(output, host, [*client, *RPC]), probe, seconds)
     used = under_load(samples, LOW_RATE * seconds)
-    return {RATE: best, P50: float(p50), BLOCK_CPU: 1e3 * used.cpu_seconds / used.blocks / len(RPC)}
+    return {RATE: max(rates), P50: float(p50), BLOCK_CPU: 1e3 * used.cpu_seconds / used.blocks / len(RPC)}
 
 
 def cometbft(settings: Settings) -> Result:
@@ -120,8 +131,7 @@ def cometbft(settings: Settings) -> Result:
         figures = at_full_load(settings, "", settings.program) | at_low_rate(settings, len(RPC), settings.program)
         return {name: figures[name] for name in (RATE, P50, BLOCK_CPU)}
 
-    with network(["cometbft"]) as (host,):
-        name = f"CometBFT {host.run([program, 'version', '--home', 'home']).strip()}"
+    name = f"CometBFT {checked([program, 'version']).strip()}"
     theirs = {name: "null", "the same with its index": "kv"}
     sides = {side: partial(measure_cometbft, program, indexer, settings.seconds) for side, indexer in theirs.items()}
     result = settings.compare({"Tintype": ours, **sides}, runs=3)

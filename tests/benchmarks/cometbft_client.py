@@ -13,6 +13,7 @@ from contextlib import closing
 from http.client import HTTPConnection
 from statistics import median
 
+# As long as a transfer of Tintype.
 TRANSACTION_BYTES = 250
 WAITING_MAX = 256
 

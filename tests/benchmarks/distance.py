@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import contextmanager
 from functools import partial
+from ipaddress import ip_interface
 from pathlib import Path
 from statistics import median
 
@@ -31,6 +32,7 @@ P2P_PORT, HTTP_PORT = 26000, 26001
 def delay(host: Host) -> int:
     """Puts a slow wire between a host's address and its cable. Returns the wire's process."""
     # With ARP, the bridge would answer for the address, and packets would go around the wire.
+    # CUBIC is the default of Linux; the machine's own choice would change the figures.
     taps = f"""address flush dev eth0
         link add outer up arp off type bridge
         tuntap add far mode tap
@@ -38,7 +40,8 @@ def delay(host: Host) -> int:
         link set eth0 master outer
         link set far master outer up
         link set near up
-        address add {host.address}/24 dev near"""
+        address add {host.address}/24 dev near noprefixroute
+        route add {ip_interface(f"{host.address}/24").network} dev near congctl cubic"""
     host.run(["ip", "-batch", "-"], stdin=taps)
     # A round trip passes the wires of two hosts, each in both directions.
     wire = [sys.executable, "-B", str(Path(__file__).with_name("wire.py")), "far", "near", str(ROUND_TRIP_MS / 4)]
@@ -123,7 +126,7 @@ def distance(settings: Settings) -> Result:
 
 def distant_join(settings: Settings) -> Result:
     """a new node fetches 1 M entries from four validators with a round trip of 50 ms"""
-    entries = max(settings.sizes or [1_000_000])
+    entries = settings.large_state(1_000_000)
 
     def measure(program: Path) -> Figures:
         with distant(program, f"--entries {entries} --snapshot-interval {NEVER}") as (_, hosts, wires):

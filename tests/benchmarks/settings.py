@@ -11,6 +11,8 @@ from program import ROOT, TARGET, build
 from results import Figures, Goal, Result, compared, comparison_table, in_turns
 
 RUNS = 5
+# Of a state with this many entries, nodes take a snapshot at their first block.
+LARGE_ENTRIES_MIN = 100_000
 
 
 @dataclass
@@ -35,6 +37,11 @@ class Settings:
     @cached_property
     def baseline(self) -> Path:
         return self.given_baseline or build(self.baseline_commit)
+
+    def large_state(self, default: int) -> int:
+        entries = max(self.sizes or [default])
+        assert entries >= LARGE_ENTRIES_MIN, f"this scenario needs --sizes {LARGE_ENTRIES_MIN} or more"
+        return entries
 
     def compare(
         self, sides: Mapping[str, Callable[[], Figures]], goals: Mapping[str, Goal] | None = None, runs: int = RUNS

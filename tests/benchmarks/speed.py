@@ -182,5 +182,5 @@ def snapshots(settings: Settings) -> Result:
 
 def large_snapshots(settings: Settings) -> Result:
     """the cost of a snapshot every 20 blocks, with 1 M entries (ten runs)"""
-    state = f"--entries {max(settings.sizes or [1_000_000])}"
+    state = f"--entries {settings.large_state(1_000_000)}"
     return cost(settings, f"{state} --snapshot-interval 20", f"{state} --snapshot-interval {NEVER}")

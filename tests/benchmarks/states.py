@@ -95,7 +95,7 @@ def pauses(settings: Settings) -> Result:
     """how snapshots of 10 M entries delay the transfers of one validator (one run)"""
 
     def measure(interval: int) -> Figures:
-        options = f"--validators 1 --entries {max(settings.sizes or SIZES)} --snapshot-interval {interval}"
+        options = f"--validators 1 --entries {settings.large_state(SIZES[-1])} --snapshot-interval {interval}"
         with testnet(settings.program, options) as chain:
             chain.await_snapshot()
             latency = chain(f"bench --seconds {settings.seconds} --rate 300")["latency_ms"]
