@@ -33,7 +33,7 @@ WORK = """\
 | state | in memory, with a snapshot on disk every 100 blocks | in memory |
 | blocks and votes | synced to disk | synced to disk |
 | index | by id, and the history of each account | none, or by id and by event |
-| size | about 250 bytes | the same |
+| size | about 200 bytes | the same |
 | full load | as many as are committed | the best of offered rates that rise by half |
 | latency ends | when the client has the block | when `broadcast_tx_commit` answers |"""
 

@@ -13,8 +13,8 @@ from contextlib import closing
 from http.client import HTTPConnection
 from statistics import median
 
-# As long as a transfer of Tintype.
-TRANSACTION_BYTES = 250
+# About as long as a transfer of Tintype.
+TRANSACTION_BYTES = 200
 WAITING_MAX = 256
 
 

@@ -128,8 +128,8 @@ def drawn(plot: Plot, rows: Sequence[Figures]) -> str:
     """The plot as SVG."""
     lines = ", ".join(f"'-' with linespoints linewidth 2 pointtype 7 title '{line}'" for line in plot.lines)
     script = f"""set terminal svg size 760,400 background 'white' noenhanced
-        set title '{plot.title}'; set xlabel 'entries'; set logscale x; set yrange [0:]; set grid
-        set format x '%.0s %c'; set format y '%.1s %c'; set key below
+        set title '{plot.title}'; set xlabel 'entries'; set logscale x; set autoscale xfix
+        set yrange [0:]; set grid; set format x '%.0s %c'; set format y '%.1s %c'; set key below
         plot {lines}\n"""
     for line in plot.lines:
         script += "".join(f"{row['entries']} {row[line]}\n" for row in rows) + "e\n"
