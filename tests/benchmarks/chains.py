@@ -23,8 +23,12 @@ class Load:
     """The report of `tintype bench`, and what the nodes used meanwhile."""
 
     report: Any
-    used: Counters
+    samples: list[Counters]
     nodes: int
+
+    @property
+    def used(self) -> Counters:
+        return under_load(self.samples, self.report["committed"])
 
     @property
     def rate(self) -> float:
@@ -71,7 +75,7 @@ class Chain:
             # The machine was slow while `bench` estimated how many transfers to sign.
             return self.load(client, seconds, f"{options} --rate-max {2 * round(report['committed_per_second'])}")
         assert not report["ended_early"] and not report["refused"], f"`{line}` is incomplete: {report}"
-        return Load(report, under_load(samples, report["committed"]), len(pids))
+        return Load(report, samples, len(pids))
 
     def await_snapshot(self) -> None:
         eventually("the node has a snapshot", lambda: self.metrics("snapshot_height")[0])
