@@ -20,6 +20,7 @@ use libp2p::{
     StreamProtocol, Swarm, SwarmBuilder,
     allow_block_list::{self, BlockedPeers},
     connection_limits::{self, ConnectionLimits},
+    core::upgrade::Version,
     gossipsub::{
         self, MessageAuthenticity, TopicHash, ValidationMode, WhitelistSubscriptionFilter,
     },
@@ -175,6 +176,8 @@ pub(crate) fn swarm(config: &Config, backlogs: &Backlogs) -> Result<Swarm<Behavi
         .map_err(|e| setup(&e))?
         .with_swarm_config(|config| {
             config
+                // A request is sent with the name of its protocol, which saves a round trip.
+                .with_substream_upgrade_protocol_override(Version::V1Lazy)
                 .with_idle_connection_timeout(IDLE_TIMEOUT)
                 .with_max_negotiating_inbound_streams(STREAMS_NEGOTIATED_MAX)
         })
@@ -199,9 +202,17 @@ fn behaviour(
         // Peers keep only a few addresses, so those of the interfaces could crowd these out.
         .with_hide_listen_addrs(!config.advertise.is_empty())
         .with_cache_size(0);
+    // Offering several names for a stream would cost a round trip. The frames are the same in all.
+    let support = |version| match version {
+        PROTOCOL_VERSION => request_response::ProtocolSupport::Full,
+        _ => request_response::ProtocolSupport::Inbound,
+    };
     let protocols = PROTOCOL_VERSIONS
         .rev()
-        .map(|version| StreamProtocol::try_from_owned(request_protocol(version, chain)))
+        .map(|version| {
+            let name = StreamProtocol::try_from_owned(request_protocol(version, chain));
+            name.map(|name| (name, support(version)))
+        })
         .collect::<Result<Vec<_>, _>>()
         .map_err(|e| e.to_string())?;
     let requests = request_response::Behaviour::with_codec(
@@ -209,9 +220,7 @@ fn behaviour(
             response_bytes_max: limits.response_bytes_max,
             memory: RequestMemory::default(),
         },
-        protocols
-            .into_iter()
-            .map(|protocol| (protocol, request_response::ProtocolSupport::Full)),
+        protocols,
         request_response::Config::default()
             .with_request_timeout(limits.request_timeout)
             .with_max_concurrent_streams(REQUEST_STREAMS_MAX),

@@ -187,12 +187,12 @@ impl Network {
     }
 
     /// Replaces this node's greeting to one peer.
-    pub fn greet(&self, to: &DirectLink, greeting: &[u8]) -> Result<(), PublishError> {
+    pub fn set_greeting(&self, to: &DirectLink, greeting: &[u8]) -> Result<(), PublishError> {
         let (found, max) = (greeting.len(), GREETING_BYTES_MAX);
         if found > max {
             return Err(PublishError::TooLarge { found, max });
         }
-        to.outboxes.iter().for_each(|outbox| outbox.greet(greeting));
+        to.outboxes.iter().for_each(|outbox| outbox.set_greeting(greeting));
         Ok(())
     }
 

@@ -2,7 +2,7 @@
 //! they agree on.
 //!
 //! A node offers one request protocol for each version, the newest first, and lists them in its
-//! identify message. Two peers use the highest that both have.
+//! identify message. Two peers use the requests of the highest that both have.
 
 use ledger::{hash::ChainId, protocol};
 use libp2p::StreamProtocol;

@@ -22,7 +22,7 @@ const REQUEST_TRANSACTIONS_MAX: usize = 256;
 /// Transactions in flight per account without a rate.
 const IN_FLIGHT_MAX: u64 = 32;
 /// Threads without a rate. Each waits for its answer, so one would leave a node idle meanwhile.
-const THREADS_MIN: usize = 8;
+const THREADS_MIN: usize = 16;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 /// How long to wait if there is nothing to send, or if a node refuses more.
 const RETRY_DELAY: Duration = Duration::from_millis(2);

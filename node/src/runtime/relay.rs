@@ -129,8 +129,8 @@ impl Relay {
                     }
                     Ok(())
                 }
-                Route::Ask(peer, needs) => match routing.streams.get(&peer) {
-                    Some(stream) => self.network.greet(stream, &codec::encode(&needs)),
+                Route::Greeting(peer, needs) => match routing.streams.get(&peer) {
+                    Some(stream) => self.network.set_greeting(stream, &codec::encode(&needs)),
                     None => Ok(()),
                 },
                 Route::Gossip { packet, is_own } => self.gossip(routing, &packet, is_own),

@@ -1,10 +1,10 @@
 //! What waits to be written to one direct stream, and the frames in which it is written.
 
-use crate::{commands::lock, gossip::Channel};
+use crate::gossip::Channel;
 use libp2p::futures::task::AtomicWaker;
 use std::{
     collections::VecDeque,
-    sync::{Arc, Mutex},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
     task::Waker,
 };
 
@@ -98,19 +98,23 @@ impl Outbox {
             waiting: Mutex::default(),
             waker: AtomicWaker::new(),
         };
-        outbox.greet(&[]);
+        outbox.set_greeting(&[]);
         outbox
     }
 
+    fn waiting(&self) -> MutexGuard<'_, Waiting> {
+        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// Replaces a greeting that still waits.
-    pub(crate) fn greet(&self, greeting: &[u8]) {
-        lock(&self.waiting).greeting = Some(greeting.to_vec());
+    pub(crate) fn set_greeting(&self, greeting: &[u8]) {
+        self.waiting().greeting = Some(greeting.to_vec());
         self.waker.wake();
     }
 
     /// Returns how many older messages were dropped to make room.
     pub(crate) fn push(&self, messages: &[Arc<[u8]>]) -> usize {
-        let (mut waiting, mut dropped) = (lock(&self.waiting), 0);
+        let (mut waiting, mut dropped) = (self.waiting(), 0);
         for message in messages {
             waiting.bytes += message.len();
             waiting.messages.push_back(Arc::clone(message));
@@ -126,7 +130,7 @@ impl Outbox {
     /// Appends the frames for one write. `waker` is woken when there are more.
     pub(super) fn take(&self, buffer: &mut Vec<u8>, waker: &Waker) {
         self.waker.register(waker);
-        let mut waiting = lock(&self.waiting);
+        let mut waiting = self.waiting();
         if let Some(greeting) = waiting.greeting.take() {
             write_frame(buffer, GREETING, [&self.instance, &greeting]);
         }
@@ -145,7 +149,7 @@ mod tests {
     #[test]
     fn a_full_outbox_keeps_the_newest_messages_and_the_last_greeting() {
         let outbox = Outbox::new([7; 8]);
-        outbox.greet(b"hello");
+        outbox.set_greeting(b"hello");
         let messages: Vec<Arc<[u8]>> = (0..5_000_u16).map(|n| n.to_be_bytes().into()).collect();
         assert_eq!(outbox.push(&messages), 5_000 - WAITING_MESSAGES_MAX);
         let mut buffer = Vec::new();
@@ -159,7 +163,7 @@ mod tests {
 
         let large: Arc<[u8]> = vec![0; Channel::Consensus.bytes_max()].into();
         outbox.push(&[Arc::clone(&large), Arc::clone(&large), large]);
-        assert_eq!(lock(&outbox.waiting).messages.len(), 2);
+        assert_eq!(outbox.waiting().messages.len(), 2);
     }
 
     #[test]

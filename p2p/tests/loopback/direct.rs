@@ -32,7 +32,7 @@ async fn messages_arrive_whole_and_in_order_and_a_new_connection_is_a_new_stream
     let sizes = [0, 1, Channel::Consensus.bytes_max(), 100, 20_000];
     let messages = sizes.map(|size| Arc::<[u8]>::from(vec![7; size]));
     first.network.send(&stream, &messages);
-    first.network.greet(&stream, b"hello").unwrap();
+    first.network.set_greeting(&stream, b"hello").unwrap();
     for message in messages {
         let received = second.gossip().await;
         assert!(received.id.is_direct() && received.from == first.peer());
@@ -68,14 +68,14 @@ async fn two_processes_with_one_key_both_get_the_messages() {
     }
     // The connections are closed once, when the second one first dials.
     let mut links = first.network.links();
-    let greet = async {
+    let greeting = async {
         loop {
             for stream in links
                 .borrow_and_update()
                 .iter()
                 .flat_map(|link| &link.direct)
             {
-                first.network.greet(stream, b"both").unwrap();
+                first.network.set_greeting(stream, b"both").unwrap();
             }
             links.changed().await.unwrap();
         }
@@ -86,7 +86,7 @@ async fn two_processes_with_one_key_both_get_the_messages() {
         }
     };
     tokio::select! {
-        () = greet => {}
+        () = greeting => {}
         () = greeted => {}
     }
 }

@@ -52,7 +52,7 @@
 //!
 //! # Bounds
 //! The joiner tracks at most [`PEERS_MAX`] peers and [`OFFERS_MAX`] offers per peer. It has at most
-//! [`REQUESTS_PER_PEER_MAX`] requests per peer and [`REQUESTS_MAX`] in total. Answers that it has not requested are
+//! twice [`REQUESTS_PER_PEER_MAX`] requests per peer and [`REQUESTS_MAX`] in total. Answers that it has not requested are
 //! dropped unread. It holds in memory the growing tree, the target's manifest, and one other manifest.
 //!
 //! # Cost
@@ -93,7 +93,8 @@ use std::sync::Arc;
 pub const PEERS_MAX: usize = 256;
 /// The maximum number of offers per peer. The newest are kept.
 pub const OFFERS_MAX: usize = 64;
-/// The maximum number of unanswered chunk requests to one peer.
+/// The maximum number of unanswered chunk requests to one peer. One that has sent chunks gets
+/// twice as many, because over a long distance their number sets the pace.
 pub const REQUESTS_PER_PEER_MAX: usize = 4;
 /// The maximum number of requests to all peers together that have not timed out. All their answers may have to be held
 /// in memory.

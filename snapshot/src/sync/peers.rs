@@ -369,7 +369,10 @@ impl<P: Clone + Ord> Peers<P> {
         let mut free: Vec<((bool, bool, usize), &P)> = self
             .peers
             .iter()
-            .filter(|(_, p)| p.offers(target) && p.is_free(now_ms, REQUESTS_PER_PEER_MAX))
+            .filter(|(_, p)| {
+                p.offers(target)
+                    && p.is_free(now_ms, REQUESTS_PER_PEER_MAX << u8::from(p.has_sent_chunks))
+            })
             .map(|(name, p)| {
                 (
                     (!p.has_sent_chunks, !p.is_preferred, p.requests.len()),

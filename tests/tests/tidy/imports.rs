@@ -19,7 +19,7 @@ const ORDERS: [(&str, &str); 7] = [
     ),
     (
         "p2p/src",
-        "handle > task > behaviour > {commands, event, incoming_limiter} > {config, gossip, handshake_limiter, messages}",
+        "handle > task > behaviour > {commands, event, incoming_limiter} > direct > {config, gossip, handshake_limiter, messages}",
     ),
     (
         "node/src",

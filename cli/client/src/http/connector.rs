@@ -15,7 +15,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// A handshake or a proxy takes some more round trips.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Connections that several threads leave open for their next requests.
-const IDLE_CONNECTIONS_MAX: usize = 8;
+const IDLE_CONNECTIONS_MAX: usize = 16;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct ConnectOptions {

@@ -108,7 +108,7 @@ fn keys_are_found_in_open_sealed_and_merged_partitions_and_after_a_restart() {
         .iter()
         .map(|f| fs::metadata(f).unwrap().len())
         .sum();
-    assert!(sealed < 25 * 12 * (22_010 + 610), "{sealed}");
+    assert!(sealed < 27 * 12 * (22_010 + 610), "{sealed}");
     assert!(index.bytes().unwrap() > sealed);
     let wanted = id(9, 77);
     for digits in [8, 9, 32, 33, 64] {

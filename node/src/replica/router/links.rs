@@ -31,7 +31,7 @@ pub(super) struct LinkState {
     /// What it gets: the signers that it needs, or none if too many strangers came before it.
     pub served: BTreeSet<Address>,
     /// What this node has last asked of it.
-    told: Option<Needs>,
+    requested: Option<Needs>,
     /// When it may next get messages again.
     pub repeat_from: Duration,
 }
@@ -68,13 +68,13 @@ impl Links {
             {
                 changed.insert(address);
             }
-            let (told, repeat_from) =
-                known.map_or_else(Default::default, |k| (k.told, k.repeat_from));
+            let (requested, repeat_from) =
+                known.map_or_else(Default::default, |k| (k.requested, k.repeat_from));
             let served = BTreeSet::new();
             let state = LinkState {
                 link,
                 served,
-                told,
+                requested,
                 repeat_from,
             };
             self.0.insert(address, state);
@@ -147,7 +147,7 @@ impl Links {
         wanted
     }
 
-    /// What to ask of each peer, where that is not what it was last told. A signer is asked for its
+    /// What to ask of each peer, where that is not what was last asked of it. A signer is asked for its
     /// own messages, unless it gossips them. All peers are asked for those of one that is not here.
     pub fn new_needs(
         &mut self,
@@ -177,8 +177,8 @@ impl Links {
                 gossips,
                 unreached: unreached.clone(),
             };
-            if peer.link.stream.is_some() && peer.told.as_ref() != Some(&needs) {
-                peer.told = Some(needs.clone());
+            if peer.link.stream.is_some() && peer.requested.as_ref() != Some(&needs) {
+                peer.requested = Some(needs.clone());
                 new.push((peer.link.key, needs));
             }
         }

@@ -60,7 +60,7 @@ pub enum Route {
     /// Gossip the message of this packet.
     Gossip { packet: Arc<Packet>, is_own: bool },
     /// Greet a peer with these needs.
-    Ask(PublicKey, Needs),
+    Greeting(PublicKey, Needs),
 }
 
 /// The last decided block.
@@ -149,7 +149,7 @@ impl Router {
         if self.height.is_some() {
             self.links.serve(&self.validators);
             let new = self.links.new_needs(&self.own, &self.validators, self.turn);
-            let asks = new.into_iter().map(|(to, needs)| Route::Ask(to, needs));
+            let asks = new.into_iter().map(|(to, needs)| Route::Greeting(to, needs));
             self.routes.extend(asks);
         }
     }

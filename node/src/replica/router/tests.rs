@@ -172,7 +172,7 @@ impl Routers {
                             self.gossiped.push((from, message.clone()));
                         }
                     }
-                    Route::Ask(to, needs) => self.ask(from, number(&to), &needs),
+                    Route::Greeting(to, needs) => self.ask(from, number(&to), &needs),
                 }
             }
         }
@@ -321,11 +321,9 @@ fn strangers_get_votes_only_while_they_are_few_and_not_again_at_once() {
         signers: [(key(1).address(), 0)].into(),
         ..Needs::default()
     };
-    for stranger in 10..30 {
-        routers.connect(1, stranger);
-        routers.ask(stranger, 1, &greedy);
-    }
+    (10..30).for_each(|stranger| routers.connect(1, stranger));
     routers.connect(1, 3);
+    (10..30).for_each(|stranger| routers.ask(stranger, 1, &greedy));
     routers.broadcast(1, &vote(1, None));
     let served: Vec<u8> = [2, 3].into_iter().chain(10..18).collect();
     assert_eq!(routers.receivers(&vote(1, None)), served);

@@ -289,6 +289,9 @@ async fn await_gossip(fetcher: &Fetcher, block: BlockHash, missing: &Missing) {
     }
     let ids = missing.lock().iter().copied().collect();
     let transactions = fetcher.replica.transactions(ids, false).await;
+    if transactions.is_empty() {
+        return;
+    }
     for transaction in &transactions {
         missing.lock().remove(&transaction.id());
     }

@@ -102,7 +102,9 @@ async fn the_next_peer_is_asked_when_one_lacks_what_is_missing() {
     };
     // The replica asks only once.
     fetches.fetch_bodies(&targets, BlockHash::default(), vec![transaction.id()]);
-    let input = tokio::task::spawn_blocking(move || requests.recv().unwrap());
+    // It is first asked whether gossip has brought the transaction, and does not answer.
+    let is_input = |request: &ReplicaRequest| matches!(request, ReplicaRequest::Input(_));
+    let input = tokio::task::spawn_blocking(move || requests.into_iter().find(is_input).unwrap());
     let ReplicaRequest::Input(Input::Bodies { transactions, .. }) = input.await.unwrap() else {
         panic!("the replica must get the transaction");
     };

@@ -149,6 +149,7 @@ impl SnapshotFetcher {
 
     fn run(mut self) -> Result<Option<FetchedSnapshot>, NodeError> {
         let mut ticked = Instant::now();
+        self.pass_offers();
         loop {
             if *self.stopping.borrow() {
                 return Ok(None);
