@@ -192,7 +192,9 @@ impl Network {
         if found > max {
             return Err(PublishError::TooLarge { found, max });
         }
-        to.outboxes.iter().for_each(|outbox| outbox.set_greeting(greeting));
+        to.outboxes
+            .iter()
+            .for_each(|outbox| outbox.set_greeting(greeting));
         Ok(())
     }
 

@@ -207,6 +207,7 @@ impl Replica {
                 {
                     self.proposers.proposal_arrived(step.now.unix);
                 }
+                self.publish_lock(&vote.vote);
                 self.emit(Effect::Broadcast(Message::Vote(vote)));
             }
             Action::PublishPolka(votes) => self.emit(Effect::Broadcast(Message::Polka(votes))),
@@ -242,6 +243,18 @@ impl Replica {
             Action::Finalized => self.phase = HeightPhase::Finished,
         }
         Ok(())
+    }
+
+    /// A faulty validator can show its prevote to one node, which then locks alone, round after round.
+    /// So once a round has failed, each precommit for a block comes with the prevotes behind it.
+    fn publish_lock(&mut self, vote: &Vote) {
+        let is_late_precommit = vote.kind == VoteKind::Precommit && vote.round > Round(0);
+        if let Some(block) = vote.block.filter(|_| is_late_precommit)
+            && vote.height == self.next_height()
+            && let Some(polka) = self.consensus.polka(vote.round, block)
+        {
+            self.emit(Effect::Broadcast(Message::Polka(polka)));
+        }
     }
 
     /// Makes a decided block durable, and moves the head to it.

@@ -38,6 +38,7 @@ impl Simulation {
             this.replica = Some(replica);
             effects
         });
+        self.start_router(node);
         self.end_step(node, result)?;
         self.schedule(0, Event::AskHeads { node, started });
         let approvals = self.nodes[node].disk.approvals.clone();

@@ -1,7 +1,7 @@
 //! Gives a replica an input, checks its invariants, and applies its effects.
 
 use super::{Event, Node, Simulation, Violation, disk::Disk, fetching::Fetch, network::Packet};
-use ledger::{transaction::VerifiedTransaction, units::Height};
+use ledger::{keys::PublicKey, transaction::VerifiedTransaction, units::Height};
 use node::replica::{
     Alarm, ConsensusError, Effect, Input, Now, Replica, message::Message, signer::is_signed_for,
 };
@@ -15,12 +15,12 @@ impl Simulation {
     /// Gives a replica an input, unless it is a message that a real node would filter out.
     pub(super) fn step_filtered(&mut self, node: usize, input: Input) -> Result<(), Violation> {
         match &input {
-            Input::Message { message, .. } if !self.passes_filter(node, message) => Ok(()),
+            Input::Message { from, message } if !self.passes_filter(node, from, message) => Ok(()),
             _ => self.step(node, input),
         }
     }
 
-    fn passes_filter(&mut self, node: usize, message: &Message) -> bool {
+    fn passes_filter(&mut self, node: usize, from: &PublicKey, message: &Message) -> bool {
         let now = self.now(node);
         let Node {
             replica: Some(replica),
@@ -35,7 +35,7 @@ impl Simulation {
             Message::Proposal(signed, compact) => !is_signed_for(&signed.proposal, compact),
             _ => false,
         };
-        if self.world.unfiltered || is_forged || message.height() > current.next() {
+        if is_forged || message.height() > current.next() {
             // The replica must handle these itself.
             return true;
         }
@@ -43,8 +43,9 @@ impl Simulation {
         let wanted = filter.is_wanted(message, at, now);
         if wanted {
             filter.record_passed(message, at, now);
+            self.relay(node, from, message);
         }
-        wanted
+        wanted || self.world.unfiltered
     }
 
     /// Lets a replica do something, if it runs, and carries out its effects.
@@ -135,7 +136,7 @@ impl Simulation {
                 self.note(format_args!("node {node} sends {}", Summary(&message)));
                 self.add_to_trace(&ledger::codec::encode(&message));
                 self.check_signed_once(&message)?;
-                self.broadcast(node, &message);
+                self.route(node, |router, now| router.broadcast(message.clone(), now));
                 self.overhear(node, &message);
             }
             Effect::SetTimer(timer, after) => {
@@ -170,6 +171,7 @@ impl Simulation {
             } => self.gossip(node, transactions, epoch),
             Effect::Committed(committed) => {
                 self.check_commit(node, &committed)?;
+                self.route_commit(node, &committed);
                 self.take_snapshot(node, &committed);
                 self.misbehave(node);
             }

@@ -5,7 +5,7 @@
 //!
 //! - The world: `world` has the settings, `swarm` chooses them from a seed, `search` runs many.
 //! - A node: `effects` drives its replica, beside `disk`, `clocks`, `fetching` and `pruning`. All
-//!   that it sends goes through `network`.
+//!   that it sends goes through `network`, and its votes through `routing` before.
 //! - What happens to it: `clients`, `upgrades`, `partitions`, `crashes` and `malicious`.
 //! - The checks: `chain`, `accepted`, `pictures` and `recovery`.
 
@@ -25,6 +25,7 @@ mod pictures;
 mod pruning;
 mod random;
 mod recovery;
+mod routing;
 mod search;
 mod swarm;
 mod upgrades;
@@ -54,6 +55,7 @@ use node::replica::{
 };
 use pictures::Submissions;
 use recovery::Progress;
+use routing::Routing;
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt,
@@ -78,6 +80,10 @@ enum Event {
         node: usize,
         started: u64,
         timer: Timer,
+    },
+    RouterTick {
+        node: usize,
+        started: u64,
     },
     AskHeads {
         node: usize,
@@ -107,6 +113,7 @@ struct Node {
     clock: Clock,
     replica: Option<Replica>,
     filter: MessageFilter,
+    routing: Routing,
     /// The number of its last start. Timers and requests from before it are void.
     started: u64,
     /// The numbers of its open requests for blocks.
@@ -124,6 +131,7 @@ impl Node {
         Self {
             public_key: key.public_key(),
             address: key.address(),
+            routing: Routing::new(&key.public_key()),
             key,
             disk: Disk::new(origin),
             clock: Clock::TRUE,
@@ -292,6 +300,7 @@ impl Simulation {
             Event::FromStranger(node, input) => self.step_filtered(node, input)?,
             Event::Timer { node, started, .. } if self.nodes[node].started != started => {}
             Event::Timer { node, timer, .. } => self.step(node, Input::Timer(timer))?,
+            Event::RouterTick { node, started } => self.tick_router(node, started),
             Event::AskHeads { node, started } => self.ask_heads(node, started),
             Event::GiveUp {
                 asker,

@@ -1,11 +1,11 @@
 //! Everything that travels between nodes: messages, requests and answers.
 //!
 //! Each node has one directed [`Link`] to each other node. A packet crosses exactly one link, which
-//! can lose, repeat and delay it. Nothing is relayed, so a node hears only those whose link is up.
+//! can lose, repeat and delay it. Only a node's router relays.
 
 use super::{Event, Simulation, Violation, fetching::Fetch, pruning::Snapshot};
 use ledger::transaction::VerifiedTransaction;
-use node::replica::{Input, message::Message};
+use node::replica::{Input, message::Message, router};
 
 /// The way from one node to another. The way back is another link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,6 +26,9 @@ impl Link {
 #[derive(Clone, Debug)]
 pub(super) enum Packet {
     Consensus(Message),
+    Stuck(router::Packet),
+    /// Of two greetings the one with the higher number counts.
+    Greeting(u64, router::Needs),
     /// Transactions that the sender has accepted, as an input of the receiver's replica.
     Gossip(Input),
     UpgradeApproval(VerifiedTransaction),
@@ -43,16 +46,6 @@ pub(super) enum Answer {
 }
 
 impl Simulation {
-    /// Sends a consensus message of a node's replica to all other nodes.
-    pub(super) fn broadcast(&mut self, from: usize, message: &Message) {
-        for to in self.others(from) {
-            if !self.withholds(from) {
-                self.send_forged_copy(to, message);
-                self.send(from, to, Packet::Consensus(message.clone()));
-            }
-        }
-    }
-
     pub(super) fn send(&mut self, from: usize, to: usize, packet: Packet) {
         self.send_late(from, to, packet, 0);
     }
@@ -92,6 +85,15 @@ impl Simulation {
             Packet::Consensus(message) => {
                 let from = self.nodes[from].public_key;
                 self.step_filtered(to, Input::Message { from, message })
+            }
+            Packet::Stuck(stuck) => {
+                let from = self.nodes[from].public_key;
+                self.route(to, |router, now| router.help(&from, &stuck, now));
+                Ok(())
+            }
+            Packet::Greeting(number, needs) => {
+                self.receive_greeting(from, to, number, needs);
+                Ok(())
             }
             Packet::Gossip(input) => self.step(to, input),
             Packet::UpgradeApproval(approval) => self.receive_approval(to, approval),

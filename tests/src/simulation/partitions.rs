@@ -4,7 +4,6 @@
 //! fall into the few milliseconds in which some validators are locked and others are not.
 
 use super::{Event, Simulation, Violation, network::Link};
-use node::replica::Input;
 
 /// How long links stay as they are: up to one of these times.
 const LASTS_US_MAX: [u64; 4] = [100_000, 1_000_000, 3_000_000, 8_000_000];
@@ -92,6 +91,7 @@ impl Simulation {
     /// Replaces all links. Two nodes may notice that neither reaches the other any more.
     fn set_links(&mut self, links: Vec<Vec<Link>>) -> Result<(), Violation> {
         let before = std::mem::replace(&mut self.links, links);
+        self.reconnect(&before);
         if self.random.chance(50) {
             return Ok(());
         }
@@ -99,7 +99,7 @@ impl Simulation {
             for peer in self.others(node) {
                 let is_cut = |l: &[Vec<Link>]| !l[node][peer].is_up && !l[peer][node].is_up;
                 if is_cut(&self.links) && !is_cut(&before) {
-                    self.step(node, Input::PeerDisconnected(self.nodes[peer].public_key))?;
+                    self.disconnect(node, peer)?;
                 }
             }
         }

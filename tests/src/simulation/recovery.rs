@@ -12,9 +12,6 @@ use std::collections::BTreeMap;
 /// Rounds that a height may take beyond one turn of each validator. It may need a whole turn,
 /// since only one validator may know the block on which others are locked.
 const SPARE_ROUNDS: u64 = 3;
-/// A faulty validator that goes on can show its prevote to one node, which then locks alone. Nothing
-/// relays that vote here, and Malachite publishes the reason for a lock only from this round on.
-const HIDDEN_LOCK_ROUND: u64 = 10;
 /// The longest time without a new round or block. Validators repeat their messages after five
 /// seconds in the first round, and after half as much more in each later one.
 const SILENCE_US_MAX: u64 = 120_000_000;
@@ -84,7 +81,9 @@ impl Simulation {
             transactions_per_second: world.transactions_per_second.min(2),
             ..world
         };
-        self.links = self.good_links();
+        let good = self.good_links();
+        let before = std::mem::replace(&mut self.links, good);
+        self.reconnect(&before);
         for node in 0..self.nodes.len() {
             self.nodes[node].clock = Clock::TRUE;
             self.nodes[node].disk.crash_in = None;
@@ -119,11 +118,7 @@ impl Simulation {
         let first = ended.rounds.get(&height).copied().unwrap_or_default();
         let rounds = u64::from(round.0 - first.0) + 1;
         self.report.rounds_after_faults = self.report.rounds_after_faults.max(rounds);
-        let hidden = match self.world.dishonest() > 0 && !self.world.faulty_ones_quit {
-            true => HIDDEN_LOCK_ROUND.saturating_sub(first.0.into()),
-            false => 0,
-        };
-        match rounds > hidden + self.world.nodes as u64 + SPARE_ROUNDS {
+        match rounds > self.world.nodes as u64 + SPARE_ROUNDS {
             true => Err(self.not_recovered(&format!("height {height} takes {rounds} rounds"))),
             false => Ok(()),
         }

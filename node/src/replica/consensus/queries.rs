@@ -99,6 +99,15 @@ impl Consensus {
         polkas.filter_map(|polka| Some((to_ledger_round(polka.round)?, polka.value_id.0)))
     }
 
+    /// A quorum's prevotes for a block in a round.
+    pub fn polka(&self, round: LedgerRound, block: BlockHash) -> Option<VoteSet> {
+        let mut polkas = self.library.driver.polka_certificates().iter();
+        let polka =
+            polkas.find(|p| (to_ledger_round(p.round), p.value_id.0) == (Some(round), block))?;
+        let votes = polka.votes(&Chain).filter_map(|vote| from_core_vote(&vote));
+        Some(VoteSet(votes.collect()))
+    }
+
     /// Whether a quorum has precommitted a block in one round. Then the block is final.
     pub fn is_decided(&self) -> bool {
         let driver = &self.library.driver;

@@ -149,7 +149,9 @@ impl Router {
         if self.height.is_some() {
             self.links.serve(&self.validators);
             let new = self.links.new_needs(&self.own, &self.validators, self.turn);
-            let asks = new.into_iter().map(|(to, needs)| Route::Greeting(to, needs));
+            let asks = new
+                .into_iter()
+                .map(|(to, needs)| Route::Greeting(to, needs));
             self.routes.extend(asks);
         }
     }
