@@ -29,6 +29,7 @@ pub fn other_address(number: u8) -> Ipv4Addr {
 pub struct PeerFactory<'a> {
     runtime: &'a Runtime,
     chain: ChainId,
+    has_direct_streams: bool,
 }
 
 impl<'a> PeerFactory<'a> {
@@ -37,7 +38,14 @@ impl<'a> PeerFactory<'a> {
         Ok(Self {
             runtime: &scene.runtime,
             chain,
+            has_direct_streams: false,
         })
+    }
+
+    /// Without this the peers have only gossip, like those of release `1807688`.
+    pub const fn with_direct_streams(mut self) -> Self {
+        self.has_direct_streams = true;
+        self
     }
 
     /// Connects a peer from `source` to these nodes. It answers their requests with `answer`; dropping the reply refuses a request.
@@ -63,6 +71,7 @@ impl<'a> PeerFactory<'a> {
             config.listen = vec![format!("/ip4/{source}/tcp/0").parse()?];
         }
         config.limits.peers_target = 0;
+        config.has_direct_streams = self.has_direct_streams;
         let (network, mut events) = self.runtime.block_on(Network::start(config))?;
         self.runtime.spawn(async move {
             while let Some(event) = events.recv().await {

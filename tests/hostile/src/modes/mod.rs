@@ -13,6 +13,7 @@ mod proposals;
 mod reports;
 mod requests;
 mod snapshots;
+mod streams;
 mod withheld;
 
 use crate::scene::Scene;
@@ -194,6 +195,12 @@ pub const ALL: &[Mode] = &[
         attack: "Peers send messages through one node: each stays below the limit of a peer, but not all together.",
         expected: "Honest nodes stay connected to each other.",
         run: flood::through_one_node,
+    },
+    Mode {
+        name: "greedy-peers",
+        attack: "12 peers ask one node for other votes all the time, and say that they are stuck.",
+        expected: "The chain keeps going.",
+        run: streams::greedy_peers,
     },
     Mode {
         name: "block-requests",

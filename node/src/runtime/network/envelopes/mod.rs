@@ -8,7 +8,7 @@
 //! - Validators pay for transactions that the mempool does not accept. Each validator has its own share of that budget. Other nodes that
 //!   repeat a validator's envelopes cannot use it up, since each envelope counts once.
 //! - All other nodes share one budget for everything they send. Each address whose peers forward their envelopes has its own
-//!   part of it, since anybody can create any number of keys.
+//!   part of it, since anybody can create any number of keys. An envelope of which the mempool accepts nothing costs it nine times as much.
 //!
 //! Envelopes that exceed a budget are ignored, and no peer is penalized.
 
@@ -45,6 +45,9 @@ const NON_VALIDATORS_CPU_PER_SECOND: Duration = Duration::from_millis(250);
 const REJECTED_CPU_PER_SECOND: Duration = Duration::from_millis(100);
 /// The cost of one envelope without its transactions, mostly for forwarding it to other peers.
 const ENVELOPE_COST: Duration = Duration::from_micros(500);
+/// What another node's envelope costs in addition if it was useless. Honest nodes send few of these,
+/// so a flood gets far less of the processor than the budget.
+const USELESS_SURCHARGE: Duration = Duration::from_millis(4);
 /// The cost of checking one transaction.
 const TRANSACTION_COST: Duration = Duration::from_micros(20);
 /// The cost of 1024 bytes: they are hashed, and encrypted for each peer.
@@ -123,6 +126,13 @@ impl EnvelopeFilter {
         checked.insert(signature);
     }
 
+    /// The mempool has taken `accepted` transactions of an envelope that the address has paid for.
+    fn settle_other(&self, from: IpAddr, accepted: usize, now: Instant) {
+        if accepted == 0 {
+            lock(&self.others).charge(from, USELESS_SURCHARGE, now);
+        }
+    }
+
     /// Whether the envelope of a node that is not a validator is worth its cost. The address that forwarded it pays.
     fn admits_other(&self, from: IpAddr, cost: Duration, now: Instant) -> bool {
         lock(&self.others).spend(from, cost, now).is_ok()
@@ -171,7 +181,9 @@ struct OpenedEnvelope {
     gossip: Gossip,
     origin: PublicKey,
     epoch: Height,
-    of_validator: Option<ValidatorEnvelope>,
+    from_validator: bool,
+    /// Charges the sender when it is known how many transactions the mempool has accepted.
+    settle: ReportAccepted,
 }
 
 /// Checks gossiped envelopes, all their transactions in one batch, and passes these to the replica.
@@ -209,20 +221,26 @@ fn open(
     admitted.map_err(dropped).ok()?;
     let envelope = envelope.verify_origin(&service.id.chain_id);
     let envelope = envelope.map_err(|_| dropped(DropReason::Forged)).ok()?;
-    let of_validator = from_validator.then(|| {
-        filter.remember(envelope.signature);
-        ValidatorEnvelope {
-            filter: Arc::clone(filter),
-            validator: origin,
-            transactions: envelope.transactions.len(),
-            contents_cost,
+    let filter = Arc::clone(filter);
+    let settle: ReportAccepted = match forwarder {
+        Some(from) => Box::new(move |accepted| filter.settle_other(from, accepted, Instant::now())),
+        None => {
+            filter.remember(envelope.signature);
+            let charged = ValidatorEnvelope {
+                filter,
+                validator: origin,
+                transactions: envelope.transactions.len(),
+                contents_cost,
+            };
+            Box::new(move |accepted| charged.charge_for_rejected(accepted, Instant::now()))
         }
-    });
+    };
     let opened = OpenedEnvelope {
         gossip,
         origin,
         epoch: envelope.epoch,
-        of_validator,
+        from_validator,
+        settle,
     };
     let transactions = envelope.transactions.into_iter().map(Untrusted::new);
     Some((opened, transactions.collect()))
@@ -233,22 +251,20 @@ fn pass_on(service: &PeerService, envelope: OpenedEnvelope, verdicts: Verdicts) 
         gossip,
         origin,
         epoch,
-        of_validator,
+        from_validator,
+        settle,
     } = envelope;
     let verdict = |verdict| service.network.verdict(gossip.id, gossip.from, verdict);
     let Ok(transactions) = verdicts.into_iter().collect::<Result<Vec<_>, _>>() else {
         // This is the fault of the origin, which has signed the envelope, and not of the peer that forwarded it.
         verdict(Verdict::Ignore);
         service.instruments.count_dropped(DropReason::Forged);
-        of_validator
-            .into_iter()
-            .for_each(|envelope| envelope.charge_for_rejected(0, Instant::now()));
+        settle(0);
         if let Some(origin) = Peer::from_public_key(&origin) {
             service.network.penalize(origin, p2p::Fault::Forged);
         }
         return;
     };
-    let from_validator = of_validator.is_some();
     // The origin sends to all its peers.
     let all_have_it = from_validator
         && gossip.from.public_key() == origin
@@ -260,9 +276,6 @@ fn pass_on(service: &PeerService, envelope: OpenedEnvelope, verdicts: Verdicts) 
     } else {
         Verdict::Accept
     });
-    let report_accepted = of_validator.map(|envelope| -> ReportAccepted {
-        Box::new(move |accepted| envelope.charge_for_rejected(accepted, Instant::now()))
-    });
     let input = Input::GossipedTransactions {
         transactions,
         epoch,
@@ -270,7 +283,7 @@ fn pass_on(service: &PeerService, envelope: OpenedEnvelope, verdicts: Verdicts) 
     };
     let request = ReplicaRequest::Gossip {
         input,
-        report_accepted,
+        report_accepted: Some(settle),
         permit: gossip.permit,
     };
     if !service.replica.send(request) {
