@@ -18,6 +18,8 @@ mod guard;
 mod host;
 mod queries;
 mod records;
+#[cfg(test)]
+mod tests;
 mod verify;
 
 pub use records::{polka_of, round_of};
