@@ -133,6 +133,27 @@ compare FEATURE *ARGS: (benchmark FEATURE ARGS)
 fuzz TARGET="" *ARGS="":
     cargo +nightly fuzz {{ if TARGET == "" { "list" } else { "run" } }} --fuzz-dir tests/fuzz {{TARGET}} {{ARGS}}
 
+# Check that tests notice changes to the rules of safety; needs cargo-mutants. Edits files in place.
+mutants *ARGS:
+    #!/usr/bin/env bash
+    set -u
+    # A mutant may allocate in an endless loop. Not every system can limit that.
+    ulimit -v 8000000 2>/dev/null
+    mkdir -p target/mutants.out
+    status=0
+    run() {
+        # cargo-mutants passes if it finds nothing, as after a file was renamed.
+        [ -n "$(cargo mutants --list "${@:2}")" ] || { echo "error: no mutants for $1" >&2; exit 1; }
+        cargo mutants --in-place --output "target/mutants.out/$1" {{ARGS}} "${@:2}" || status=$?
+    }
+    run certificates -p tintype-ledger -f ledger/src/certificate.rs -f ledger/src/block/rules.rs \
+        -C --lib -- -- certificate block::tests light::tests::headers
+    run light -p tintype-ledger -f 'ledger/src/light/**' -e deprecated.rs -C --lib -- -- light::
+    run deprecated -p tintype-ledger -f ledger/src/light/deprecated.rs -C --test=ledger -- -- deprecated::
+    run replica -p tintype-node -f '**/replica/consensus/{guard,verify}.rs' -f '**/replica/inputs/peer_blocks.rs' \
+        -C --lib -- -- replica::consensus replica::tests::{certificates,fetching,late}
+    exit "$status"
+
 # Simulate a network of four replicas from a seed.
 sim SEED *ARGS="":
     cargo run --release --locked -p tintype-tests --bin simulate -- --seed {{SEED}} {{ARGS}}
