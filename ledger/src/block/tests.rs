@@ -231,7 +231,7 @@ fn the_first_block_and_no_other_lacks_a_parent_certificate() {
     let beside = certificate(&first);
     let first_naming_one = Header {
         parent_certificate: beside.hash(),
-        ..first.clone()
+        ..first
     };
     let second_naming_none = Header {
         parent_certificate: CertificateHash::default(),
