@@ -200,7 +200,7 @@ impl Network {
 
     /// Reports the node's verdict on a message. Call this once for each [`crate::Gossip`].
     pub fn verdict(&self, id: GossipId, from: Peer, verdict: Verdict) {
-        if id.is_direct() && verdict != Verdict::Reject {
+        if id.is_direct() && verdict == Verdict::Ignore {
             return;
         }
         let sent = self

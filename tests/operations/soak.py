@@ -217,9 +217,9 @@ def run(options: argparse.Namespace, keep_bytes: int | None) -> dict[str, Any]:
     with sandbox(binary()) as program, sandbox(binary()) as other:
         soak = Soak(program, keep_bytes, options.round_seconds)
         soak.load_until(options.transfers)
-        young = Soak(other, keep_bytes, options.round_seconds)
-        # The turns add transfers, too.
-        young.load_until(options.early - round(TURNS * options.round_seconds * soak.rounds[-1].per_second))
+        # The turns give the young network its transfers, and filling its segment adds a few.
+        soak.round_seconds = max(1, int(options.early / TURNS / max(past.per_second for past in soak.rounds)))
+        young = Soak(other, keep_bytes, soak.round_seconds)
         early, end = measure([young, soak])
         first_block = program.status(NODE)["earliest_block"]
     goals = {"restart_ratio": goal(end.restart_ms / early.restart_ms, SLOWDOWN_MAX)}
@@ -253,7 +253,7 @@ def main() -> int:
     parser.add_argument("--transfers", type=positive, default=20_000_000, help="transfers in all")
     parser.add_argument("--early", type=positive, help="transfers of the young network [default: a tenth]")
     parser.add_argument("--keep-bytes", type=positive, default=1 << 30, help="the limit, in bytes")
-    parser.add_argument("--round-seconds", type=positive, default=10, help="duration of each round of load")
+    parser.add_argument("--round-seconds", type=positive, default=10, help="duration of each round before the turns")
     parser.add_argument("--only", choices=("pruned", "unpruned"), help="leave out the other run")
     options = parser.parse_args()
     options.early = options.early or options.transfers // 10

@@ -2,6 +2,7 @@
 
 import argparse
 import subprocess
+import shutil
 from dataclasses import replace
 from itertools import pairwise
 from pathlib import Path
@@ -149,6 +150,10 @@ def one_by_one(network: Network) -> None:
     # While bern is down, the old binary must vote from a folder that holds an approval.
     network.restart("bern", network.new)
     network.restart("paris", network.new)
+    # The old binary has rebuilt its indexes, and set the newer ones aside, as the manual says.
+    for name in ("rome", "paris"):
+        for index in ("index", "history"):
+            shutil.rmtree(network.new.folder / name / f"{index}.damaged-1")
     network.approve("rome", "pending")
     network.wait_until_reported("oslo", old=set(), approved={"paris", "rome"})
     switch = network.approve("oslo", "committed")

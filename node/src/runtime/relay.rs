@@ -4,7 +4,10 @@
 //! wait while the replica executes a block.
 
 use super::lock;
-use crate::replica::router::{Needs, Packet, PeerLink, Route, Router};
+use crate::replica::{
+    message::Message,
+    router::{Needs, Packet, PeerLink, Route, Router},
+};
 use ledger::{
     codec,
     hash::{Domain, Hash, hash},
@@ -12,7 +15,7 @@ use ledger::{
 };
 use p2p::{Channel, DirectLink, Fault, Link, Network};
 use std::{
-    collections::{HashMap, HashSet},
+    collections::{HashMap, HashSet, VecDeque},
     convert::Infallible,
     sync::{Arc, Mutex},
     time::{Duration, Instant},
@@ -20,6 +23,8 @@ use std::{
 
 /// Own gossiped messages that are remembered. When there are more, all are forgotten.
 const GOSSIPED_MAX: usize = 4096;
+/// Proposals whose encodings are kept. Each may have 2 MiB.
+const ENCODED_MAX: usize = 4;
 /// The least time between two updates of the peers, so that greetings cost little however many come.
 const LINKS_PAUSE: Duration = Duration::from_millis(20);
 
@@ -32,8 +37,26 @@ pub struct Relay {
 struct Routing {
     router: Router,
     streams: HashMap<PublicKey, DirectLink>,
+    /// The encodings of the newest proposals, so that all peers share one copy.
+    proposals: VecDeque<(Arc<Packet>, Arc<[u8]>)>,
     /// A message that is gossiped again needs a new edition, or peers would ignore it as known.
     gossiped: HashSet<Hash>,
+}
+
+impl Routing {
+    fn encode(&mut self, packet: &Arc<Packet>) -> Arc<[u8]> {
+        let mut known = self.proposals.iter();
+        if let Some((_, bytes)) = known.find(|(known, _)| Arc::ptr_eq(known, packet)) {
+            return Arc::clone(bytes);
+        }
+        let bytes: Arc<[u8]> = codec::encode(&**packet).into();
+        if matches!(**packet, Packet::Message(Message::Proposal(..))) {
+            self.proposals.truncate(ENCODED_MAX - 1);
+            self.proposals
+                .push_front((Arc::clone(packet), Arc::clone(&bytes)));
+        }
+        bytes
+    }
 }
 
 impl Relay {
@@ -41,6 +64,7 @@ impl Relay {
         let routing = Mutex::new(Routing {
             router: Router::new(&network.local().public_key()),
             streams: HashMap::new(),
+            proposals: VecDeque::new(),
             gossiped: HashSet::new(),
         });
         Self {
@@ -122,7 +146,7 @@ impl Relay {
         for route in routing.router.take_routes() {
             let sent = match route {
                 Route::Direct(peers, packets) => {
-                    let encode = |packet: &Arc<Packet>| Arc::from(codec::encode(&**packet));
+                    let encode = |packet: &Arc<Packet>| routing.encode(packet);
                     let encoded: Vec<Arc<[u8]>> = packets.iter().map(encode).collect();
                     for peer in peers {
                         writes.entry(peer).or_default().extend_from_slice(&encoded);

@@ -1,7 +1,7 @@
 //! The sign guard: prevents this node from signing two different messages for the same height, round and step.
 //!
 //! If it is asked again, it returns the message that it signed before. After a crash it learns what it has signed from the write-ahead
-//! log, which is made durable before each signature.
+//! log, which is made durable before a signature leaves the replica.
 
 use super::super::{
     library_types::{self as types, Chain, Content, Proposal, Vote},

@@ -30,8 +30,11 @@ pub(super) struct LinkState {
     pub link: PeerLink,
     /// What it gets: the signers that it needs, or none if too many strangers came before it.
     pub served: BTreeSet<Address>,
+    is_refused: bool,
     /// What this node has last asked of it.
     requested: Option<Needs>,
+    /// Whether it has got the last decided block.
+    pub has_decision: bool,
     /// When it may next get messages again.
     pub repeat_from: Duration,
 }
@@ -68,23 +71,28 @@ impl Links {
             {
                 changed.insert(address);
             }
-            let (requested, repeat_from) =
-                known.map_or_else(Default::default, |k| (k.requested, k.repeat_from));
-            let served = BTreeSet::new();
-            let state = LinkState {
-                link,
-                served,
-                requested,
-                repeat_from,
+            let state = match known {
+                Some(known) => LinkState { link, ..known },
+                None => LinkState {
+                    link,
+                    served: BTreeSet::new(),
+                    is_refused: false,
+                    requested: None,
+                    has_decision: false,
+                    repeat_from: Duration::ZERO,
+                },
             };
             self.0.insert(address, state);
         }
         changed
     }
 
-    /// Whether some peer gets consensus messages by gossip alone.
+    /// Whether some peer gets consensus messages by gossip alone: it has no direct stream, or too
+    /// many strangers came before it. It may be the only way to a validator.
     pub fn need_gossip(&self) -> bool {
-        self.0.values().any(|peer| peer.link.stream.is_none())
+        self.0
+            .values()
+            .any(|peer| peer.link.stream.is_none() || peer.is_refused)
     }
 
     /// Decides who gets votes.
@@ -98,12 +106,14 @@ impl Links {
                 .needs
                 .iter()
                 .flat_map(|needs| needs.signers.keys());
+            peer.is_refused = false;
             peer.served = asked.filter(|a| validators.contains(a)).copied().collect();
             if !peer.served.is_empty() && !peer.link.is_configured && !validators.contains(address)
             {
                 strangers += 1;
                 if strangers > STRANGERS_MAX {
                     peer.served.clear();
+                    peer.is_refused = true;
                 }
             }
         }
@@ -148,7 +158,7 @@ impl Links {
     }
 
     /// What to ask of each peer, where that is not what was last asked of it. A signer is asked for its
-    /// own messages, unless it gossips them. All peers are asked for those of one that is not here.
+    /// own messages. All peers are asked for those of one that is not here.
     pub fn new_needs(
         &mut self,
         own: &Address,
@@ -165,16 +175,13 @@ impl Links {
             true => Vec::new(),
             false => self.choose(validators, FEEDERS, turn),
         };
-        let (gossips, mut new) = (self.need_gossip(), Vec::new());
+        let mut new = Vec::new();
         for (address, peer) in &mut self.0 {
             let mut signers = relayed.clone();
-            if !peer.link.needs.as_ref().is_some_and(|needs| needs.gossips) {
-                signers.extend(wanted.get_key_value(address));
-            }
+            signers.extend(wanted.get_key_value(address));
             let needs = Needs {
                 signers,
                 blocks: feeders.contains(address),
-                gossips,
                 unreached: unreached.clone(),
             };
             if peer.link.stream.is_some() && peer.requested.as_ref() != Some(&needs) {

@@ -10,6 +10,7 @@
 //!   in turn. A validator that is down therefore costs nothing.
 //! - A node without a vote asks two validators for each decided block with its certificate.
 //! - A node with a peer that only gossip reaches gossips all messages, its own and those of others.
+//!   So does a node that more than eight strangers ask for votes.
 //!
 //! # Faulty validators
 //! A faulty validator may send to some nodes only, or different things to each.
@@ -170,8 +171,11 @@ impl Router {
     /// Sends a message of this node.
     pub fn broadcast(&mut self, message: Message, now: Duration) {
         let (own, held) = (self.own, self.hold(message, None, now));
-        self.send([&held], |_, peer| peer.served.contains(&own));
-        self.gossip(held, true);
+        // Gossip takes a node's own messages to all its peers.
+        match self.gossips() {
+            true => self.gossip(held, true),
+            false => self.send([&held], |_, peer| peer.served.contains(&own)),
+        }
     }
 
     /// Relays a verified message that [passed the filter](super::filter) to those who need it.
@@ -229,6 +233,9 @@ impl Router {
         };
         if self.links.0.values().any(LinkState::wants_blocks) {
             self.send(&decision.messages(), |_, peer| peer.wants_blocks());
+        }
+        for peer in self.links.0.values_mut() {
+            peer.has_decision = peer.wants_blocks();
         }
         self.send_to_validators(&ended.dissent());
         if decision.proposal.is_none() && now >= self.turn_ends {
@@ -303,7 +310,9 @@ impl Router {
             self.due_repeats.insert(address);
             return;
         }
-        let decision = self.decision.iter().filter(|_| peer.wants_blocks());
+        let lacks_decision = peer.wants_blocks() && !peer.has_decision;
+        peer.has_decision |= lacks_decision;
+        let decision = self.decision.iter().filter(|_| lacks_decision);
         let mut messages: Vec<_> = decision.flat_map(Decision::messages).collect();
         let is_needed = |held: &&HeldMessage| match &held.signer {
             Some(signer) => peer.served.contains(signer),

@@ -49,8 +49,6 @@ pub struct Needs {
     pub signers: BTreeMap<Address, u8>,
     /// Whether it wants each decided block with its certificate.
     pub blocks: bool,
-    /// Whether it has peers that only gossip reaches, and so gossips its own messages.
-    pub gossips: bool,
     /// The validators that it is not connected to. Their transactions must be forwarded.
     pub unreached: BTreeSet<Address>,
 }

@@ -321,17 +321,55 @@ fn strangers_get_votes_only_while_they_are_few_and_not_again_at_once() {
         signers: [(key(1).address(), 0)].into(),
         ..Needs::default()
     };
-    (10..30).for_each(|stranger| routers.connect(1, stranger));
-    routers.connect(1, 3);
-    (10..30).for_each(|stranger| routers.ask(stranger, 1, &greedy));
+    (10..18).for_each(|stranger| routers.connect(1, stranger));
+    (10..18).for_each(|stranger| routers.ask(stranger, 1, &greedy));
     routers.broadcast(1, &vote(1, None));
-    let served: Vec<u8> = [2, 3].into_iter().chain(10..18).collect();
-    assert_eq!(routers.receivers(&vote(1, None)), served);
+    let copies = |routers: &Routers, node| {
+        let receivers = routers.receivers(&vote(1, None));
+        receivers.iter().filter(|to| **to == node).count()
+    };
+    assert_eq!([2, 10, 17].map(|node| copies(&routers, node)), [1; 3]);
+    routers.connect(1, 18);
+    routers.ask(18, 1, &greedy);
     let (height, blocks) = (Height(1), Vec::new());
     let stuck = Packet::Stuck { height, blocks };
-    for stranger in [10, 10, 10, 29] {
+    for stranger in [10, 10, 10, 18] {
         routers.deliver(stranger, 1, &stuck);
     }
     routers.settle();
-    assert_eq!(routers.receivers(&vote(1, None)).len(), served.len() + 1);
+    assert_eq!([10, 18].map(|node| copies(&routers, node)), [2, 0]);
+    // The ninth may be a relay, so gossip reaches it.
+    routers.broadcast(1, &proposal());
+    assert_eq!(routers.gossiped, [(1, proposal())]);
+}
+
+#[test]
+fn no_vote_is_lost_when_the_last_older_peer_leaves() {
+    let mut routers = Routers::new(&[(1, 2)]);
+    routers.add_link(1, 3, None);
+    routers.settle();
+    let links = routers.links[&1][..1].to_vec();
+    let router = routers.routers.get_mut(&1).unwrap();
+    router.set_links(links, routers.now);
+    router.broadcast(vote(1, None), routers.now);
+    let is_vote = |route: &Route| matches!(route, Route::Direct(to, _) if *to == [public(2)]);
+    assert!(router.take_routes().iter().any(is_vote));
+}
+
+#[test]
+fn a_peer_gets_a_block_once_however_often_it_asks() {
+    let mut routers = Routers::new(&[(1, 2), (1, 5)]);
+    routers.broadcast(1, &proposal());
+    routers.commit(1);
+    let before = routers.receivers(&proposal());
+    for blocks in [false, true, false, true] {
+        let needs = Needs {
+            blocks,
+            ..Needs::default()
+        };
+        routers.ask(5, 1, &needs);
+        routers.wait(REPEAT_PAUSE);
+    }
+    assert!(before.contains(&5));
+    assert_eq!(routers.receivers(&proposal()), before);
 }

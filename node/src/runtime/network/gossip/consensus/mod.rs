@@ -84,7 +84,11 @@ fn pass_on(service: &PeerService, checker: &mut MessageChecker, gossip: Gossip, 
             service.absence.record_vote(vote, is_direct);
         }
     }
-    service.network.verdict(gossip.id, gossip.from, verdict);
+    // A verdict wakes the network's thread. For a direct message it is only credit, which a
+    // validator does not need.
+    if !gossip.id.is_direct() || state.next_validators().get(&from.address()).is_none() {
+        service.network.verdict(gossip.id, gossip.from, verdict);
+    }
     let request = ReplicaRequest::Gossip {
         input: Input::Message { from, message },
         report_accepted: None,
