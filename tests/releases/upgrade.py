@@ -1,8 +1,8 @@
 """Upgrades four validators of a release to today's program under load, and checks that nothing is lost."""
 
 import argparse
-import subprocess
 import shutil
+import subprocess
 from dataclasses import replace
 from itertools import pairwise
 from pathlib import Path
