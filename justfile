@@ -133,6 +133,10 @@ compare FEATURE *ARGS: (benchmark FEATURE ARGS)
 fuzz TARGET="" *ARGS="":
     cargo +nightly fuzz {{ if TARGET == "" { "list" } else { "run" } }} --fuzz-dir tests/fuzz {{TARGET}} {{ARGS}}
 
+# Fuzz each decoder for 10 M executions or ten minutes, from where the last run stopped.
+fuzz-all *ARGS:
+    tests/fuzz/run_all.py {{ARGS}}
+
 # Check that tests notice changes to the rules of safety; needs cargo-mutants. Edits files in place.
 mutants *ARGS:
     #!/usr/bin/env bash

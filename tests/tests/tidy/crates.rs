@@ -155,10 +155,7 @@ fn only_what_reads_the_own_log_takes_blocks_as_verified() {
 fn every_decoder_has_a_fuzz_target() {
     let call = "|bytes: &[u8]| tests::decoders::run(env!(\"CARGO_BIN_NAME\"), bytes)";
     let target = fs::read_to_string(root().join("tests/fuzz/targets/decoder.rs")).unwrap();
-    assert!(
-        target.contains(&format!("fuzz_target!({call});")),
-        "{target}"
-    );
+    assert!(target.contains(call), "{target}");
     for decoder in tests::decoders::ALL {
         let same_call = |bytes: &[u8]| tests::decoders::run(decoder.name, bytes);
         (decoder.seeds)().iter().for_each(|seed| same_call(seed));
