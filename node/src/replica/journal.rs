@@ -24,5 +24,7 @@ pub trait Journal {
     fn allow_voting_from(&mut self, height: Height) -> Result<(), JournalError>;
 
     /// Makes a decided block durable in the block log. The records of its height in the write-ahead log are then no longer needed.
+    ///
+    /// It may return earlier, if the next call and the effects of the step wait for the block.
     fn commit(&mut self, block: &CommittedBlock) -> Result<(), JournalError>;
 }

@@ -53,6 +53,7 @@ impl ReplicaThread {
         stop: Arc<AtomicBool>,
     ) -> Self {
         journal.measure(&effects.owners.instruments);
+        journal.overlap_commits();
         Self {
             replica,
             journal,
@@ -68,7 +69,7 @@ impl ReplicaThread {
     /// # Errors
     /// [`ConsensusError`] if the disk has failed.
     pub fn run(mut self, first: Vec<Effect>) -> Result<(), ConsensusError> {
-        self.apply(first);
+        self.apply(first)?;
         while !self.stop.load(Ordering::Acquire) {
             while let Some(timer) = self.effects.timers.next_due(Instant::now()) {
                 self.step(Input::Timer(timer))?;
@@ -169,7 +170,7 @@ impl ReplicaThread {
         }
         let (answers, effects) = self.replica.submit(all, now(), &mut self.journal)?;
         // Record the accepted transactions as pending before their client gets the answer.
-        self.apply(effects);
+        self.apply(effects)?;
         let mut answers = answers.into_iter();
         for (count, answer) in clients {
             let _ = answer.send(answers.by_ref().take(count).collect());
@@ -179,11 +180,11 @@ impl ReplicaThread {
 
     fn step(&mut self, input: Input) -> Result<(), ConsensusError> {
         let effects = self.replica.step(input, now(), &mut self.journal)?;
-        self.apply(effects);
-        Ok(())
+        self.apply(effects)
     }
 
-    fn apply(&mut self, effects: Vec<Effect>) {
+    fn apply(&mut self, effects: Vec<Effect>) -> Result<(), ConsensusError> {
+        self.journal.finish_commit()?;
         let handle = self.effects.owners.replica.clone();
         // Set the round before a new height is published. Otherwise votes for its first round would be compared with a later round of the
         // last height.
@@ -194,5 +195,6 @@ impl ReplicaThread {
         self.effects.owners.relay.route(|_, _| ());
         handle.set_mempool_count(self.replica.mempool().count());
         handle.set_voting(self.replica.is_voting());
+        Ok(())
     }
 }

@@ -1,8 +1,12 @@
 //! The replica's journal on disk: the write-ahead log and the block log.
+//!
+//! On the replica's thread, a large block is written by another thread while the step goes on: it
+//! clears the mempool, and executes the next block. Every further call waits for that write, so the
+//! disk sees the same order. The step's effects wait, too: see [`DiskJournal::finish_commit`].
 
 use crate::{
     replica::{Journal, JournalError},
-    runtime::monitoring::instruments::Instruments,
+    runtime::{lock, monitoring::instruments::Instruments},
 };
 use ledger::{
     block::CommittedBlock,
@@ -11,14 +15,26 @@ use ledger::{
     units::Height,
 };
 use prometheus_client::metrics::histogram::Histogram;
-use std::{path::PathBuf, time::Instant};
+use std::{
+    path::PathBuf,
+    sync::{Arc, Mutex},
+    thread::{self, JoinHandle},
+    time::Instant,
+};
+
+/// After a smaller block the replica has less to do than it costs to start a thread.
+const OVERLAPPED_BYTES_MIN: usize = 32 << 10;
 
 /// The write-ahead log and the block log.
 pub struct DiskJournal {
     /// `None` while a wiped node does not know from which height on it may vote. It signs nothing then, so there is nothing to log.
     wal: Option<Wal>,
     wal_dir: PathBuf,
-    log: Log,
+    log: Arc<Mutex<Log>>,
+    /// Blocks of this size or more are written by another thread.
+    overlapped_bytes_min: usize,
+    /// The block that is being written.
+    writing: Option<(Height, JoinHandle<Result<(), JournalError>>)>,
     wal_syncs: Option<Histogram>,
     log_syncs: Option<Histogram>,
     /// Whether the write-ahead log has records to sync. Other syncs would flatter its histogram.
@@ -30,7 +46,9 @@ impl DiskJournal {
         Self {
             wal,
             wal_dir,
-            log,
+            log: Arc::new(Mutex::new(log)),
+            overlapped_bytes_min: usize::MAX,
+            writing: None,
             wal_syncs: None,
             log_syncs: None,
             has_appended: false,
@@ -43,6 +61,28 @@ impl DiskJournal {
         self.log_syncs = Some(instruments.fsync("ledger"));
     }
 
+    /// From now on [`Journal::commit`] may return before the block is durable.
+    pub fn overlap_commits(&mut self) {
+        self.overlapped_bytes_min = OVERLAPPED_BYTES_MIN;
+    }
+
+    /// Waits until the last block is durable. Call it before anybody hears of that block.
+    pub fn finish_commit(&mut self) -> Result<(), JournalError> {
+        let Some((height, writer)) = self.writing.take() else {
+            return Ok(());
+        };
+        let crashed = |_| JournalError("the thread that writes blocks has crashed".into());
+        writer.join().map_err(crashed)??;
+        self.forget_records_of(height)
+    }
+
+    fn forget_records_of(&mut self, height: Height) -> Result<(), JournalError> {
+        match &mut self.wal {
+            Some(wal) => wal.advance(height.next()).map_err(|e| failed(&e)),
+            None => Ok(()),
+        }
+    }
+
     /// The highest height at which this node may have signed anything.
     pub fn signed_up_to(&self) -> Option<Height> {
         self.wal.as_ref().and_then(Wal::signed_up_to)
@@ -50,17 +90,17 @@ impl DiskJournal {
 
     /// Begins the block log anew after a state that was fetched.
     pub fn begin_after(&mut self, height: Height) -> Result<(), StoreError> {
-        self.log.reset_to(height.next()).map(|_| ())
+        lock(&self.log).reset_to(height.next()).map(|_| ())
     }
 
     /// Returns a handle that adds earlier blocks before those of the log.
     pub fn prepender(&self) -> Prepender {
-        self.log.prepender()
+        lock(&self.log).prepender()
     }
 
     /// Returns a handle that removes the oldest blocks of the log.
     pub fn pruner(&mut self, limits: SegmentLimits) -> Pruner {
-        self.log.pruner(limits)
+        lock(&self.log).pruner(limits)
     }
 }
 
@@ -82,6 +122,7 @@ fn timed(
 
 impl Journal for DiskJournal {
     fn append(&mut self, height: Height, record: &[u8]) -> Result<(), JournalError> {
+        self.finish_commit()?;
         self.has_appended = true;
         match &mut self.wal {
             Some(wal) => wal.append(height, record).map_err(|e| failed(&e)),
@@ -90,6 +131,7 @@ impl Journal for DiskJournal {
     }
 
     fn sync(&mut self) -> Result<(), JournalError> {
+        self.finish_commit()?;
         let has_appended = std::mem::take(&mut self.has_appended);
         let histogram = self.wal_syncs.as_ref().filter(|_| has_appended);
         match &mut self.wal {
@@ -99,6 +141,7 @@ impl Journal for DiskJournal {
     }
 
     fn allow_voting_from(&mut self, height: Height) -> Result<(), JournalError> {
+        self.finish_commit()?;
         tracing::warn!(%height, "found a safe height: this node votes again from there on");
         if self.wal.is_none() {
             let signed_up_to = height.previous().unwrap_or_default();
@@ -111,15 +154,32 @@ impl Journal for DiskJournal {
     }
 
     fn commit(&mut self, block: &CommittedBlock) -> Result<(), JournalError> {
-        let height = block.block.header.height;
-        let hash = block.certificate.block.into();
-        self.log
-            .append(height, &hash, &codec::encode(block))
-            .map_err(|e| failed(&e))?;
-        timed(self.log_syncs.as_ref(), || self.log.sync())?;
-        match &mut self.wal {
-            Some(wal) => wal.advance(height.next()).map_err(|e| failed(&e)),
-            None => Ok(()),
+        self.finish_commit()?;
+        let (height, hash) = (block.block.header.height, block.certificate.block.into());
+        let bytes = codec::encode(block);
+        let is_overlapped = bytes.len() >= self.overlapped_bytes_min;
+        let (log, syncs) = (Arc::clone(&self.log), self.log_syncs.clone());
+        let write = move || {
+            let mut log = lock(&log);
+            log.append(height, &hash, &bytes).map_err(|e| failed(&e))?;
+            timed(syncs.as_ref(), || log.sync())
+        };
+        if !is_overlapped {
+            write()?;
+            return self.forget_records_of(height);
+        }
+        let writer = thread::Builder::new().name("block-writer".into());
+        let unstarted = |error| JournalError(format!("cannot start a thread: {error}"));
+        self.writing = Some((height, writer.spawn(write).map_err(unstarted)?));
+        Ok(())
+    }
+}
+
+impl Drop for DiskJournal {
+    /// A step that fails may leave a write behind, and the next owner of the folder must not meet it.
+    fn drop(&mut self) {
+        if let Err(error) = self.finish_commit() {
+            tracing::error!(%error, "cannot write the last block");
         }
     }
 }

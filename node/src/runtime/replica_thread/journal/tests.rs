@@ -69,3 +69,47 @@ fn the_first_vote_of_a_wiped_node_survives_a_power_failure() {
     let opened = Wal::open(&dir.path().join("wal"), Height(8)).unwrap();
     assert_eq!(opened.unwrap().wal.unrecorded(), Some(Height(7)));
 }
+
+fn overlapping(dir: &Path) -> DiskJournal {
+    let mut journal = journal(dir);
+    journal.overlapped_bytes_min = 0;
+    journal
+}
+
+#[test]
+fn a_step_goes_on_while_its_block_is_written_but_its_next_record_waits() {
+    let dir = tempfile::tempdir().unwrap();
+    let chain = Chain::new(1);
+    let mut journal = overlapping(dir.path());
+    let log = Arc::clone(&journal.log);
+    let hanging_disk = lock(&log);
+    journal.commit(&chain.blocks[0]).unwrap();
+    assert_eq!(hanging_disk.last(), None);
+    drop(hanging_disk);
+    journal.append(Height(2), b"vote").unwrap();
+    assert!(journal.writing.is_none());
+    let written = lock(&log).read(Height(1)).unwrap().unwrap();
+    assert_eq!(written.payload, codec::encode(&chain.blocks[0]));
+}
+
+#[test]
+fn a_failed_write_of_a_block_fails_its_step_and_keeps_the_votes() {
+    let chain = Chain::new(3);
+    let calls: [fn(&mut DiskJournal) -> _; 3] =
+        [DiskJournal::finish_commit, DiskJournal::sync, |journal| {
+            journal.append(Height(4), b"next")
+        }];
+    for call in calls {
+        let dir = tempfile::tempdir().unwrap();
+        let mut journal = overlapping(dir.path());
+        journal.commit(&chain.blocks[0]).unwrap();
+        journal.append(Height(2), b"vote").unwrap();
+        journal.sync().unwrap();
+        // The log refuses a gap.
+        journal.commit(&chain.blocks[2]).unwrap();
+        assert!(call(&mut journal).is_err());
+        drop(journal);
+        let opened = Wal::open(&dir.path().join("wal"), Height(2)).unwrap();
+        assert_eq!(opened.unwrap().entries[0].payload, b"vote");
+    }
+}
