@@ -198,3 +198,18 @@ fn the_queue_keeps_the_first_block_of_each_near_height_until_it_is_committed() {
     sync.committed(Height(3));
     assert_eq!(queued_heights(&sync), [4, 257]);
 }
+
+#[test]
+fn a_certificate_waits_until_its_height_has_begun() {
+    let (block, certificate, from) = committed();
+    let mut node = Node::start(&keys()[3]);
+    let queued = QueuedBlock::new(from, block, certificate);
+    node.replica.block_sync.enqueue(FIRST, queued);
+    let journal = &mut node.journal;
+    let step = &mut StepContext { now: NOW, journal };
+    node.replica.phase = HeightPhase::Pausing;
+    assert!(!node.replica.feed_synced(step).unwrap());
+    node.replica.phase = HeightPhase::UnderWay;
+    assert!(node.replica.feed_synced(step).unwrap());
+    assert!(!node.replica.feed_synced(step).unwrap());
+}

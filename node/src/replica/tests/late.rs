@@ -130,3 +130,22 @@ fn two_conflicting_votes_that_both_come_late_are_detected() {
     node.receive(&prevote(&signer, 0, Some(BlockHash([7; 32]))), NOW);
     assert!(node.effects.iter().any(is_evidence));
 }
+
+#[test]
+fn a_node_that_kept_up_waits_for_the_votes_that_are_on_their_way() {
+    let (_, messages) = three_blocks();
+    let of_height = |height| {
+        let own = keys()[3].address();
+        let is_own = move |m: &Message| matches!(m, Message::Vote(v) if v.vote.validator == own);
+        let all = messages.iter();
+        all.filter(move |m| m.height() == Height(height) && !is_own(m))
+    };
+    let mut node = Node::start(&keys()[3]);
+    of_height(1).for_each(|message| node.receive(message, NOW));
+    assert_eq!(node.replica.state.height(), Height(1));
+    node.claim(keys()[0].public_key(), 1);
+    node.effects.clear();
+    of_height(3).for_each(|message| node.receive(message, NOW));
+    let is_request = |effect: &Effect| matches!(effect, Effect::FetchBlocks { .. });
+    assert!(!node.effects.iter().any(is_request));
+}
