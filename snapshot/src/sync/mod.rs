@@ -127,7 +127,7 @@ pub struct Config {
     pub scope: Scope,
     /// The chain's snapshot interval in blocks; 0 if unknown.
     pub snapshot_interval: u64,
-    /// How long offers are collected after the first one.
+    /// How long offers are collected after the first one, unless all preferred peers have made theirs.
     pub offer_window_ms: u64,
     /// After the offer window: how long a verified snapshot waits for a newer one that is offered.
     pub newer_wait_ms: u64,

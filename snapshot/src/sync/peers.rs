@@ -163,6 +163,12 @@ impl<P: Clone + Ord> Peers<P> {
         }
     }
 
+    /// Whether there are preferred peers, and each has made an offer. Those of other peers rank lower.
+    pub(super) fn have_all_preferred_offered(&self) -> bool {
+        let has_offered = |name| self.peers.get(name).is_some_and(|p| !p.offers.is_empty());
+        !self.preferred.is_empty() && self.preferred.iter().all(has_offered)
+    }
+
     /// Removes a peer, and returns its unanswered requests.
     pub(super) fn remove(&mut self, peer: &P) -> Vec<ObjectId> {
         let peer = self.peers.remove(peer).unwrap_or_default();

@@ -108,7 +108,8 @@ impl<P: Clone + Ord> Joiner<P> {
         }
         let waited_ms = now_ms.saturating_sub(search.since_ms);
         let since_offer_ms = search.first_offer_ms.map(|at| now_ms.saturating_sub(at));
-        let window_over = since_offer_ms.is_some_and(|ms| ms >= self.config.offer_window_ms);
+        let window_over = since_offer_ms.is_some_and(|ms| ms >= self.config.offer_window_ms)
+            || self.peers.have_all_preferred_offered();
         let choice_over = since_offer_ms
             .is_some_and(|ms| ms >= self.config.offer_window_ms + self.config.newer_wait_ms);
         let best = search.best.clone();

@@ -327,6 +327,19 @@ fn snapshots_that_honest_nodes_have_are_preferred_to_newer_ones() {
     }
 }
 
+#[test]
+fn nobody_waits_for_more_offers_once_all_preferred_peers_have_made_theirs() {
+    let snapshot = manifest(&tree(50, 1), 5);
+    let offers = [(5, snapshot.id())];
+    let mut joiner = joiner();
+    joiner.prefer([1, 2].into());
+    for (peer, offers) in [(9, &offers[..]), (1, &offers), (2, &[])] {
+        assert_eq!(asked(&offer(&mut joiner, 0, peer, offers)), []);
+    }
+    let requests = asked(&offer(&mut joiner, 0, 2, &offers));
+    assert_eq!(requests, [(1, ObjectId::Manifest(snapshot.id()))]);
+}
+
 /// A malicious peer comes back under new identities, each with a valid manifest. The joiner still gives up in the end.
 #[test]
 fn it_gives_up_however_many_identities_an_attacker_has() {
