@@ -21,6 +21,8 @@ use std::{
 const REQUEST_TRANSACTIONS_MAX: usize = 256;
 /// Transactions in flight per account without a rate.
 const IN_FLIGHT_MAX: u64 = 32;
+/// Many accounts share this number, with at least one each. More would only wait in the mempools.
+const IN_FLIGHT_OF_ALL: u64 = 8192;
 /// Threads without a rate. Each waits for its answer, so one would leave a node idle meanwhile.
 const THREADS_MIN: usize = 16;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
@@ -172,11 +174,16 @@ impl AccountQueue<'_> {
         !self.is_stopped && self.next < self.account.transactions.len()
     }
 
-    fn has_room(&self) -> bool {
+    fn has_room(&self, in_flight_max: u64) -> bool {
         let in_flight =
             (self.next as u64).saturating_sub(self.progress.committed.load(Ordering::Relaxed));
-        self.has_more() && in_flight < IN_FLIGHT_MAX
+        self.has_more() && in_flight < in_flight_max
     }
+}
+
+/// How many transactions each of this many accounts may have in flight.
+fn in_flight_max(accounts: usize) -> u64 {
+    (IN_FLIGHT_OF_ALL / accounts.max(1) as u64).clamp(1, IN_FLIGHT_MAX)
 }
 
 /// Sends through all nodes in parallel until the time is over or all transactions are sent.
@@ -262,12 +269,16 @@ impl Worker<'_> {
     fn closed_loop_batch(&mut self) -> Vec<(usize, usize)> {
         let mut batch = Vec::with_capacity(REQUEST_TRANSACTIONS_MAX);
         let now = self.tracker.now_us();
+        let in_flight_max = in_flight_max(self.tracker.accounts.len());
         for _ in 0..self.queues.len() {
+            if batch.len() == REQUEST_TRANSACTIONS_MAX {
+                break;
+            }
             self.cursor = (self.cursor + 1) % self.queues.len().max(1);
             let Some(queue) = self.queues.get_mut(self.cursor) else {
                 break;
             };
-            while queue.has_room() && batch.len() < REQUEST_TRANSACTIONS_MAX {
+            while queue.has_room(in_flight_max) && batch.len() < REQUEST_TRANSACTIONS_MAX {
                 record_sent_time(queue.progress, queue.next, now);
                 batch.push((self.cursor, queue.next));
                 queue.next += 1;
@@ -391,6 +402,12 @@ fn record_sent_time(progress: &Progress, index: usize, at_us: u64) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn many_accounts_share_what_is_in_flight() {
+        let limits = [1, 256, 1024, 20_000].map(in_flight_max);
+        assert_eq!(limits, [32, 32, 8, 1]);
+    }
 
     #[test]
     fn all_threads_together_have_the_given_rate() {
