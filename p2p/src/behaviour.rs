@@ -2,7 +2,6 @@
 
 use crate::{
     PROTOCOL_VERSION,
-    backlog::Backlogs,
     config::{Config, Limits},
     direct::Direct,
     error::Error,
@@ -156,13 +155,16 @@ pub(crate) fn protocol_version(chain: &ChainId) -> String {
 }
 
 /// Creates the swarm. It does not listen on any address yet.
-pub(crate) fn swarm(config: &Config, backlogs: &Backlogs) -> Result<Swarm<Behaviour>, Error> {
+pub(crate) fn swarm(
+    config: &Config,
+    flow: &transport::FlowControl,
+) -> Result<Swarm<Behaviour>, Error> {
     let setup = |error: &dyn std::fmt::Display| Error::Setup(error.to_string());
     let keypair = Keypair::ed25519_from_bytes(config.key.seed()).map_err(|e| setup(&e))?;
     let limiter = HandshakeLimiter::default();
     let behaviour = behaviour(config, &keypair, limiter.clone()).map_err(Error::Setup)?;
     let transport = LimitedTransport {
-        transport: transport::new(&keypair, backlogs.clone()).map_err(|e| setup(&e))?,
+        transport: transport::new(&keypair, flow.clone()).map_err(|e| setup(&e))?,
         limiter,
     };
     let builder = SwarmBuilder::with_existing_identity(keypair).with_tokio();

@@ -63,6 +63,7 @@ mod peer;
 mod request_memory;
 mod stale_connections;
 mod task;
+mod throttle;
 mod transport;
 mod versions;
 

@@ -3,7 +3,7 @@
 //! By default the operating system retransmits for a quarter of an hour before it gives up a connection, and closing a
 //! connection waits until the peer has received everything. This module limits both.
 
-use crate::backlog::Backlogs;
+use crate::{backlog::Backlogs, throttle::Throttle};
 use libp2p::{
     PeerId, Transport,
     core::{
@@ -34,10 +34,19 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// are being closed.
 const STREAMS_MAX: usize = 256;
 
-/// Creates the transport for all connections. `backlogs` limits the data that waits for each peer.
+/// What limits the traffic of all connections. Clones share it.
+#[derive(Clone, Default)]
+pub(crate) struct FlowControl {
+    /// The data that waits for each peer.
+    pub(crate) backlogs: Backlogs,
+    /// How fast strangers are read.
+    pub(crate) throttle: Throttle,
+}
+
+/// Creates the transport for all connections.
 pub(crate) fn new(
     keypair: &Keypair,
-    backlogs: Backlogs,
+    flow: FlowControl,
 ) -> Result<Boxed<(PeerId, StreamMuxerBox)>, noise::Error> {
     let mut multiplexer = yamux::Config::default();
     multiplexer.set_max_num_streams(STREAMS_MAX);
@@ -50,7 +59,8 @@ pub(crate) fn new(
                 muxer: StreamMuxerBox::new(muxer),
                 deadline: None,
             };
-            (peer, backlogs.watch(StreamMuxerBox::new(muxer)))
+            let muxer = flow.throttle.watch(peer, StreamMuxerBox::new(muxer));
+            (peer, flow.backlogs.watch(muxer))
         })
         .boxed())
 }

@@ -142,7 +142,7 @@ impl Task {
             PublishOutcome::Sent => {
                 add(&counters.gossip_out_messages, 1);
                 add_bytes(&counters.gossip_out_bytes, bytes);
-                self.backlogs.gossiped(bytes);
+                self.flow.backlogs.gossiped(bytes);
             }
             PublishOutcome::NoPeers => add(&counters.gossip_without_peers, 1),
             PublishOutcome::Duplicate | PublishOutcome::Dropped => {}
@@ -258,11 +258,16 @@ impl Task {
         }
         match verdict {
             Verdict::Accept => {
-                self.backlogs.gossiped(id.bytes);
+                self.flow.backlogs.gossiped(id.bytes);
                 self.rates.refund(from.id());
             }
             Verdict::Keep => self.rates.refund(from.id()),
-            Verdict::Ignore => {}
+            Verdict::Ignore => {
+                let peer = from.id();
+                if id.channel == Channel::Transactions && !self.dialing.is_preferred(&peer) {
+                    self.flow.throttle.count(peer);
+                }
+            }
             Verdict::Reject => {
                 add(&self.shared.counters.gossip_rejected, 1);
                 self.penalize(from.id(), Fault::Rejected);

@@ -10,7 +10,6 @@ mod gossip;
 mod requests;
 
 use crate::{
-    backlog::Backlogs,
     behaviour::{self, Behaviour, BehaviourEvent},
     commands::{Command, CommandQueues, SharedState},
     config::{Config, Limits},
@@ -19,6 +18,7 @@ use crate::{
     faults::Faults,
     gossip::{Channel, GossipLimiter, Verdict},
     metrics::{add, add_bytes, set},
+    transport::FlowControl,
 };
 use advertising::Advertised;
 use connection_events::ConnectionEvents;
@@ -66,7 +66,7 @@ struct Task {
     gossip_limiter: GossipLimiter,
     rates: Rates,
     slow_peers: SlowPeers,
-    backlogs: Backlogs,
+    flow: FlowControl,
     requests: Requests,
 }
 
@@ -88,8 +88,8 @@ pub(crate) async fn start(
     shared: Arc<SharedState>,
     queues: CommandQueues,
 ) -> Result<mpsc::Receiver<Event>, Error> {
-    let backlogs = Backlogs::default();
-    let mut swarm = behaviour::swarm(&config, &backlogs)?;
+    let flow = FlowControl::default();
+    let mut swarm = behaviour::swarm(&config, &flow)?;
     let mut pending = HashMap::new();
     for address in &config.listen {
         let failed = |source| Error::Listen {
@@ -121,7 +121,7 @@ pub(crate) async fn start(
         gossip_limiter: GossipLimiter::default(),
         rates: Rates::new(&config.limits),
         slow_peers: SlowPeers::default(),
-        backlogs,
+        flow,
         requests: Requests::new(&config.limits),
         limits: config.limits,
     };
@@ -262,7 +262,8 @@ impl Task {
         self.dial_due(now);
         self.rates.remove_idle(now);
         self.slow_peers.report(now);
-        let closed = self.backlogs.enforce();
+        self.flow.throttle.remove_ended();
+        let closed = self.flow.backlogs.enforce();
         add_bytes(&self.shared.counters.connections_unread, closed);
     }
 

@@ -2,11 +2,11 @@
 
 use crate::{
     Channel, Config, Event, Multiaddr, Network, Peer, Request, RequestError, Response,
-    backlog::Backlogs,
     behaviour::{self, Behaviour, BehaviourEvent},
     frames::EncodedRequest,
     messages::{PEERS_PER_ANSWER_MAX, Payload, WireRequest, WireResponse},
     peer::split_identity,
+    transport::FlowControl,
 };
 use ledger::{codec, hash::ChainId, keys::SecretKey};
 use libp2p::{
@@ -36,7 +36,7 @@ async fn honest_and_hostile() -> (Network, mpsc::Receiver<Event>, Swarm<Behaviou
 
 async fn honest_as(config: Config) -> (Network, mpsc::Receiver<Event>, Swarm<Behaviour>) {
     let (network, mut events) = Network::start(config).await.expect("starts");
-    let mut hostile = behaviour::swarm(&self::config(2), &Backlogs::default()).expect("sets up");
+    let mut hostile = behaviour::swarm(&self::config(2), &FlowControl::default()).expect("sets up");
     let address = network.listening().first().cloned().expect("listens");
     hostile.dial(address).expect("dials");
     let connected = async {
@@ -176,7 +176,7 @@ async fn only_valid_address_hints_are_dialled() {
         tell(&own_text, PeerId::random()),
         tell(&format!("/ip4/127.0.0.1/tcp/{port}"), PeerId::random()),
     ];
-    let mut hostile = behaviour::swarm(&config(2), &Backlogs::default()).expect("sets up");
+    let mut hostile = behaviour::swarm(&config(2), &FlowControl::default()).expect("sets up");
     hostile.dial(own).expect("dials");
     let hostile = tokio::spawn(drive(hostile, move |_| {
         codec::encode(&WireResponse::Peers(hints.clone()))
@@ -200,7 +200,7 @@ async fn announcing_too_many_peers_is_a_fault() {
     let mut strict = config(1);
     strict.limits.faults_max = 1;
     let (network, mut events) = Network::start(strict).await.expect("starts");
-    let mut hostile = behaviour::swarm(&config(2), &Backlogs::default()).expect("sets up");
+    let mut hostile = behaviour::swarm(&config(2), &FlowControl::default()).expect("sets up");
     let own = network.listening().first().cloned().expect("listens");
     hostile.dial(own).expect("dials");
     let crowd = vec![Payload(vec![1]); PEERS_PER_ANSWER_MAX + 1];

@@ -28,9 +28,8 @@ const SMALL_ENVELOPES_PER_SECOND: u32 = 225;
 const NEW_ENVELOPES_PER_SECOND: u32 = 3000;
 /// Number of peers that send through one node.
 const SENDERS: u8 = 3;
-/// The chain may become this much slower while all nodes use up their budgets for strangers' transactions. Each budget is a quarter of a core.
-/// In a testnet on two cores, four of them are half of the machine.
-const ALL_BUDGETS_PACE_LEFT_MIN: f64 = 0.1;
+/// What must be left of the chain's speed, although the attackers sign on the cores of the nodes.
+const THROUGH_ONE_NODE_PACE_LEFT_MIN: f64 = 0.5;
 /// Messages that each of them sends. A peer may send 10,000 a second.
 const BELOW_THE_LIMIT: u32 = 4500;
 /// Votes are signed for random rounds below this one.
@@ -132,7 +131,7 @@ pub fn through_one_node(scene: &mut Scene) -> Result<()> {
         Ok(send_new(peer, Sender::of(scene)?, BELOW_THE_LIMIT))
     };
     let attacks = (1..=SENDERS).map(attack).collect::<Result<Vec<_>>>()?;
-    scene.measure_during_with_pace(ALL_BUDGETS_PACE_LEFT_MIN);
+    scene.measure_during_with_pace(THROUGH_ONE_NODE_PACE_LEFT_MIN);
     for node in &nodes {
         let peers = node.peers().unwrap_or(0);
         let expected = nodes.len() as u64 - 1;

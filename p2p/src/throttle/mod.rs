@@ -1,0 +1,159 @@
+//! Reads more slowly from strangers whose transactions the node ignores.
+//!
+//! Receiving a message costs time before anything can judge it, on the thread that also carries the
+//! votes. A limit for each peer does not help, because identities cost nothing. So all strangers
+//! share one clock: each ignored message moves it on, and the streams that its sender has opened are
+//! not read until that time. Yamux then holds the sender back. Nobody is disconnected, and answers to
+//! this node's own requests are not delayed.
+
+use libp2p::{
+    PeerId,
+    core::muxing::{StreamMuxer, StreamMuxerBox, StreamMuxerEvent, SubstreamBox},
+    futures::{AsyncRead, AsyncWrite},
+};
+use std::{
+    collections::HashMap,
+    io,
+    pin::Pin,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    task::{Context, Poll, ready},
+    time::Duration,
+};
+use tokio::time::{Instant, Sleep, sleep_until};
+
+/// Honest peers together send far fewer than a thousand useless envelopes a second.
+const PAUSE_PER_MESSAGE: Duration = Duration::from_millis(1);
+/// Well below the timeouts of pings and requests.
+const PAUSE_MAX: Duration = Duration::from_secs(3);
+
+/// The pauses of all peers. Clones share them.
+#[derive(Clone, Default)]
+pub(crate) struct Throttle(Arc<Mutex<Pauses>>);
+
+#[derive(Default)]
+struct Pauses {
+    clock: Option<Instant>,
+    /// Holds only peers that were paused in the last moments: see [`Throttle::remove_ended`].
+    until: HashMap<PeerId, Instant>,
+}
+
+impl Throttle {
+    fn pauses(&self) -> MutexGuard<'_, Pauses> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Counts a useless message of a stranger.
+    pub(crate) fn count(&self, peer: PeerId) {
+        let (mut pauses, now) = (self.pauses(), Instant::now());
+        let until = pauses.clock.map_or(now, |clock| clock.max(now));
+        pauses.clock = Some((until + PAUSE_PER_MESSAGE).min(now + PAUSE_MAX));
+        pauses.until.insert(peer, until);
+    }
+
+    pub(crate) fn remove_ended(&self) {
+        let now = Instant::now();
+        self.pauses().until.retain(|_, until| *until > now);
+    }
+
+    fn paused_until(&self, peer: &PeerId) -> Option<Instant> {
+        let until = self.pauses().until.get(peer).copied();
+        until.filter(|until| *until > Instant::now())
+    }
+
+    /// Wraps a connection, so that its pauses take effect.
+    pub(crate) fn watch(&self, peer: PeerId, muxer: StreamMuxerBox) -> StreamMuxerBox {
+        let throttle = self.clone();
+        StreamMuxerBox::new(ThrottledConnection {
+            muxer,
+            throttle,
+            peer,
+        })
+    }
+}
+
+struct ThrottledConnection {
+    muxer: StreamMuxerBox,
+    throttle: Throttle,
+    peer: PeerId,
+}
+
+impl StreamMuxer for ThrottledConnection {
+    type Substream = SubstreamBox;
+    type Error = io::Error;
+
+    fn poll_inbound(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<io::Result<SubstreamBox>> {
+        let stream = Pin::new(&mut self.muxer).poll_inbound(context);
+        stream.map_ok(|stream| {
+            SubstreamBox::new(ThrottledStream {
+                stream,
+                throttle: self.throttle.clone(),
+                peer: self.peer,
+                pause: None,
+            })
+        })
+    }
+
+    fn poll_outbound(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<io::Result<SubstreamBox>> {
+        Pin::new(&mut self.muxer).poll_outbound(context)
+    }
+
+    fn poll_close(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.muxer).poll_close(context)
+    }
+
+    fn poll(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<io::Result<StreamMuxerEvent>> {
+        Pin::new(&mut self.muxer).poll(context)
+    }
+}
+
+/// A stream that the peer has opened.
+struct ThrottledStream {
+    stream: SubstreamBox,
+    throttle: Throttle,
+    peer: PeerId,
+    pause: Option<Pin<Box<Sleep>>>,
+}
+
+impl AsyncRead for ThrottledStream {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut [u8],
+    ) -> Poll<io::Result<usize>> {
+        while let Some(until) = self.throttle.paused_until(&self.peer) {
+            let pause = self.pause.insert(Box::pin(sleep_until(until)));
+            ready!(pause.as_mut().poll(context));
+        }
+        Pin::new(&mut self.stream).poll_read(context, buffer)
+    }
+}
+
+impl AsyncWrite for ThrottledStream {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.stream).poll_write(context, bytes)
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_flush(context)
+    }
+
+    fn poll_close(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_close(context)
+    }
+}
+
+#[cfg(test)]
+mod tests;

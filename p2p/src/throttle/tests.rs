@@ -1,0 +1,43 @@
+//! The clock of these tests is simulated, and advances when there is nothing else to do.
+
+use super::*;
+use libp2p::futures::{AsyncReadExt, io::Cursor};
+
+async fn time_to_read(throttle: &Throttle, peer: PeerId) -> Duration {
+    let mut stream = ThrottledStream {
+        stream: SubstreamBox::new(Cursor::new(b"envelope".to_vec())),
+        throttle: throttle.clone(),
+        peer,
+        pause: None,
+    };
+    let (begun, mut read) = (Instant::now(), Vec::new());
+    stream.read_to_end(&mut read).await.expect("reads");
+    assert_eq!(read, b"envelope");
+    begun.elapsed()
+}
+
+#[tokio::test(start_paused = true)]
+async fn strangers_share_one_rate_of_useless_messages() {
+    let throttle = Throttle::default();
+    let [first, second, useful] = [(); 3].map(|()| PeerId::random());
+    (0..1000).for_each(|_| throttle.count(first));
+    (0..501).for_each(|_| throttle.count(second));
+    assert_eq!(time_to_read(&throttle, useful).await, Duration::ZERO);
+    let waited = time_to_read(&throttle, second).await;
+    assert_eq!(waited, PAUSE_PER_MESSAGE * 1500);
+    assert_eq!(time_to_read(&throttle, first).await, Duration::ZERO);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_few_useless_messages_cost_nothing_and_a_pause_ends() {
+    let (throttle, peer) = (Throttle::default(), PeerId::random());
+    for _ in 0..100 {
+        throttle.count(peer);
+        assert_eq!(time_to_read(&throttle, peer).await, Duration::ZERO);
+        tokio::time::advance(PAUSE_PER_MESSAGE).await;
+    }
+    (0..100_000).for_each(|_| throttle.count(peer));
+    assert_eq!(time_to_read(&throttle, peer).await, PAUSE_MAX);
+    throttle.remove_ended();
+    assert!(throttle.pauses().until.is_empty());
+}
