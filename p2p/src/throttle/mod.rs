@@ -4,7 +4,8 @@
 //! votes. A limit for each peer does not help, because identities cost nothing. So all strangers
 //! share one clock: each ignored message moves it on, and the streams that its sender has opened are
 //! not read until that time. Yamux then holds the sender back. Nobody is disconnected, and answers to
-//! this node's own requests are not delayed.
+//! this node's own requests are not delayed. A peer that sends few such messages never pauses, so a
+//! flood does not hold up honest observers, who forward a late envelope now and then.
 
 use libp2p::{
     PeerId,
@@ -23,6 +24,10 @@ use tokio::time::{Instant, Sleep, sleep_until};
 
 /// Honest peers together send far fewer than a thousand useless envelopes a second.
 const PAUSE_PER_MESSAGE: Duration = Duration::from_millis(1);
+/// A peer may send one useless message in this time without a pause, whatever others do.
+const ALLOWED_EVERY: Duration = Duration::from_millis(50);
+/// It can save up its allowance of this time.
+const BURST: Duration = Duration::from_secs(1);
 /// Well below the timeouts of pings and requests.
 const PAUSE_MAX: Duration = Duration::from_secs(3);
 
@@ -33,8 +38,14 @@ pub(crate) struct Throttle(Arc<Mutex<Pauses>>);
 #[derive(Default)]
 struct Pauses {
     clock: Option<Instant>,
-    /// Holds only peers that were paused in the last moments: see [`Throttle::remove_ended`].
-    until: HashMap<PeerId, Instant>,
+    /// Holds only the peers of the last seconds: see [`Throttle::remove_ended`].
+    peers: HashMap<PeerId, Debt>,
+}
+
+struct Debt {
+    /// When the peer's own allowance has paid for its messages.
+    paid_at: Instant,
+    paused_until: Instant,
 }
 
 impl Throttle {
@@ -47,16 +58,23 @@ impl Throttle {
         let (mut pauses, now) = (self.pauses(), Instant::now());
         let until = pauses.clock.map_or(now, |clock| clock.max(now));
         pauses.clock = Some((until + PAUSE_PER_MESSAGE).min(now + PAUSE_MAX));
-        pauses.until.insert(peer, until);
+        let paid_at = pauses.peers.get(&peer).map_or(now, |debt| debt.paid_at);
+        let paid_at = (paid_at.max(now) + ALLOWED_EVERY).min(now + BURST + PAUSE_MAX);
+        let beyond_burst = (paid_at - now).saturating_sub(BURST);
+        let debt = Debt {
+            paid_at,
+            paused_until: until.min(now + beyond_burst),
+        };
+        pauses.peers.insert(peer, debt);
     }
 
     pub(crate) fn remove_ended(&self) {
         let now = Instant::now();
-        self.pauses().until.retain(|_, until| *until > now);
+        self.pauses().peers.retain(|_, debt| debt.paid_at > now);
     }
 
     fn paused_until(&self, peer: &PeerId) -> Option<Instant> {
-        let until = self.pauses().until.get(peer).copied();
+        let until = self.pauses().peers.get(peer).map(|debt| debt.paused_until);
         until.filter(|until| *until > Instant::now())
     }
 

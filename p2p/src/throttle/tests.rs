@@ -38,6 +38,19 @@ async fn a_few_useless_messages_cost_nothing_and_a_pause_ends() {
     }
     (0..100_000).for_each(|_| throttle.count(peer));
     assert_eq!(time_to_read(&throttle, peer).await, PAUSE_MAX);
+    tokio::time::advance(BURST).await;
     throttle.remove_ended();
-    assert!(throttle.pauses().until.is_empty());
+    assert!(throttle.pauses().peers.is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_flood_does_not_pause_a_peer_with_a_few_late_messages() {
+    let throttle = Throttle::default();
+    let [flooding, honest] = [(); 2].map(|()| PeerId::random());
+    for _ in 0..10 {
+        (0..5000).for_each(|_| throttle.count(flooding));
+        (0..20).for_each(|_| throttle.count(honest));
+        assert_eq!(time_to_read(&throttle, honest).await, Duration::ZERO);
+        tokio::time::advance(BURST).await;
+    }
 }
