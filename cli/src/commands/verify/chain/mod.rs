@@ -349,6 +349,7 @@ fn text(report: &Report) -> String {
         ]
     };
     let rows: Vec<Vec<String>> = report.nodes.iter().map(row).collect();
+    let changes = grouped(report.validator_set_changes);
     format!(
         "{}{}",
         fields(&[
@@ -356,7 +357,7 @@ fn text(report: &Report) -> String {
             ("to", grouped(report.to.0)),
             ("block", report.hash.to_string()),
             ("headers checked", grouped(report.headers_checked)),
-            ("validator changes", grouped(report.validator_set_changes)),
+            ("validator changes", format!("{changes} seen")),
             ("verified", "yes: all certificates are valid".into()),
         ]),
         table(&["NODE", "BLOCK", ""], &rows)

@@ -66,7 +66,7 @@ impl DiskJournal {
         self.overlapped_bytes_min = OVERLAPPED_BYTES_MIN;
     }
 
-    /// Waits until the last block is durable. Call it before anybody hears of that block.
+    /// Waits until the last block is durable. Call it before the effects of a step are applied.
     pub fn finish_commit(&mut self) -> Result<(), JournalError> {
         let Some((height, writer)) = self.writing.take() else {
             return Ok(());
