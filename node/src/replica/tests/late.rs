@@ -144,6 +144,7 @@ fn a_node_that_kept_up_waits_for_the_votes_that_are_on_their_way() {
     of_height(1).for_each(|message| node.receive(message, NOW));
     assert_eq!(node.replica.state.height(), Height(1));
     node.claim(keys()[0].public_key(), 1);
+    node.step(Input::Timer(Timer::Idle(Height(2))), NOW);
     node.effects.clear();
     of_height(3).for_each(|message| node.receive(message, NOW));
     let is_request = |effect: &Effect| matches!(effect, Effect::FetchBlocks { .. });
