@@ -162,6 +162,12 @@ impl Router {
         self.links.need_gossip()
     }
 
+    /// Whether a message that this peer has gossiped must be forwarded by gossip. The list of peers
+    /// lags behind the network, and a peer that it lacks may be one that only gossip reaches.
+    pub fn forwards_gossip_of(&self, peer: &PublicKey) -> bool {
+        self.gossips() || !self.links.0.contains_key(&peer.address())
+    }
+
     /// Whether some peer may lack the transactions that a validator has sent to all of its own.
     pub fn has_peer_without(&self, validator: &Address) -> bool {
         let mut needs = self.links.0.values().map(|peer| peer.link.needs.as_ref());

@@ -373,3 +373,11 @@ fn a_peer_gets_a_block_once_however_often_it_asks() {
     assert!(before.contains(&5));
     assert_eq!(routers.receivers(&proposal()), before);
 }
+
+#[test]
+fn gossip_of_a_peer_that_is_not_listed_yet_is_forwarded() {
+    let routers = Routers::all_validators();
+    let router = &routers.routers[&1];
+    assert!(!router.forwards_gossip_of(&public(2)));
+    assert!(router.forwards_gossip_of(&public(9)));
+}

@@ -74,7 +74,7 @@ fn pass_on(service: &PeerService, checker: &mut MessageChecker, gossip: Gossip, 
     if timing != MessageTiming::FarAhead {
         let relay = |router: &mut Router, now| {
             router.receive(&from, message.clone(), !gossip.id.is_direct(), now);
-            router.gossips()
+            router.forwards_gossip_of(&from)
         };
         if !service.relay.route(relay) && verdict == Verdict::Accept {
             verdict = Verdict::Keep;
