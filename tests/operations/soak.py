@@ -11,6 +11,7 @@ import http.client
 import json
 import os
 import secrets
+import shutil
 import statistics
 import sys
 import threading
@@ -33,6 +34,7 @@ TURNS = 5
 LOOKUPS = 500
 SAMPLE_SECONDS = 0.1
 SEGMENT_BYTES = 64 << 20
+TAIL_BYTES = SEGMENT_BYTES // 2
 # What a transfer takes in the block log.
 LOGGED_BYTES = 211
 # The history index rests while the chain is busy. It has caught up when the node is idle for a second.
@@ -53,10 +55,12 @@ class Measurement:
     cpu_seconds_per_transfer: float
     memory_bytes: int
     lookup_ms: float
+    # The median of the first restarts, each from a copy of the folder as the long run has left it.
     restart_ms: float
-    # Only the first restart follows a long run. These show how much restarts vary.
+    first_restarts_ms: list[float]
     later_restarts_ms: list[float]
     restart_read_bytes: int
+    tail_bytes: tuple[int, int]
     folder_bytes: dict[str, int]
 
 
@@ -125,12 +129,22 @@ class Soak:
                 file=sys.stderr,
             )
 
-    def fill_half_a_segment(self) -> None:
-        """A start reads the last segment of the log, so its size must not be a matter of chance."""
-        last = max((self.program.folder / NODE / "ledger").glob("*.log"))
-        transfers = (SEGMENT_BYTES // 2 - last.stat().st_size) % SEGMENT_BYTES // LOGGED_BYTES
-        seconds = transfers // 10_000 + 1
+    def tail_bytes(self) -> tuple[int, int]:
+        """The sizes of the last segment of the block log, and of the write-ahead log."""
+        folder = self.program.folder / NODE
+        return max((folder / "ledger").glob("*.log")).stat().st_size, bytes_in(folder / "wal")
+
+    def send(self, transfers: int) -> None:
+        seconds = transfers // 20_000 + 1
         self.transfers += self.program(f"bench --seconds {seconds} --rate {transfers // seconds + 1}")["committed"]
+
+    def fill_tails(self) -> None:
+        """A start reads both tails. Each fills and empties again and again, so their sum must not be left to chance."""
+        if sum(self.tail_bytes()) > TAIL_BYTES:
+            self.send((SEGMENT_BYTES + TAIL_BYTES // 2 - self.tail_bytes()[0]) // LOGGED_BYTES)
+        while (missing := TAIL_BYTES - sum(self.tail_bytes())) > TAIL_BYTES // 100:
+            # A transfer goes into both, and the write-ahead log may be emptied on the way.
+            self.send(missing // 2 // LOGGED_BYTES)
 
     def wait_for(self, path: str) -> None:
         deadline = time.monotonic() + TIMEOUT_SECONDS
@@ -162,9 +176,22 @@ class Soak:
                     raise SystemExit(f"an unknown id got the answer {answer!r}")
         return round(statistics.median(times) * 1000, 3)
 
+    def first_restart_ms(self) -> float:
+        """A start tidies the folder, so only the first one shows its age. A copy lets us repeat that one."""
+        stop(self.node)
+        folder, aged = self.program.folder / NODE, self.program.folder / "aged"
+        if aged.exists():
+            shutil.rmtree(folder)
+        else:
+            folder.rename(aged)
+        shutil.copytree(aged, folder)
+        return self.restart_ms()
+
     def restart_ms(self) -> float:
         """From the start of the process until it answers queries."""
         stop(self.node)
+        # A start syncs small files, which would wait for whatever else the file system has to write.
+        os.sync()
         begun = time.perf_counter()
         self.node = self.program.spawn(f"node --dir {NODE}", f"{NODE}/node.log")
         self.wait_for("/v1/validators")
@@ -175,34 +202,42 @@ class Soak:
         return int(Path(f"/proc/{self.node.pid}/io").read_text().split()[1])
 
     def come_to_rest(self) -> None:
-        self.fill_half_a_segment()
+        self.fill_tails()
         # A start executes the blocks after the newest snapshot, and their number is a matter of chance.
         self.program("snapshot take")
         self.wait_until_idle()
 
 
-def measure(soaks: list[Soak]) -> list[Measurement]:
+def measure(soaks: list[Soak], transfers_min: int) -> list[Measurement]:
     for _ in range(TURNS):
         for soak in soaks:
             soak.load_until(soak.transfers + 1)
             soak.wait_until_idle()
+    turns = [soak.rounds[-TURNS:] for soak in soaks]
     for soak in soaks:
+        soak.load_until(transfers_min)
         soak.come_to_rest()
     sizes = [soak.folder_bytes() for soak in soaks]
+    tails = [soak.tail_bytes() for soak in soaks]
     lookups = [[soak.lookup_ms() for soak in soaks] for _ in range(TURNS)]
-    first_restarts = [(soak.restart_ms(), soak.read_bytes()) for soak in soaks]
+    for soak in soaks:
+        soak.has_ended.set()
+    first_restarts = [[soak.first_restart_ms() for soak in soaks] for _ in range(TURNS)]
+    read_bytes = [soak.read_bytes() for soak in soaks]
     restarts = [[soak.restart_ms() for soak in soaks] for _ in range(TURNS)]
     return [
         Measurement(
             transfers=soak.transfers,
-            per_second=statistics.median(past.per_second for past in soak.rounds[-TURNS:]),
-            cpu_seconds_per_transfer=statistics.median(past.cpu_seconds_per_transfer for past in soak.rounds[-TURNS:]),
-            memory_bytes=max(past.memory_bytes for past in soak.rounds[-TURNS:]),
+            per_second=statistics.median(past.per_second for past in turns[index]),
+            cpu_seconds_per_transfer=statistics.median(past.cpu_seconds_per_transfer for past in turns[index]),
+            memory_bytes=max(past.memory_bytes for past in turns[index]),
             folder_bytes=sizes[index],
             lookup_ms=statistics.median(turn[index] for turn in lookups),
-            restart_ms=first_restarts[index][0],
+            restart_ms=statistics.median(turn[index] for turn in first_restarts),
+            first_restarts_ms=[turn[index] for turn in first_restarts],
             later_restarts_ms=[turn[index] for turn in restarts],
-            restart_read_bytes=first_restarts[index][1],
+            restart_read_bytes=read_bytes[index],
+            tail_bytes=tails[index],
         )
         for index, soak in enumerate(soaks)
     ]
@@ -217,10 +252,10 @@ def run(options: argparse.Namespace, keep_bytes: int | None) -> dict[str, Any]:
     with sandbox(binary()) as program, sandbox(binary()) as other:
         soak = Soak(program, keep_bytes, options.round_seconds)
         soak.load_until(options.transfers)
-        # The turns give the young network its transfers, and filling its segment adds a few.
+        # The turns give the young network most of its transfers.
         soak.round_seconds = max(1, int(options.early / TURNS / max(past.per_second for past in soak.rounds)))
         young = Soak(other, keep_bytes, soak.round_seconds)
-        early, end = measure([young, soak])
+        early, end = measure([young, soak], options.early)
         first_block = program.status(NODE)["earliest_block"]
     goals = {"restart_ratio": goal(end.restart_ms / early.restart_ms, SLOWDOWN_MAX)}
     if keep_bytes:
