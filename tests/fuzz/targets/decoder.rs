@@ -3,10 +3,16 @@
 #![no_main]
 
 use std::{env, fs, path::Path};
+use tests::decoders;
+
+const RUN: fn(&[u8]) -> bool = decoders::named(env!("CARGO_BIN_NAME")).run;
+const SEEDS: fn() -> Vec<Vec<u8>> = decoders::named(env!("CARGO_BIN_NAME")).seeds;
 
 libfuzzer_sys::fuzz_target!(
     init: write_seeds(),
-    |bytes: &[u8]| tests::decoders::run(env!("CARGO_BIN_NAME"), bytes)
+    |bytes: &[u8]| {
+        RUN(bytes);
+    }
 );
 
 /// Writes the decoder's samples into the folder that `TINTYPE_FUZZ_SEEDS` names. A fuzzer cannot
@@ -15,10 +21,7 @@ fn write_seeds() {
     let Some(folder) = env::var_os("TINTYPE_FUZZ_SEEDS") else {
         return;
     };
-    let mut decoders = tests::decoders::ALL.iter();
-    let decoder = decoders.find(|decoder| decoder.name == env!("CARGO_BIN_NAME"));
-    let seeds = decoder.expect("each target has a decoder").seeds;
-    for (number, seed) in seeds().iter().enumerate() {
+    for (number, seed) in SEEDS().iter().enumerate() {
         let path = Path::new(&folder).join(format!("seed-{number}"));
         fs::write(path, seed).expect("the folder of the seeds is writable");
     }

@@ -102,11 +102,18 @@ decoders! {
     wal_file, 300, SAMPLES.wal_file();
 }
 
-/// Runs the decoder with this name. For the fuzz targets, which have the same names.
-pub fn run(name: &str, bytes: &[u8]) {
-    if let Some(decoder) = ALL.iter().find(|decoder| decoder.name == name) {
-        (decoder.run)(bytes);
+/// The decoder with this name, which a fuzz target finds while it is compiled. It then links no
+/// other decoder, and libFuzzer has fewer counters to clear and to read for each input.
+pub const fn named(name: &str) -> &'static Decoder {
+    let mut index = 0;
+    while !ALL[index]
+        .name
+        .as_bytes()
+        .eq_ignore_ascii_case(name.as_bytes())
+    {
+        index += 1;
     }
+    &ALL[index]
 }
 
 /// Asserts that accepted bytes are the canonical encoding of the decoded value.

@@ -28,7 +28,7 @@ const SMALL_ENVELOPES_PER_SECOND: u32 = 225;
 const NEW_ENVELOPES_PER_SECOND: u32 = 3000;
 /// Number of peers that send through one node.
 const SENDERS: u8 = 3;
-/// What must be left of the chain's speed, although the attackers sign on the cores of the nodes.
+/// What must be left of the chain's speed, although the attackers run on the cores of the nodes.
 const THROUGH_ONE_NODE_PACE_LEFT_MIN: f64 = 0.5;
 /// Messages that each of them sends. A peer may send 10,000 a second.
 const BELOW_THE_LIMIT: u32 = 4500;
@@ -123,14 +123,24 @@ pub fn new_envelopes(scene: &mut Scene) -> Result<()> {
 
 /// Several peers send messages to one node, which forwards them. Together they exceed what one peer may send.
 pub fn through_one_node(scene: &mut Scene) -> Result<()> {
+    // A real attacker signs on its own machine, and not on the cores of the nodes.
+    let count = (scene.plan.attack.as_secs() + 1) * u64::from(BELOW_THE_LIMIT);
+    let sign = |_| Sender::of(scene).map(|sender| (0..count).map(|_| sender.envelope()).collect());
+    let signed = (0..SENDERS).map(sign).collect::<Result<Vec<Vec<_>>>>()?;
     scene.measure_before()?;
     let nodes = scene.honest_nodes()?;
     let factory = PeerFactory::of(scene)?;
-    let attack = |number| {
-        let peer = factory.connect_silent(other_address(number), &nodes[..1])?;
-        Ok(send_new(peer, Sender::of(scene)?, BELOW_THE_LIMIT))
+    let connect = |number| factory.connect_silent(other_address(number), &nodes[..1]);
+    let peers = (1..=SENDERS).map(connect).collect::<Result<Vec<_>>>()?;
+    let attack = |(peer, envelopes): (Network, Vec<_>)| {
+        let mut envelopes = envelopes.into_iter();
+        Attack::repeat(BELOW_THE_LIMIT, move || {
+            if let Some(envelope) = envelopes.next() {
+                let _ = peer.publish(Channel::Transactions, envelope);
+            }
+        })
     };
-    let attacks = (1..=SENDERS).map(attack).collect::<Result<Vec<_>>>()?;
+    let attacks: Vec<_> = peers.into_iter().zip(signed).map(attack).collect();
     scene.measure_during_with_pace(THROUGH_ONE_NODE_PACE_LEFT_MIN);
     for node in &nodes {
         let peers = node.peers().unwrap_or(0);
