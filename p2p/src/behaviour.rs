@@ -38,6 +38,11 @@ const HEARTBEAT: Duration = Duration::from_secs(1);
 const HEARTBEATS_CACHED: usize = 6;
 /// The number of heartbeats for which a message is announced to peers.
 const HEARTBEATS_ANNOUNCED: usize = 3;
+/// The peers that get an announcement at each heartbeat. Each may request all messages of that time,
+/// so their number must not grow with that of the peers, as it does by default.
+const ANNOUNCED_TO_MAX: usize = 3;
+/// The most peers to which a message is forwarded. Strangers fill every slot that the mesh offers.
+const MESH_PEERS_MAX: usize = 8;
 /// The maximum time for a verdict on a gossip message. A later verdict has no effect.
 pub const VERDICT_TIMEOUT: Duration = Duration::from_secs(HEARTBEATS_CACHED as u64);
 /// How long duplicates of a message are recognised. This is longer than messages are announced. It is shorter than
@@ -55,9 +60,11 @@ const CONSENSUS_PROTOCOL: &str = "/tintype/consensus";
 /// ones.
 const PUBLISH_TIMEOUT: Duration = Duration::from_secs(3);
 const FORWARD_TIMEOUT: Duration = Duration::from_secs(2);
-/// The maximum number of message ids in one announcement or request, and their maximum size (36 bytes each). libp2p's
-/// defaults contradict each other: 5,000 ids do not fit into its 16 KiB, and the receiver then closes the stream.
-const IDS_MAX: usize = 1024;
+/// The maximum number of message ids that this node announces to a peer, or requests of it, at a
+/// heartbeat. It bounds the messages that strangers can request.
+const IDS_MAX: usize = 128;
+/// The maximum size of the ids that a peer sends at once. Older programs send 1,024, of 36 bytes each,
+/// which do not fit into libp2p's default of 16 KiB: the receiver would close the stream.
 const IDS_BYTES_MAX: usize = 64 << 10;
 /// The maximum number of messages that are accepted in one gossip frame. libp2p itself sends one.
 const MESSAGES_PER_FRAME_MAX: usize = 512;
@@ -285,7 +292,11 @@ fn gossip(chain: &ChainId, subscribe: bool, for_consensus: bool) -> Result<Gossi
         .history_length(HEARTBEATS_CACHED)
         .history_gossip(HEARTBEATS_ANNOUNCED)
         .duplicate_cache_time(DUPLICATE_CACHE_TIME)
-        .flood_publish(true)
+        // `task::audience` chooses who else gets this node's own messages.
+        .flood_publish(false)
+        .mesh_n_high(MESH_PEERS_MAX)
+        .gossip_lazy(ANNOUNCED_TO_MAX)
+        .gossip_factor(0.0)
         // Peers that were removed from the mesh can return soon, since small networks have no others.
         .prune_backoff(Duration::from_secs(10))
         .max_transmit_size(bytes_max.unwrap_or(0) + GOSSIP_SLACK_BYTES)

@@ -118,7 +118,8 @@ impl Network {
         self.0.shared.counters.read()
     }
 
-    /// Publishes a message to all peers. The message is sent even if the [`Publication`] is not awaited.
+    /// Publishes a message to all peers, of which a crowd of strangers may get it only through others.
+    /// The message is sent even if the [`Publication`] is not awaited.
     ///
     /// Publishing the same content again within [`crate::DUPLICATE_CACHE_TIME`] has no effect.
     pub fn publish(&self, channel: Channel, data: Vec<u8>) -> Result<Publication, PublishError> {

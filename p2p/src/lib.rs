@@ -16,6 +16,7 @@
 //! - **Gossip** is forwarded only after the node has accepted it ([`Network::verdict`]), within [`VERDICT_TIMEOUT`]. A
 //!   message's id is the hash of its channel and content. The same content is delivered only once within about
 //!   [`DUPLICATE_CACHE_TIME`]. Payloads carry the signatures of their authors, so gossip adds none.
+//!   What a crowd of strangers gets of it is bounded, and sent in batches.
 //! - **Direct streams** carry consensus messages to one peer, in order ([`Network::send`]). They arrive as
 //!   [`Event::Gossip`], under the same limits, and are never forwarded. [`Network::links`] lists who has one.
 //! - **Requests** end exactly once, with an answer or a [`RequestError`], within the request timeout. An answer of the
@@ -43,6 +44,7 @@
 
 mod address_book;
 mod backlog;
+mod batching;
 mod behaviour;
 mod commands;
 mod config;
@@ -56,6 +58,7 @@ mod gossip;
 mod handle;
 mod handshake_limiter;
 mod incoming_limiter;
+mod layer;
 mod messages;
 mod metrics;
 mod origin;

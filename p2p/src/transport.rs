@@ -3,25 +3,16 @@
 //! By default the operating system retransmits for a quarter of an hour before it gives up a connection, and closing a
 //! connection waits until the peer has received everything. This module limits both.
 
-use crate::{backlog::Backlogs, throttle::Throttle};
+use crate::{backlog::Backlogs, batching::Crowd, layer::Layer, throttle::Throttle};
 use libp2p::{
     PeerId, Transport,
-    core::{
-        muxing::{StreamMuxer, StreamMuxerBox, StreamMuxerEvent},
-        transport::Boxed,
-        upgrade::Version,
-    },
+    core::{muxing::StreamMuxerBox, transport::Boxed, upgrade::Version},
     identity::Keypair,
     noise,
     tcp::{self, tokio::TcpStream},
     yamux,
 };
-use std::{
-    io,
-    pin::Pin,
-    task::{Context, Poll},
-    time::Duration,
-};
+use std::{io, pin::Pin, task::Context, time::Duration};
 use tokio::time::{Sleep, sleep};
 
 /// A connection ends when the peer has not acknowledged or accepted bytes for this time. It is longer than any pause of
@@ -41,6 +32,8 @@ pub(crate) struct FlowControl {
     pub(crate) backlogs: Backlogs,
     /// How fast strangers are read.
     pub(crate) throttle: Throttle,
+    /// Who gets messages in batches.
+    pub(crate) crowd: Crowd,
 }
 
 /// Creates the transport for all connections.
@@ -55,12 +48,11 @@ pub(crate) fn new(
         .authenticate(noise::Config::new(keypair)?)
         .multiplex(multiplexer)
         .map(move |(peer, muxer), _| {
-            let muxer = CloseWithTimeout {
-                muxer: StreamMuxerBox::new(muxer),
-                deadline: None,
-            };
-            let muxer = flow.throttle.watch(peer, StreamMuxerBox::new(muxer));
-            (peer, flow.backlogs.watch(muxer))
+            let muxer = CloseWithTimeout::default().wrap(StreamMuxerBox::new(muxer));
+            let muxer = flow.throttle.layer(peer).wrap(muxer);
+            let muxer = flow.backlogs.layer().wrap(muxer);
+            // Last, or a stream that rests would look like one that the peer does not read.
+            (peer, flow.crowd.layer(peer).wrap(muxer))
         })
         .boxed())
 }
@@ -89,54 +81,27 @@ fn limit_unacknowledged(stream: &tokio::net::TcpStream) {
 fn limit_unacknowledged(_: &tokio::net::TcpStream) {}
 
 /// A connection that is dropped if closing it takes longer than [`CLOSE_TIMEOUT`].
+#[derive(Default)]
 struct CloseWithTimeout {
-    muxer: StreamMuxerBox,
     deadline: Option<Pin<Box<Sleep>>>,
 }
 
-impl StreamMuxer for CloseWithTimeout {
-    type Substream = <StreamMuxerBox as StreamMuxer>::Substream;
-    type Error = <StreamMuxerBox as StreamMuxer>::Error;
-
-    fn poll_inbound(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-    ) -> Poll<Result<Self::Substream, Self::Error>> {
-        Pin::new(&mut self.muxer).poll_inbound(context)
-    }
-
-    fn poll_outbound(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-    ) -> Poll<Result<Self::Substream, Self::Error>> {
-        Pin::new(&mut self.muxer).poll_outbound(context)
-    }
-
-    fn poll_close(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-    ) -> Poll<Result<(), Self::Error>> {
-        if let Poll::Ready(closed) = Pin::new(&mut self.muxer).poll_close(context) {
-            return Poll::Ready(closed);
-        }
-        let deadline = self
-            .deadline
-            .get_or_insert_with(|| Box::pin(sleep(CLOSE_TIMEOUT)));
-        deadline.as_mut().poll(context).map(Ok)
-    }
-
-    fn poll(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-    ) -> Poll<Result<StreamMuxerEvent, Self::Error>> {
-        Pin::new(&mut self.muxer).poll(context)
+impl Layer for CloseWithTimeout {
+    fn gives_up_closing(&mut self, context: &mut Context<'_>) -> bool {
+        let start = || Box::pin(sleep(CLOSE_TIMEOUT));
+        let deadline = self.deadline.get_or_insert_with(start);
+        deadline.as_mut().poll(context).is_ready()
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use libp2p::{core::muxing::StreamMuxerExt, futures::io::Cursor};
+    use libp2p::{
+        core::muxing::{StreamMuxer, StreamMuxerEvent, StreamMuxerExt},
+        futures::io::Cursor,
+    };
+    use std::task::Poll;
 
     /// A connection to an unreachable peer: closing it never completes.
     struct UnreachablePeer;
@@ -170,10 +135,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn closing_does_not_wait_for_an_unreachable_peer() {
-        let connection = CloseWithTimeout {
-            muxer: StreamMuxerBox::new(UnreachablePeer),
-            deadline: None,
-        };
+        let connection = CloseWithTimeout::default().wrap(StreamMuxerBox::new(UnreachablePeer));
         // The clock is simulated, and advances when there is nothing else to do.
         let closed = tokio::time::timeout(CLOSE_TIMEOUT * 2, connection.close());
         assert!(closed.await.expect("closes in time").is_ok());

@@ -6,8 +6,9 @@
 //! the largest backlog are closed. This does not count as a fault: an honest slow peer reconnects, and fetches the
 //! blocks that it has missed.
 
+use crate::layer::Layer;
 use libp2p::{
-    core::muxing::{StreamMuxer, StreamMuxerBox, StreamMuxerEvent, SubstreamBox},
+    core::muxing::SubstreamBox,
     futures::{AsyncRead, AsyncWrite, task::AtomicWaker},
 };
 use std::{
@@ -118,13 +119,12 @@ impl Backlogs {
         closed
     }
 
-    /// Wraps a connection to watch its backlog.
-    pub(crate) fn watch(&self, muxer: StreamMuxerBox) -> StreamMuxerBox {
-        StreamMuxerBox::new(Watched {
-            muxer,
+    /// Watches the backlog of one connection.
+    pub(crate) fn layer(&self) -> impl Layer + use<> {
+        Watched {
             backlogs: self.clone(),
             connection: Arc::default(),
-        })
+        }
     }
 
     fn stream(&self, connection: &Arc<Connection>) -> Arc<Backlog> {
@@ -139,73 +139,44 @@ impl Backlogs {
 
 /// A connection that is closed when its backlog is too large.
 struct Watched {
-    muxer: StreamMuxerBox,
     backlogs: Backlogs,
     connection: Arc<Connection>,
 }
 
-impl StreamMuxer for Watched {
-    type Substream = WatchedStream;
-    type Error = io::Error;
-
-    fn poll_inbound(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-    ) -> Poll<io::Result<WatchedStream>> {
-        let stream = Pin::new(&mut self.muxer).poll_inbound(context);
-        stream.map_ok(|stream| WatchedStream {
+impl Layer for Watched {
+    fn outbound(&mut self, stream: SubstreamBox) -> SubstreamBox {
+        SubstreamBox::new(WatchedStream {
             stream,
-            watched: None,
+            backlogs: self.backlogs.clone(),
+            backlog: self.backlogs.stream(&self.connection),
         })
     }
 
-    fn poll_outbound(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-    ) -> Poll<io::Result<WatchedStream>> {
-        let stream = Pin::new(&mut self.muxer).poll_outbound(context);
-        stream.map_ok(|stream| WatchedStream {
-            stream,
-            watched: Some((
-                self.backlogs.clone(),
-                self.backlogs.stream(&self.connection),
-            )),
-        })
-    }
-
-    fn poll_close(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.muxer).poll_close(context)
-    }
-
-    fn poll(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-    ) -> Poll<io::Result<StreamMuxerEvent>> {
+    fn poll(&mut self, context: &mut Context<'_>) -> io::Result<()> {
         self.connection.waker.register(context.waker());
         if self.connection.must_close.load(Ordering::Relaxed) {
             // An error drops the connection immediately. A regular close would wait for the peer.
-            return Poll::Ready(Err(io::Error::other("the peer does not read its messages")));
+            return Err(io::Error::other("the peer does not read its messages"));
         }
-        Pin::new(&mut self.muxer).poll(context)
+        Ok(())
     }
 }
 
-/// A stream. The backlog is estimated only for streams that this node has opened, because gossip uses no others.
+/// A stream that this node has opened. Gossip uses no others.
 struct WatchedStream {
     stream: SubstreamBox,
-    watched: Option<(Backlogs, Arc<Backlog>)>,
+    backlogs: Backlogs,
+    backlog: Arc<Backlog>,
 }
 
 impl WatchedStream {
     /// Records the number of bytes that the stream has accepted; `None` if it accepts no data for now.
     fn record(&self, written: Option<usize>) {
-        if let Some((backlogs, backlog)) = &self.watched {
-            let gossiped = backlogs.0.gossiped.load(Ordering::Relaxed);
-            let mut estimate = lock(&backlog.estimate);
-            match written {
-                Some(bytes) => estimate.on_written(bytes, gossiped),
-                None => estimate.on_blocked(gossiped),
-            }
+        let gossiped = self.backlogs.0.gossiped.load(Ordering::Relaxed);
+        let mut estimate = lock(&self.backlog.estimate);
+        match written {
+            Some(bytes) => estimate.on_written(bytes, gossiped),
+            None => estimate.on_blocked(gossiped),
         }
     }
 }

@@ -127,7 +127,16 @@ impl Task {
         let Some(topic) = topic.map(|(topic, _)| topic.clone()) else {
             return;
         };
-        let outcome = match self.gossipsub(channel).publish(topic, data) {
+        let audience = self.audience(channel);
+        let gossipsub = self.gossipsub(channel);
+        // Only for this call: gossipsub keeps explicit peers out of its mesh, and they would then
+        // forward nothing to this node.
+        audience.iter().for_each(|p| gossipsub.add_explicit_peer(p));
+        let published = gossipsub.publish(topic, data);
+        audience
+            .iter()
+            .for_each(|p| gossipsub.remove_explicit_peer(p));
+        let outcome = match published {
             Ok(_) => PublishOutcome::Sent,
             Err(PublishError::Duplicate) => PublishOutcome::Duplicate,
             Err(PublishError::NoPeersSubscribedToTopic) => PublishOutcome::NoPeers,
@@ -149,6 +158,19 @@ impl Task {
         }
         // The publisher may not wait for the result.
         let _ = done.send(outcome);
+    }
+
+    fn audience(&mut self, channel: Channel) -> Vec<PeerId> {
+        let peers = self.swarm.connected_peers().copied();
+        let (mut audience, strangers): (Vec<_>, Vec<_>) =
+            peers.partition(|peer| self.dialing.is_preferred(peer));
+        if self
+            .audience
+            .includes(strangers.len(), channel, Instant::now())
+        {
+            audience.extend(strangers);
+        }
+        audience
     }
 
     pub(super) fn on_gossip(&mut self, event: gossipsub::Event) {

@@ -2,6 +2,7 @@
 
 mod advertising;
 mod attempts;
+mod audience;
 mod configured;
 mod connection_events;
 mod connections;
@@ -65,6 +66,7 @@ struct Task {
     faults: Faults,
     gossip_limiter: GossipLimiter,
     rates: Rates,
+    audience: audience::Audience,
     slow_peers: SlowPeers,
     flow: FlowControl,
     requests: Requests,
@@ -120,6 +122,7 @@ pub(crate) async fn start(
         faults: Faults::new(config.limits.faults_max, config.limits.block_for),
         gossip_limiter: GossipLimiter::default(),
         rates: Rates::new(&config.limits),
+        audience: audience::Audience::default(),
         slow_peers: SlowPeers::default(),
         flow,
         requests: Requests::new(&config.limits),
@@ -263,6 +266,9 @@ impl Task {
         self.rates.remove_idle(now);
         self.slow_peers.report(now);
         self.flow.throttle.remove_ended();
+        let peers = self.swarm.connected_peers().copied();
+        let strangers = peers.filter(|peer| !self.dialing.is_preferred(peer));
+        self.flow.crowd.replace(strangers.collect());
         let closed = self.flow.backlogs.enforce();
         add_bytes(&self.shared.counters.connections_unread, closed);
     }

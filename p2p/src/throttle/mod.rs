@@ -7,9 +7,10 @@
 //! this node's own requests are not delayed. A peer that sends few such messages never pauses, so a
 //! flood does not hold up honest observers, who forward a late envelope now and then.
 
+use crate::layer::Layer;
 use libp2p::{
     PeerId,
-    core::muxing::{StreamMuxer, StreamMuxerBox, StreamMuxerEvent, SubstreamBox},
+    core::muxing::SubstreamBox,
     futures::{AsyncRead, AsyncWrite},
 };
 use std::{
@@ -78,58 +79,26 @@ impl Throttle {
         until.filter(|until| *until > Instant::now())
     }
 
-    /// Wraps a connection, so that its pauses take effect.
-    pub(crate) fn watch(&self, peer: PeerId, muxer: StreamMuxerBox) -> StreamMuxerBox {
+    /// Makes the pauses of a peer take effect on one of its connections.
+    pub(crate) fn layer(&self, peer: PeerId) -> impl Layer + use<> {
         let throttle = self.clone();
-        StreamMuxerBox::new(ThrottledConnection {
-            muxer,
-            throttle,
-            peer,
-        })
+        ThrottledConnection { throttle, peer }
     }
 }
 
 struct ThrottledConnection {
-    muxer: StreamMuxerBox,
     throttle: Throttle,
     peer: PeerId,
 }
 
-impl StreamMuxer for ThrottledConnection {
-    type Substream = SubstreamBox;
-    type Error = io::Error;
-
-    fn poll_inbound(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-    ) -> Poll<io::Result<SubstreamBox>> {
-        let stream = Pin::new(&mut self.muxer).poll_inbound(context);
-        stream.map_ok(|stream| {
-            SubstreamBox::new(ThrottledStream {
-                stream,
-                throttle: self.throttle.clone(),
-                peer: self.peer,
-                pause: None,
-            })
+impl Layer for ThrottledConnection {
+    fn inbound(&mut self, stream: SubstreamBox) -> SubstreamBox {
+        SubstreamBox::new(ThrottledStream {
+            stream,
+            throttle: self.throttle.clone(),
+            peer: self.peer,
+            pause: None,
         })
-    }
-
-    fn poll_outbound(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-    ) -> Poll<io::Result<SubstreamBox>> {
-        Pin::new(&mut self.muxer).poll_outbound(context)
-    }
-
-    fn poll_close(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.muxer).poll_close(context)
-    }
-
-    fn poll(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-    ) -> Poll<io::Result<StreamMuxerEvent>> {
-        Pin::new(&mut self.muxer).poll(context)
     }
 }
 

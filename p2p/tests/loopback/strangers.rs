@@ -5,6 +5,7 @@ use crate::{
     net::{Node, config, eventually},
     pressure::closed,
 };
+use p2p::{Channel, Event, PublishOutcome, Verdict};
 
 /// 64 silent connections from four addresses. Whenever one is closed, the attacker opens a new one.
 #[tokio::test]
@@ -80,4 +81,35 @@ async fn a_preferred_peer_is_always_admitted() {
     node.network.prefer(vec![validator.peer()]);
     validator.connected(node.peer()).await;
     node.connected(validator.peer()).await;
+}
+
+/// So many envelopes do not all go to each stranger, but that costs no vote.
+#[tokio::test]
+async fn a_validator_in_a_crowd_gets_every_message_and_strangers_get_each_vote() {
+    let mut node = Node::new(1, &[]).await;
+    let mut peers = Vec::new();
+    for seed in 10..34 {
+        let cable = Cable::new(&node, [127, 0, 0, seed]).await;
+        let peer = Node::new(seed, std::slice::from_ref(&cable.address)).await;
+        node.connected(peer.peer()).await;
+        peers.push((cable, peer));
+    }
+    let (_cable, mut validator) = peers.pop().expect("a peer");
+    node.network.prefer(vec![validator.peer()]);
+    for number in 0..400_u16 {
+        let envelope = number.to_be_bytes();
+        let published = node.network.publish(Channel::Transactions, envelope.into());
+        assert_eq!(published.expect("queued").await, PublishOutcome::Sent);
+        validator.expect_gossip(&envelope, Verdict::Keep).await;
+    }
+    for vote in [b"one", b"two"] {
+        let published = node.network.publish(Channel::Consensus, vote.into());
+        assert_eq!(published.expect("queued").await, PublishOutcome::Sent);
+    }
+    for (_, stranger) in &mut peers {
+        for vote in [b"one", b"two"] {
+            let is_vote = |event| matches!(event, Event::Gossip(g) if g.data == vote).then_some(());
+            stranger.wait("vote", is_vote).await;
+        }
+    }
 }

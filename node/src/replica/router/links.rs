@@ -31,6 +31,8 @@ pub(super) struct LinkState {
     /// What it gets: the signers that it needs, or none if too many strangers came before it.
     pub served: BTreeSet<Address>,
     is_refused: bool,
+    /// It would need gossip, but is one of a crowd through which no validator must be reached.
+    pub is_left_out: bool,
     /// What this node has last asked of it.
     requested: Option<Needs>,
     /// Whether it has got the last decided block.
@@ -46,6 +48,11 @@ impl LinkState {
             Some(signer) => self.served.contains(signer),
             None => self.served.iter().any(|signer| signer != own),
         }
+    }
+
+    /// It has no direct stream, or too many strangers came before it.
+    const fn needs_gossip(&self) -> bool {
+        self.link.stream.is_none() || self.is_refused
     }
 
     pub fn wants_blocks(&self) -> bool {
@@ -77,6 +84,7 @@ impl Links {
                     link,
                     served: BTreeSet::new(),
                     is_refused: false,
+                    is_left_out: false,
                     requested: None,
                     has_decision: false,
                     repeat_from: Duration::ZERO,
@@ -87,16 +95,15 @@ impl Links {
         changed
     }
 
-    /// Whether some peer gets consensus messages by gossip alone: it has no direct stream, or too
-    /// many strangers came before it. It may be the only way to a validator.
+    /// Whether some peer gets consensus messages by gossip alone. It may be the only way to a
+    /// validator.
     pub fn need_gossip(&self) -> bool {
-        self.0
-            .values()
-            .any(|peer| peer.link.stream.is_none() || peer.is_refused)
+        let mut peers = self.0.values();
+        peers.any(|peer| peer.needs_gossip() && !peer.is_left_out)
     }
 
     /// Decides who gets votes.
-    pub fn serve(&mut self, validators: &BTreeSet<Address>) {
+    pub fn serve(&mut self, own: &Address, validators: &BTreeSet<Address>) {
         let mut peers: Vec<_> = self.0.iter_mut().collect();
         peers.sort_by_key(|(_, peer)| peer.link.stream);
         let mut strangers = 0;
@@ -116,6 +123,23 @@ impl Links {
                     peer.is_refused = true;
                 }
             }
+        }
+        self.leave_out_a_crowd(own, validators);
+    }
+
+    /// A node that is connected to all validators can relay between any two of them. So it gossips no
+    /// votes for a crowd of strangers, who follow the chain by block sync.
+    fn leave_out_a_crowd(&mut self, own: &Address, validators: &BTreeSet<Address>) {
+        let is_in_crowd = |address: &Address, peer: &LinkState| {
+            peer.needs_gossip() && !peer.link.is_configured && !validators.contains(address)
+        };
+        let crowd = self.0.iter().filter(|(a, peer)| is_in_crowd(a, peer));
+        let is_needless = crowd.count() > STRANGERS_MAX
+            && validators
+                .iter()
+                .all(|v| v == own || self.0.contains_key(v));
+        for (address, peer) in &mut self.0 {
+            peer.is_left_out = is_needless && is_in_crowd(address, peer);
         }
     }
 

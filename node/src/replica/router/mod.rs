@@ -10,7 +10,8 @@
 //!   in turn. A validator that is down therefore costs nothing.
 //! - A node without a vote asks two validators for each decided block with its certificate.
 //! - A node with a peer that only gossip reaches gossips all messages, its own and those of others.
-//!   So does a node that more than eight strangers ask for votes.
+//!   So does a node that more than eight strangers ask for votes. But if more than eight strangers
+//!   would need gossip, it does so for them only while it lacks a link to a validator.
 //!
 //! # Faulty validators
 //! A faulty validator may send to some nodes only, or different things to each.
@@ -148,7 +149,7 @@ impl Router {
 
     fn ask_peers(&mut self) {
         if self.height.is_some() {
-            self.links.serve(&self.validators);
+            self.links.serve(&self.own, &self.validators);
             let new = self.links.new_needs(&self.own, &self.validators, self.turn);
             let asks = new
                 .into_iter()
@@ -170,7 +171,8 @@ impl Router {
 
     /// Whether some peer may lack the transactions that a validator has sent to all of its own.
     pub fn has_peer_without(&self, validator: &Address) -> bool {
-        let mut needs = self.links.0.values().map(|peer| peer.link.needs.as_ref());
+        let peers = self.links.0.values().filter(|peer| !peer.is_left_out);
+        let mut needs = peers.map(|peer| peer.link.needs.as_ref());
         needs.any(|needs| needs.is_none_or(|needs| needs.unreached.contains(validator)))
     }
 

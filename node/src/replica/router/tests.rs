@@ -381,3 +381,38 @@ fn gossip_of_a_peer_that_is_not_listed_yet_is_forwarded() {
     assert!(!router.forwards_gossip_of(&public(2)));
     assert!(router.forwards_gossip_of(&public(9)));
 }
+
+#[test]
+fn a_crowd_of_older_peers_gets_gossip_only_while_it_may_lead_to_a_validator() {
+    let mut routers = Routers::new(&[(1, 2), (1, 3), (2, 3), (2, 4), (3, 4)]);
+    let is_gossiping = |routers: &Routers| {
+        let router = &routers.routers[&1];
+        (router.gossips(), router.has_peer_without(&key(2).address()))
+    };
+    (10..19).for_each(|stranger| routers.add_link(1, stranger, None));
+    assert_eq!(is_gossiping(&routers), (true, true), "node 4 is missing");
+    routers.connect(1, 4);
+    assert_eq!(is_gossiping(&routers), (false, false));
+    routers.broadcast(1, &proposal());
+    assert_eq!(routers.gossiped, []);
+    assert_eq!(routers.arrived.len(), 3);
+
+    let links = routers.links[&1].clone();
+    let needs_gossip = |change: &dyn Fn(&mut Vec<PeerLink>)| {
+        let (mut router, mut links) = (Router::new(&public(1)), links.clone());
+        change(&mut links);
+        router.begin(Height(0), &sets());
+        router.set_links(links, Duration::ZERO);
+        router.gossips()
+    };
+    assert!(!needs_gossip(&|_| {}));
+    assert!(needs_gossip(&|l| l.retain(|l| l.key != public(10))), "few");
+    assert!(needs_gossip(&|l| l[0].stream = None), "an older validator");
+    let configured = PeerLink {
+        key: public(30),
+        is_configured: true,
+        stream: None,
+        needs: None,
+    };
+    assert!(needs_gossip(&|l| l.push(configured.clone())));
+}
