@@ -3,8 +3,8 @@
 //! Gossip gives each message to each peer. Alone, a message costs a wake-up, a frame and a system
 //! call, on the thread that also carries the votes. So in a crowd, a stream that this node has opened
 //! to a stranger rests after it has sent. Meanwhile messages wait in the queue of their protocol,
-//! and then leave in one write. Nothing is dropped. Validators, configured peers and the answers to
-//! requests never wait.
+//! and then leave in one write. Nothing is dropped. Other peers and the answers to requests never
+//! wait.
 
 use crate::layer::Layer;
 use libp2p::{
@@ -35,13 +35,17 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// The connected peers that are neither validators nor configured. Clones share them.
+/// The strangers that `task::audience` does not favour. Clones share them.
 #[derive(Clone, Default)]
 pub(crate) struct Crowd(Arc<Mutex<HashSet<PeerId>>>);
 
 impl Crowd {
     pub(crate) fn replace(&self, strangers: HashSet<PeerId>) {
         *lock(&self.0) = strangers;
+    }
+
+    pub(crate) fn contains(&self, peer: &PeerId) -> bool {
+        lock(&self.0).contains(peer)
     }
 
     /// How long a stream to this peer rests after a batch; `None` if it does not batch.

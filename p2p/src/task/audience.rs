@@ -1,15 +1,20 @@
 //! Chooses the peers to which this node sends its own gossip, besides those of the mesh.
 //!
-//! Validators and configured peers get every message. Strangers get all too, unless they are many and
-//! the messages come fast. Then the rest reaches them through the mesh. A chain that stalls for lack
-//! of a message sends few, so all strangers get these again.
+//! Validators, configured peers and the first observers get every message. So do the other strangers,
+//! unless they are a crowd and the messages come fast. Then the rest reaches them through the mesh. A
+//! chain that stalls for lack of a message sends few, so all strangers get these again.
 
+use super::Task;
 use crate::{batching::FEW_STRANGERS_MAX, gossip::Channel};
+use libp2p::PeerId;
 use std::{
-    collections::HashMap,
+    collections::{HashMap, HashSet},
     time::{Duration, Instant},
 };
 
+/// The oldest strangers with a direct stream that are never part of a crowd. An observer keeps up with
+/// a fast chain only if it gets each transaction and each block at once.
+const OBSERVERS_MAX: usize = 32;
 /// A crowd gets 500 copies a second on each channel, which take about 1 % of a core.
 const TIME_PER_COPY: Duration = Duration::from_millis(2);
 /// It can save up the copies of this time.
@@ -23,7 +28,7 @@ pub(super) struct Audience {
 
 impl Audience {
     /// Whether the next message of this channel goes to all strangers.
-    pub(super) fn includes(&mut self, strangers: usize, channel: Channel, now: Instant) -> bool {
+    fn includes(&mut self, strangers: usize, channel: Channel, now: Instant) -> bool {
         if strangers <= FEW_STRANGERS_MAX {
             return true;
         }
@@ -36,9 +41,52 @@ impl Audience {
     }
 }
 
+/// The strangers that are not favoured, of those with the serial numbers of their direct streams.
+fn crowd_of(mut strangers: Vec<(Option<u64>, PeerId)>) -> HashSet<PeerId> {
+    strangers.sort_unstable();
+    let first_observer = strangers.partition_point(|(serial, _)| serial.is_none());
+    strangers.drain(first_observer..strangers.len().min(first_observer + OBSERVERS_MAX));
+    strangers.into_iter().map(|(_, peer)| peer).collect()
+}
+
+impl Task {
+    pub(super) fn update_crowd(&self) {
+        let streams = self.swarm.behaviour().direct.as_ref();
+        let serial = |peer| Some(streams?.link(peer)?.serial);
+        let peers = self.swarm.connected_peers();
+        let strangers = peers.filter(|peer| !self.dialing.is_preferred(peer));
+        let strangers = strangers.map(|peer| (serial(peer), *peer)).collect();
+        self.flow.crowd.replace(crowd_of(strangers));
+    }
+
+    /// The peers that get the next message of this channel.
+    pub(super) fn audience(&mut self, channel: Channel) -> Vec<PeerId> {
+        let peers = self.swarm.connected_peers().copied();
+        let (crowd, mut audience): (Vec<_>, Vec<_>) =
+            peers.partition(|peer| self.flow.crowd.contains(peer));
+        if self.audience.includes(crowd.len(), channel, Instant::now()) {
+            audience.extend(crowd);
+        }
+        audience
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_oldest_observers_are_not_in_the_crowd() {
+        let (older_program, newest) = (PeerId::random(), PeerId::random());
+        let mut strangers = vec![(Some(99), newest), (None, older_program)];
+        assert_eq!(crowd_of(strangers.clone()), [older_program].into());
+        strangers.extend(
+            (0..)
+                .take(OBSERVERS_MAX)
+                .map(|n| (Some(n), PeerId::random())),
+        );
+        assert_eq!(crowd_of(strangers), [older_program, newest].into());
+    }
 
     #[test]
     fn a_crowd_gets_a_bounded_number_of_copies_and_every_message_of_a_slow_channel() {

@@ -160,19 +160,6 @@ impl Task {
         let _ = done.send(outcome);
     }
 
-    fn audience(&mut self, channel: Channel) -> Vec<PeerId> {
-        let peers = self.swarm.connected_peers().copied();
-        let (mut audience, strangers): (Vec<_>, Vec<_>) =
-            peers.partition(|peer| self.dialing.is_preferred(peer));
-        if self
-            .audience
-            .includes(strangers.len(), channel, Instant::now())
-        {
-            audience.extend(strangers);
-        }
-        audience
-    }
-
     pub(super) fn on_gossip(&mut self, event: gossipsub::Event) {
         match event {
             gossipsub::Event::Message {

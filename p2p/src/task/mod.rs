@@ -266,9 +266,7 @@ impl Task {
         self.rates.remove_idle(now);
         self.slow_peers.report(now);
         self.flow.throttle.remove_ended();
-        let peers = self.swarm.connected_peers().copied();
-        let strangers = peers.filter(|peer| !self.dialing.is_preferred(peer));
-        self.flow.crowd.replace(strangers.collect());
+        self.update_crowd();
         let closed = self.flow.backlogs.enforce();
         add_bytes(&self.shared.counters.connections_unread, closed);
     }

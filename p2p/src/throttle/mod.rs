@@ -23,8 +23,8 @@ use std::{
 };
 use tokio::time::{Instant, Sleep, sleep_until};
 
-/// Honest peers together send far fewer than a thousand useless envelopes a second.
-const PAUSE_PER_MESSAGE: Duration = Duration::from_millis(1);
+/// Honest peers together send far fewer than 250 useless envelopes a second.
+const PAUSE_PER_MESSAGE: Duration = Duration::from_millis(4);
 /// A peer may send one useless message in this time without a pause, whatever others do.
 const ALLOWED_EVERY: Duration = Duration::from_millis(50);
 /// It can save up its allowance of this time.

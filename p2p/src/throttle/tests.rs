@@ -20,11 +20,11 @@ async fn time_to_read(throttle: &Throttle, peer: PeerId) -> Duration {
 async fn strangers_share_one_rate_of_useless_messages() {
     let throttle = Throttle::default();
     let [first, second, useful] = [(); 3].map(|()| PeerId::random());
-    (0..1000).for_each(|_| throttle.count(first));
-    (0..501).for_each(|_| throttle.count(second));
+    (0..250).for_each(|_| throttle.count(first));
+    (0..126).for_each(|_| throttle.count(second));
     assert_eq!(time_to_read(&throttle, useful).await, Duration::ZERO);
     let waited = time_to_read(&throttle, second).await;
-    assert_eq!(waited, PAUSE_PER_MESSAGE * 1500);
+    assert_eq!(waited, PAUSE_PER_MESSAGE * 375);
     assert_eq!(time_to_read(&throttle, first).await, Duration::ZERO);
 }
 

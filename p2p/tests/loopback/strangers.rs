@@ -87,6 +87,9 @@ async fn a_preferred_peer_is_always_admitted() {
 #[tokio::test]
 async fn a_validator_in_a_crowd_gets_every_message_and_strangers_get_each_vote() {
     let mut node = Node::new(1, &[]).await;
+    let mut validator = Node::new(2, &[node.address()]).await;
+    node.network.prefer(vec![validator.peer()]);
+    node.connected(validator.peer()).await;
     let mut peers = Vec::new();
     for seed in 10..34 {
         let cable = Cable::new(&node, [127, 0, 0, seed]).await;
@@ -94,8 +97,6 @@ async fn a_validator_in_a_crowd_gets_every_message_and_strangers_get_each_vote()
         node.connected(peer.peer()).await;
         peers.push((cable, peer));
     }
-    let (_cable, mut validator) = peers.pop().expect("a peer");
-    node.network.prefer(vec![validator.peer()]);
     for number in 0..400_u16 {
         let envelope = number.to_be_bytes();
         let published = node.network.publish(Channel::Transactions, envelope.into());

@@ -46,7 +46,16 @@ impl HeldMessage {
         }
     }
 
-    pub fn proposed_block(&self) -> Option<BlockHash> {
+    /// Whether it is the first proposal of one of these blocks. A node that has a block may still lack
+    /// the proposal that repeats it in a later round.
+    pub fn first_proposes(&self, blocks: &[BlockHash]) -> bool {
+        let Packet::Message(Message::Proposal(signed, _)) = &*self.packet else {
+            return false;
+        };
+        signed.proposal.proof_of_lock.is_none() && blocks.contains(&signed.proposal.block)
+    }
+
+    fn proposed_block(&self) -> Option<BlockHash> {
         match &*self.packet {
             Packet::Message(Message::Proposal(signed, _)) => Some(signed.proposal.block),
             _ => None,

@@ -274,7 +274,7 @@ impl Router {
         let mut messages: Vec<_> = decision.flat_map(Decision::messages).collect();
         let held = self.held.get(height).into_iter().flat_map(HeldHeight::all);
         messages.extend(held.filter(|held| held.signer != Some(address)).cloned());
-        messages.retain(|held| !held.proposed_block().is_some_and(|b| blocks.contains(&b)));
+        messages.retain(|held| !held.first_proposes(blocks));
         self.send(&messages, |to, _| *to == address);
     }
 

@@ -282,6 +282,20 @@ fn a_stuck_validator_gets_the_votes_and_the_block_that_it_was_denied() {
 }
 
 #[test]
+fn a_stuck_validator_gets_a_block_that_it_has_when_it_is_proposed_again() {
+    let mut routers = Routers::all_validators();
+    let mut again = proposal();
+    if let Message::Proposal(SignedProposal { proposal, .. }, _) = &mut again {
+        (proposal.round, proposal.proof_of_lock) = (Round(4), Some(Round(0)));
+    }
+    routers.broadcast(1, &proposal());
+    routers.whisper(1, 2, &again);
+    (0..3).for_each(|_| routers.wait(STUCK_EVERY));
+    assert!(routers.receivers(&again).contains(&3));
+    assert_eq!(routers.receivers(&proposal()), [2, 3, 4]);
+}
+
+#[test]
 fn a_second_vote_becomes_known_although_it_delays_nothing() {
     for is_late in [false, true] {
         let mut routers = Routers::all_validators();

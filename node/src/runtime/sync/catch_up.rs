@@ -114,6 +114,7 @@ pub async fn while_running(
             );
             return Ok(());
         }
+        let lag_min = lag_min.filter(|_| !is_with_validators(context));
         let Some(height_min) =
             snapshot_height_min(lag_min, context.chain.latest(), &context.heads.histories())
         else {
@@ -126,6 +127,16 @@ pub async fn while_running(
         // The blocks were faster, or no peer sent a snapshot. That costs only time.
         tokio::time::sleep(RETRY_AFTER).await;
     }
+}
+
+/// Whether the validators are near this node's height. Anybody can offer a snapshot far ahead, and
+/// the node would not be ready while it tries to fetch that.
+fn is_with_validators(context: &SyncContext) -> bool {
+    context.chain.newest_state().is_some_and(|state| {
+        let (far, own) = (state.height().after(LAG_MIN), context.network.local());
+        let heads = &context.heads;
+        heads.is_quorum_below(far, state.next_validators(), own)
+    })
 }
 
 /// Whether a validator that started at height `start` could vote at the next height if it started again.

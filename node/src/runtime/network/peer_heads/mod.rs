@@ -1,7 +1,12 @@
 //! Stores what each peer last said it has.
 
 use crate::runtime::{chain_view::ChainView, lock};
-use ledger::{block::CertifiedHeader, hash::ChainId, units::Height, validators::ValidatorSet};
+use ledger::{
+    block::CertifiedHeader,
+    hash::ChainId,
+    units::{Height, Power},
+    validators::ValidatorSet,
+};
 use p2p::Peer;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -62,6 +67,16 @@ impl PeerHeads {
                 && status.height.after(FOLLOWING_BLOCKS_MAX) >= height
         });
         near.map(|(peer, _)| *peer).collect()
+    }
+
+    /// Whether a quorum of these validators is below `height`, by their own word. This node counts as
+    /// one of them.
+    pub fn is_quorum_below(&self, height: Height, set: &ValidatorSet, own: Peer) -> bool {
+        let statuses = lock(&self.0);
+        let below = statuses.iter().filter(|(_, status)| status.height < height);
+        let peers = below.map(|(peer, _)| peer).chain([&own]);
+        let validators = peers.filter_map(|peer| set.get(&peer.public_key().address()));
+        set.is_quorum(Power(validators.map(|validator| validator.power.0).sum()))
     }
 
     pub fn histories(&self) -> Vec<PeerHistory> {

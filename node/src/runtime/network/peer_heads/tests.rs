@@ -50,3 +50,24 @@ fn a_certificate_proves_only_its_own_head() {
     raised.certificate.height = raised.header.height;
     assert!(!is_proven(&raised, &CHAIN, &known), "nobody signed this");
 }
+
+#[test]
+fn only_validators_say_whether_the_chain_is_far_ahead() {
+    let peer = |seed| Peer::from_public_key(&key(seed).public_key()).unwrap();
+    let (heads, set) = (PeerHeads::default(), set(&[1, 2, 3, 4]));
+    for (seed, height) in [(1, 10), (2, 999), (3, 1000), (8, 10), (9, 1_000_000)] {
+        let status = p2p::Status {
+            chain: CHAIN,
+            version: p2p::PROTOCOL_VERSION,
+            height: Height(height),
+            earliest_block: Height(1),
+            head: None,
+            snapshots: Vec::new(),
+            evidence: None,
+        };
+        heads.record(peer(seed), status);
+    }
+    assert!(heads.is_quorum_below(Height(1001), &set, peer(7)));
+    assert!(!heads.is_quorum_below(Height(1000), &set, peer(7)));
+    assert!(heads.is_quorum_below(Height(1000), &set, peer(4)));
+}
