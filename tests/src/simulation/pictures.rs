@@ -41,7 +41,9 @@ impl Submissions {
             transaction.last_valid,
         );
         self.terms.insert(id, terms);
-        self.accepted.entry((node, id)).or_insert(height);
+        // A wiped node may accept the same transaction again, at a lower height.
+        let lowest = self.accepted.entry((node, id)).or_insert(height);
+        *lowest = height.min(*lowest);
     }
 
     pub(super) fn record(&mut self, node: usize, changes: &[MempoolChange], height: Height) {
