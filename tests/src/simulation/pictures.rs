@@ -19,6 +19,8 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) struct Submissions {
     /// For each node and each transaction that it accepted, the node's height at that time.
     accepted: BTreeMap<(usize, TxId), Height>,
+    /// For each transaction, the lowest height at which a node took it from a client.
+    taken: BTreeMap<TxId, Height>,
     /// For each node and each transaction that it dropped, the node's height at that time.
     dropped: BTreeMap<(usize, TxId), Height>,
     /// The sender, the nonce and the last valid height of each accepted transaction.
@@ -41,8 +43,13 @@ impl Submissions {
             transaction.last_valid,
         );
         self.terms.insert(id, terms);
-        // A wiped node may accept the same transaction again, at a lower height.
-        let lowest = self.accepted.entry((node, id)).or_insert(height);
+        self.accepted.entry((node, id)).or_insert(height);
+    }
+
+    /// A node has put a transaction into its mempool. It may gossip it and crash before it answers,
+    /// or be wiped and take it again at a lower height.
+    pub(super) fn take(&mut self, id: TxId, height: Height) {
+        let lowest = self.taken.entry(id).or_insert(height);
         *lowest = height.min(*lowest);
     }
 
@@ -60,8 +67,7 @@ impl Submissions {
 
     /// The first height at which any node accepted the transaction.
     fn first_accepted(&self, id: &TxId) -> Option<Height> {
-        let accepted = self.accepted.iter().filter(|((_, of), _)| of == id);
-        accepted.map(|(_, height)| *height).min()
+        self.taken.get(id).copied()
     }
 }
 
