@@ -136,6 +136,7 @@ impl Relay {
         PeerLink {
             key: link.peer.public_key(),
             is_configured: link.is_configured,
+            is_flooding: link.is_flooding,
             stream: link.direct.as_ref().map(|direct| direct.serial),
             needs,
         }

@@ -34,6 +34,8 @@ use std::{
 pub struct Link {
     pub peer: Peer,
     pub is_configured: bool,
+    /// It is a stranger that sends far more useless transactions than the node reads.
+    pub is_flooding: bool,
     /// `None` if only gossip reaches the peer.
     pub direct: Option<DirectLink>,
 }

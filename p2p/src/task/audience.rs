@@ -2,7 +2,8 @@
 //!
 //! Validators, configured peers and the first observers get every message. So do the other strangers,
 //! unless they are a crowd and the messages come fast. Then the rest reaches them through the mesh. A
-//! chain that stalls for lack of a message sends few, so all strangers get these again.
+//! chain that stalls for lack of a message sends few, so all strangers get these again. A stranger that
+//! floods the node gets its transactions only through the mesh.
 
 use super::Task;
 use crate::{batching::FEW_STRANGERS_MAX, gossip::Channel};
@@ -24,9 +25,14 @@ const BURST: Duration = Duration::from_secs(1);
 pub(super) struct Audience {
     /// When the copies that were sent so far are paid for. Transactions cannot use up those of votes.
     paid_at: HashMap<Channel, Instant>,
+    flooding: HashSet<PeerId>,
 }
 
 impl Audience {
+    pub(super) fn is_flooding(&self, peer: &PeerId) -> bool {
+        self.flooding.contains(peer)
+    }
+
     /// Whether the next message of this channel goes to all strangers.
     fn includes(&mut self, strangers: usize, channel: Channel, now: Instant) -> bool {
         if strangers <= FEW_STRANGERS_MAX {
@@ -59,9 +65,19 @@ impl Task {
         self.flow.crowd.replace(crowd_of(strangers));
     }
 
+    pub(super) fn update_flooding(&mut self) {
+        let flooding = self.flow.throttle.flooding();
+        if flooding != self.audience.flooding {
+            self.audience.flooding = flooding;
+            self.update_links();
+        }
+    }
+
     /// The peers that get the next message of this channel.
     pub(super) fn audience(&mut self, channel: Channel) -> Vec<PeerId> {
         let peers = self.swarm.connected_peers().copied();
+        let peers =
+            peers.filter(|p| channel != Channel::Transactions || !self.audience.is_flooding(p));
         let (crowd, mut audience): (Vec<_>, Vec<_>) =
             peers.partition(|peer| self.flow.crowd.contains(peer));
         if self.audience.includes(crowd.len(), channel, Instant::now()) {

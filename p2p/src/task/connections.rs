@@ -206,6 +206,7 @@ impl Task {
             is_reached.then(|| Link {
                 peer: connected.peer,
                 is_configured: self.dialing.is_configured(id),
+                is_flooding: self.audience.is_flooding(id),
                 direct,
             })
         });

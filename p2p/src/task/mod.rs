@@ -266,6 +266,7 @@ impl Task {
         self.rates.remove_idle(now);
         self.slow_peers.report(now);
         self.flow.throttle.remove_ended();
+        self.update_flooding();
         self.update_crowd();
         let closed = self.flow.backlogs.enforce();
         add_bytes(&self.shared.counters.connections_unread, closed);

@@ -6,6 +6,8 @@
 //! not read until that time. Yamux then holds the sender back. Nobody is disconnected, and answers to
 //! this node's own requests are not delayed. A peer that sends few such messages never pauses, so a
 //! flood does not hold up honest observers, who forward a late envelope now and then.
+//!
+//! A peer that earns the longest pause all by itself is *flooding*, until it has paid its debt.
 
 use crate::layer::Layer;
 use libp2p::{
@@ -14,7 +16,7 @@ use libp2p::{
     futures::{AsyncRead, AsyncWrite},
 };
 use std::{
-    collections::HashMap,
+    collections::{HashMap, HashSet},
     io,
     pin::Pin,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
@@ -47,6 +49,7 @@ struct Debt {
     /// When the peer's own allowance has paid for its messages.
     paid_at: Instant,
     paused_until: Instant,
+    is_flooding: bool,
 }
 
 impl Throttle {
@@ -59,12 +62,14 @@ impl Throttle {
         let (mut pauses, now) = (self.pauses(), Instant::now());
         let until = pauses.clock.map_or(now, |clock| clock.max(now));
         pauses.clock = Some((until + PAUSE_PER_MESSAGE).min(now + PAUSE_MAX));
-        let paid_at = pauses.peers.get(&peer).map_or(now, |debt| debt.paid_at);
+        let before = pauses.peers.get(&peer);
+        let paid_at = before.map_or(now, |debt| debt.paid_at);
         let paid_at = (paid_at.max(now) + ALLOWED_EVERY).min(now + BURST + PAUSE_MAX);
         let beyond_burst = (paid_at - now).saturating_sub(BURST);
         let debt = Debt {
             paid_at,
             paused_until: until.min(now + beyond_burst),
+            is_flooding: beyond_burst == PAUSE_MAX || before.is_some_and(|debt| debt.is_flooding),
         };
         pauses.peers.insert(peer, debt);
     }
@@ -72,6 +77,12 @@ impl Throttle {
     pub(crate) fn remove_ended(&self) {
         let now = Instant::now();
         self.pauses().peers.retain(|_, debt| debt.paid_at > now);
+    }
+
+    pub(crate) fn flooding(&self) -> HashSet<PeerId> {
+        let pauses = self.pauses();
+        let flooding = pauses.peers.iter().filter(|(_, debt)| debt.is_flooding);
+        flooding.map(|(peer, _)| *peer).collect()
     }
 
     fn paused_until(&self, peer: &PeerId) -> Option<Instant> {

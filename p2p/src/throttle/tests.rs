@@ -54,3 +54,19 @@ async fn a_flood_does_not_pause_a_peer_with_a_few_late_messages() {
         tokio::time::advance(BURST).await;
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_peer_is_flooding_until_it_has_paid_and_a_burst_is_no_flood() {
+    let throttle = Throttle::default();
+    let [flooding, honest] = [(); 2].map(|()| PeerId::random());
+    (0..5000).for_each(|_| throttle.count(flooding));
+    (0..79).for_each(|_| throttle.count(honest));
+    assert_eq!(throttle.flooding(), [flooding].into());
+    tokio::time::advance(PAUSE_MAX).await;
+    throttle.count(flooding);
+    throttle.remove_ended();
+    assert_eq!(throttle.flooding(), [flooding].into());
+    tokio::time::advance(2 * BURST).await;
+    throttle.remove_ended();
+    assert_eq!(throttle.flooding(), [].into());
+}

@@ -96,7 +96,7 @@ impl Simulation {
             Ok(effects)
         })?;
         if let Some(height) = accepted_at {
-            self.submissions.take(transaction.id(), height);
+            self.submissions.admit(transaction.id(), height);
         }
         // A node that crashed meanwhile gave no answer.
         let node_runs = self.nodes[node].replica.is_some();

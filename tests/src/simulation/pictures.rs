@@ -20,7 +20,7 @@ pub(super) struct Submissions {
     /// For each node and each transaction that it accepted, the node's height at that time.
     accepted: BTreeMap<(usize, TxId), Height>,
     /// For each transaction, the lowest height at which a node took it from a client.
-    taken: BTreeMap<TxId, Height>,
+    admitted: BTreeMap<TxId, Height>,
     /// For each node and each transaction that it dropped, the node's height at that time.
     dropped: BTreeMap<(usize, TxId), Height>,
     /// The sender, the nonce and the last valid height of each accepted transaction.
@@ -48,8 +48,8 @@ impl Submissions {
 
     /// A node has put a transaction into its mempool. It may gossip it and crash before it answers,
     /// or be wiped and take it again at a lower height.
-    pub(super) fn take(&mut self, id: TxId, height: Height) {
-        let lowest = self.taken.entry(id).or_insert(height);
+    pub(super) fn admit(&mut self, id: TxId, height: Height) {
+        let lowest = self.admitted.entry(id).or_insert(height);
         *lowest = height.min(*lowest);
     }
 
@@ -67,7 +67,7 @@ impl Submissions {
 
     /// The first height at which any node accepted the transaction.
     fn first_accepted(&self, id: &TxId) -> Option<Height> {
-        self.taken.get(id).copied()
+        self.admitted.get(id).copied()
     }
 }
 

@@ -144,6 +144,7 @@ impl Simulation {
                 let link = PeerLink {
                     key: self.nodes[peer].public_key,
                     is_configured: true,
+                    is_flooding: false,
                     stream: Some(number),
                     needs: None,
                 };

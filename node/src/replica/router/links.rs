@@ -19,6 +19,7 @@ const FEEDERS: usize = 2;
 pub struct PeerLink {
     pub key: PublicKey,
     pub is_configured: bool,
+    pub is_flooding: bool,
     /// The number of its direct stream, higher for a newer one. `None` if only gossip reaches it.
     pub stream: Option<u64>,
     /// `None` until it has said something.
@@ -31,7 +32,7 @@ pub(super) struct LinkState {
     /// What it gets: the signers that it needs, or none if too many strangers came before it.
     pub served: BTreeSet<Address>,
     is_refused: bool,
-    /// It would need gossip, but is one of a crowd through which no validator must be reached.
+    /// It would need gossip, but floods or is one of a crowd, and leads to no missing validator.
     pub is_left_out: bool,
     /// What this node has last asked of it.
     requested: Option<Needs>,
@@ -128,18 +129,18 @@ impl Links {
     }
 
     /// A node that is connected to all validators can relay between any two of them. So it gossips no
-    /// votes for a crowd of strangers, who follow the chain by block sync.
+    /// votes for a crowd of strangers or for one that floods it. They follow the chain by block sync.
     fn leave_out_a_crowd(&mut self, own: &Address, validators: &BTreeSet<Address>) {
-        let is_in_crowd = |address: &Address, peer: &LinkState| {
+        let is_stranger = |address: &Address, peer: &LinkState| {
             peer.needs_gossip() && !peer.link.is_configured && !validators.contains(address)
         };
-        let crowd = self.0.iter().filter(|(a, peer)| is_in_crowd(a, peer));
-        let is_needless = crowd.count() > STRANGERS_MAX
-            && validators
-                .iter()
-                .all(|v| v == own || self.0.contains_key(v));
+        let strangers = self.0.iter().filter(|(a, peer)| is_stranger(a, peer));
+        let is_crowded = strangers.count() > STRANGERS_MAX;
+        let is_linked = |validator| validator == own || self.0.contains_key(validator);
+        let reaches_all = validators.iter().all(is_linked);
         for (address, peer) in &mut self.0 {
-            peer.is_left_out = is_needless && is_in_crowd(address, peer);
+            peer.is_left_out =
+                reaches_all && is_stranger(address, peer) && (is_crowded || peer.link.is_flooding);
         }
     }
 

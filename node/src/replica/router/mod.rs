@@ -11,7 +11,8 @@
 //! - A node without a vote asks two validators for each decided block with its certificate.
 //! - A node with a peer that only gossip reaches gossips all messages, its own and those of others.
 //!   So does a node that more than eight strangers ask for votes. But if more than eight strangers
-//!   would need gossip, it does so for them only while it lacks a link to a validator.
+//!   would need gossip, it does so for them only while it lacks a link to a validator. The same
+//!   holds for a stranger that floods it.
 //!
 //! # Faulty validators
 //! A faulty validator may send to some nodes only, or different things to each.

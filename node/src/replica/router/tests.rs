@@ -107,6 +107,7 @@ impl Routers {
         links.push(PeerLink {
             key: public(peer),
             is_configured: false,
+            is_flooding: false,
             stream,
             needs: None,
         });
@@ -425,8 +426,28 @@ fn a_crowd_of_older_peers_gets_gossip_only_while_it_may_lead_to_a_validator() {
     let configured = PeerLink {
         key: public(30),
         is_configured: true,
+        is_flooding: false,
         stream: None,
         needs: None,
     };
     assert!(needs_gossip(&|l| l.push(configured.clone())));
+}
+
+#[test]
+fn a_flooding_stranger_gets_gossip_only_while_it_may_lead_to_a_validator() {
+    let mut routers = Routers::new(&[(1, 2), (1, 3), (1, 4)]);
+    routers.add_link(1, 10, None);
+    let gossips = |flooding: u8, missing: u8| {
+        let (mut router, mut links) = (Router::new(&public(1)), routers.links[&1].clone());
+        links.retain(|link| link.key != public(missing));
+        for link in &mut links {
+            link.is_flooding = link.key == public(flooding);
+        }
+        router.begin(Height(0), &sets());
+        router.set_links(links, Duration::ZERO);
+        router.gossips()
+    };
+    assert!(gossips(0, 0));
+    assert!(!gossips(10, 0));
+    assert!(gossips(10, 4));
 }
