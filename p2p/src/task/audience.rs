@@ -1,12 +1,12 @@
-//! Chooses the peers to which this node sends its own gossip, besides those of the mesh.
+//! Chooses the peers to which this node sends gossip, besides those of the mesh.
 //!
-//! Validators, configured peers and the first observers get every message. So do the other strangers,
+//! Validators, configured peers and the first observers get all its own messages. So do other strangers,
 //! unless they are a crowd and the messages come fast. Then the rest reaches them through the mesh. A
 //! chain that stalls for lack of a message sends few, so all strangers get these again. A stranger that
 //! floods the node gets its transactions only through the mesh.
 
 use super::Task;
-use crate::{batching::FEW_STRANGERS_MAX, gossip::Channel};
+use crate::{batching::FEW_STRANGERS_MAX, behaviour::Gossipsub, gossip::Channel};
 use libp2p::PeerId;
 use std::{
     collections::{HashMap, HashSet},
@@ -71,6 +71,36 @@ impl Task {
             self.audience.flooding = flooding;
             self.update_links();
         }
+    }
+
+    /// The peers that get a forwarded message besides the mesh, which many strangers may have filled.
+    pub(super) fn audience_of_forwarded(&self) -> Vec<PeerId> {
+        let peers = self.swarm.connected_peers().copied();
+        let (preferred, strangers): (Vec<_>, Vec<_>) =
+            peers.partition(|peer| self.dialing.is_preferred(peer));
+        match strangers.len() > FEW_STRANGERS_MAX {
+            true => preferred,
+            false => Vec::new(),
+        }
+    }
+
+    /// Makes these peers explicit ones while `send` runs, and no longer: gossipsub keeps explicit
+    /// peers out of its mesh, and they would then forward nothing to this node.
+    pub(super) fn with_audience<T>(
+        &mut self,
+        channel: Channel,
+        audience: &[PeerId],
+        send: impl FnOnce(&mut Gossipsub) -> T,
+    ) -> T {
+        let gossipsub = self.gossipsub(channel);
+        for peer in audience {
+            gossipsub.add_explicit_peer(peer);
+        }
+        let result = send(gossipsub);
+        for peer in audience {
+            gossipsub.remove_explicit_peer(peer);
+        }
+        result
     }
 
     /// The peers that get the next message of this channel.

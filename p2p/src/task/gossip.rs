@@ -128,14 +128,7 @@ impl Task {
             return;
         };
         let audience = self.audience(channel);
-        let gossipsub = self.gossipsub(channel);
-        // Only for this call: gossipsub keeps explicit peers out of its mesh, and they would then
-        // forward nothing to this node.
-        audience.iter().for_each(|p| gossipsub.add_explicit_peer(p));
-        let published = gossipsub.publish(topic, data);
-        audience
-            .iter()
-            .for_each(|p| gossipsub.remove_explicit_peer(p));
+        let published = self.with_audience(channel, &audience, |g| g.publish(topic, data));
         let outcome = match published {
             Ok(_) => PublishOutcome::Sent,
             Err(PublishError::Duplicate) => PublishOutcome::Duplicate,
@@ -262,8 +255,13 @@ impl Task {
             Verdict::Reject => MessageAcceptance::Reject,
         };
         if let Some(message) = id.to_message_id() {
-            let gossipsub = self.gossipsub(id.channel);
-            gossipsub.report_message_validation_result(&message, &from.id(), acceptance);
+            let audience = match verdict {
+                Verdict::Accept => self.audience_of_forwarded(),
+                _ => Vec::new(),
+            };
+            self.with_audience(id.channel, &audience, |gossipsub| {
+                gossipsub.report_message_validation_result(&message, &from.id(), acceptance)
+            });
         }
         match verdict {
             Verdict::Accept => {

@@ -114,3 +114,28 @@ async fn a_validator_in_a_crowd_gets_every_message_and_strangers_get_each_vote()
         }
     }
 }
+
+#[tokio::test]
+async fn forwarded_messages_reach_a_validator_although_strangers_fill_the_mesh() {
+    // It is configured, but dials in itself, and last.
+    let stopped = Node::new(2, &[]).await;
+    let former_address = stopped.address();
+    stopped.network.stop().await;
+    let mut node = Node::new(1, &[former_address]).await;
+    let mut peers = Vec::new();
+    for seed in 10..34 {
+        let cable = Cable::new(&node, [127, 0, 0, seed]).await;
+        let peer = Node::new(seed, std::slice::from_ref(&cable.address)).await;
+        node.connected(peer.peer()).await;
+        peers.push((cable, peer));
+    }
+    let mut validator = Node::new(2, &[node.address()]).await;
+    node.connected(validator.peer()).await;
+    for number in 0..200_u16 {
+        let (envelope, sender) = (number.to_be_bytes(), &peers[0].1.network);
+        let published = sender.publish(Channel::Transactions, envelope.into());
+        assert_eq!(published.expect("queued").await, PublishOutcome::Sent);
+        node.expect_gossip(&envelope, Verdict::Accept).await;
+        validator.expect_gossip(&envelope, Verdict::Keep).await;
+    }
+}

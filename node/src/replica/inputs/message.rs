@@ -45,6 +45,7 @@ impl Replica {
             // The peer that forwards a message may be one height behind its signer.
             self.block_sync
                 .record_height(from, about.previous().unwrap_or(about));
+            self.request_blocks(false);
             return Ok(());
         }
         if about == height && self.phase == HeightPhase::UnderWay {

@@ -5,6 +5,9 @@
 //! that have proven their height, then others. Until a peer has delivered a block, several are asked at once for a few blocks each. Peers
 //! that do not answer come last, for longer each time. Only blocks that were requested from a peer are accepted from it.
 //!
+//! A fast chain moves on while a batch is executed, and its messages are dropped meanwhile. So a peer that has sent
+//! several blocks is asked once more without a claim, until it has at most one. From then on the messages are kept.
+//!
 //! Time is counted in turns: a turn begins when a height has lasted for [`CHECK_PEERS_AFTER`], and again after each further such time.
 
 use crate::replica::{
@@ -70,6 +73,10 @@ struct Peer {
     failures: u32,
     /// The peer comes after all others until this turn.
     rests_until: u64,
+    /// Its last answer had several blocks.
+    sent_batch: bool,
+    /// A block that it is asked for although it has not claimed to have it.
+    guessed: Option<Height>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -130,6 +137,8 @@ impl BlockSync {
             request: None,
             failures: 0,
             rests_until: 0,
+            sent_batch: false,
+            guessed: None,
         });
         known.height = known.height.max(committed);
     }
@@ -252,7 +261,11 @@ impl BlockSync {
         let as_asked = (0..u64::from(max)).zip(blocks);
         let as_asked = as_asked.take_while(|(n, (b, _))| b.header.height == height.after(*n));
         let count = as_asked.count();
-        if count == 0 {
+        known.sent_batch = count > 1;
+        let was_guessed = known.guessed.take() == Some(height);
+        if count == 0 && was_guessed {
+            known.height = height.previous().unwrap_or(height);
+        } else if count == 0 {
             known.height = Height::GENESIS;
             known.fail(self.turn);
         } else {
@@ -260,6 +273,16 @@ impl BlockSync {
             known.rests_until = 0;
         }
         blocks.get(..count).unwrap_or_default()
+    }
+
+    /// Assumes that the sender of a batch has a further block, if the batch ends at `height`.
+    fn guess_after(&mut self, height: Height) {
+        let is_last = !self.has_block(height.next());
+        let sender = self.queue.get(&height).map(|queued| queued.peer);
+        let sender = sender.and_then(|sender| self.peers.get_mut(&sender));
+        if let Some(peer) = sender.filter(|p| is_last && p.sent_batch && p.height <= height) {
+            (peer.height, peer.guessed) = (height.next(), Some(height.next()));
+        }
     }
 
     /// Keeps a missing block, if there is room.
@@ -405,6 +428,7 @@ impl Replica {
             commit_signatures: signatures.collect(),
         };
         self.block_sync.fed_height = Some(height);
+        self.block_sync.guess_after(height);
         // The library needs a peer's name only for its log. The real sender is stored with the block.
         let Ok(nobody) = library::PeerId::from_bytes(&[0, 1, 7]) else {
             return Ok(false);

@@ -150,3 +150,44 @@ fn a_node_that_kept_up_waits_for_the_votes_that_are_on_their_way() {
     let is_request = |effect: &Effect| matches!(effect, Effect::FetchBlocks { .. });
     assert!(!node.effects.iter().any(is_request));
 }
+
+/// The first heights of the requests for blocks since the last call.
+fn requested(node: &mut Node) -> Vec<u64> {
+    let height = |effect: Effect| match effect {
+        Effect::FetchBlocks { height, .. } => Some(height.0),
+        _ => None,
+    };
+    node.effects.drain(..).filter_map(height).collect()
+}
+
+#[test]
+fn a_message_far_ahead_makes_a_node_ask_for_blocks_at_once() {
+    let (_, of_third, _) = one_height_late();
+    let mut node = Node::start(&keys()[3]);
+    assert!(requested(&mut node).is_empty());
+    node.receive(&of_third[0], NOW);
+    assert_eq!(requested(&mut node), [1]);
+}
+
+#[test]
+fn the_sender_of_a_batch_is_asked_again_until_it_has_at_most_one_block() {
+    let (others, _) = three_blocks();
+    let (peer, blocks) = (keys()[0].public_key(), &others[0].journal.blocks);
+    let answer = |node: &mut Node, blocks: &[CommittedBlock]| {
+        let fetched = |b: &CommittedBlock| {
+            let block = b.block.clone().from_own_log();
+            (Arc::new(block), b.certificate.clone())
+        };
+        let blocks = blocks.iter().map(fetched).collect();
+        node.step(Input::Blocks { peer, blocks }, NOW);
+        requested(node)
+    };
+    for further in [0, 1] {
+        let mut node = Node::start(&keys()[3]);
+        node.claim(peer, 2);
+        assert_eq!(requested(&mut node), [1]);
+        assert_eq!(answer(&mut node, &blocks[..2]), [3]);
+        assert!(answer(&mut node, &blocks[2..2 + further]).is_empty());
+        assert_eq!(node.replica.state.height().0, 2 + further as u64);
+    }
+}

@@ -130,12 +130,14 @@ pub async fn while_running(
 }
 
 /// Whether the validators are near this node's height. Anybody can offer a snapshot far ahead, and
-/// the node would not be ready while it tries to fetch that.
+/// a failed attempt to fetch it delays the next one. Proof of a far height outweighs the validators'
+/// word, because this node's set may be out of date.
 fn is_with_validators(context: &SyncContext) -> bool {
     context.chain.newest_state().is_some_and(|state| {
         let (far, own) = (state.height().after(LAG_MIN), context.network.local());
         let heads = &context.heads;
-        heads.is_quorum_below(far, state.next_validators(), own)
+        context.chain.highest_certified() < far
+            && heads.is_quorum_below(far, state.next_validators(), own)
     })
 }
 

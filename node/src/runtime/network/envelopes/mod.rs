@@ -265,7 +265,7 @@ fn pass_on(service: &PeerService, envelope: OpenedEnvelope, verdicts: Verdicts) 
         }
         return;
     };
-    // The origin sends to all its peers.
+    // The origin sends to all its peers but a crowd, which fetches what it lacks.
     let all_have_it = from_validator
         && gossip.from.public_key() == origin
         && !service
