@@ -79,19 +79,24 @@ fn a_node_can_follow_one_space_and_prove_that_it_is_complete() {
 
 /// `node4` proves records and headers from older snapshots, not only from the newest one.
 fn older_snapshots_can_be_queried(net: &Testnet, newest: u64) {
-    let before = net.ok(&format!(
-        "query record notes k1 --node node4 --height {}",
-        newest - 10
-    ));
+    let query = |node: &str, at: u64| format!("query record notes k1 --node {node} --height {at}");
+    // It fetches the newest snapshot each time, so it skips some of a fast chain.
+    let mut earlier = (1..newest / 10).rev().map(|count| count * 10);
+    let older = earlier.find(|at| net.run(&query("node4", *at)).exit_code == Some(0));
+    let older = older.expect("node4 has kept an earlier snapshot");
+    let [found, expected] = ["node4", "node0"].map(|node| net.ok(&query(node, older)));
     assert_eq!(
-        (&before["value"], &before["verified"]),
-        (&"one".into(), &Value::Bool(true))
+        (
+            &found["value"],
+            &found["verified"],
+            number(&found, "height")
+        ),
+        (&expected["value"], &Value::Bool(true), older)
     );
-    let url = format!("/v1/light/{}", newest - 10);
     let light: Value = Client::new("node4", text(&net.node("node4"), "http"))
-        .get(&url)
+        .get(&format!("/v1/light/{older}"))
         .unwrap();
-    assert_eq!(number(&light, "height"), newest - 10, "{light}");
+    assert_eq!(number(&light, "height"), older, "{light}");
     net.fails("query block latest --node node4", 3, "not_followed");
 }
 
