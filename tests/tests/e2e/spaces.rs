@@ -83,7 +83,8 @@ fn older_snapshots_can_be_queried(net: &Testnet, newest: u64) {
     // It fetches the newest snapshot each time, so it skips some of a fast chain.
     let mut earlier = (1..newest / 10).rev().map(|count| count * 10);
     let older = earlier.find(|at| net.run(&query("node4", *at)).exit_code == Some(0));
-    let older = older.expect("node4 has kept an earlier snapshot");
+    assert!(older.is_some(), "node4 has kept no earlier snapshot");
+    let older = older.unwrap();
     let [found, expected] = ["node4", "node0"].map(|node| net.ok(&query(node, older)));
     assert_eq!(
         (
