@@ -83,6 +83,18 @@ async fn a_preferred_peer_is_always_admitted() {
     node.connected(validator.peer()).await;
 }
 
+/// Connects 24 strangers, each from an address of its own.
+async fn connect_crowd(node: &mut Node) -> Vec<(Cable, Node)> {
+    let mut peers = Vec::new();
+    for seed in 10..34 {
+        let cable = Cable::new(node, [127, 0, 0, seed]).await;
+        let peer = Node::new(seed, std::slice::from_ref(&cable.address)).await;
+        node.connected(peer.peer()).await;
+        peers.push((cable, peer));
+    }
+    peers
+}
+
 /// So many envelopes do not all go to each stranger, but that costs no vote.
 #[tokio::test]
 async fn a_validator_in_a_crowd_gets_every_message_and_strangers_get_each_vote() {
@@ -90,13 +102,7 @@ async fn a_validator_in_a_crowd_gets_every_message_and_strangers_get_each_vote()
     let mut validator = Node::new(2, &[node.address()]).await;
     node.network.prefer(vec![validator.peer()]);
     node.connected(validator.peer()).await;
-    let mut peers = Vec::new();
-    for seed in 10..34 {
-        let cable = Cable::new(&node, [127, 0, 0, seed]).await;
-        let peer = Node::new(seed, std::slice::from_ref(&cable.address)).await;
-        node.connected(peer.peer()).await;
-        peers.push((cable, peer));
-    }
+    let mut peers = connect_crowd(&mut node).await;
     for number in 0..400_u16 {
         let envelope = number.to_be_bytes();
         let published = node.network.publish(Channel::Transactions, envelope.into());
@@ -122,13 +128,7 @@ async fn forwarded_messages_reach_a_validator_although_strangers_fill_the_mesh()
     let former_address = stopped.address();
     stopped.network.stop().await;
     let mut node = Node::new(1, &[former_address]).await;
-    let mut peers = Vec::new();
-    for seed in 10..34 {
-        let cable = Cable::new(&node, [127, 0, 0, seed]).await;
-        let peer = Node::new(seed, std::slice::from_ref(&cable.address)).await;
-        node.connected(peer.peer()).await;
-        peers.push((cable, peer));
-    }
+    let peers = connect_crowd(&mut node).await;
     let mut validator = Node::new(2, &[node.address()]).await;
     node.connected(validator.peer()).await;
     for number in 0..200_u16 {
