@@ -14,7 +14,7 @@ tools:
 
 # Update the lock files of the workspaces in tests/ after a change of dependencies.
 locks:
-    for manifest in tests/*/Cargo.toml; do cargo update --workspace --manifest-path "$manifest" || exit; done
+    for manifest in tests/*/Cargo.toml ledger/programs/Cargo.toml; do cargo update --workspace --manifest-path "$manifest" || exit; done
 
 # Format all code.
 fmt:

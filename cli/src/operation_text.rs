@@ -5,7 +5,7 @@ use crate::{
     names::Names,
     table::grouped,
 };
-use ledger::{hash::Address, validator_change::ValidatorChange};
+use ledger::{fees::Fees, hash::Address, program::Action, validator_change::ValidatorChange};
 
 /// The longest value that is shown in full, in characters.
 const VALUE_CHARACTERS_MAX: usize = 60;
@@ -34,6 +34,13 @@ pub fn describe(operation: &Operation, names: &Names) -> String {
         return format!("approve protocol {version}");
     }
     let signed = ledger::transaction::Operation::try_from(operation.clone());
+    if let Some(text) = signed
+        .as_ref()
+        .ok()
+        .and_then(|signed| program_text(signed, names))
+    {
+        return text;
+    }
     let change = signed.ok().and_then(|signed| signed.validator_change());
     if let Some(change) = change.filter(|change| !change.is_of_power()) {
         return naming_text(&change, names);
@@ -84,6 +91,45 @@ pub fn describe(operation: &Operation, names: &Names) -> String {
         Operation::TakeSnapshot => "request a snapshot".to_owned(),
         Operation::ActAs { account } => format!("act as {}", name(account)),
     }
+}
+
+/// Describes the operations that came with programs: theirs, receipts, and approvals of fees.
+fn program_text(operation: &ledger::transaction::Operation, names: &Names) -> Option<String> {
+    if let Some(fees) = operation.approved_fees() {
+        return Some(format!("approve {}", fees_text(&fees, names)));
+    }
+    if operation.receipts_json().is_some() {
+        return Some("list the receipts of programs".to_owned());
+    }
+    Some(match operation.program_action()? {
+        (program, Action::Deploy { code }) => {
+            format!("deploy {program} ({} bytes)", grouped(code.len() as u64))
+        }
+        (
+            program,
+            Action::Call {
+                method,
+                amount,
+                arguments,
+            },
+        ) => {
+            let paying = (amount.0 > 0).then(|| format!(" with {}", grouped(amount.0)));
+            let arguments = shortened(&String::from_utf8_lossy(arguments));
+            format!(
+                "call {program} {method}({arguments}){}",
+                paying.unwrap_or_default()
+            )
+        }
+        (program, _) => format!("renounce {program}"),
+    })
+}
+
+pub fn fees_text(fees: &Fees, names: &Names) -> String {
+    let [bytes, fuel] = [fees.per_kib, fees.per_million_fuel].map(|price| grouped(price.0));
+    format!(
+        "fees of {bytes} per KiB and {fuel} per million fuel, for {}",
+        names.show(&fees.collector)
+    )
 }
 
 fn naming_text(change: &ValidatorChange, names: &Names) -> String {

@@ -1,9 +1,10 @@
 //! The outcome of a transaction, as text for people.
 
 use crate::{
-    api::{TransactionAnswer, TransactionStatusKind},
+    api::{ProgramEvent, Receipt, TransactionAnswer, TransactionStatusKind},
     table::{fields, grouped},
 };
+use serde_json::{Value, json};
 
 /// The outcome of a transaction, as text.
 pub fn text(answer: &TransactionAnswer) -> String {
@@ -30,4 +31,31 @@ pub fn pairs(answer: &TransactionAnswer) -> Vec<(&'static str, String)> {
     );
     pairs.extend(answer.elapsed_ms.map(|ms| ("time", format!("{ms} ms"))));
     pairs
+}
+
+/// What the programs of a transaction did, as names and values.
+pub fn receipt_pairs(receipt: &Receipt) -> Vec<(&'static str, String)> {
+    let results = receipt.calls.iter().map(|call| call.result.to_string());
+    let mut pairs: Vec<_> = results.map(|result| ("result", result)).collect();
+    pairs.extend(event_pairs(&receipt.events));
+    pairs.push(("fuel", grouped(receipt.fuel)));
+    pairs.extend((receipt.fee.0 > 0).then(|| ("fee", grouped(receipt.fee.0))));
+    pairs
+}
+
+pub fn event_pairs(events: &[ProgramEvent]) -> impl Iterator<Item = (&'static str, String)> {
+    let text = |event: &ProgramEvent| format!("{} {} {}", event.program, event.name, event.data);
+    events.iter().map(move |event| ("event", text(event)))
+}
+
+/// The JSON document of a transaction, with the fields of its receipt.
+pub fn with_receipt(mut document: Value, receipt: Option<&Receipt>) -> Value {
+    if let Some(receipt) = receipt.map(|receipt| json!(receipt)) {
+        for name in ["result", "fuel", "fee", "events", "calls"] {
+            document[name] = receipt[name].clone();
+        }
+        // Only the document of a failed command has a field `error`.
+        document["program_error"] = receipt["error"].clone();
+    }
+    document
 }

@@ -7,6 +7,7 @@ pub mod block;
 pub mod certificate;
 pub mod codec;
 pub mod envelope;
+pub mod fees;
 pub mod genesis;
 pub mod hash;
 pub mod hash_prefix;
@@ -15,6 +16,7 @@ pub mod light;
 pub mod newer;
 pub mod outcome;
 pub mod picture;
+pub mod program;
 pub mod protocol;
 pub mod state;
 #[cfg(feature = "store")]

@@ -33,6 +33,8 @@ pub struct Rules {
     pub requests_leave_room: bool,
     /// Whether a change can [name or replace](crate::validator_change) a validator.
     pub names_validators: bool,
+    /// Whether there are [programs](crate::program) and [fees](crate::fees).
+    pub runs_programs: bool,
 }
 
 /// All versions that this program can execute, oldest first.
@@ -44,6 +46,7 @@ pub const RULES: &[Rules] = &[
         pictures_forget_removed: false,
         requests_leave_room: false,
         names_validators: false,
+        runs_programs: false,
     },
     Rules {
         version: 6,
@@ -52,6 +55,7 @@ pub const RULES: &[Rules] = &[
         pictures_forget_removed: true,
         requests_leave_room: false,
         names_validators: false,
+        runs_programs: false,
     },
     Rules {
         version: 7,
@@ -60,6 +64,7 @@ pub const RULES: &[Rules] = &[
         pictures_forget_removed: true,
         requests_leave_room: true,
         names_validators: false,
+        runs_programs: false,
     },
     Rules {
         version: 8,
@@ -68,6 +73,16 @@ pub const RULES: &[Rules] = &[
         pictures_forget_removed: true,
         requests_leave_room: true,
         names_validators: true,
+        runs_programs: false,
+    },
+    Rules {
+        version: 9,
+        deposits_follow_size: true,
+        first_block_follows_genesis: true,
+        pictures_forget_removed: true,
+        requests_leave_room: true,
+        names_validators: true,
+        runs_programs: true,
     },
 ];
 

@@ -126,6 +126,9 @@ pub fn outcome_message(outcome: &Outcome, operations: &[Operation]) -> String {
         (Code::InsufficientBalance, Some(needed), None) => {
             format!("balance is {}, needs {needed}", outcome.found)
         }
+        (Code::UnsoundChange, ..) if operations.iter().any(|o| o.program_action().is_some()) => {
+            "a program has failed, and the transaction's receipt says why".into()
+        }
         // The outcome does not say which of several transfers has failed.
         _ => outcome.message(),
     }
@@ -201,6 +204,13 @@ impl VerifiedTransaction {
 impl VerifiedTransaction {
     /// Wraps a transaction from a certified block in this node's own log without verifying it again.
     pub(crate) fn from_own_log(signed: SignedTransaction) -> Self {
+        let encoded = codec::encode(&signed);
+        Self::derive(signed, &encoded)
+    }
+
+    /// Signs a transaction that execution has made.
+    pub(crate) fn signed_here(transaction: Transaction, key: &SecretKey) -> Self {
+        let signed = transaction.sign(key);
         let encoded = codec::encode(&signed);
         Self::derive(signed, &encoded)
     }

@@ -77,9 +77,9 @@ impl Transaction {
         }
     }
 
-    /// False for reports of waiting transactions and for approvals of upgrades.
+    /// False for reports of waiting transactions, pages of receipts and approvals of upgrades.
     pub fn uses_nonce(&self) -> bool {
-        self.report().is_none() && self.approved_protocol().is_none()
+        !self.is_made_by_node() && self.approved_protocol().is_none()
     }
 }
 

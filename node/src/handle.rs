@@ -15,9 +15,9 @@ use ledger::{
     hash::{BlockHash, Hash, StateRoot, TxId, ValidatorSetHash},
     keys::PublicKey,
     light::LightBlock,
-    state::{FailedOperation, Outcome, Preview, StateView, entries::Key},
+    state::{FailedOperation, Outcome, Preview, State, StateView, entries::Key},
     transaction::{SignedTransaction, VerifiedTransaction},
-    units::{Height, Nonce},
+    units::{Height, Nonce, TimestampMs},
     untrusted::Untrusted,
     validators::ValidatorSet,
 };
@@ -212,6 +212,10 @@ pub trait Backend: Send + Sync + 'static {
     /// What a transaction would do in the next block, as far as this node knows. Nothing is sent.
     fn preview(&self, _transaction: Untrusted<SignedTransaction>) -> Result<Preview, Refusal> {
         Err(Refusal::FollowsSpaces)
+    }
+    /// The latest state, and the time that the next block would have now.
+    fn state_for_programs(&self) -> Result<(State, TimestampMs), ReadError> {
+        Err(ReadError::FollowsSpaces)
     }
     /// The protocol version in force, and how far an upgrade is.
     fn upgrade(&self) -> Result<Upgrade, ReadError> {

@@ -17,6 +17,7 @@ from pathlib import Path
 import cometbft
 import distance
 import flame
+import programs
 import speed
 import states
 from program import ROOT
@@ -32,6 +33,7 @@ OTHERS = (
     *(speed.build, distance.distance, distance.distant_join, cometbft.cometbft),
     *(speed.history, speed.snapshots, speed.large_snapshots, states.pauses, states.starts, states.replay),
     *(states.tree, states.jmt, states.proofs, states.store, states.index, flame.flame),
+    *(programs.calls, programs.burner, programs.worst_blocks, programs.latest_ten),
 )
 SCENARIOS: dict[str, Callable[[Settings], Result]] = {one.__name__.replace("_", "-"): one for one in DEFAULT + OTHERS}
 

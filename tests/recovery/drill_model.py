@@ -1,4 +1,4 @@
-"""The rules of protocols 6 to 8 for the drill's transactions, written without the program's code."""
+"""The rules of protocols 6 to 9 for the drill's transactions, written without the program's code."""
 
 from dataclasses import dataclass, field, replace
 

@@ -210,3 +210,10 @@ def build(commit: str, feature: str = "") -> Path:
             subprocess.run(["cargo", "build", *options], cwd=source, check=True)
         (target / "release" / "tintype").rename(kept)
     return kept
+
+
+def example(name: str) -> Path:
+    """Builds an example program, which needs Rust's target for WebAssembly."""
+    options = ["--release", "--locked", "--target", "wasm32-unknown-unknown", "--target-dir", str(TARGET / "programs")]
+    subprocess.run(["cargo", "build", "--quiet", "-p", name, *options], cwd=ROOT / "ledger/programs", check=True)
+    return TARGET / f"programs/wasm32-unknown-unknown/release/{name}.wasm"

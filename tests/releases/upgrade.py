@@ -14,7 +14,7 @@ from program import Program, binary, build, eventually, fetch, sandbox, stop
 from tintype import SecretKey
 
 RELEASE = "1807688"
-OLD_PROTOCOL, NEW_PROTOCOL = 5, 8
+OLD_PROTOCOL, NEW_PROTOCOL = 5, 9
 VALIDATORS = ("paris", "rome", "oslo", "bern")
 
 

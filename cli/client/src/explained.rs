@@ -13,6 +13,9 @@ pub struct Explained<T> {
     /// The position of the operation that failed, from 0, if the node knows it. It is not proven.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failed_operation: Option<u64>,
+    /// What its programs did, as the node says. [`get_receipt`](crate::get_receipt) proves it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub receipt: Option<api_types::Receipt>,
 }
 
 impl<T> Deref for Explained<T> {

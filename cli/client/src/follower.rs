@@ -2,7 +2,7 @@
 //! repeats none, and notices when the chain goes back. It trusts the nodes.
 
 use crate::{BAD_CERTIFICATE_CODE, Client, ErrorKind, Result, SeenBlock, WENT_BACK_CODE, paths};
-use api_types::{Event, Status};
+use api_types::{Event, Receipt, Status};
 use ledger::{hash::Address, units::Height};
 use std::{ops::ControlFlow, time::Duration};
 
@@ -88,8 +88,18 @@ impl Follower {
     /// [`WENT_BACK_CODE`], or a refusal such as `pruned` or a bad certificate if every node refuses.
     pub fn run(
         &mut self,
-        mut nodes: impl FnMut() -> Vec<Client>,
+        nodes: impl FnMut() -> Vec<Client>,
         mut on_event: impl FnMut(Event) -> ControlFlow<()>,
+    ) -> Result {
+        self.run_with_receipts(nodes, |event, _| on_event(event))
+    }
+
+    /// Like [`Follower::run`]. A block with details comes with the receipts of these transactions,
+    /// which have the events of programs.
+    pub fn run_with_receipts(
+        &mut self,
+        mut nodes: impl FnMut() -> Vec<Client>,
+        mut on_event: impl FnMut(Event, Vec<Receipt>) -> ControlFlow<()>,
     ) -> Result {
         loop {
             let (nodes, mut refusals) = (nodes(), Vec::new());
@@ -119,7 +129,7 @@ impl Follower {
     fn follow(
         &mut self,
         node: &Client,
-        on_event: &mut impl FnMut(Event) -> ControlFlow<()>,
+        on_event: &mut impl FnMut(Event, Vec<Receipt>) -> ControlFlow<()>,
     ) -> Result<ControlFlow<()>> {
         let status = match &self.seen {
             Some(seen) => seen.check(node)?,
@@ -148,7 +158,7 @@ impl Follower {
                 }
                 self.next = height.next();
             }
-            flow = event.map_or(flow, &mut *on_event);
+            flow = event.map_or(flow, |event| on_event(event, receipts_in(data)));
             flow.is_continue()
         });
         self.seen = Some(seen);
@@ -166,4 +176,13 @@ impl Follower {
         }
         query
     }
+}
+
+fn receipts_in(event: &str) -> Vec<Receipt> {
+    #[derive(serde::Deserialize)]
+    struct Added {
+        receipts: Vec<Receipt>,
+    }
+    let added = serde_json::from_str(event);
+    added.map_or_else(|_| Vec::new(), |added: Added| added.receipts)
 }

@@ -1,8 +1,8 @@
 //! The history of an account, a space or a record. Each transaction is verified with its block.
 
-use crate::{Client, ProofChecker, Result, paths};
-use api_types::{Block, History, TransactionDetail};
-use ledger::state::{Outcome, entries::Key, subjects};
+use crate::{Client, Explained, ProofChecker, Result, paths, programs::receipt_in};
+use api_types::{Block, History, TransactionAnswer, TransactionDetail};
+use ledger::state::{Outcome, entries::Key, subjects, subjects_with_receipt};
 
 /// Requests a page of the history of `subject`. Also returns whether each transaction is proven to be in its block, with this outcome. Nothing
 /// proves that the list is complete.
@@ -25,20 +25,35 @@ pub fn get_history(
         let name = first.height.to_string();
         let block: Block = client.get(&paths::block(&name))?;
         verified &= checker.verify_block(&block, &name)?;
-        let is_right = |t: &TransactionDetail| is_detail_of(t, &block) && is_about(t, subject);
-        if !transactions.iter().all(is_right) {
-            let why = "a transaction does not match its block, or belongs to another history";
-            return Err(checker.invalid_answer(why));
+        for one in transactions {
+            if !is_detail_of(one, &block) || !is_about(checker, client, (one, &block), subject)? {
+                let why = "a transaction does not match its block, or belongs to another history";
+                return Err(checker.invalid_answer(why));
+            }
         }
     }
     Ok((history, verified))
 }
 
-fn is_about(detail: &TransactionDetail, subject: &Key) -> bool {
-    let signed = detail.content.signed();
-    signed.is_some_and(|signed| {
-        subjects(&signed.transaction, &Outcome::from(detail.outcome)).contains(subject)
-    })
+/// Only its receipt shows what a program has written, and whom it has paid.
+fn is_about(
+    checker: &ProofChecker<'_>,
+    client: &Client,
+    (detail, block): (&TransactionDetail, &Block),
+    subject: &Key,
+) -> Result<bool> {
+    let Some(signed) = detail.content.signed() else {
+        return Ok(false);
+    };
+    let (transaction, outcome) = (&signed.transaction, &Outcome::from(detail.outcome));
+    let is_obvious = subjects(transaction, outcome).contains(subject);
+    if is_obvious || !transaction.uses_programs() {
+        return Ok(is_obvious);
+    }
+    let answer: Explained<TransactionAnswer> = client.get(&paths::transaction(&detail.id))?;
+    let (receipt, _) = receipt_in(checker, client, block, &answer)?;
+    let all = subjects_with_receipt(transaction, outcome, Some(&receipt));
+    Ok(receipt.index == detail.index && all.contains(subject))
 }
 
 /// Whether a transaction has its place, its outcome and its content in `block`, which must be verified.

@@ -10,10 +10,12 @@ mod explained;
 mod follower;
 mod history;
 mod http;
+mod key_range;
 mod node_address;
 mod not_connected;
 pub mod paths;
 mod pictures;
+mod programs;
 mod proof_checker;
 mod records;
 mod resolver;
@@ -30,6 +32,7 @@ pub use http::{
     BAD_CERTIFICATE_CODE, CATCH_UP_TIMEOUT, CaFile, Client, Lookup, Readiness, SeenBlock,
     WENT_BACK_CODE,
 };
+pub use key_range::{RecordsInOrder, get_range};
 pub use node_address::is_node_address;
 pub use paths::query;
 pub use pictures::{
@@ -37,6 +40,7 @@ pub use pictures::{
     get_picture_reports, get_picture_transactions, get_pictures, open_until, pictures_with,
     waiting_by_prefix,
 };
+pub use programs::{PROGRAM_FAILED_CODE, get_program, get_receipt, program_failure, query_program};
 pub use proof_checker::{ProofChecker, light_block, light_block_or_later};
 pub use records::{SpaceRecords, get_records};
 pub use sender::{Options, Progress, Sender};

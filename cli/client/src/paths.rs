@@ -2,8 +2,8 @@
 
 use api_types::paths::{
     ACCOUNT, ACCOUNT_HISTORY, BLOCK, CHUNK, LIGHT, LOG, PICTURE, PICTURE_BODIES,
-    PICTURE_TRANSACTIONS, RECORD, RECORD_HISTORY, RECORDS, ROOT, SNAPSHOT, SPACE, SPACE_HISTORY,
-    STATE_ENTRIES, STATE_PARTS, TRANSACTION,
+    PICTURE_TRANSACTIONS, PROGRAM_QUERY, RECORD, RECORD_HISTORY, RECORD_RANGE, RECORDS, ROOT,
+    SNAPSHOT, SPACE, SPACE_HISTORY, STATE_ENTRIES, STATE_PARTS, TRANSACTION,
 };
 pub use api_types::paths::{
     EVENTS, GENESIS, PARAMETERS, PICTURES, SNAPSHOTS, STATUS, TRANSACTIONS, UPGRADE, VALIDATORS,
@@ -41,6 +41,14 @@ pub fn records(space_name: &str) -> String {
 
 pub fn record(space_name: &str, key: &str) -> String {
     fill(RECORD, &[&space_name, &key])
+}
+
+pub fn record_range(space_name: &str) -> String {
+    fill(RECORD_RANGE, &[&space_name])
+}
+
+pub fn program_query(program: &str, method: &str) -> String {
+    fill(PROGRAM_QUERY, &[&program, &method])
 }
 
 pub fn block(name: &dyn Display) -> String {

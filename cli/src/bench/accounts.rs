@@ -10,11 +10,14 @@ use crate::{
     sender::{Options, sender},
     table::grouped,
 };
-use client::{Client, paths};
+use client::{Client, ProofChecker, get_entries, paths, program_failure};
 use ledger::{
     codec,
+    fees::Fees,
     hash::{Address, TxId},
     keys::SecretKey,
+    program::Action,
+    state::reserved::ReservedRecord,
     transaction::{Operation, Transaction},
     units::{Amount, Height, Nonce},
 };
@@ -60,6 +63,7 @@ pub fn prepare(
     let keys: Vec<SecretKey> = (0..count).map(|i| derive_key(first_payer, i)).collect();
     let supply: u64 = payers.iter().map(|(balance, ..)| balance).sum();
     let parameters: api::ChainParameters = client.get(paths::PARAMETERS)?;
+    refuse_fees(client, &parameters.state_proof)?;
     let deposit = parameters.parameters.entry_deposit.0;
     let share = supply / u64::try_from(count).unwrap_or(u64::MAX).max(1);
     let share = share.saturating_sub(deposit);
@@ -98,6 +102,49 @@ pub fn prepare(
             })
         })
         .collect()
+}
+
+/// Fees would make the balances differ from those that the benchmark expects.
+fn refuse_fees(client: &Client, state: &api::StateProof) -> Result {
+    let place = ledger::state::tree::Prefix::of(&Fees::key(&()).place(), 256);
+    let found = get_entries(&ProofChecker::new(None, client), client, state, place)?;
+    match Fees::of_record(&(), found.first().map(|(_, record)| record)) {
+        Ok(fees) if fees.are_zero() => Ok(()),
+        _ => Err(Failure::usage("this chain has fees").help("measure on a testnet without them")),
+    }
+}
+
+/// The operation that calls a method. A dry run makes sure that the load does not consist of failures.
+pub fn checked_call(context: &Context, program: &str, method: &str) -> Result<Operation> {
+    let call = Action::Call {
+        method,
+        amount: Amount(0),
+        arguments: &[],
+    };
+    let (client, call) = (context.client()?, call.operation(program));
+    let options = Options {
+        nonce: None,
+        valid_for: None,
+        wait: None,
+    };
+    for (_, key, _) in payers(context, &client)?.iter().take(1) {
+        let answer = sender(&client, context)?.dry_run_explained(
+            key,
+            std::slice::from_ref(&call),
+            options,
+        )?;
+        let receipt = answer.receipt.as_ref();
+        if let Some((error, fuel)) = receipt.and_then(|r| Some((r.error.as_ref()?, r.fuel))) {
+            return Err(program_failure(error, fuel).into());
+        }
+        if answer.code.is_some() {
+            return Err(Failure::usage(format!(
+                "the call would fail: {}",
+                answer.message
+            )));
+        }
+    }
+    Ok(call)
 }
 
 /// The testnet's client keys that have an account, with balance and address.
@@ -195,8 +242,13 @@ fn fund(
     }
 }
 
-/// Signs all transactions of every account: transfers of one unit to the next account.
-pub fn sign(client: &Client, accounts: &mut [Account], each: usize) -> Result {
+/// Signs all transactions of every account: this call, or else transfers of one unit to the next account.
+pub fn sign(
+    client: &Client,
+    accounts: &mut [Account],
+    each: usize,
+    call: Option<&Operation>,
+) -> Result {
     let status: api::Status = client.get(paths::STATUS)?;
     let chain = status.chain_id;
     let last_valid = Height(status.height.0.saturating_add(VALID_BLOCKS));
@@ -218,10 +270,10 @@ pub fn sign(client: &Client, accounts: &mut [Account], each: usize) -> Result {
                         sender: account.key.public_key(),
                         nonce: Nonce(account.nonce + index),
                         last_valid,
-                        operations: vec![Operation::Transfer {
+                        operations: vec![call.cloned().unwrap_or(Operation::Transfer {
                             to,
                             amount: Amount(1),
-                        }],
+                        })],
                     };
                     let signed = transaction.sign(&account.key);
                     (signed.id(), codec::encode(&signed))
@@ -233,7 +285,12 @@ pub fn sign(client: &Client, accounts: &mut [Account], each: usize) -> Result {
 
 /// Whether each account has the nonce and balance that follow from the number of its accepted transactions. Retries for 10 s, until the nodes have the
 /// last block.
-pub fn check(clients: &[Client], accounts: &[Account], accepted: &[u64]) -> Result<bool> {
+pub fn check(
+    clients: &[Client],
+    accounts: &[Account],
+    accepted: &[u64],
+    knows_balances: bool,
+) -> Result<bool> {
     let deadline = std::time::Instant::now() + Duration::from_secs(10);
     loop {
         let check = |(index, account): (usize, &Account)| {
@@ -250,7 +307,7 @@ pub fn check(clients: &[Client], accounts: &[Account], accepted: &[u64]) -> Resu
             let (sent_out, received) = (sent_out.unwrap_or(0), received.unwrap_or(0));
             let expected = (account.balance + received).checked_sub(sent_out);
             let has_nonce = found.nonce.0 == account.nonce + sent_out;
-            Ok(has_nonce && Some(found.balance.0) == expected)
+            Ok(has_nonce && (!knows_balances || Some(found.balance.0) == expected))
         };
         let checked: Result<Vec<bool>> = with_parallel_requests(|| {
             let accounts = accounts.par_iter().enumerate();

@@ -2,7 +2,8 @@
 //!
 //! Steps: measure how many signatures this machine can verify; create and fund the accounts; sign more transactions than the network can
 //! commit in the given time; send them; compare accounts and state roots. Each account sends through one node, in nonce order, and pays one
-//! unit to the next account per transaction. So every final balance is known in advance.
+//! unit to the next account per transaction. So every final balance is known in advance. With calls of a
+//! program instead, only the nonces are.
 //!
 //! Latency starts when a transaction is due (with `--rate`) or sent (without). It ends when a client that listens to a node's events has
 //! received the block. The clients run on the same cores as the nodes and slow them down.
@@ -20,11 +21,13 @@ use crate::{
     nodes::roots::compare,
 };
 use accounts::Account;
+pub use accounts::checked_call;
 use client::{Client, Readiness, paths};
 use follow::Follower;
 use ledger::{
     hash::Domain,
     keys::{Batch, SecretKey},
+    transaction::Operation,
 };
 use load::Tracker;
 use rayon::prelude::*;
@@ -95,7 +98,7 @@ impl Plan {
     }
 }
 
-pub fn run(context: &Context, plan: Plan) -> Result<Report> {
+pub fn run(context: &Context, plan: Plan, call: Option<&Operation>) -> Result<Report> {
     let clients = synced_nodes(context)?;
     interrupt::set_unfinished(
         "load",
@@ -112,7 +115,7 @@ pub fn run(context: &Context, plan: Plan) -> Result<Report> {
     let validators: api::Validators = first.get(paths::VALIDATORS)?;
     let validators = validators.validators.len().max(1);
     let verified = verified_per_second();
-    let accounts = prepare_accounts(context, first, &plan, verified / validators as u64)?;
+    let accounts = prepare_accounts(context, first, (&plan, call), verified / validators as u64)?;
 
     let tracker = Arc::new(Tracker::new(&accounts));
     let head = (&first.get::<api::Status>(paths::STATUS)?).into();
@@ -127,7 +130,7 @@ pub fn run(context: &Context, plan: Plan) -> Result<Report> {
     // Nodes may have died under the load.
     let answering = |client: &&Client| client.readiness(STATUS_TIMEOUT).is_some();
     let clients: Vec<Client> = clients.iter().filter(answering).cloned().collect();
-    let balances_right = accounts::check(&clients, &accounts, &accepted)?;
+    let balances_right = accounts::check(&clients, &accounts, &accepted, call.is_none())?;
     let roots = compare(&clients, None)?;
     Ok(Report::new(&report::Measurements {
         plan,
@@ -153,7 +156,7 @@ fn note(context: &Context, text: &str) {
 fn prepare_accounts(
     context: &Context,
     client: &Client,
-    plan: &Plan,
+    (plan, call): (&Plan, Option<&Operation>),
     ceiling: u64,
 ) -> Result<Vec<Account>> {
     let (each, is_short) = plan.transactions_per_account(ceiling, transactions_max());
@@ -166,7 +169,7 @@ fn prepare_accounts(
         let shortage = "there is not enough free memory to sign more; the load may end early";
         note(context, shortage);
     }
-    accounts::sign(client, &mut accounts, each)?;
+    accounts::sign(client, &mut accounts, each, call)?;
     Ok(accounts)
 }
 

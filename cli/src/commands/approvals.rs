@@ -186,6 +186,10 @@ pub fn check_not_made(state: &ChangeState, change: &Change) -> Result {
             "the parameters have these values already".to_owned(),
             "choose another value",
         ),
+        Change::Fees(_) => (
+            "the chain has these fees already".to_owned(),
+            "see them with `tintype query fees`",
+        ),
         Change::Validator(change) => {
             let who = state.names.show_key(&change.public_key);
             let message = match change.power.0 {

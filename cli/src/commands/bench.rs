@@ -9,7 +9,7 @@ use clap::Args;
 use std::time::Duration;
 
 /// `tintype bench`
-#[derive(Clone, Copy, Debug, Args)]
+#[derive(Clone, Debug, Args)]
 pub struct BenchArgs {
     /// Duration of the load in seconds
     #[arg(long, value_name = "S", default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=3600))]
@@ -24,6 +24,9 @@ pub struct BenchArgs {
     /// quarter of the free memory]
     #[arg(long, value_name = "TX_PER_S", conflicts_with = "rate", value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     pub rate_max: Option<u64>,
+    /// Send calls of this method, without arguments, instead of transfers
+    #[arg(long, num_args = 2, value_names = ["PROGRAM", "METHOD"])]
+    pub call: Option<Vec<String>>,
 }
 
 /// # Errors
@@ -35,6 +38,10 @@ pub fn run(context: &Context, args: &BenchArgs) -> Result {
         accounts: usize::try_from(args.accounts).unwrap_or(usize::MAX),
         rate_max: args.rate_max,
     };
-    let report = bench::run(context, plan)?;
+    let call = match args.call.as_deref() {
+        Some([program, method, ..]) => Some(bench::checked_call(context, program, method)?),
+        _ => None,
+    };
+    let report = bench::run(context, plan, call.as_ref())?;
     report.print(context)
 }

@@ -2,11 +2,12 @@
 
 use super::query::{name_or_prefix, summary};
 use crate::{
-    api::{BlockEvent, Event},
+    api::{BlockEvent, Event, Receipt},
     context::Context,
     failure::Result,
     names::Names,
     table::{counted, grouped, short, visible},
+    transaction_text::event_pairs,
 };
 use clap::Args;
 use client::{Follower, WENT_BACK_CODE};
@@ -26,7 +27,7 @@ pub struct EventsArgs {
     /// Show only transactions that this account sent or received
     #[arg(long, value_name = "NAME")]
     pub account: Option<String>,
-    /// Show only transactions that changed something in this space
+    /// Show only transactions that changed something in this space, or called its program
     #[arg(long, value_name = "NAME")]
     pub space: Option<String>,
     /// With --space: show only changes of records whose keys begin with this text
@@ -62,8 +63,10 @@ pub fn run(context: &Context, args: &EventsArgs) -> Result {
         }
         nodes.clone()
     };
-    let followed = follower.run(running, |event| {
-        out.result(&document(&event), || text(&event, &names));
+    let followed = follower.run_with_receipts(running, |event, receipts| {
+        out.result(&document(&event, &receipts), || {
+            text(&event, &receipts, &names)
+        });
         match out.is_stdout_closed() {
             true => ControlFlow::Break(()),
             false => ControlFlow::Continue(()),
@@ -78,7 +81,7 @@ pub fn run(context: &Context, args: &EventsArgs) -> Result {
 }
 
 /// The event with the fields `id` and `kind`. Its `transactions` are ids.
-fn document(event: &Event) -> Value {
+fn document(event: &Event, receipts: &[Receipt]) -> Value {
     let mut document = json!(event);
     if let Some(fields) = document.as_object_mut() {
         fields.remove("event");
@@ -88,14 +91,19 @@ fn document(event: &Event) -> Value {
             fields.remove("transaction_ids");
             fields.insert("transactions".into(), json!(block.transaction_ids));
             fields.insert("transactions_total".into(), block.transactions.into());
+            fields.extend(
+                receipts
+                    .first()
+                    .map(|_| ("receipts".into(), json!(receipts))),
+            );
         }
     }
     document
 }
 
-fn text(event: &Event, names: &Names) -> String {
+fn text(event: &Event, receipts: &[Receipt], names: &Names) -> String {
     match event {
-        Event::Block(block) => block_text(block, names),
+        Event::Block(block) => block_text(block, receipts, names),
         Event::Snapshot(snapshot) => {
             let (height, root) = (grouped(snapshot.height.0), short(&snapshot.root));
             format!("snapshot {height}: state {root}")
@@ -109,7 +117,7 @@ fn text(event: &Event, names: &Names) -> String {
     }
 }
 
-fn block_text(block: &BlockEvent, names: &Names) -> String {
+fn block_text(block: &BlockEvent, receipts: &[Receipt], names: &Names) -> String {
     let mut text = format!(
         "block {} by {}: {}",
         grouped(block.height.0),
@@ -125,6 +133,10 @@ fn block_text(block: &BlockEvent, names: &Names) -> String {
             visible(&summary(detail, names))
         );
         text.push_str(&line);
+        let its = receipts.iter().filter(|receipt| receipt.id == detail.id);
+        for (label, event) in its.flat_map(|receipt| event_pairs(&receipt.events)) {
+            text.push_str(&format!("\n    {label} {}", visible(&event)));
+        }
     }
     if details.len() > SHOWN_MAX {
         text.push_str(&format!("\n  and {} more", details.len() - SHOWN_MAX));

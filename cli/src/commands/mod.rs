@@ -8,6 +8,7 @@ pub mod demo;
 pub mod diff;
 pub mod doctor;
 pub mod events;
+mod fees;
 pub mod genesis;
 pub mod init;
 pub mod keys;
@@ -16,6 +17,7 @@ pub mod migrate;
 pub mod node;
 pub mod parameter;
 pub mod picture;
+pub mod program;
 pub mod query;
 pub mod remote;
 pub mod restore;
@@ -43,6 +45,7 @@ use manual::{CompletionsArgs, ManArgs};
 use migrate::MigrateArgs;
 use node::NodeArgs;
 use picture::PictureCommand;
+use program::ProgramCommand;
 use query::QueryArgs;
 use remote::RemoteCommand;
 use restore::RestoreArgs;
@@ -104,7 +107,8 @@ Examples:
   tintype tx batch operations.json           # several operations, all or none
   tintype tx validator add node4
   tintype tx validator replace node3 node5   # one change for both
-  tintype tx parameter snapshot_interval 50")]
+  tintype tx parameter snapshot_interval 50
+  tintype tx fees --per-kib 5 --per-million-fuel 10 --collector dave")]
     Tx(TxArgs),
     /// Show accounts, spaces, records, transactions, blocks and validators
     #[command(after_help = "\
@@ -113,6 +117,7 @@ Examples:
   tintype query account alice --height 120   # as of one of the last 64 blocks, or of a snapshot
   tintype query record notes greeting
   tintype query space notes --all            # all of its records, proven complete
+  tintype query space log --prefix sensor1/ --reverse --limit 10
   tintype query accounts
   tintype query history alice                # what it sent and received, newest first
   tintype query history --space notes --key greeting
@@ -120,6 +125,18 @@ Examples:
   tintype query block latest
   tintype query changes                      # changes that need more approvals")]
     Query(QueryArgs),
+    /// Write, deploy and call programs: rules that the ledger enforces
+    #[command(subcommand)]
+    #[command(after_help = "\
+Examples:
+  tintype program new counter                # a Rust project with tests
+  tintype program build counter
+  tintype program deploy counter counter/counter.wasm
+  tintype program call counter add '{\"by\": 2}'
+  tintype program call counter add --dry-run # its changes and fuel
+  tintype program query counter count
+  tintype events --space counter             # its events")]
+    Program(ProgramCommand),
     /// Show blocks and transactions as they happen
     #[command(after_help = "\
 Examples:
@@ -269,6 +286,9 @@ impl Command {
 
     /// Whether the command works on files alone, so that `--node` would mislead.
     const fn ignores_node(&self) -> bool {
+        if let Self::Program(command) = self {
+            return command.works_on_files();
+        }
         matches!(
             self,
             Self::Remote(_)
@@ -297,6 +317,7 @@ pub fn run(context: &Context, command: Command, program: fn() -> clap::Command) 
         Command::Remote(command) => remote::run(context, &command),
         Command::Tx(args) => tx::run(context, &args),
         Command::Query(args) => query::run(context, &args),
+        Command::Program(command) => self::program::run(context, &command),
         Command::Events(args) => events::run(context, &args),
         Command::Keys(command) => keys::run(context, &command),
         Command::Snapshot(command) => snapshot::run(context, &command),

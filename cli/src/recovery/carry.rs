@@ -2,8 +2,13 @@
 
 use super::waiting_outcome::{WaitingOutcome, apply_waiting};
 use ledger::{
-    block::CommittedBlock, hash::TxId, keys::PublicKey, outcome::Outcome, state::State,
-    transaction::VerifiedTransaction, units::Nonce,
+    block::CommittedBlock,
+    hash::TxId,
+    keys::PublicKey,
+    outcome::Outcome,
+    state::State,
+    transaction::VerifiedTransaction,
+    units::{Nonce, TimestampMs},
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -77,7 +82,7 @@ impl Undecided {
     /// Executes or drops the rest. Returns the state of the next height, and all outcomes.
     pub fn carry(
         self,
-        state: &State,
+        (state, time): (&State, TimestampMs),
         drops: bool,
     ) -> (State, CarriedTransactions, Vec<WaitingOutcome>) {
         let (mut outcomes, mut kept) = (self.decided, BTreeMap::new());
@@ -97,12 +102,14 @@ impl Undecided {
                 kept.insert(id, waiting);
             }
         }
-        let (after, applied) = apply_waiting(state, &Vec::from_iter(kept.values().cloned()));
+        let (after, applied) =
+            apply_waiting((state, time), &Vec::from_iter(kept.values().cloned()));
         let carried = applied
             .iter()
             .filter_map(|w| kept.remove(&w.id).zip(w.executed))
+            .chain(after.pages.into_iter().map(|page| (page, Outcome::APPLIED)))
             .collect();
         outcomes.extend(applied);
-        (after, carried, outcomes)
+        (after.state, carried, outcomes)
     }
 }

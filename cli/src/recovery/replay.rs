@@ -101,7 +101,8 @@ pub fn recover(
         .checked_state()
         .map_err(|e| invalid_snapshot(&name, &e))?;
     sources.warnings.extend(undecided.forget_used(&state));
-    let (state, carried, outcomes) = undecided.carry(&state, options.drops_waiting);
+    let (state, carried, outcomes) =
+        undecided.carry((&state, TimestampMs(tip.time.0 + 1)), options.drops_waiting);
     let mut missed = sources.blocks.open_gaps();
     missed.retain(|gap| gap.from <= tip.last.height);
     sources.completeness.missed = missed;

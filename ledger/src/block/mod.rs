@@ -40,7 +40,7 @@ pub struct Header {
     pub parent: BlockHash,
     /// The hash of the certificate of the previous block, which this block contains; all zeros in the first block.
     pub parent_certificate: CertificateHash,
-    /// The time that the proposer claims. It is later than the parent's. Nothing else depends on it.
+    /// The time that the proposer claims. It is later than the parent's. Programs can read it.
     pub time: TimestampMs,
     pub proposer: Address,
     /// The hash of the list of transaction ids. A node that has a list of ids can check at once whether it is this block's.

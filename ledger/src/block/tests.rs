@@ -127,8 +127,8 @@ fn check_changed(
 fn a_header_is_valid_only_at_its_position() {
     assert_eq!(check_changed(|_, _| ()), Ok(()));
     assert_eq!(
-        check_changed(|h, _| h.protocol_version = 9),
-        Err(HeaderError::Version(9))
+        check_changed(|h, _| h.protocol_version = 99),
+        Err(HeaderError::Version(99))
     );
     assert_eq!(
         check_changed(|h, _| h.chain = ChainId([6; 32])),

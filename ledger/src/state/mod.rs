@@ -7,6 +7,7 @@
 pub mod entries;
 mod execute;
 mod generated;
+pub mod key_order;
 pub mod legacy;
 pub mod places;
 mod read;
@@ -22,12 +23,13 @@ pub use execute::{
 };
 pub use read::UnreadableEntry;
 pub use reserved::ValidatorNames;
-pub use subjects::subjects;
+pub use subjects::{block_subjects, subjects, subjects_with_receipt};
 pub use view::{StateView, ViewError};
 
 use crate::{
     block::Header,
     codec,
+    fees::Fees,
     genesis::{Generated, Genesis, GenesisError, Parameters},
     hash::{Address, StateRoot},
     picture::{self, Pictures, WaitingReport},
@@ -37,8 +39,9 @@ use crate::{
     upgrade::UpgradeContext,
     validators::ValidatorSet,
 };
-use entries::{Account, Entry, Space, ValidatorSets};
+use entries::{Account, Entry, Record, Space, ValidatorSets};
 use read::read;
+use reserved::ReservedRecord;
 use std::sync::Arc;
 use tree::{Change, Op, Place, Tree};
 
@@ -53,6 +56,7 @@ pub struct State {
     rules: Rules,
     tree: Tree,
     parameters: Parameters,
+    fees: Fees,
     validators: Arc<ValidatorSets>,
     /// The last snapshot height.
     snapshot_height: Height,
@@ -129,6 +133,7 @@ impl State {
             rules: genesis.rules()?,
             tree,
             parameters,
+            fees: Fees::default(),
             validators,
             snapshot_height: Height::GENESIS,
         })
@@ -156,11 +161,13 @@ impl State {
         let parameters = read::<Parameters>(&tree, &())?.ok_or(Missing("parameters"))?;
         let validators = read::<ValidatorSets>(&tree, &())?.ok_or(Missing("validators"))?;
         let pictures = read::<Pictures>(&tree, &())?;
+        let fees = read::<Record>(&tree, &Fees::record_name(&()))?;
         let state = Self {
             height,
             rules,
             tree,
             parameters,
+            fees: Fees::of_record(&(), fees.as_ref())?,
             validators: Arc::new(validators),
             snapshot_height: pictures.map(|p| p.newest.height).unwrap_or_default(),
         };
@@ -183,6 +190,11 @@ impl State {
 
     pub const fn parameters(&self) -> &Parameters {
         &self.parameters
+    }
+
+    /// The fees of the next block.
+    pub const fn fees(&self) -> &Fees {
+        &self.fees
     }
 
     /// The validator sets of this height and the next two.
@@ -251,8 +263,22 @@ fn check_limits(
     rules: Rules,
     parameters: &Parameters,
 ) -> Result<(), TransactionError> {
+    for (index, operation) in transaction.operations.iter().enumerate() {
+        match operation.program_action() {
+            Some((program, action)) if rules.runs_programs => action.check(program, index)?,
+            Some(_) => {
+                let in_force = rules.version;
+                return Err(TransactionError::Malformed(format!(
+                    "programs need protocol 9, and the chain uses {in_force}; its validators can approve it with `tintype tx upgrade`"
+                )));
+            }
+            None => {}
+        }
+    }
     transaction.check_limits_except(parameters, |operation| {
-        rules.names_validators && operation.validator_change().is_some()
+        let is_new = || operation.program_action().is_some() || operation.approved_fees().is_some();
+        rules.runs_programs && is_new()
+            || rules.names_validators && operation.validator_change().is_some()
     })
 }
 

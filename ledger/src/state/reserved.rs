@@ -1,5 +1,5 @@
-//! What protocol 8 keeps in the state: the names of validators, and the approvals of
-//! [changes that name or replace one](crate::validator_change).
+//! What protocols 8 and 9 keep in the state: the names of validators, the approvals of
+//! [changes that name or replace one](crate::validator_change), and [fees](crate::fees) with theirs.
 //!
 //! These are records without a deposit in the space without a name, to which no transaction can
 //! write directly. So snapshots, proofs and programs that read all entries need no new kind of key.
@@ -12,6 +12,7 @@ use super::{
 };
 use crate::{
     codec,
+    fees::Fees,
     genesis::Genesis,
     hash::Address,
     units::Height,
@@ -88,6 +89,27 @@ impl ReservedRecord for ApprovedChanges {
 
     fn record_key(validator: &Address) -> Vec<u8> {
         format!("approvals/{validator}").into_bytes()
+    }
+}
+
+impl ReservedRecord for Fees {
+    type Name = ();
+
+    fn record_key((): &()) -> Vec<u8> {
+        b"fees".to_vec()
+    }
+}
+
+/// The fees that one validator has approved last, if they have no quorum yet, and the last height at
+/// which the approval counts.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ApprovedFees(pub Option<(Fees, Height)>);
+
+impl ReservedRecord for ApprovedFees {
+    type Name = Address;
+
+    fn record_key(validator: &Address) -> Vec<u8> {
+        format!("fees/{validator}").into_bytes()
     }
 }
 

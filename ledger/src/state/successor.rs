@@ -63,6 +63,7 @@ impl State {
             rules: self.rules,
             tree: apply(self.tree.clone(), &changes),
             parameters: self.parameters,
+            fees: self.fees,
             validators: Arc::new(sets),
             snapshot_height: Height::GENESIS,
         }

@@ -412,7 +412,7 @@ proptest! {
                         Inadmissible::StaleNonce { .. } => step.nonce_off < 0,
                         Inadmissible::FutureNonce { .. } => step.nonce_off > 0,
                         Inadmissible::Expired { .. } => step.expired,
-                        Inadmissible::Report(_) | Inadmissible::Unreadable(_) => false,
+                        Inadmissible::Report(_) | Inadmissible::Unreadable(_) | Inadmissible::Fee { .. } => false,
                     };
                     prop_assert!(expected, "{}: {:?}", why, step);
                 }

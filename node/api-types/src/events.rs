@@ -46,7 +46,7 @@ pub struct BlockEvent {
     pub time: TimestampMs,
     /// Number of transactions in the block.
     pub transactions: u64,
-    /// How many of these are reports of nodes about waiting transactions. No client has sent them.
+    /// How many of these are reports of nodes about waiting transactions, or pages of receipts. No client has sent them.
     #[serde(default)]
     pub reports: u64,
     /// Ids of the transactions, in order. With a filter, only those that it selects.

@@ -5,11 +5,13 @@
 
 mod absence;
 mod events;
+mod key_range;
 mod lists;
 mod network;
 mod operations;
 pub mod paths;
 mod pictures;
+mod programs;
 mod snapshots;
 mod state_entries;
 mod states;
@@ -20,10 +22,14 @@ mod upgrade;
 
 pub use absence::{Absence, AbsentValidator, FaultTolerance, Outage, Outages, StatusWithAbsence};
 pub use events::{Alarm, BlockEvent, Event, Lagged};
+pub use key_range::{ProvenRecord, RecordRange};
 pub use lists::{Accounts, ListedAccount, ListedSpace, SpaceSummary, Spaces};
 pub use network::{ChartSample, Charts, Network, NetworkNode};
 pub use operations::{History, Operation, RecordKey, TransactionContent, TransactionDetail};
 pub use pictures::{NodePart, Picture, PictureList, PictureTransactions};
+pub use programs::{
+    BlockWithReceipts, CallResult, ProgramError, ProgramEvent, QueryResult, Receipt,
+};
 pub use snapshots::{FailedSnapshot, Snapshot, SnapshotDetail, SnapshotList, Snapshots};
 pub use state_entries::{EntryChange, decode_entry, entry_name};
 pub use states::{StateParts, StateRange};

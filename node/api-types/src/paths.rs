@@ -29,6 +29,10 @@ pub const SPACE: &str = "/v1/spaces/{space}";
 /// The records of a space, page by page.
 pub const RECORDS: &str = "/v1/spaces/{space}/records";
 pub const RECORD: &str = "/v1/spaces/{space}/records/{key}";
+/// The records of a space in the order of their keys.
+pub const RECORD_RANGE: &str = "/v1/spaces/{space}/range";
+/// Runs a method without changing anything.
+pub const PROGRAM_QUERY: &str = "/v1/programs/{program}/query/{method}";
 pub const VALIDATORS: &str = "/v1/validators";
 pub const PARAMETERS: &str = "/v1/parameters";
 /// The protocol version and the approvals of a newer one. `POST` adds an approval.

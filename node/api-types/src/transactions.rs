@@ -1,6 +1,6 @@
 //! JSON documents about submitted transactions.
 
-use super::{EntryChange, TransactionContent};
+use super::{EntryChange, Receipt, TransactionContent};
 use ledger::{
     hash::{BlockHash, StateRoot, TxId},
     units::Height,
@@ -102,7 +102,7 @@ pub struct DryRun {
     pub changes: Vec<EntryChange>,
 }
 
-/// A [`TransactionAnswer`] or a [`DryRun`] with one more field in the same JSON object.
+/// A [`TransactionAnswer`] or a [`DryRun`] with more fields in the same JSON object.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct WithFailedOperation<T> {
@@ -112,6 +112,9 @@ pub struct WithFailedOperation<T> {
     /// know which. No proof covers it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failed_operation: Option<usize>,
+    /// What its programs did. An answer to `?wait` has it only if one of them failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub receipt: Option<Receipt>,
 }
 
 impl<T> WithFailedOperation<T> {
@@ -119,6 +122,7 @@ impl<T> WithFailedOperation<T> {
         Self {
             answer,
             failed_operation,
+            receipt: None,
         }
     }
 }

@@ -1,5 +1,6 @@
 // Transactions as sentences: "alice sent 250 to bob", or "alice wants to send 250 to bob" while it waits for a block.
 
+import { FAILED_OUTCOME, isPage, programAction } from '../../clients/javascript/src/programs.js';
 import { h } from './element.js';
 import { atHeight, link } from './routes.js';
 import { count, counted, firstOf, listed, short, shortened, size } from './text.js';
@@ -33,8 +34,9 @@ const REASONS = {
   not_the_impersonator: 'the sender may not act as others',
 };
 
-/** @type {(outcome: string) => string} */
-export const reason = (outcome) => REASONS[outcome] ?? outcome.replaceAll('_', ' ');
+/** @type {(outcome: string, operations?: any[]) => string} */
+export const reason = (outcome, operations = []) =>
+  outcome === FAILED_OUTCOME && operations.some(programAction) ? 'the program failed' : (REASONS[outcome] ?? outcome.replaceAll('_', ' '));
 
 /** Foreign text. Its direction does not change that of the words around it. @type {(text: string) => Content} */
 export const foreign = (text) => h('bdi', null, text);
@@ -130,22 +132,34 @@ function validatorChange({ kind, space, key, value }) {
   }
 }
 
+/** @type {(action: any, operation: any) => [string, string, ...Content[]]} */
+function wordsForProgram({ kind, program, method, amount }, { value: given, value_hex, isShort }) {
+  if (kind === 'deploy') return ['deployed', 'deploy', ' the program ', space(program)];
+  if (kind === 'renounce') return ['made', 'make', ' the code of ', space(program), ' final'];
+  const more = [value_hex && !isShort && [' with ', value(given, value_hex)], amount > 0 && `, paying ${count(amount)}`];
+  return ['called', 'call', ` ${shortened(method, 40)} of `, space(program), more];
+}
+
 /** @type {(operation: any, names: Names) => [string, string, ...Content[]]} */
 function wordsFor(operation, names) {
   if (isUpgrade(operation)) return ['approves', 'approve', ` protocol ${operation.value}`];
   const change = validatorChange(operation);
   if (change) return OPERATIONS.approve_validator(change, names);
+  if (isPage({ operations: [operation] })) return ['listed', 'list', ' the receipts of this block'];
+  if (operation.space === '' && operation.key === 'fees') return ['approved', 'approve', ' the fees ', value(operation.value, operation.value_hex)];
+  const action = programAction(operation);
+  if (action) return wordsForProgram(action, operation);
   return OPERATIONS[operation.kind]?.(operation, names) ?? ['did', 'do', ' something that this page does not know'];
 }
 
 /** @type {(transaction: Transaction, names: Names) => Content} */
 export function sentence({ sender, operations, outcome, status }, names) {
-  const who = account(sender, names);
+  const who = isPage({ operations }) ? 'the proposer' : account(sender, names);
   const isWaiting = status === 'pending';
   if (outcome && outcome !== 'applied') {
     // The reason matters more than the other operations, which had no effect either.
     const [, does, ...rest] = wordsFor({ ...operations[0], isShort: true }, names);
-    return [who, ' could not ', does, rest, operations.length > 1 && ' and more', `: ${reason(outcome)}`];
+    return [who, ' could not ', does, rest, operations.length > 1 && ' and more', `: ${reason(outcome, operations)}`];
   }
   if (operations.length > 1 && operations.every(({ kind }) => kind === 'transfer')) {
     const total = operations.reduce((sum, { amount }) => sum + BigInt(amount), 0n);

@@ -1,6 +1,7 @@
 // What is known about the network. The watcher reports facts here, and `summary` says what they mean. Nothing here asks a node or the
 // clock.
 
+import { isPage } from '../../clients/javascript/src/programs.js';
 import { Blocks } from './blocks.js';
 import { Certificates } from './certificates.js';
 import { describeNodes, findWitness } from './nodes.js';
@@ -27,10 +28,11 @@ const START_MAX_MS = 5000;
 const READING_MS = 1000;
 
 /**
- * Whether this is a node's report about waiting transactions. Each node sends one at each snapshot height.
+ * Whether this is a node's report about waiting transactions. Each node sends one at each snapshot height. Pages of
+ * receipts count, too: no client has sent them.
  * @type {(transaction: any) => boolean}
  */
-export const isReport = ({ operations }) => operations[0]?.kind === 'report_waiting';
+export const isReport = ({ operations }) => operations[0]?.kind === 'report_waiting' || isPage({ operations });
 
 export class Network {
   /** @type {{ id: string, name: string } | null} */

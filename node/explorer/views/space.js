@@ -6,6 +6,7 @@ import { atHeight, link, text } from '../lib/routes.js';
 import { account, bytesOf, foreign, value } from '../lib/sentences.js';
 import { count, firstOf, listed, shortened } from '../lib/text.js';
 import { history } from './history.js';
+import { keyOrder } from './key-order.js';
 import { list } from './list.js';
 import { accounts, card, facts, heading, source } from './parts.js';
 
@@ -18,10 +19,10 @@ export const space = {
     const name = text(route.names[0]);
     const found = await client.space(name, { height: route.at });
     const page = await client.records(name, { height: found.height, limit: list.length(local, 'Records') });
-    return { found, page, past: await history.load(chain, { space: name }, local, route.at) };
+    return { found, page, ordered: await keyOrder.load(client, name, page, local), past: await history.load(chain, { space: name }, local, route.at) };
   },
 
-  show(context, { found, page, past }) {
+  show(context, { found, page, ordered, past }) {
     const { chain, names, route } = context;
     const { space: name, owner, writers, records, changes } = found;
     const row = (item) =>
@@ -54,7 +55,8 @@ export const space = {
         { class: 'column two-thirds' },
         isCity(page.records) &&
           card('city', 'The lights of the city', `at block ${count(page.height)}`, trafficMap(page.records, page.height)),
-        list.show(context, 'Records', page.records.map(row), page.next_after !== null, 'There are none.'),
+        keyOrder.show(context),
+        list.show(context, 'Records', ordered.records.map(row), ordered.hasMore, 'There are none.', ordered.remark),
         history.show(context, past, 'What happened in it'),
       ),
     ];

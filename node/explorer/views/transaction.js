@@ -1,10 +1,25 @@
 // A transaction: what it does, and what became of it.
 
+import { programAction } from '../../clients/javascript/src/programs.js';
 import { h } from '../lib/element.js';
 import { text } from '../lib/routes.js';
-import { account, describe, isUpgrade, reason, sentence } from '../lib/sentences.js';
-import { count } from '../lib/text.js';
+import { account, describe, foreign, isUpgrade, reason, sentence } from '../lib/sentences.js';
+import { count, shortened } from '../lib/text.js';
 import { block, card, facts, hash, heading, proof, time } from './parts.js';
+
+const JSON_LENGTH_MAX = 2000;
+
+/** @type {(value: unknown) => Content} */
+const json = (value) => h('code', null, foreign(shortened(JSON.stringify(value, (_, one) => (typeof one === 'bigint' ? `${one}` : one)), JSON_LENGTH_MAX)));
+
+/** @type {(receipt: import('../../clients/javascript/src/programs.js').Receipt) => [string, Content][]} */
+const receiptFacts = ({ error, calls, events, fuel, fee }) => [
+  ['failure', error && [foreign(error.message), ` (${error.kind})`]],
+  ['results', calls.length > 0 ? calls.map(({ result }) => h('div', null, json(result))) : null],
+  ['events', events.length > 0 ? events.map(({ name, data }) => h('div', null, `${name} `, json(data))) : null],
+  ['fuel', count(fuel)],
+  ['fee', fee > 0 ? count(fee) : null],
+];
 
 /** @type {View} */
 export const transaction = {
@@ -14,13 +29,14 @@ export const transaction = {
   async load({ route, chain }) {
     /** @type {any} */
     const found = await chain.client.transaction(text(route.names[0]));
+    if (found.height && found.operations?.some(programAction)) found.receipt = await chain.client.receipt(found.id);
     if (found.time || !found.height) return found;
     const header = await chain.header(found.height).catch(() => null);
     return { ...found, time: header?.time };
   },
 
   show({ chain, names }, found) {
-    const { status, code, message, height, operations, sender } = found;
+    const { status, code, message, height, operations, sender, receipt } = found;
     const fate = {
       committed: ['Final in block ', height && block(height)],
       failed: height ? ['Without effect in block ', block(height)] : 'In no block',
@@ -37,7 +53,7 @@ export const transaction = {
           proof(found.verified, chain),
         ],
         // The others have been explained above.
-        ['failed', 'unknown'].includes(status) && message,
+        ['failed', 'unknown'].includes(status) && !receipt?.error && message,
       ),
       operations?.length > 1 &&
         card(
@@ -50,6 +66,7 @@ export const transaction = {
             operations.map((operation) => h('li', null, describe(operation, names, status === 'pending'))),
           ),
         ),
+      receipt && card('half', 'Receipt', proof(receipt.verified, chain), facts(receiptFacts(receipt))),
       card(
         'half',
         'Details',
@@ -59,7 +76,7 @@ export const transaction = {
           ['sender', sender && account(sender, names)],
           ['nonce', found.nonce === undefined || operations?.some(isUpgrade) ? null : count(found.nonce)],
           ['place in the block', found.index === null ? null : count(found.index + 1)],
-          ['error', code && `${reason(code)} (${code})`],
+          ['error', code && !receipt?.error ? `${reason(code)} (${code})` : null],
         ]),
       ),
     ];

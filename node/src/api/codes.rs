@@ -119,6 +119,11 @@ const fn inadmissible(reason: &Inadmissible) -> ErrorCode {
             "future_nonce",
             "send the transactions with the earlier nonces first",
         ),
+        Inadmissible::Fee { .. } => code(
+            StatusCode::CONFLICT,
+            "insufficient_for_fee",
+            "transfer something to the sender first; `tintype query fees` shows the prices",
+        ),
         Inadmissible::Report(_) => code(
             StatusCode::CONFLICT,
             "report_refused",

@@ -8,9 +8,10 @@ use super::{
     Api,
     blocks::detail,
     error::ApiError,
-    extract::{EventsQuery, Query},
+    extract::{EventsQuery, Query, parameter_bytes},
+    programs::receipts,
     slots::{ActiveRequest, Client, Slot},
-    types::{self, BlockEvent},
+    types::{self, BlockEvent, BlockWithReceipts},
 };
 use crate::handle::{BlockName, ReadError};
 use axum::{
@@ -25,12 +26,10 @@ use futures_util::{StreamExt, stream};
 use ledger::{
     block::CommittedBlock,
     hash::Address,
-    state::{Outcome, entries::Key, subjects},
-    transaction::{SignedTransaction, Transaction},
+    state::{block_subjects, entries::Key},
     units::Height,
 };
-use percent_encoding::percent_decode_str;
-use std::{convert::Infallible, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, convert::Infallible, sync::Arc, time::Duration};
 use tokio::sync::{broadcast, watch};
 
 /// A comment line is sent after this long without an event, so that a dead connection is noticed.
@@ -44,13 +43,6 @@ const LAST_EVENT_ID: &str = "last-event-id";
 
 /// Tells nginx to pass each event on at once, not when its buffer is full.
 const UNBUFFERED: (&str, &str) = ("x-accel-buffering", "no");
-
-/// The bytes of `key` in a query string. Keys need not be text, so the decoded text is not enough.
-fn key_prefix(query: &str) -> Option<Vec<u8>> {
-    let mut pairs = query.split('&').filter_map(|pair| pair.split_once('='));
-    let (_, value) = pairs.find(|(name, _)| percent_decode_str(name).eq(*b"key"))?;
-    Some(percent_decode_str(&value.replace('+', " ")).collect())
-}
 
 /// Selects the transactions that a client has asked for.
 struct Filter {
@@ -67,12 +59,8 @@ impl Filter {
         self.query.details || self.has_filter()
     }
 
-    /// Whether a transaction is one that the client asked for.
-    fn selects(&self, transaction: &Transaction, outcome: &Outcome) -> bool {
-        if !self.has_filter() {
-            return true;
-        }
-        let subjects = subjects(transaction, outcome);
+    /// Whether the client asked for a transaction with these subjects.
+    fn selects(&self, subjects: &BTreeSet<Key>) -> bool {
         let is_in_space = |space: &String| match &self.key_prefix {
             None => subjects.contains(&Key::Space(space.clone())),
             Some(prefix) => subjects.iter().any(|subject| match subject {
@@ -85,31 +73,28 @@ impl Filter {
     }
 
     /// The event for a block. `None` if the client did not ask for any of its transactions.
-    fn event(&self, committed: &CommittedBlock) -> Option<BlockEvent> {
+    fn event(&self, committed: &CommittedBlock) -> Option<BlockWithReceipts> {
         let (header, all) = (&committed.block.header, &committed.block.transactions);
-        let selected = |(_, (signed, outcome)): &(u32, (&SignedTransaction, &Outcome))| {
-            self.selects(&signed.transaction, outcome)
-        };
-        let transactions = (0..).zip(all.iter().zip(&committed.outcomes));
-        let selected: Vec<_> = transactions.filter(selected).collect();
-        if self.has_filter() && selected.is_empty() {
-            return None;
+        let mut selected: Vec<u32> = (0..).take(all.len()).collect();
+        if self.has_filter() {
+            let mut subjects = block_subjects(committed);
+            selected.retain(|_| subjects.next().is_some_and(|its| self.selects(&its)));
+            selected.first()?;
         }
-        let details = || {
-            selected
-                .iter()
-                .filter_map(|(index, _)| detail(committed, *index))
-        };
-        let ids = selected.iter().map(|(_, (signed, _))| signed.id());
-        let reports = all
-            .iter()
-            .filter(|signed| signed.transaction.report().is_some());
-        Some(BlockEvent {
+        let details = || selected.iter().filter_map(|at| detail(committed, *at));
+        let ids = selected.iter().map(|at| all[*at as usize].id());
+        let reports = all.iter().filter(|one| one.transaction.is_made_by_node());
+        let block = BlockEvent {
             transactions: all.len() as u64,
             reports: reports.count() as u64,
             details: self.has_details().then(|| details().collect()),
             ..BlockEvent::new(header, committed.certificate.round, ids.collect())
-        })
+        };
+        let receipts = match self.has_details() {
+            true => receipts(committed, selected),
+            false => Vec::new(),
+        };
+        Some(BlockWithReceipts { block, receipts })
     }
 }
 
@@ -171,7 +156,7 @@ pub(super) async fn events(
         api,
         filter: Arc::new(Filter {
             query,
-            key_prefix: uri.query().and_then(key_prefix),
+            key_prefix: uri.query().and_then(|query| parameter_bytes(query, "key")),
         }),
         next,
         newest,
@@ -254,16 +239,23 @@ async fn read_event(
     let filter = Arc::clone(filter);
     api.read(move |node| {
         let event = filter.event(&node.block(&BlockName::Height(height))?);
-        Ok(event.and_then(|block| encode(&types::Event::Block(block))))
+        Ok(event.and_then(|block| encode_as("block", Some(height), &block)))
     })
     .await
 }
 
 fn encode(event: &types::Event) -> Option<Event> {
-    let name = event.name();
+    let id = match event {
+        types::Event::Block(block) => Some(block.height),
+        _ => None,
+    };
+    encode_as(event.name(), id, event)
+}
+
+fn encode_as(name: &str, id: Option<Height>, event: &impl serde::Serialize) -> Option<Event> {
     let mut encoded = Event::default().event(name);
-    if let types::Event::Block(block) = event {
-        encoded = encoded.id(block.height.to_string());
+    if let Some(height) = id {
+        encoded = encoded.id(height.to_string());
     }
     encoded
         .json_data(event)
@@ -277,7 +269,7 @@ mod tests {
 
     #[test]
     fn a_key_prefix_can_have_any_bytes() {
-        let prefix = |query| key_prefix(query);
+        let prefix = |query| parameter_bytes(query, "key");
         assert_eq!(prefix("space=a&key=%00%fe&from=1"), Some(vec![0, 0xfe]));
         assert_eq!(prefix("k%65y=a+b"), Some(b"a b".to_vec()));
         assert_eq!(prefix("space=key"), None);

@@ -242,6 +242,13 @@ pub(super) fn segment(uri: &Uri, index: usize) -> Vec<u8> {
     percent_decode_str(segment.unwrap_or_default()).collect()
 }
 
+/// The bytes of a parameter in a query string. Keys need not be text, so the decoded text is not enough.
+pub(super) fn parameter_bytes(query: &str, name: &str) -> Option<Vec<u8>> {
+    let mut pairs = query.split('&').filter_map(|pair| pair.split_once('='));
+    let (_, value) = pairs.find(|(found, _)| percent_decode_str(found).eq(name.bytes()))?;
+    Some(percent_decode_str(&value.replace('+', " ")).collect())
+}
+
 /// Cuts text from a request to a length that fits into an error message, and hides secrets.
 pub(super) fn shortened(text: &str) -> String {
     const CHARACTERS_MAX: usize = 80;

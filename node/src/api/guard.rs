@@ -38,6 +38,8 @@ pub(super) const WAITS_MAX: u64 = 512;
 pub(super) const STREAMS_MAX: u64 = 64;
 /// Most old blocks read at once for event streams.
 const REPLAYS_MAX: usize = 4;
+/// Most queries and dry runs that run programs at once. They cost their clients nothing.
+const PROGRAMS_MAX: usize = 1;
 /// Most snapshots taken at once on request.
 const SNAPSHOTS_MAX: usize = 1;
 /// Memory for all large bodies together, in bytes. A body counts from its head until its answer.
@@ -66,6 +68,7 @@ pub(super) struct Limits {
     pub streams: Arc<SlotPool>,
     pub snapshots: Arc<Semaphore>,
     pub replays: Arc<Semaphore>,
+    pub programs: Arc<Semaphore>,
     bodies: Arc<SlotPool>,
     short_bodies: Arc<SlotPool>,
 }
@@ -81,6 +84,7 @@ impl Default for Limits {
             streams: SlotPool::new(STREAMS_MAX),
             snapshots: semaphore(SNAPSHOTS_MAX),
             replays: semaphore(REPLAYS_MAX),
+            programs: semaphore(PROGRAMS_MAX),
             bodies: SlotPool::new(BODIES_BYTES_MAX),
             short_bodies: SlotPool::new(SHORT_BODIES_BYTES_MAX),
         }

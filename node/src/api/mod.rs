@@ -27,6 +27,7 @@ mod explorer;
 mod extract;
 mod guard;
 mod history;
+mod key_range;
 mod lists;
 mod node;
 mod origins;
@@ -35,6 +36,7 @@ mod past;
 mod pending;
 mod picture_bodies;
 mod pictures;
+mod programs;
 mod proxied;
 mod query;
 mod records;
@@ -90,6 +92,7 @@ struct Api {
     /// Whether the API listens on a loopback address.
     loopback: bool,
     limits: Arc<guard::Limits>,
+    key_orders: Arc<key_range::KeyOrders>,
     /// Becomes true when the node stops. Event streams and waiting clients then end.
     closing: watch::Receiver<bool>,
 }
@@ -106,6 +109,7 @@ impl Api {
             config: Arc::new(config),
             loopback,
             limits: Arc::default(),
+            key_orders: Arc::default(),
             closing,
         }
     }

@@ -3,17 +3,20 @@
 use super::{
     Api, codes,
     error::FIRST_HEIGHT_SEARCHED,
+    programs::receipts,
     slots::Client,
-    types::{TransactionAnswer, TransactionStatusKind, WithFailedOperation},
+    types::{Receipt, TransactionAnswer, TransactionStatusKind, WithFailedOperation},
 };
 use crate::handle::{BlockName, Inclusion, Position};
 use ledger::{
+    block::CommittedBlock,
     hash::TxId,
+    program::receipt::PROGRAM_FAILED,
     state::{Code, FailedOperation, Outcome},
     transaction::{Operation, outcome_message},
 };
 use utoipa::openapi::{
-    ObjectBuilder, OpenApi, RefOr, Schema,
+    ArrayBuilder, ObjectBuilder, OpenApi, Ref, RefOr, Schema,
     schema::{SchemaType, Type},
 };
 
@@ -84,27 +87,67 @@ pub(super) fn remembered(api: &Api, committed: &Inclusion) -> Option<FailedOpera
     has_failed.then(|| api.node.failed_operation(Position { height, index }))?
 }
 
-/// Like [`in_block`], but reads the block if only that has the amount that the sender lacked, or
-/// the number of operations.
+/// The message and the help for a transaction whose program has failed.
+pub(super) fn explain_receipt(
+    receipt: &Receipt,
+    failed: Option<FailedOperation>,
+) -> Option<(String, String)> {
+    let message = &receipt.error.as_ref()?.message;
+    let message = match failed.filter(|failed| failed.of > 1) {
+        Some(FailedOperation { position, of }) => {
+            format!("operation {} of {of}: {message}", position + 1)
+        }
+        None => message.clone(),
+    };
+    Some((
+        message,
+        "a program has failed, and all of the transaction was undone".into(),
+    ))
+}
+
+/// Like [`in_block`], with what the block itself says.
+pub(super) fn with_block(
+    id: TxId,
+    committed: &Inclusion,
+    failed: Option<FailedOperation>,
+    block: &CommittedBlock,
+) -> Answer {
+    let signed = block.block.transactions.get(committed.index as usize);
+    let operations = signed.map(|signed| &signed.transaction.operations[..]);
+    let mut found = in_block(id, committed, failed, operations.unwrap_or_default());
+    if signed.is_some_and(|signed| signed.transaction.uses_programs()) {
+        found.receipt = receipts(block, [committed.index]).pop();
+    }
+    if let Some((message, help)) = found
+        .receipt
+        .as_ref()
+        .and_then(|r| explain_receipt(r, failed))
+    {
+        (found.answer.message, found.answer.help) = (message, Some(help));
+    }
+    found
+}
+
+/// Like [`in_block`], but reads the block if only that has the amount that the sender lacked, the
+/// number of operations, or a program's message.
 pub(super) async fn look_up(api: &Api, client: &Client, id: TxId, committed: &Inclusion) -> Answer {
     let failed = remembered(api, committed);
     let needs_block = match committed.outcome.code {
         Code::Applied => false,
-        Code::InsufficientBalance => true,
+        Code::InsufficientBalance | PROGRAM_FAILED => true,
         _ => failed.is_none(),
     };
     if !needs_block {
         return in_block(id, committed, failed, &[]);
     }
     let _permits = api.limits.begin_request(client.address).await;
-    let name = BlockName::Height(committed.height);
-    let block = api.read(move |node| Ok(node.block(&name)?)).await;
-    let transactions = block.map(|block| block.block.transactions);
-    let signed = transactions
-        .ok()
-        .and_then(|all| all.into_iter().nth(committed.index as usize));
-    let operations = signed.map(|signed| signed.transaction.operations);
-    in_block(id, committed, failed, &operations.unwrap_or_default())
+    let committed = *committed;
+    let found = api.read(move |node| {
+        let block = node.block(&BlockName::Height(committed.height))?;
+        Ok(with_block(id, &committed, failed, &block))
+    });
+    let found = found.await;
+    found.unwrap_or_else(|_| in_block(id, &committed, failed, &[]))
 }
 
 /// Adds the fields about outcomes that released types have no room for to their schemas.
@@ -114,17 +157,23 @@ pub(super) fn describe_added_fields(document: &mut OpenApi) {
                   its start.";
     let searched = "With `not_found` for a transaction: no block from this height on has it. An \
                     earlier one may.";
+    let number = |description: &str| -> RefOr<Schema> {
+        let kind = SchemaType::from_iter([Type::Integer, Type::Null]);
+        let field = ObjectBuilder::new().schema_type(kind).minimum(Some(0));
+        field.description(Some(description)).into()
+    };
+    let receipt = || Ref::from_schema_name("Receipt");
+    let receipts = ArrayBuilder::new().items(receipt());
+    let receipts = receipts.description(Some("The receipts of the transactions in `details`."));
     let schemas = &mut document.components.get_or_insert_default().schemas;
-    for (schema, name, description) in [
-        ("TransactionAnswer", "failed_operation", failed),
-        ("DryRun", "failed_operation", failed),
-        ("ErrorBody", FIRST_HEIGHT_SEARCHED, searched),
+    for (schema, name, field) in [
+        ("TransactionAnswer", "failed_operation", number(failed)),
+        ("DryRun", "failed_operation", number(failed)),
+        ("ErrorBody", FIRST_HEIGHT_SEARCHED, number(searched)),
+        ("TransactionAnswer", "receipt", receipt().into()),
+        ("DryRun", "receipt", receipt().into()),
+        ("BlockEvent", "receipts", receipts.into()),
     ] {
-        let field = ObjectBuilder::new()
-            .schema_type(SchemaType::from_iter([Type::Integer, Type::Null]))
-            .minimum(Some(0))
-            .description(Some(description))
-            .build();
         let parts = match schemas.get_mut(schema) {
             Some(RefOr::T(Schema::AllOf(all))) => all.items.iter_mut().collect(),
             whole => Vec::from_iter(whole),
@@ -132,7 +181,7 @@ pub(super) fn describe_added_fields(document: &mut OpenApi) {
         for part in parts {
             if let RefOr::T(Schema::Object(object)) = part {
                 let properties = &mut object.properties;
-                properties.insert(name.into(), field.clone().into());
+                properties.insert(name.into(), field.clone());
             }
         }
     }

@@ -1,8 +1,9 @@
 //! The routes of the API, and the OpenAPI document that describes them.
 
 use super::{
-    Api, blocks, encoded, error::ApiError, events, explorer, guard, history, lists, node, outcomes,
-    pending, pictures, query, records, snapshots, states, transactions, types, upgrade,
+    Api, blocks, encoded, error::ApiError, events, explorer, guard, history, key_range, lists,
+    node, outcomes, pending, pictures, programs, query, records, snapshots, states, transactions,
+    types, upgrade,
 };
 use axum::{
     Extension, Router,
@@ -25,7 +26,7 @@ use utoipa_axum::{router::OpenApiRouter, routes};
         title = "Tintype node",
         description = "A P2P BFT ledger node: submit transactions, read the state with proofs, follow blocks and snapshots.",
     ),
-    components(schemas(types::ErrorDocument, types::Event, types::DryRun, types::Submission)),
+    components(schemas(types::ErrorDocument, types::Event, types::DryRun, types::Receipt, types::Submission)),
     modifiers(&ApiToken),
     tags(
         (name = "node", description = "The node itself"),
@@ -82,7 +83,9 @@ fn reading_routes() -> OpenApiRouter<Api> {
         .routes(routes!(lists::spaces))
         .routes(routes!(query::space))
         .routes(routes!(records::list))
+        .routes(routes!(key_range::list))
         .routes(routes!(query::record))
+        .routes(routes!(programs::query))
         .routes(routes!(history::space))
         .routes(routes!(history::record))
         .routes(routes!(query::validators))

@@ -9,7 +9,7 @@ use super::{
     error::{ApiError, ApiResult},
     extract::{self, HASH_DIGITS, Path, Query, SubmitQuery, WaitQuery},
     outcomes::{self, Answer, in_block, pending},
-    past,
+    past, programs,
     slots::Client,
     types::{
         self, TransactionAnswer, TransactionContent, TransactionStatusKind, WithFailedOperation,
@@ -21,7 +21,13 @@ use axum::{
     extract::{Request, State},
     response::{IntoResponse, Response},
 };
-use ledger::{hash::TxId, state::Preview, transaction::TransactionError, units::Height};
+use ledger::{
+    block::CommittedBlock,
+    hash::TxId,
+    program::receipt::PROGRAM_FAILED,
+    state::{FailedOperation, Preview},
+    transaction::{Operation, TransactionError},
+};
 use tokio::time::Instant;
 use utoipa::openapi::{ArrayBuilder, Ref, RefOr, Schema, schema::AnyOfBuilder};
 
@@ -139,30 +145,15 @@ async fn preview(
     let id = transaction.claim().id();
     let operations = transaction.claim().transaction.operations.clone();
     let _permits = api.limits.begin_request(client.address).await;
-    let preview = api.read(move |node| Ok(node.preview(transaction))).await?;
+    let turn = match transaction.claim().transaction.uses_programs() {
+        true => programs::take_turn(api).await,
+        false => None,
+    };
+    let preview = api
+        .read(move |node| Ok((node.preview(transaction), turn).0))
+        .await?;
     let answer = match preview {
-        Ok(Preview {
-            outcome,
-            failed_operation,
-            changes,
-        }) => {
-            let why = codes::outcome(outcome.code);
-            let (message, position) = outcomes::explain(&outcome, failed_operation, &operations);
-            let answer = types::DryRun {
-                id,
-                status: if why.is_none() {
-                    "would_commit"
-                } else {
-                    "would_fail"
-                }
-                .into(),
-                code: why.map(|(code, _)| code.into()),
-                message,
-                help: why.map(|(_, help)| help.into()),
-                changes: changes.iter().map(types::EntryChange::from).collect(),
-            };
-            WithFailedOperation::new(answer, position)
-        }
+        Ok(preview) => dry_run(id, &preview, &operations),
         Err(refusal @ Refusal::Inadmissible(_)) => {
             let ErrorCode { code, help, .. } = codes::refusal(&refusal);
             types::DryRun {
@@ -180,6 +171,44 @@ async fn preview(
     Ok(Json(answer).into_response())
 }
 
+fn dry_run(
+    id: TxId,
+    preview: &Preview,
+    operations: &[Operation],
+) -> WithFailedOperation<types::DryRun> {
+    let (why, failed) = (
+        codes::outcome(preview.outcome.code),
+        preview.failed_operation,
+    );
+    let (message, position) = outcomes::explain(&preview.outcome, failed, operations);
+    let receipt = preview
+        .receipt
+        .as_ref()
+        .map(|r| types::Receipt::new(id, r, None));
+    let of_program = receipt
+        .as_ref()
+        .and_then(|r| outcomes::explain_receipt(r, failed));
+    let (message, help) = match of_program {
+        Some((message, help)) => (message, Some(help)),
+        None => (message, why.map(|(_, help)| help.into())),
+    };
+    let answer = types::DryRun {
+        id,
+        status: why.map_or("would_commit", |_| "would_fail").into(),
+        code: why.map(|(code, _)| code.into()),
+        message,
+        help,
+        changes: preview
+            .changes
+            .iter()
+            .map(types::EntryChange::from)
+            .collect(),
+    };
+    let mut answer = WithFailedOperation::new(answer, position);
+    answer.receipt = receipt;
+    answer
+}
+
 /// The answer for a transaction, or why it was refused, with its id if it could be decoded.
 type SubmitResult = Result<Answer, (Option<TxId>, Refusal)>;
 
@@ -191,13 +220,14 @@ async fn submit_all(
     memory: BodyMemory,
 ) -> Vec<SubmitResult> {
     let mut submitted = Vec::with_capacity(transactions.len());
-    let ids: Vec<Result<TxId, Refusal>> = transactions
+    let ids: Vec<Result<(TxId, bool), Refusal>> = transactions
         .into_iter()
         .map(|decoded| {
             let untrusted = decoded?;
-            let id = untrusted.claim().id();
+            let signed = untrusted.claim();
+            let (id, uses_programs) = (signed.id(), signed.transaction.uses_programs());
             submitted.push(untrusted);
-            Ok(id)
+            Ok((id, uses_programs))
         })
         .collect();
     let (task_api, address) = (api.clone(), client.address);
@@ -211,12 +241,17 @@ async fn submit_all(
     let mut statuses = task.await.unwrap_or_default().into_iter();
     ids.into_iter()
         .map(|id| {
-            let id = id.map_err(|refusal| (None, refusal))?;
+            let (id, uses_programs) = id.map_err(|refusal| (None, refusal))?;
             match statuses.next() {
                 Some(TransactionStatus::Pending) => Ok(pending(id).into()),
                 Some(TransactionStatus::Committed(committed)) => {
                     let failed = outcomes::remembered(api, &committed);
-                    Ok(in_block(id, &committed, failed, &[]))
+                    let mut found = in_block(id, &committed, failed, &[]);
+                    if uses_programs && committed.outcome.code == PROGRAM_FAILED {
+                        found.answer.message = "a program has failed".into();
+                        found.answer.help = Some("the transaction's receipt says why".into());
+                    }
+                    Ok(found)
                 }
                 Some(TransactionStatus::Dropped(refusal)) => Err((Some(id), refusal)),
                 Some(TransactionStatus::Unknown) | None => {
@@ -276,6 +311,17 @@ pub(super) async fn lookup(
         }
     };
     let mut found = match status {
+        TransactionStatus::Committed(committed) if wait.is_none() => {
+            let failed = outcomes::remembered(&api, &committed);
+            let _permits = api.limits.begin_request(client.address).await;
+            let found = api.read(move |node| {
+                Ok(match node.block(&BlockName::Height(committed.height)) {
+                    Ok(block) => with_content(id, &committed, failed, &block),
+                    Err(_) => in_block(id, &committed, failed, &[]),
+                })
+            });
+            return Ok(Json(found.await?));
+        }
         TransactionStatus::Unknown => {
             let message = format!("no transaction {id} is known here");
             return Err(unknown(&api, &message).await);
@@ -296,7 +342,8 @@ pub(super) async fn lookup(
         answer.elapsed_ms = Some(u64::try_from(waited).unwrap_or(u64::MAX));
     } else {
         let _permits = api.limits.begin_request(client.address).await;
-        answer.content = content(&api, id, answer.height.zip(answer.index)).await;
+        let pending = api.node.pending_transactions(vec![id]).await;
+        answer.content = pending.first().map(TransactionContent::from);
     }
     Ok(Json(found))
 }
@@ -323,26 +370,20 @@ async fn in_past(api: &Api, digits: &str) -> Result<Option<Answer>, ApiError> {
             index,
             outcome,
         };
-        let signed = committed.block.transactions.get(index as usize)?;
-        let mut found = in_block(detail.id, &inclusion, None, &signed.transaction.operations);
-        found.answer.content = Some(detail.content);
-        Some(found)
+        Some(with_content(detail.id, &inclusion, None, &committed))
     }))
 }
 
-/// Reads what a transaction does from its block or, if it is in none, from the mempool.
-async fn content(
-    api: &Api,
+/// The answer about a transaction in a block, with what it does.
+fn with_content(
     id: TxId,
-    position: Option<(Height, u32)>,
-) -> Option<TransactionContent> {
-    let Some((height, index)) = position else {
-        let pending = api.node.pending_transactions(vec![id]).await;
-        return pending.first().map(TransactionContent::from);
-    };
-    let block = api.read(move |node| Ok(node.block(&BlockName::Height(height))?));
-    let detail = blocks::detail(&block.await.ok()?, index)?;
-    Some(detail.content)
+    at: &Inclusion,
+    failed: Option<FailedOperation>,
+    block: &CommittedBlock,
+) -> Answer {
+    let mut found = outcomes::with_block(id, at, failed, block);
+    found.answer.content = blocks::detail(block, at.index).map(|detail| detail.content);
+    found
 }
 
 /// The error for an unknown transaction, which names the first height searched. Call this after the

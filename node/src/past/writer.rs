@@ -8,7 +8,7 @@ use super::{
 use ledger::{
     block::{CommittedBlock, UnverifiedBlock},
     light::LightBlock,
-    state::{legacy, subjects},
+    state::{block_subjects, legacy},
     store::frames,
     transaction::SignedTransaction,
 };
@@ -70,10 +70,11 @@ impl PastWriter {
             &committed.outcomes,
         );
         self.offset += frames::write(&mut self.blocks, &rest)?;
-        for (index, (signed, outcome)) in (0..).zip(transactions.iter().zip(&committed.outcomes)) {
+        for (index, (signed, subjects)) in
+            (0..).zip(transactions.iter().zip(block_subjects(committed)))
+        {
             self.offset += frames::write(&mut self.blocks, signed)?;
             let id = legacy::transaction_id(header.protocol_version, signed);
-            let subjects = subjects(&signed.transaction, outcome);
             let keys = subjects
                 .iter()
                 .map(IndexKey::subject)

@@ -9,6 +9,7 @@ use ledger::{
     block::Block,
     certificate::BlockProposal,
     hash::{Address, BlockHash, TxId},
+    program::receipt::PAGES_BYTES_MAX,
     state::ExecutedBlock,
     transaction::VerifiedTransaction,
     units::Round,
@@ -43,7 +44,7 @@ type Proposals = BTreeMap<Round, SignedProposal>;
 pub enum Validity {
     /// The block has not been executed.
     Unknown,
-    Valid(ExecutedBlock),
+    Valid(Box<ExecutedBlock>),
     /// The block is invalid, for this reason.
     Invalid(String),
 }
@@ -159,7 +160,7 @@ impl Candidates {
     ) -> Option<(Arc<Block>, ExecutedBlock)> {
         let complete = self.complete.remove(hash)?;
         match complete.validity {
-            Validity::Valid(executed) => Some((complete.block, executed)),
+            Validity::Valid(executed) => Some((complete.block, *executed)),
             Validity::Unknown | Validity::Invalid(_) => None,
         }
     }
@@ -327,7 +328,10 @@ impl Candidates {
             .take(VALIDATORS_MAX)
             .map(|t| t.encoded_bytes())
             .sum();
-        if incomplete.have_bytes - free <= bytes_max {
+        // So have its receipts.
+        let pages = incomplete.have.values().filter(|t| t.is_receipts_page());
+        let of_pages: u64 = pages.map(|t| t.encoded_bytes()).sum();
+        if incomplete.have_bytes - free - of_pages.min(PAGES_BYTES_MAX as u64) <= bytes_max {
             return None;
         }
         incomplete.too_large = true;

@@ -294,6 +294,7 @@ impl Replica {
             .committed(self.state.height(), certificate.block);
         self.mempool
             .remove_committed(&block.transactions, &self.state);
+        self.mempool.record_fuel(&block, &executed.receipts);
         let sets = self.state.validators();
         self.was_removed = sets.next.get(&self.address).is_none()
             && (self.was_removed || sets.current.get(&self.address).is_some());

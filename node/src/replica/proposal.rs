@@ -14,6 +14,7 @@ use ledger::{
     block::{Block, Header},
     codec,
     hash::{BlockHash, CertificateHash},
+    program::receipt::PAGES_MAX,
     state::{ExecutedBlock, Execution},
     transaction::VerifiedTransaction,
     units::{Height, Round, TimestampMs},
@@ -65,7 +66,7 @@ impl Replica {
                 let (block, executed) = self.make_block(round, step.now);
                 let hash = self.candidates.insert(Arc::new(block));
                 self.candidates
-                    .record_validity(&hash, Validity::Valid(executed));
+                    .record_validity(&hash, Validity::Valid(Box::new(executed)));
                 self.log_block(&hash, step)?;
                 self.candidates.record_own(round, hash);
                 hash
@@ -89,11 +90,15 @@ impl Replica {
     fn make_block(&self, round: Round, now: Now) -> (Block, ExecutedBlock) {
         let mut transactions = self.upgrade_quorum().unwrap_or_default();
         #[expect(clippy::expect_used, reason = "the pool applies the same check")]
-        let mut execution =
+        let execution =
             Execution::with_approvals(&self.state, &transactions).expect("a quorum or none");
-        let room = PROPOSAL_TRANSACTIONS_MAX - transactions.len();
+        let time = now.unix.max(self.earliest_time());
+        let mut execution = execution.at(time);
+        let room = PROPOSAL_TRANSACTIONS_MAX - PAGES_MAX - transactions.len();
         transactions.extend(self.mempool.fill(&mut execution, room));
         let executed = execution.finish();
+        // The other validators fetch these from this node, like any transaction that they lack.
+        transactions.extend(executed.pages.iter().cloned());
         let sets = executed.state.validators();
         let header = Header {
             protocol_version: executed.state.protocol_version(),
@@ -102,7 +107,7 @@ impl Replica {
             round,
             parent: self.parent(),
             parent_certificate: self.parent_certificate(),
-            time: now.unix.max(self.earliest_time()),
+            time,
             proposer: self.address,
             transaction_ids: executed.transaction_ids(),
             transactions_root: executed.transactions_root(),

@@ -153,7 +153,7 @@ impl Replica {
             Some(Validity::Invalid(reason)) => reason.clone(),
             _ => String::new(),
         };
-        let own = Execution::run_body(&self.state, &block.transactions);
+        let own = Execution::run_body_at(&self.state, &block.transactions, block.header.time);
         let own = own.ok().map(|executed| executed.state);
         let alarm = Alarm::Diverged {
             height: self.next_height(),
@@ -208,7 +208,7 @@ impl Replica {
             return Validity::Invalid(error.to_string());
         }
         match Execution::run(&self.state, block) {
-            Ok(executed) => Validity::Valid(executed),
+            Ok(executed) => Validity::Valid(Box::new(executed)),
             Err(error) => Validity::Invalid(error.to_string()),
         }
     }

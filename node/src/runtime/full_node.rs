@@ -30,7 +30,7 @@ use ledger::{
         entries::{Account, Key},
     },
     transaction::{SignedTransaction, VerifiedTransaction},
-    units::{Height, Nonce},
+    units::{Height, Nonce, TimestampMs},
     untrusted::Untrusted,
     validators::ValidatorSet,
 };
@@ -331,9 +331,19 @@ impl Backend for FullNode {
 
     fn preview(&self, transaction: Untrusted<SignedTransaction>) -> Result<Preview, Refusal> {
         let verified = transaction.verify(&self.context.id.chain_id)?;
+        let no_state = |_| Refusal::NotReady(NO_STATE.into());
+        let (state, time) = self.state_for_programs().map_err(no_state)?;
+        Ok(state.preview(&verified, time)?)
+    }
+
+    fn state_for_programs(&self) -> Result<(State, TimestampMs), ReadError> {
         let state = self.context.chain.newest_state();
-        let state = state.ok_or_else(|| Refusal::NotReady(NO_STATE.into()))?;
-        Ok(state.preview(&verified)?)
+        let state = state.ok_or_else(|| ReadError::NotReady(NO_STATE.into()))?;
+        let last = self.context.chain.head().map(|head| head.header.time);
+        Ok((
+            state,
+            super::clock::now().unix.max(last.unwrap_or_default()),
+        ))
     }
 
     fn upgrade(&self) -> Result<Upgrade, ReadError> {

@@ -11,7 +11,7 @@ use crate::{
 const ORDERS: [(&str, &str); 7] = [
     (
         "ledger/src",
-        "test_chain > light > state > {block, envelope, upgrade, validator_change} > transaction > {certificate, picture} > genesis > validators > {keys, store}",
+        "test_chain > light > state > {block, envelope, upgrade, validator_change} > {fees, program} > transaction > {certificate, picture} > genesis > validators > {keys, store}",
     ),
     (
         "snapshot/src",

@@ -58,7 +58,7 @@ impl Subject {
         let route: Vec<&str> = route.split('/').skip(2).collect();
         match route.as_slice() {
             _ if has("height=") || has("wait=") => Self::Other,
-            ["accounts" | "spaces", ..]
+            ["accounts" | "spaces" | "programs", ..]
             | ["validators" | "parameters" | "upgrade" | "pictures"]
             | ["blocks" | "light", "latest"] => Self::Latest,
             ["blocks" | "light" | "transactions" | "roots", _] => Self::Lasting,

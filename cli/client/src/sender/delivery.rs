@@ -139,7 +139,8 @@ impl<'a> Delivery<'a> {
     /// The answer to a repeated `POST` says less about a failure in a block than a lookup does.
     fn explained(&self, verdict: Verdict) -> Verdict {
         let has_failed = verdict.status == TransactionStatusKind::Failed && !verdict.is_rejected();
-        if !has_failed || verdict.failed_operation.is_some() {
+        let may_have_receipt = verdict.code.as_deref() == Some("unsound_change");
+        if !has_failed || verdict.failed_operation.is_some() && !may_have_receipt {
             return verdict;
         }
         let found = self.look_up(0).ok();

@@ -1,6 +1,6 @@
 //! What a node's answer about a transaction means for its sender.
 
-use crate::{Error, ErrorKind, Explained, Result};
+use crate::{Error, ErrorKind, Explained, Result, program_failure};
 use api_types::{TransactionAnswer, TransactionStatusKind};
 use ledger::hash::TxId;
 use serde_json::json;
@@ -75,6 +75,20 @@ pub(super) fn check_outcome(answer: Verdict, wait: Option<Duration>) -> Result<T
 
 /// The error for a transaction that was rejected, that failed in its block, or whose outcome the node does not know.
 fn transaction_failure(mut answer: Verdict) -> Error {
+    if let Some(receipt) = &answer.receipt
+        && let Some(why) = &receipt.error
+    {
+        let mut error = program_failure(why, receipt.fuel);
+        error.message = format!(
+            "transaction failed: {} (fuel used: {})",
+            answer.message, receipt.fuel
+        );
+        let own = std::mem::take(&mut error.details);
+        (answer.answer.code, answer.answer.help) = (Some(error.code.to_string()), None);
+        let mut error = error.with_details(&answer);
+        error.details.extend(own);
+        return error;
+    }
     let code = answer.code.clone().unwrap_or_else(|| "failed".into());
     let help = answer.answer.help.take().unwrap_or_default();
     let outcome = match answer.status {

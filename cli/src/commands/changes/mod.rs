@@ -1,4 +1,4 @@
-//! Changes of the validators and parameters, as commands read and describe them: what is in force,
+//! Changes of the validators, parameters and fees, as commands read and describe them: what is in force,
 //! what waits for approvals, and how far it is.
 
 mod progress;
@@ -7,8 +7,9 @@ mod state;
 pub use progress::{Progress, quorum_text};
 pub use state::{ChangeState, OpenChange, validator_names, validator_sets};
 
-use crate::names::Names;
+use crate::{names::Names, operation_text::fees_text};
 use ledger::{
+    fees::Fees,
     genesis::Parameters,
     transaction::{Operation, Proposal},
     validator_change::ValidatorChange,
@@ -20,6 +21,7 @@ use serde_json::{Map, Value, json};
 pub enum Change {
     Validator(ValidatorChange),
     Parameters(Parameters),
+    Fees(Fees),
 }
 
 impl Change {
@@ -29,13 +31,15 @@ impl Change {
             Operation::Approve {
                 proposal: Proposal::Parameters(parameters),
             } => Some(Self::Parameters(*parameters)),
-            other => other.validator_change().map(Self::Validator),
+            other => (other.validator_change().map(Self::Validator))
+                .or_else(|| other.approved_fees().map(Self::Fees)),
         }
     }
 
     pub fn operation(&self) -> Operation {
         match self {
             Self::Validator(change) => change.operation(),
+            Self::Fees(fees) => fees.operation(),
             Self::Parameters(parameters) => Operation::Approve {
                 proposal: Proposal::Parameters(*parameters),
             },
@@ -46,6 +50,7 @@ impl Change {
     pub fn describe(&self, in_force: &Parameters, names: &Names) -> String {
         let change = match self {
             Self::Validator(change) => change,
+            Self::Fees(fees) => return format!("set {}", fees_text(fees, names)),
             Self::Parameters(new) => {
                 let set = differences(in_force, new).into_iter();
                 let set: Vec<_> = set.map(|(name, n)| format!("{name} to {n}")).collect();
@@ -75,6 +80,14 @@ impl Change {
     pub fn command(&self, in_force: &Parameters) -> String {
         let change = match self {
             Self::Validator(change) => change,
+            Self::Fees(fees) => {
+                let (bytes, fuel) = (fees.per_kib, fees.per_million_fuel);
+                let prices = format!("--per-kib {bytes} --per-million-fuel {fuel}");
+                return format!(
+                    "tintype tx fees {prices} --collector {}",
+                    fees.collector.to_bech32()
+                );
+            }
             Self::Parameters(new) => {
                 let pairs = differences(in_force, new).into_iter();
                 let pairs: String = pairs.map(|(name, n)| format!(" {name} {n}")).collect();

@@ -15,13 +15,14 @@ use crate::{
 };
 use client::{Client, ProofChecker, get_entries, paths, query};
 use ledger::{
+    fees::Fees,
     genesis::Parameters,
     hash::Address,
     protocol::{NEWEST, Rules},
     state::{
         ValidatorNames,
         entries::{Approval, Approvals, Entry, Key, Record, ValidatorSets},
-        reserved::{self, ApprovedChanges, GivenNames, ReservedRecord},
+        reserved::{self, ApprovedChanges, ApprovedFees, GivenNames, ReservedRecord},
         tree::Prefix,
     },
     transaction::Operation,
@@ -40,6 +41,7 @@ pub struct ChangeState {
     pub protocol: u32,
     pub sets: ValidatorSets,
     pub parameters: Parameters,
+    pub fees: Fees,
     /// The names on the chain.
     pub validator_names: ValidatorNames,
     /// Those, and then the names in the folder.
@@ -83,6 +85,7 @@ impl ChangeState {
             protocol: protocol.or_else(genesis).unwrap_or(NEWEST),
             sets: only_entry(checker, client, proof)?,
             parameters: only_entry(checker, client, proof)?,
+            fees: records.get(checker, &())?,
             names: Names::of(&context.dir).with_validators(validator_names.clone()),
             validator_names,
             open: Vec::new(),
@@ -97,6 +100,13 @@ impl ChangeState {
             }
         }
         for validator in state.voters().clone().iter().map(|v| v.address) {
+            if let ApprovedFees(Some((fees, last_valid))) = records.get(checker, &validator)? {
+                let approval = Approval {
+                    validator,
+                    last_valid,
+                };
+                state.count(&Change::Fees(fees), approval);
+            }
             for (change, last_valid) in records.get::<ApprovedChanges>(checker, &validator)?.0 {
                 // The name becomes part of a command to paste.
                 if !change.name.as_deref().is_none_or(is_validator_name) {
@@ -150,6 +160,7 @@ impl ChangeState {
             Change::Parameters(parameters) => {
                 (*parameters == self.parameters).then(|| height.next())
             }
+            Change::Fees(fees) => (*fees == self.fees).then(|| height.next()),
             Change::Validator(change) => {
                 let later_first = [(2, &sets.after_next), (1, &sets.next), (0, &sets.current)];
                 let with_it = later_first.into_iter();
@@ -173,7 +184,7 @@ impl ChangeState {
     pub fn is_possible(&self, change: &Change) -> bool {
         let fits = match change {
             Change::Validator(change) => change.apply(self.latest()).is_ok(),
-            Change::Parameters(_) => true,
+            Change::Parameters(_) | Change::Fees(_) => true,
         };
         fits && self.applies_from(change).is_none()
     }
@@ -185,6 +196,13 @@ impl ChangeState {
     /// # Errors
     /// `unsupported_protocol` if the chain's protocol cannot express the change.
     pub fn check_protocol(&self, change: &Change) -> Result {
+        if matches!(change, Change::Fees(_))
+            && !Rules::of(self.protocol).is_ok_and(|r| r.runs_programs)
+        {
+            let message = format!("fees need protocol 9, and the chain uses {}", self.protocol);
+            return Err(Failure::new(Exit::Refused, "unsupported_protocol", message)
+                .help("approve it with `tintype tx upgrade` first"));
+        }
         let what = match change {
             _ if self.can_name_validators() => return Ok(()),
             Change::Validator(change) if change.replaces.is_some() => "replacing a validator",

@@ -9,11 +9,11 @@ use crate::{
     operation_text::describe,
     proofs::verification_text,
     table::{fields, grouped, table},
-    transaction_text::pairs,
+    transaction_text::{pairs, receipt_pairs, with_receipt},
 };
 use client::{
-    Client, Explained, ProofChecker, is_detail_of, is_in_block, message_for, outcome_of, paths,
-    pictures_with,
+    Client, Explained, PROGRAM_FAILED_CODE, ProofChecker, get_receipt, is_detail_of, is_in_block,
+    message_for, outcome_of, paths, pictures_with,
 };
 use serde_json::{Value, json};
 
@@ -128,7 +128,8 @@ pub(super) fn show_transaction(context: &Context, id: &str, args: &QueryArgs) ->
 
 fn show_transaction_from(context: &Context, client: &Client, id: &str, args: &QueryArgs) -> Result {
     let checker = args.checker(context, client)?;
-    let found = get_transaction(&checker, client, id)?;
+    let mut found = get_transaction(&checker, client, id)?;
+    found.add_receipt(&checker, client)?;
     let answer = &found.answer;
     let pictures = match &answer.id {
         Some(id) => pictures_with(&checker, client, id, answer.height)?,
@@ -147,6 +148,7 @@ fn show_transaction_from(context: &Context, client: &Client, id: &str, args: &Qu
             let operations = content.operations.iter();
             pairs.extend(operations.map(|o| ("operation", describe(o, &names))));
         }
+        pairs.extend(found.receipt.iter().flat_map(receipt_pairs));
         if !pictures.is_empty() {
             let heights: Vec<String> = pictures.iter().map(ToString::to_string).collect();
             pairs.push(("waited at", heights.join(", ")));
@@ -165,6 +167,7 @@ struct CheckedTransaction {
     node_message: Option<String>,
     /// No proof covers this either.
     failed_operation: Option<u64>,
+    receipt: Option<api::Receipt>,
 }
 
 /// Requests a transaction and verifies its outcome with its block, whose header covers ids and outcomes. If the transaction is in no block,
@@ -201,6 +204,7 @@ fn get_transaction(
         verified: false,
         node_message: None,
         failed_operation,
+        receipt: None,
     };
     let answer = &mut found.answer;
     let Some(height) = answer.height else {
@@ -239,8 +243,21 @@ fn get_transaction(
 }
 
 impl CheckedTransaction {
+    fn add_receipt(&mut self, checker: &ProofChecker<'_>, client: &Client) -> Result {
+        let signed = self.answer.content.as_ref().and_then(|c| c.signed());
+        let Some(signed) = signed.filter(|signed| signed.transaction.uses_programs()) else {
+            return Ok(());
+        };
+        self.receipt = get_receipt(checker, client, &signed.id())?.map(|(receipt, _)| receipt);
+        if let Some(error) = self.receipt.as_ref().and_then(|r| r.error.as_ref()) {
+            self.answer.code = Some(PROGRAM_FAILED_CODE.into());
+            (self.answer.message, self.node_message) = (error.message.clone(), None);
+        }
+        Ok(())
+    }
+
     fn document(&self) -> Value {
-        let mut document = json!(self.answer);
+        let mut document = with_receipt(json!(self.answer), self.receipt.as_ref());
         if let Some(fields) = document.as_object_mut() {
             fields.insert("verified".into(), self.verified.into());
             if let Some(position) = self.failed_operation {

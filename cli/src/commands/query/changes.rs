@@ -7,7 +7,7 @@ use crate::{
     failure::Result,
     table::{fields, grouped},
 };
-use ledger::{keys::PublicKey, units::Height, validators::ValidatorSet};
+use ledger::{fees::Fees, keys::PublicKey, units::Height, validators::ValidatorSet};
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 
@@ -35,6 +35,8 @@ enum ProposedChange {
     },
     /// Changed parameters with their new values.
     Parameters { parameters: Map<String, Value> },
+    /// All fees, also those that stay.
+    Fees { fees: Fees },
 }
 
 /// Lists the open changes at one height.
@@ -70,6 +72,7 @@ fn listed(open: &OpenChange, state: &ChangeState) -> ListedChange {
             new_power: change.power.0,
             replaces: change.replaces,
         },
+        Change::Fees(fees) => ProposedChange::Fees { fees: *fees },
         Change::Parameters(new) => ProposedChange::Parameters {
             parameters: differences(&state.parameters, new),
         },

@@ -2,6 +2,7 @@
 
 mod block;
 mod changes;
+mod fees;
 mod history;
 mod lists;
 mod min_height;
@@ -10,6 +11,7 @@ mod typed;
 mod upgrade;
 
 pub use history::summary;
+pub use min_height::client_at;
 
 use crate::{
     api,
@@ -51,7 +53,7 @@ impl QueryArgs {
     /// The node to ask.
     fn client(&self, context: &Context) -> Result<Client> {
         match self.min_height {
-            Some(height) => min_height::client_at(context, Height(height)),
+            Some(height) => client_at(context, Height(height)),
             None => context.client(),
         }
     }
@@ -91,14 +93,8 @@ pub enum QueryCommand {
         /// Key of the record
         key: String,
     },
-    /// Show a space's owner and writers, or its records with --all
-    Space {
-        /// Name of the space
-        space: String,
-        /// List all records, proven complete
-        #[arg(long)]
-        all: bool,
-    },
+    /// Show a space's owner and writers, or with any of its options list records in the order of their keys
+    Space(space::SpaceArgs),
     /// List all spaces
     Spaces,
     /// Show what a transaction does, its status and its block
@@ -113,7 +109,9 @@ pub enum QueryCommand {
     },
     /// List the validators and their voting power
     Validators,
-    /// List changes of validators and parameters that need more approvals
+    /// Show the fees for bytes and fuel
+    Fees,
+    /// List changes of validators, parameters and fees that need more approvals
     Changes,
     /// Show the protocol version, what each validator runs, and who has approved an upgrade
     Upgrade,
@@ -129,13 +127,13 @@ pub fn run(context: &Context, args: &QueryArgs) -> Result {
         args.command,
         QueryCommand::Tx { .. }
             | QueryCommand::Block { .. }
-            | QueryCommand::Space { all: true, .. }
+            | QueryCommand::Fees
             | QueryCommand::Changes
             | QueryCommand::Upgrade
             | QueryCommand::Accounts
             | QueryCommand::Spaces
             | QueryCommand::History(_)
-    );
+    ) || matches!(&args.command, QueryCommand::Space(space) if space.lists_records());
     if args.proof && has_no_proof {
         let message = "--proof works only for an account, a record, a space or the validators";
         return Err(Failure::usage(message).help("remove --proof"));
@@ -163,8 +161,8 @@ pub fn run(context: &Context, args: &QueryArgs) -> Result {
         QueryCommand::History(history) => history::show_history(context, args, history),
         QueryCommand::Spaces => lists::list_spaces(context, args),
         QueryCommand::Record { space, key } => show_record(context, space, key, args),
-        QueryCommand::Space { space, all: false } => space::show_space(context, space, args),
-        QueryCommand::Space { space, all: true } => space::list_records(context, space, args),
+        QueryCommand::Space(space) => space::run(context, space, args),
+        QueryCommand::Fees => fees::show_fees(context, args),
         QueryCommand::Tx { id } => block::show_transaction(context, &typed::hash_digits(id), args),
         QueryCommand::Block { block } => {
             block::show_block(context, &typed::block_name(block)?, args)

@@ -1,20 +1,91 @@
-//! `tintype query space`: shows a space, or lists all of its records.
+//! `tintype query space`: shows a space, or lists its records.
 
 use super::QueryArgs;
 use crate::{
     api,
     context::Context,
-    failure::Result,
+    failure::{Failure, Result},
     names::Names,
     operation_text::key_text,
     proofs::verification_text,
     table::{fields, grouped, table},
 };
-use client::{ProofChecker, SpaceRecords, get_records, paths, query};
-use ledger::{hash::Address, units::Height};
+use clap::Args;
+use client::{Client, ProofChecker, SpaceRecords, get_range, get_records, paths, query};
+use ledger::{hash::Address, state::key_order::KeyRange, units::Height};
 use serde_json::json;
 
-pub(super) fn show_space(context: &Context, name: &str, args: &QueryArgs) -> Result {
+/// The records in a list without --limit and --all.
+const LIMIT_DEFAULT: usize = 100;
+
+#[derive(Clone, Debug, Args)]
+pub struct SpaceArgs {
+    /// Name of the space
+    space: String,
+    /// Read the whole space, which proves that no record is missing
+    #[arg(long)]
+    all: bool,
+    /// Only keys that begin with this text
+    #[arg(long, value_name = "TEXT", allow_negative_numbers = true)]
+    prefix: Option<String>,
+    /// Only this key and higher ones. Keys are compared byte by byte
+    #[arg(long, value_name = "KEY", allow_negative_numbers = true)]
+    from_key: Option<String>,
+    /// Only this key and lower ones
+    #[arg(long, value_name = "KEY", allow_negative_numbers = true)]
+    to_key: Option<String>,
+    /// Begin with the highest key
+    #[arg(long)]
+    reverse: bool,
+    /// Number of records to show [default: 100, or all with --all]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
+    limit: Option<u64>,
+    /// Read the prefix and the keys as hex
+    #[arg(long)]
+    hex: bool,
+}
+
+impl SpaceArgs {
+    pub(super) const fn lists_records(&self) -> bool {
+        let has_keys = self.prefix.is_some() || self.from_key.is_some() || self.to_key.is_some();
+        has_keys || self.all || self.reverse || self.limit.is_some()
+    }
+
+    fn range(&self) -> Result<KeyRange> {
+        let bytes = |text: &String| match self.hex {
+            true => hex::decode(ledger::text::without_hex_prefix(text))
+                .map_err(|why| Failure::usage(format!("a key is not hex: {why}"))),
+            false => Ok(text.clone().into_bytes()),
+        };
+        let [prefix, from, to] = [&self.prefix, &self.from_key, &self.to_key]
+            .map(|text| text.as_ref().map(bytes).transpose());
+        let (prefix, from, to) = (prefix?.unwrap_or_default(), from?, to?);
+        if from
+            .as_ref()
+            .zip(to.as_ref())
+            .is_some_and(|(from, to)| from > to)
+        {
+            return Err(Failure::usage("--from-key is higher than --to-key")
+                .help("swap them: --from-key is the lowest key, also with --reverse"));
+        }
+        let reverse = self.reverse;
+        Ok(KeyRange {
+            prefix,
+            from,
+            to,
+            reverse,
+        })
+    }
+}
+
+pub(super) fn run(context: &Context, space: &SpaceArgs, args: &QueryArgs) -> Result {
+    match space.lists_records() {
+        true => list_records(context, space, args),
+        false => show_space(context, &space.space, args),
+    }
+}
+
+fn show_space(context: &Context, name: &str, args: &QueryArgs) -> Result {
     let client = args.client(context)?;
     let checker = args.checker(context, &client)?;
     let (space, verified) = get_space(&checker, name, args.height)?;
@@ -64,29 +135,81 @@ fn get_space(
     Ok(checker.get_verified::<api::Space>(&path, name)?)
 }
 
-/// Lists all records of a space at one height.
-pub(super) fn list_records(context: &Context, name: &str, args: &QueryArgs) -> Result {
+/// The first records of a range, and the key after them.
+fn get_list(
+    (checker, client): (&ProofChecker<'_>, &Client),
+    space: &SpaceArgs,
+    range: &KeyRange,
+    height: Option<Height>,
+) -> Result<(SpaceRecords, Option<Vec<u8>>)> {
+    let limit = space.limit.and_then(|limit| usize::try_from(limit).ok());
+    if !space.all {
+        let found = get_range(
+            checker,
+            client,
+            (&space.space, range),
+            limit.unwrap_or(LIMIT_DEFAULT),
+            height,
+        )?;
+        let list = SpaceRecords {
+            records: found.records,
+            state_proof: found.state_proof,
+            verified: found.verified,
+        };
+        return Ok((list, found.next));
+    }
+    let key = |record: &api::SpaceRecord| hex::decode(&record.key_hex).unwrap_or_default();
+    let mut list = get_records(checker, client, &space.space, height)?;
+    list.records.retain(|record| range.contains(&key(record)));
+    if range.reverse {
+        list.records.reverse();
+    }
+    let next = limit.and_then(|limit| list.records.get(limit)).map(key);
+    list.records.truncate(limit.unwrap_or(usize::MAX));
+    Ok((list, next))
+}
+
+/// Lists records of a space at one height.
+fn list_records(context: &Context, space: &SpaceArgs, args: &QueryArgs) -> Result {
+    let (name, range) = (space.space.as_str(), space.range()?);
     let client = args.client(context)?;
     let checker = args.checker(context, &client)?;
+    let (list, next) = get_list((&checker, &client), space, &range, args.height.map(Height))?;
     let SpaceRecords {
         records,
         state_proof,
         verified,
-    } = get_records(&checker, &client, name, args.height.map(Height))?;
+    } = list;
+    let (next_hex, is_complete) = (next.as_ref().map(hex::encode), verified && space.all);
+    let next = next.map(|key| String::from_utf8_lossy(&key).into_owned());
     let document = json!({
         "space": name,
         "records": records,
+        "next": next,
+        "next_hex": next_hex,
         "height": state_proof.height,
         "state_root": state_proof.state_root,
         "verified": verified,
-        "complete": verified,
+        "complete": is_complete,
     });
     context.out.result(&document, || {
-        let complete = if verified {
-            "yes: proven that no record is missing"
-        } else {
-            "not proven"
+        let complete = match (is_complete, verified) {
+            (true, _) => "yes: proven that no record is missing",
+            (false, true) => "not proven: the node may have left records out; --all proves it",
+            (false, false) => "not proven",
         };
+        let option = if range.reverse {
+            "--to-key"
+        } else {
+            "--from-key"
+        };
+        let more = next.zip(next_hex).map(|(text, hex)| {
+            let key = match space.hex || text.contains(char::REPLACEMENT_CHARACTER) {
+                true => format!("{hex} --hex"),
+                false => format!("{text:?}"),
+            };
+            format!("\nThere are more: continue with {option} {key}\n")
+        });
         let summary = fields(&[
             ("space", name.to_owned()),
             ("records", grouped(records.len() as u64)),
@@ -95,7 +218,7 @@ pub(super) fn list_records(context: &Context, name: &str, args: &QueryArgs) -> R
             ("verified", verification_text(&checker, verified)),
             ("complete", complete.into()),
         ]);
-        format!("{summary}{}", record_table(&records))
+        summary + &record_table(&records) + &more.unwrap_or_default()
     });
     Ok(())
 }

@@ -103,6 +103,12 @@ impl Review<'_> {
                     }
                 }
                 other => {
+                    if let Some(fees) = other.approved_fees().filter(|fees| !fees.are_zero())
+                        && self.is_new_address(&fees.collector)?
+                    {
+                        findings.new_accounts.push(fees.collector);
+                        findings.has_unchecked |= self.typed.is_unchecked(&fees.collector.0);
+                    }
                     if let Some(change) = other.validator_change() {
                         findings.has_unchecked |= self.is_unconfirmed_key(&change.public_key)?;
                         changes.extend(change.replaces.map(|old| (old.address(), Power(0))));

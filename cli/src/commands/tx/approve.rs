@@ -1,4 +1,4 @@
-//! `tintype tx validator` and `tintype tx parameter`: checks a change against the chain, and
+//! `tintype tx validator`, `parameter` and `fees`: checks a change against the chain, and
 //! approves it, shows what that would do, or only signs.
 
 use super::{TxArgs, TxCommand, dry_run_status, signed};
@@ -98,6 +98,9 @@ fn change(
         (TxCommand::Validator(command), None) => Change::Validator(command.change_offline(typed)?),
         (TxCommand::Parameter(parameter), state) => {
             Change::Parameters(parameter.change(state.map(|state| &state.parameters))?)
+        }
+        (TxCommand::Fees(fees), state) => {
+            Change::Fees(fees.change(state.map(|state| &state.fees), typed)?)
         }
         _ => return Err(Failure::usage("this command approves no change")),
     })

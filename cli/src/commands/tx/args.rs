@@ -1,16 +1,18 @@
 //! The arguments of `tintype tx`.
 
 use crate::{
-    commands::{parameter::ParameterArgs, review::Consent, validator::ValidatorCommand},
+    commands::{
+        fees::FeesArgs, parameter::ParameterArgs, review::Consent, validator::ValidatorCommand,
+    },
     sender::Options,
 };
 use clap::{Args, Subcommand};
 use ledger::{hash::ChainId, units::Nonce};
-use std::{path::PathBuf, time::Duration};
+use std::{ops::Deref, path::PathBuf, time::Duration};
 
-/// `tintype tx ...`
+/// How to sign and send a transaction.
 #[derive(Debug, Args)]
-pub struct TxArgs {
+pub struct SendArgs {
     /// Name of the key to sign with [default: alice; for `transfer`, FROM; for approvals, the node's own key, or those of a testnet's validators]
     #[arg(long, global = true, value_name = "NAME")]
     pub from: Option<String>,
@@ -58,6 +60,13 @@ pub struct TxArgs {
     /// Don't ask before using a new address or key in hex, which has no checksum
     #[arg(long, short, global = true)]
     pub yes: bool,
+}
+
+/// `tintype tx ...`
+#[derive(Debug, Args)]
+pub struct TxArgs {
+    #[command(flatten)]
+    pub send: SendArgs,
     /// Change the validators although those that run would lack a quorum, or approve a protocol version that a validator lacks
     #[arg(long, global = true)]
     pub force: bool,
@@ -129,6 +138,11 @@ pub enum TxCommand {
     /// The change takes effect when validators with more than 2/3 of the voting power have approved it. This command approves it with the
     /// key in a node's folder, with the validator keys in a testnet's folder, or with the key given by --from or --key.
     Parameter(ParameterArgs),
+    /// Set the fees for bytes and fuel, which are 0 at first
+    ///
+    /// The change takes effect when validators with more than 2/3 of the voting power have approved it. This command approves it with the
+    /// key in a node's folder, with the validator keys in a testnet's folder, or with the key given by --from or --key.
+    Fees(FeesArgs),
     /// Approve a newer version of the chain's protocol
     ///
     /// First update the client libraries of all apps and the program of every node: older ones cannot verify the new blocks. The new rules
@@ -164,11 +178,28 @@ pub enum SpaceCommand {
     },
 }
 
+impl Deref for TxArgs {
+    type Target = SendArgs;
+
+    fn deref(&self) -> &SendArgs {
+        &self.send
+    }
+}
+
 impl TxArgs {
     pub(super) const fn consent(&self) -> Consent {
         Consent {
-            yes: self.yes || self.dry_run,
             force: self.force,
+            ..self.send.consent()
+        }
+    }
+}
+
+impl SendArgs {
+    pub(super) const fn consent(&self) -> Consent {
+        Consent {
+            yes: self.yes || self.dry_run,
+            force: false,
         }
     }
 

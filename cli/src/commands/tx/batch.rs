@@ -6,7 +6,7 @@ use crate::{
     names::typed::TypedIdentities,
     secrets::concealed,
 };
-use ledger::transaction::Operation;
+use ledger::{program::Action, transaction::Operation, units::Amount};
 use serde::{Deserialize, Deserializer, de};
 use serde_json::{Map, Value};
 use std::fmt;
@@ -49,6 +49,9 @@ fn operation(
     typed: &mut TypedIdentities<'_>,
 ) -> Result<Operation> {
     let wrong = |why: &dyn fmt::Display| invalid(&format!("operation {number}"), why);
+    if given.get("kind").is_some_and(|kind| kind == "call") {
+        return call(given).map_err(|e| wrong(&e));
+    }
     // Any key can be removed.
     let is_removal = given
         .get("power")
@@ -79,6 +82,31 @@ fn operation(
         return Err(wrong(&format!("there is no field {unknown:?}")));
     }
     operation.into_signable().map_err(|e| wrong(&e))
+}
+
+/// A call is easier to write in this form than as the `put` that it is.
+fn call(
+    mut given: Map<String, Value>,
+) -> std::result::Result<Operation, Box<dyn std::error::Error>> {
+    #[derive(Deserialize)]
+    #[serde(deny_unknown_fields)]
+    struct Call {
+        program: String,
+        method: String,
+        arguments: Option<Value>,
+        #[serde(default)]
+        amount: Amount,
+    }
+    given.remove("kind");
+    let call: Call = serde_json::from_value(given.into())?;
+    let arguments = call.arguments.map(|a| a.to_string()).unwrap_or_default();
+    let action = Action::Call {
+        method: &call.method,
+        amount: call.amount,
+        arguments: arguments.as_bytes(),
+    };
+    action.check(&call.program, 0)?;
+    Ok(action.operation(&call.program))
 }
 
 fn invalid(what: &str, why: &dyn fmt::Display) -> Failure {
@@ -134,7 +162,7 @@ impl<'de> de::Visitor<'de> for Fields {
 mod tests {
     use super::*;
     use crate::names::Names;
-    use ledger::{hash::Address, units::Amount};
+    use ledger::hash::Address;
     use std::path::Path;
 
     fn parse(text: &str) -> Result<Vec<Operation>> {

@@ -5,32 +5,24 @@ mod args;
 mod batch;
 mod operations;
 mod signed;
+mod submit;
 mod upgrade;
 
-pub use args::{TxArgs, TxCommand};
+pub use args::{SendArgs, TxArgs, TxCommand};
 
-use super::{
-    approvals::deadline_of,
-    changes::Change,
-    review::{Findings, Review},
-};
+use super::changes::Change;
 use crate::{
-    api::{DryRun, EntryChange},
     context::Context,
-    differences::summary,
     failure::{Exit, Failure, Result},
     input,
     names::{DEFAULT_SENDER, Names, Signer, typed::TypedIdentities},
     secrets::concealed,
     sender::sender,
-    table::{fields, table},
-    transaction_text::text,
 };
-use client::Client;
 use ledger::{keys::SecretKey, transaction::Operation};
 use node::config::read_key;
-use serde_json::Value;
 use std::path::Path;
+use submit::{Submission, dry_run_status};
 
 pub fn run(context: &Context, args: &TxArgs) -> Result {
     let names = Names::of(&context.dir);
@@ -51,84 +43,43 @@ pub fn run(context: &Context, args: &TxArgs) -> Result {
         Ok(None) => approve::run(context, args, approver(context, args, &names)?),
         operations => {
             // Loads the key before reporting an unknown name, so that an invalid key file is the first error.
-            let Signer { key, acts_as } = signer(context, args, &names)?;
-            let acts_as = acts_as.map(|account| Operation::ActAs { account });
-            let operations = operations?.into_iter().flatten();
-            let operations: Vec<Operation> = acts_as.into_iter().chain(operations).collect();
-            operations::refuse_secrets(&operations, &key, &names)?;
-            match args.last_valid {
-                Some(_) => signed::sign_offline(context, args, &key, operations, &typed),
-                None => send(context, args, &key, &operations, &typed),
-            }
+            let signer = signer(context, args, &names)?;
+            let operations = operations?.unwrap_or_default();
+            submit(&submission(context, args, &typed), &signer, operations)
         }
     }
 }
 
-/// Chooses a node and reviews the operations. The client ends its requests at the timeout.
-fn review(
-    context: &Context,
-    args: &TxArgs,
-    operations: &[Operation],
-    typed: &TypedIdentities<'_>,
-) -> Result<(Client, Findings)> {
-    let (consent, deadline) = (args.consent(), deadline_of(args.options()));
-    let attempt = || {
-        let client = context.client()?.with_deadline(Some(deadline));
-        let findings = Review {
-            context,
-            client: &client,
-            typed,
-            consent,
-        }
-        .run(operations)?;
-        Ok::<_, Failure>((client, findings))
+/// Signs and sends one operation as `tx` would, for other commands.
+pub fn submit_one(context: &Context, args: &SendArgs, operation: Operation) -> Result {
+    let names = Names::of(&context.dir);
+    let submission = Submission {
+        context,
+        args,
+        consent: args.consent(),
+        typed: &TypedIdentities::new(&names),
     };
-    let (client, findings) = match attempt() {
-        // The node has died since it was chosen.
-        Err(failure) if failure.exit == Exit::Unreachable && context.nodes.len() != 1 => attempt(),
-        reviewed => reviewed,
-    }?;
-    Ok((
-        client.with_deadline(Some(deadline + findings.thinking)),
-        findings,
-    ))
+    submit(&submission, &named_signer(args, &names)?, vec![operation])
 }
 
-/// Sends the transaction, or only shows it or what it would do.
-fn send(
-    context: &Context,
-    args: &TxArgs,
-    key: &SecretKey,
-    operations: &[Operation],
-    typed: &TypedIdentities<'_>,
-) -> Result {
-    let reviewed = review(context, args, operations, typed);
-    let (client, findings) = reviewed.map_err(|failure| match failure.exit {
-        Exit::Unreachable if args.sign_only => {
-            failure.help("to sign without a node, give --nonce and --last-valid")
-        }
-        _ => failure,
-    })?;
-    let (sender, options) = (sender(&client, context)?, args.options());
-    if args.dry_run {
-        let answer = sender.dry_run_explained(key, operations, options)?;
-        context.out.result(&findings.beside(&answer), || {
-            dry_run_text(&answer, typed.names)
-        });
-        return match answer.code {
-            None => Ok(()),
-            Some(_) => Err(Failure::silent(Exit::Refused)),
-        };
+fn submission<'a>(
+    context: &'a Context,
+    args: &'a TxArgs,
+    typed: &'a TypedIdentities<'a>,
+) -> Submission<'a> {
+    Submission {
+        context,
+        args,
+        consent: args.consent(),
+        typed,
     }
-    if args.sign_only {
-        signed::print(context, &sender.sign(key, operations, options)?);
-        return Ok(());
-    }
-    let answer = sender.send(key, operations, options)?;
-    context
-        .out
-        .result(&findings.beside(&answer), || text(&answer));
-    Ok(())
+}
+
+fn submit(submission: &Submission<'_>, signer: &Signer, operations: Vec<Operation>) -> Result {
+    let acts_as = signer.acts_as.map(|account| Operation::ActAs { account });
+    let operations: Vec<Operation> = acts_as.into_iter().chain(operations).collect();
+    operations::refuse_secrets(&operations, &signer.key, submission.typed.names)?;
+    submission.send(&signer.key, operations)
 }
 
 fn send_signed(context: &Context, args: &TxArgs, names: &Names, file: &Path) -> Result {
@@ -146,47 +97,15 @@ fn send_signed(context: &Context, args: &TxArgs, names: &Names, file: &Path) -> 
         return upgrade::send_signed(context, args, version, signed);
     }
     let typed = TypedIdentities::new(names);
-    let (client, findings) = review(context, args, &transaction.operations, &typed)?;
+    let submission = submission(context, args, &typed);
+    let (client, findings) = submission.review(&transaction.operations)?;
     if let [only] = transaction.operations.as_slice()
         && let Some(change) = Change::of(only)
     {
         return approve::send_signed(context, args, (&client, &findings), &change, &signed);
     }
     let answer = sender(&client, context)?.send_signed(&signed, args.options().wait)?;
-    context
-        .out
-        .result(&findings.beside(&answer), || text(&answer));
-    Ok(())
-}
-
-fn dry_run_status(answer: &DryRun) -> String {
-    match &answer.code {
-        None => "would be committed".to_owned(),
-        Some(code) => format!("would fail ({code}): {}", answer.message),
-    }
-}
-
-/// What a transaction would do, as text.
-fn dry_run_text(answer: &DryRun, names: &Names) -> String {
-    let value = |value: &Value| match value {
-        Value::Object(fields) => summary(fields),
-        _ => "-".to_owned(),
-    };
-    let name = |key: &String| names.name_of(&key.parse().ok()?);
-    let row = |change: &EntryChange| {
-        vec![
-            change.kind.clone(),
-            name(&change.key).unwrap_or_else(|| change.key.clone()),
-            value(&change.before),
-            value(&change.after),
-        ]
-    };
-    let rows: Vec<Vec<String>> = answer.changes.iter().map(row).collect();
-    let status = fields(&[("status", dry_run_status(answer))]);
-    match rows.as_slice() {
-        [] => status,
-        rows => status + "\n" + &table(&["KIND", "KEY", "NOW", "THEN"], rows),
-    }
+    submission.show(&answer, &transaction.operations, &findings)
 }
 
 /// The one key to approve with, if the user has named one.
@@ -198,21 +117,28 @@ fn approver(context: &Context, args: &TxArgs, names: &Names) -> Result<Option<Se
 }
 
 fn signer(context: &Context, args: &TxArgs, names: &Names) -> Result<Signer> {
-    if let Some(file) = &args.key {
-        let key = read_key(file)?;
-        if let TxCommand::Transfer { from, .. } = &args.command {
+    let TxCommand::Transfer { from, .. } = &args.command else {
+        return named_signer(args, names);
+    };
+    match (&args.key, &args.from) {
+        (Some(file), _) => {
+            let key = read_key(file)?;
             check_payer(context, from, &key, names)?;
+            Ok(Signer::own(key))
         }
-        return Ok(Signer::own(key));
+        (None, Some(other)) if from != other => Err(Failure::usage(format!(
+            "--from {other:?} contradicts the sender {from:?}"
+        ))),
+        (None, _) => names.signer(from),
     }
-    match (&args.command, &args.from) {
-        (TxCommand::Transfer { from, .. }, Some(other)) if from != other => Err(Failure::usage(
-            format!("--from {other:?} contradicts the sender {from:?}"),
-        )),
-        (TxCommand::Transfer { from, .. }, _) => names.signer(from),
-        (_, Some(from)) => names.signer(from),
+}
+
+fn named_signer(args: &SendArgs, names: &Names) -> Result<Signer> {
+    match (&args.key, &args.from) {
+        (Some(file), _) => Ok(Signer::own(read_key(file)?)),
+        (None, Some(from)) => names.signer(from),
         // Only a testnet has this key from the start.
-        (_, None) => names.signer(DEFAULT_SENDER).map_err(|failure| {
+        (None, None) => names.signer(DEFAULT_SENDER).map_err(|failure| {
             let help = format!("name the key that signs with --from; {}", failure.help);
             failure.help(help)
         }),

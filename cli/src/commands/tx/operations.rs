@@ -97,6 +97,7 @@ fn operation(typed: &mut TypedIdentities<'_>, command: &TxCommand) -> Result<Opt
         },
         TxCommand::Validator(_)
         | TxCommand::Parameter(_)
+        | TxCommand::Fees(_)
         | TxCommand::Upgrade { .. }
         | TxCommand::Batch { .. }
         | TxCommand::Send { .. } => {

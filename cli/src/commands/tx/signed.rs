@@ -1,6 +1,6 @@
 //! Transactions that are signed in one place and sent from another.
 
-use super::TxArgs;
+use super::SendArgs;
 use crate::{
     commands::review::confirm_hex,
     context::Context,
@@ -23,7 +23,7 @@ pub const FILE_BYTES_MAX: u64 = 5 * TRANSACTION_BYTES_MAX as u64;
 /// Signs with the nonce and the last valid height of the arguments, and asks no node.
 pub fn sign_offline(
     context: &Context,
-    args: &TxArgs,
+    args: &SendArgs,
     key: &SecretKey,
     operations: Vec<Operation>,
     typed: &TypedIdentities<'_>,
@@ -53,7 +53,7 @@ pub fn sign_offline(
 }
 
 /// The chain to sign for without a node.
-pub fn offline_chain(context: &Context, args: &TxArgs) -> Result<ChainId> {
+pub fn offline_chain(context: &Context, args: &SendArgs) -> Result<ChainId> {
     let genesis = || Ok(Testnet::at(&context.dir).genesis()?.chain_id());
     args.chain_id
         .map_or_else(genesis, Ok)

@@ -49,12 +49,13 @@ fn a_state_whose_records_are_in_the_store_changes_like_a_whole_one() {
     let read = |store| {
         let mut stored = StoredSnapshot::open(&file, &Trust::SelfSigned).unwrap();
         let archive = LoadedArchive::read(&mut stored, store).unwrap();
-        let (state, outcomes) = apply_waiting(&archive.state().unwrap(), &waiting);
+        let (after, outcomes) =
+            apply_waiting((&archive.state().unwrap(), Default::default()), &waiting);
         assert!(
             outcomes.iter().all(|w| w.outcome == "applied"),
             "{outcomes:?}"
         );
-        state.root()
+        after.state.root()
     };
     assert_eq!(read(Some(&store)), read(None));
 }

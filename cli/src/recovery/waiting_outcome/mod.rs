@@ -3,9 +3,10 @@
 use ledger::{
     hash::{Address, TxId},
     outcome::{Code, Outcome},
-    state::{Execution, State},
+    program::receipt::PROGRAM_FAILED,
+    state::{ExecutedBlock, Execution, State},
     transaction::{VerifiedTransaction, outcome_message},
-    units::Height,
+    units::{Height, TimestampMs},
 };
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -34,20 +35,20 @@ const LINES_MAX: usize = 100;
 const ORDERS_MAX: usize = 8;
 
 /// Applies the transactions to a state: those of each account in the order of their nonces. An account that has too little money comes after
-/// those that may pay it. Returns the state of the next height.
+/// those that may pay it, and so does one whose call fails. Programs see a block of this time. The result has no limit on its size or fuel.
 pub fn apply_waiting(
-    state: &State,
+    (state, time): (&State, TimestampMs),
     waiting: &[VerifiedTransaction],
-) -> (State, Vec<WaitingOutcome>) {
+) -> (ExecutedBlock, Vec<WaitingOutcome>) {
     let mut turns: BTreeMap<Address, usize> = BTreeMap::new();
-    let mut best = apply_in_turns(state, waiting, &turns);
+    let mut best = apply_in_turns((state, time), waiting, &turns);
     let mut unpaid = best.unpaid.clone();
     for turn in 1..ORDERS_MAX {
         if unpaid.is_empty() {
             break;
         }
         turns.extend(unpaid.iter().map(|sender| (*sender, turn)));
-        let next = apply_in_turns(state, waiting, &turns);
+        let next = apply_in_turns((state, time), waiting, &turns);
         // The same accounts would come in the same order again.
         let is_stuck = next.unpaid == unpaid;
         unpaid.clone_from(&next.unpaid);
@@ -58,14 +59,14 @@ pub fn apply_waiting(
             break;
         }
     }
-    (best.state, best.outcomes)
+    (best.executed, best.outcomes)
 }
 
 /// The result of applying the transactions in one order.
 struct Applied {
-    state: State,
+    executed: ExecutedBlock,
     outcomes: Vec<WaitingOutcome>,
-    /// The accounts that had too little money.
+    /// The accounts that had too little money, or whose calls failed.
     unpaid: BTreeSet<Address>,
 }
 
@@ -78,7 +79,7 @@ impl Applied {
 
 /// Accounts with a higher turn come later. The others have turn 0.
 fn apply_in_turns(
-    state: &State,
+    (state, time): (&State, TimestampMs),
     waiting: &[VerifiedTransaction],
     turns: &BTreeMap<Address, usize>,
 ) -> Applied {
@@ -88,25 +89,31 @@ fn apply_in_turns(
         let turn = turns.get(&sender).copied().unwrap_or(0);
         (turn, sender, transaction.nonce, transaction.id())
     });
-    let mut execution = Execution::new(state);
+    let mut execution = Execution::new(state).at(time);
     let (mut outcomes, mut unpaid) = (Vec::new(), BTreeSet::new());
     let (height, mut winners) = (state.height().next(), BTreeMap::new());
     for transaction in ordered {
         let (id, slot) = (transaction.id(), (transaction.sender(), transaction.nonce));
         outcomes.push(match (execution.apply(transaction), winners.get(&slot)) {
             (Ok(outcome), _) => {
-                if outcome.code == Code::InsufficientBalance {
+                let has_failed_call = outcome.code == PROGRAM_FAILED && transaction.uses_programs();
+                if outcome.code == Code::InsufficientBalance || has_failed_call {
                     unpaid.insert(transaction.sender());
                 }
                 winners.insert(slot, id);
-                WaitingOutcome::in_block(transaction, height, outcome)
+                let mut shown = WaitingOutcome::in_block(transaction, height, outcome);
+                let error = execution.last_receipt().and_then(|r| r.error.as_ref());
+                if let Some(error) = error.filter(|_| has_failed_call) {
+                    shown.message = crate::table::visible(&error.message).to_string();
+                }
+                shown
             }
             (Err(_), Some(winner)) => WaitingOutcome::replaced(transaction, height, *winner),
             (Err(why), None) => WaitingOutcome::left_out(id, "inadmissible", why.to_string()),
         });
     }
     Applied {
-        state: execution.finish().state,
+        executed: execution.finish(),
         outcomes,
         unpaid,
     }

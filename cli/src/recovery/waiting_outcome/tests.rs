@@ -33,16 +33,16 @@ fn an_account_can_spend_what_a_waiting_transaction_pays_it() {
         let genesis = genesis("made-up", &keys, accounts);
         let (state, chain) = (State::genesis(&genesis).unwrap(), genesis.chain_id());
         let waiting = [pay(chain, rich, poor, 100), pay(chain, poor, rich, 50)];
-        let (after, outcomes) = apply_waiting(&state, &waiting);
+        let (after, outcomes) = apply_waiting((&state, TimestampMs(0)), &waiting);
         assert!(
             outcomes.iter().all(|w| w.outcome == "applied"),
             "{outcomes:?}"
         );
-        let balance = after.account(&poor.address()).unwrap().balance;
+        let balance = after.state.account(&poor.address()).unwrap().balance;
         assert_eq!(balance, Amount(51));
         // Nobody pays for this one.
         let waiting = [pay(chain, poor, rich, 50)];
-        let (_, outcomes) = apply_waiting(&state, &waiting);
+        let (_, outcomes) = apply_waiting((&state, TimestampMs(0)), &waiting);
         assert_eq!(outcomes[0].outcome, "failed");
     }
 }
@@ -69,7 +69,7 @@ fn payments_are_passed_on() {
         pay(chain, b, a, 100),
         pay(chain, c, b, 40),
     ];
-    let (_, outcomes) = apply_waiting(&state, &waiting);
+    let (_, outcomes) = apply_waiting((&state, TimestampMs(0)), &waiting);
     assert!(
         outcomes.iter().all(|w| w.outcome == "applied"),
         "{outcomes:?}"

@@ -1,12 +1,14 @@
 //! Applies the operations of one transaction on top of the block's changes so far. The changes are kept only if no operation
 //! fails.
 
-use super::{Execution, Overlay, from_overlay};
+use super::{Execution, Overlay, from_overlay, program::ProgramRun};
 use crate::{
     codec,
+    fees::Fees,
     genesis::Parameters,
     hash::Address,
     outcome::{Code, Outcome},
+    program::receipt::ProgramError,
     state::entries::{
         APPROVAL_BLOCKS, Account, Approval, Approvals, Entry, Impersonator, Key, OPEN_CHANGES_MAX,
         OpenChanges, Record, Space,
@@ -28,18 +30,22 @@ pub(super) struct Attempt<'e, 'a> {
     pub changed: Overlay,
     pub proposals: Vec<ApprovedChange>,
     pub requests_snapshot: bool,
+    pub run: ProgramRun,
 }
 
 /// A proposed change that has enough approvals.
 pub(super) enum ApprovedChange {
     Validators(ValidatorSet),
     Parameters(Parameters),
+    Fees(Fees),
 }
 
 /// Why an attempt ends early.
 pub(super) enum Abort {
     /// An operation has failed, in the same way on every node.
     Failed(Outcome),
+    /// So has an operation on a program.
+    Program(ProgramError),
     Unreadable(UnreadableEntry),
 }
 
@@ -55,7 +61,25 @@ impl From<UnreadableEntry> for Abort {
     }
 }
 
-impl Attempt<'_, '_> {
+impl From<ProgramError> for Abort {
+    fn from(error: ProgramError) -> Self {
+        Self::Program(error)
+    }
+}
+
+impl<'e, 'a> Attempt<'e, 'a> {
+    pub fn new(execution: &'e Execution<'a>, sender: Address) -> Self {
+        Self {
+            execution,
+            sender,
+            account: sender,
+            changed: Overlay::new(),
+            proposals: vec![],
+            requests_snapshot: false,
+            run: ProgramRun::default(),
+        }
+    }
+
     pub fn read<E: Entry>(&self, name: &E::Name) -> Result<Option<E>, UnreadableEntry> {
         let key = E::key(name);
         let place = self.execution.place(&key);
@@ -86,7 +110,9 @@ impl Attempt<'_, '_> {
         let sender = self.account;
         match operation {
             Operation::Transfer { to, amount } => self.transfer(sender, *to, *amount),
-            Operation::CreateSpace { space, writers } => self.create_space(sender, space, writers),
+            Operation::CreateSpace { space, writers } => {
+                self.create_space((sender, sender), space, writers)
+            }
             Operation::SetWriters { space, writers } => {
                 let mut entry: Space = self.read(space.as_str())?.ok_or(Code::SpaceNotFound)?;
                 if entry.owner != sender {
@@ -96,16 +122,18 @@ impl Attempt<'_, '_> {
                 self.write(space.as_str(), &entry);
                 Ok(())
             }
+            Operation::Put { space, .. } if space.is_empty() => self.reserved_operation(operation),
             Operation::Put {
                 space,
                 key,
                 value,
                 expected,
-            } => match operation.validator_change() {
-                // The limits have refused this already under older protocols.
-                Some(change) => self.approve_validator_change(sender, change),
-                None => self.put(sender, &(space.clone(), key.clone()), value, *expected),
-            },
+            } => self.put(
+                (sender, sender),
+                &(space.clone(), key.clone()),
+                value,
+                *expected,
+            ),
             Operation::Delete {
                 space,
                 key,
@@ -128,7 +156,19 @@ impl Attempt<'_, '_> {
         }
     }
 
-    fn transfer(&mut self, sender: Address, to: Address, amount: Amount) -> Result<(), Abort> {
+    /// The limits have refused these already under protocols that lack them.
+    fn reserved_operation(&mut self, operation: &Operation) -> Result<(), Abort> {
+        if let Some((program, action)) = operation.program_action() {
+            return self.program_action(program, action);
+        }
+        if let Some(fees) = operation.approved_fees() {
+            return self.approve_fees(self.account, fees);
+        }
+        let change = operation.validator_change().ok_or(Code::SpaceNotFound)?;
+        self.approve_validator_change(self.account, change)
+    }
+
+    pub fn transfer(&mut self, sender: Address, to: Address, amount: Amount) -> Result<(), Abort> {
         let receiver: Option<Account> = self.read(&to)?;
         let deposit = match receiver {
             Some(_) => Amount(0),
@@ -180,14 +220,14 @@ impl Attempt<'_, '_> {
     }
 
     /// Returns a deposit, or a part of it, to the account that paid it.
-    fn refund(&mut self, payer: Address, amount: Amount) -> Result<(), Abort> {
+    pub fn refund(&mut self, payer: Address, amount: Amount) -> Result<(), Abort> {
         let account: Account = self.read(&payer)?.unwrap_or_default();
         self.credit(payer, account, amount)
     }
 
-    fn create_space(
+    pub fn create_space(
         &mut self,
-        sender: Address,
+        (owner, payer): (Address, Address),
         name: &str,
         writers: &[Address],
     ) -> Result<(), Abort> {
@@ -204,11 +244,11 @@ impl Attempt<'_, '_> {
         if exists {
             return Err(Code::SpaceExists.into());
         }
-        self.count_entry(sender)?;
+        self.count_entry(owner)?;
         let deposit = self.entry_deposit();
-        self.charge(sender, Amount(0), deposit)?;
+        self.charge(payer, Amount(0), deposit)?;
         let space = Space {
-            owner: sender,
+            owner,
             writers: sorted_without_duplicates(writers),
             changes: 0,
             deposit,
@@ -242,14 +282,15 @@ impl Attempt<'_, '_> {
         Ok(space)
     }
 
-    fn put(
+    /// `allowed` needs the right to write, and `sender` pays. They differ if a program writes.
+    pub fn put(
         &mut self,
-        sender: Address,
+        (allowed, sender): (Address, Address),
         name: &(String, Vec<u8>),
         value: &[u8],
         expected: Option<Version>,
     ) -> Result<(), Abort> {
-        let space = self.begin_change(sender, &name.0)?;
+        let space = self.begin_change(allowed, &name.0)?;
         let before: Option<Record> = self.read(name)?;
         check_version(before.as_ref(), expected)?;
         if before.is_none() {
@@ -269,7 +310,7 @@ impl Attempt<'_, '_> {
 
     /// Takes the deposit for a value from its writer, and returns it. Whoever wrote the record
     /// before gets back what they paid, so writers of their own records pay only the difference.
-    fn settle_deposit(
+    pub fn settle_deposit(
         &mut self,
         writer: Address,
         before: Option<&Record>,
@@ -296,7 +337,7 @@ impl Attempt<'_, '_> {
         Ok(deposit)
     }
 
-    fn delete(
+    pub fn delete(
         &mut self,
         sender: Address,
         name: &(String, Vec<u8>),
@@ -367,7 +408,7 @@ impl Attempt<'_, '_> {
     pub fn latest_validators(&self) -> &ValidatorSet {
         let latest = self.proposals.iter().rev().find_map(|p| match p {
             ApprovedChange::Validators(set) => Some(set),
-            ApprovedChange::Parameters(_) => None,
+            ApprovedChange::Parameters(_) | ApprovedChange::Fees(_) => None,
         });
         latest.unwrap_or(&self.execution.sets.after_next)
     }

@@ -6,7 +6,7 @@ use crate::{
     hash::{StateRoot, TxId, ValidatorSetHash},
     state::State,
     transaction::VerifiedTransaction,
-    units::Height,
+    units::{Height, TimestampMs},
     upgrade::UpgradeError,
 };
 
@@ -29,6 +29,10 @@ pub enum InvalidBlock {
     Upgrade(#[from] UpgradeError),
     #[error("the header says protocol version {claimed}, the version in force is {found}")]
     Protocol { claimed: u32, found: u32 },
+    #[error("transaction {0} uses programs, and the block has no fuel or room for receipts left")]
+    NoFuel(TxId),
+    #[error("the block does not end with the receipts that execution finds")]
+    Receipts,
 }
 
 impl<'a> Execution<'a> {
@@ -38,19 +42,33 @@ impl<'a> Execution<'a> {
         if found != expected {
             return Err(InvalidBlock::Height { found, expected });
         }
-        let executed = Self::run_body(parent, &block.transactions)?;
+        let executed = Self::run_body_at(parent, &block.transactions, block.header.time)?;
         check_header(&block.header, &executed)?;
+        if split_pages(&block.transactions).1 != executed.pages {
+            return Err(InvalidBlock::Receipts);
+        }
         Ok(executed)
     }
 
-    /// Executes the transactions of a block, whatever its header says.
+    /// Like [`Self::run_body_at`], for transactions that do not read the time.
     pub fn run_body(
         parent: &'a State,
         transactions: &[VerifiedTransaction],
     ) -> Result<ExecutedBlock, InvalidBlock> {
+        Self::run_body_at(parent, transactions, TimestampMs(0))
+    }
+
+    /// Executes the transactions of a block of this time, whatever its header and its receipts say.
+    /// Receipts take none of the block's bytes.
+    pub fn run_body_at(
+        parent: &'a State,
+        transactions: &[VerifiedTransaction],
+        time: TimestampMs,
+    ) -> Result<ExecutedBlock, InvalidBlock> {
+        let (transactions, _) = split_pages(transactions);
         let approvals = transactions.iter().map_while(|t| t.approved_protocol());
         let (approvals, transactions) = transactions.split_at(approvals.count());
-        let mut execution = Self::with_approvals(parent, approvals)?;
+        let mut execution = Self::with_approvals(parent, approvals)?.at(time);
         let found = transactions.iter().map(|t| t.encoded_bytes()).sum();
         let max = parent.parameters().block_bytes_max;
         if found > max {
@@ -58,12 +76,21 @@ impl<'a> Execution<'a> {
         }
         for transaction in transactions {
             let id = transaction.id();
+            if !execution.has_room_for_programs() && transaction.uses_programs() {
+                return Err(InvalidBlock::NoFuel(id));
+            }
             execution
                 .apply(transaction)
                 .map_err(|why| InvalidBlock::Transaction { id, why })?;
         }
         Ok(execution.finish())
     }
+}
+
+/// The transactions that are executed, and the pages of receipts after them.
+fn split_pages(all: &[VerifiedTransaction]) -> (&[VerifiedTransaction], &[VerifiedTransaction]) {
+    let pages = all.iter().rev().take_while(|t| t.is_receipts_page());
+    all.split_at(all.len() - pages.count())
 }
 
 fn check_header(header: &Header, executed: &ExecutedBlock) -> Result<(), InvalidBlock> {

@@ -3,15 +3,18 @@
 //! There are exactly two kinds of failure:
 //! - An *inadmissible* transaction (unknown sender, wrong nonce, expired) may not be in a block. A block that contains one is
 //!   invalid.
-//! - A transaction whose operations fail stays in the block with its [`Code`](crate::outcome::Code). It changes nothing but its sender's nonce.
+//! - A transaction whose operations fail stays in the block with its [`Code`](crate::outcome::Code). It changes nothing but its sender's nonce,
+//!   and pays its fee.
 //!
-//! Both depend only on the parent state and the bytes of the block. Nothing here panics, overflows or reads a clock. The sum of
+//! Both depend only on the parent state, and the time and bytes of the block. Nothing here panics, overflows or reads a clock. The sum of
 //! all balances and deposits never changes.
 
 mod attempt;
 mod block;
 mod failed_operation;
+mod fees;
 mod preview;
+mod program;
 mod validator_change;
 
 pub use block::InvalidBlock;
@@ -27,17 +30,21 @@ use super::{
 use crate::{
     block::{transaction_ids_hash, transactions_root},
     codec,
+    fees::Fees,
     genesis::Parameters,
     hash::{Address, TransactionIdsHash, TransactionsRoot, TxId},
-    outcome::Outcome,
+    outcome::{Code, Outcome},
     picture::{Pictures, ReportBudget, ReportError, WaitingReport},
+    program::receipt::{PROGRAM_FAILED, ProgramError, Receipt},
     protocol::Rules,
     transaction::{TransactionError, VerifiedTransaction},
-    units::{Height, Nonce},
+    units::{Amount, Height, Nonce, TimestampMs},
     upgrade::UpgradeError,
     validators::ValidatorSet,
 };
 use attempt::{Abort, ApprovedChange, Attempt};
+use fees::Prepayment;
+use program::{BlockPrograms, ProgramRun};
 use std::{cell::Cell, collections::BTreeMap, sync::Arc};
 
 /// Snapshots that users may request from one regular snapshot to the next. So nobody can keep all nodes busy with snapshots.
@@ -63,14 +70,20 @@ pub enum Inadmissible {
     /// This program cannot execute the transaction, so it must not vote for a block with it.
     #[error(transparent)]
     Unreadable(#[from] UnreadableEntry),
+    /// Only a mempool says this. In a block, such a transaction fails.
+    #[error("the sender has {balance}, and needs {needed} for the fee")]
+    Fee { balance: Amount, needed: Amount },
 }
 
 /// A block under execution: the parent's state, and the changes by the transactions so far.
 pub struct Execution<'a> {
     parent: &'a State,
     height: Height,
+    time: TimestampMs,
     rules: Rules,
     parameters: Parameters,
+    /// Those of the next block.
+    fees: Fees,
     /// The validator sets after this block, if no further change is approved.
     sets: ValidatorSets,
     changed: Overlay,
@@ -81,6 +94,7 @@ pub struct Execution<'a> {
     bytes: u64,
     outcomes: Vec<(TxId, Outcome)>,
     failed_operations: Vec<(usize, FailedOperation)>,
+    programs: BlockPrograms,
 }
 
 /// Keys and encoded values by place. The value is `None` if the entry was removed.
@@ -95,6 +109,10 @@ pub struct ExecutedBlock {
     pub outcomes: Vec<(TxId, Outcome)>,
     /// For each failed transaction, in order: its index in the block, and where it failed.
     pub failed_operations: Vec<(usize, FailedOperation)>,
+    /// One for each transaction that uses programs, in order.
+    pub receipts: Vec<Receipt>,
+    /// The block must end with these pages of its receipts. `outcomes` includes them.
+    pub pages: Vec<VerifiedTransaction>,
 }
 
 impl ExecutedBlock {
@@ -114,8 +132,10 @@ impl<'a> Execution<'a> {
         Self {
             parent,
             height: parent.height().next(),
+            time: TimestampMs(0),
             rules: parent.rules,
             parameters: *parent.parameters(),
+            fees: parent.fees,
             sets: ValidatorSets {
                 current: sets.next.clone(),
                 next: sets.after_next.clone(),
@@ -127,7 +147,15 @@ impl<'a> Execution<'a> {
             bytes: 0,
             outcomes: Vec::new(),
             failed_operations: Vec::new(),
+            programs: BlockPrograms::default(),
         }
+    }
+
+    /// Sets the time of the block, which programs can read.
+    #[must_use]
+    pub const fn at(mut self, time: TimestampMs) -> Self {
+        self.time = time;
+        self
     }
 
     /// Starts a block that begins with these approvals of an [upgrade](crate::upgrade). If there
@@ -148,6 +176,10 @@ impl<'a> Execution<'a> {
         Ok(execution)
     }
 
+    pub const fn time(&self) -> TimestampMs {
+        self.time
+    }
+
     /// The state before the block.
     pub const fn parent(&self) -> &'a State {
         self.parent
@@ -161,7 +193,8 @@ impl<'a> Execution<'a> {
             .saturating_sub(self.bytes)
     }
 
-    /// Applies one transaction. If it is inadmissible, nothing changes.
+    /// Applies one transaction. If it is inadmissible, nothing changes. The caller checks that the
+    /// block has room for it.
     pub fn apply(&mut self, transaction: &VerifiedTransaction) -> Result<Outcome, Inadmissible> {
         check_limits(transaction, self.rules, self.parent.parameters())?;
         if let Some(report) = transaction.report() {
@@ -173,45 +206,75 @@ impl<'a> Execution<'a> {
             .ok_or(Inadmissible::UnknownSender(sender))?;
         check_admissible(&account, transaction, self.height)?;
         account.nonce = account.nonce.next();
-        let mut attempt = Attempt {
-            execution: self,
-            sender,
-            account: sender,
-            changed: Overlay::new(),
-            proposals: vec![],
-            requests_snapshot: false,
+        let mut paid = Prepayment::of(&self.parent.fees, transaction, &self.sets.current);
+        let (outcome, mut run, error) = if account.balance >= paid.total() {
+            account.balance.0 -= paid.total().0;
+            self.attempt(transaction, &account)?
+        } else {
+            (paid.bytes, paid.fuel) = (paid.bytes.min(account.balance), Amount(0));
+            account.balance.0 -= paid.bytes.0;
+            self.write(&sender, &account);
+            let (code, found) = (Code::InsufficientBalance, account.balance.0);
+            (Outcome { code, found }, ProgramRun::default(), None)
         };
-        attempt.write(&sender, &account);
+        let fuel = run.usage.fuel;
+        let fee = self.settle_fee(sender, paid, fuel);
+        if transaction.uses_programs() {
+            let receipt = Receipt {
+                index: u32::try_from(self.outcomes.len()).unwrap_or(u32::MAX),
+                fuel,
+                fee,
+                calls: std::mem::take(&mut run.calls),
+                error,
+            };
+            self.programs.chain = transaction.chain;
+            self.programs.record(receipt, &run);
+        }
+        self.record(transaction, outcome);
+        Ok(outcome)
+    }
+
+    /// Applies all operations or none. The sender's account becomes `account` first, in any case.
+    fn attempt(
+        &mut self,
+        transaction: &VerifiedTransaction,
+        account: &Account,
+    ) -> Result<(Outcome, ProgramRun, Option<ProgramError>), UnreadableEntry> {
+        let sender = transaction.sender();
+        let mut attempt = Attempt::new(self, sender);
+        attempt.write(&sender, account);
         let mut operations = transaction.operations.iter().enumerate();
         let result = operations.try_for_each(|(position, operation)| {
             attempt.operation(operation).map_err(|why| (position, why))
         });
-        let outcome = match result {
+        let Attempt {
+            changed,
+            proposals,
+            requests_snapshot,
+            mut run,
+            ..
+        } = attempt;
+        let (position, outcome, error) = match result {
             Ok(()) => {
-                let Attempt {
-                    changed,
-                    proposals,
-                    requests_snapshot,
-                    ..
-                } = attempt;
                 self.changed.extend(changed);
                 self.requests_snapshot |= requests_snapshot;
                 for proposal in proposals {
                     self.apply_approved(proposal);
                 }
-                Outcome::APPLIED
+                return Ok((Outcome::APPLIED, run, None));
             }
-            Err((position, Abort::Failed(outcome))) => {
-                let of = transaction.operations.len();
-                self.failed_operations
-                    .push((self.outcomes.len(), FailedOperation { position, of }));
-                self.write(&sender, &account);
-                outcome
+            Err((position, Abort::Failed(outcome))) => (position, outcome, None),
+            Err((position, Abort::Program(error))) => {
+                (position, PROGRAM_FAILED.into(), Some(error))
             }
-            Err((_, Abort::Unreadable(entry))) => return Err(entry.into()),
+            Err((_, Abort::Unreadable(entry))) => return Err(entry),
         };
-        self.record(transaction, outcome);
-        Ok(outcome)
+        let of = transaction.operations.len();
+        self.failed_operations
+            .push((self.outcomes.len(), FailedOperation { position, of }));
+        self.write(&sender, account);
+        run.calls.clear();
+        Ok((outcome, run, error))
     }
 
     /// Adds a page of a node's report to the newest picture.
@@ -240,6 +303,7 @@ impl<'a> Execution<'a> {
         match proposal {
             ApprovedChange::Validators(set) => self.sets.after_next = set,
             ApprovedChange::Parameters(parameters) => self.parameters = parameters,
+            ApprovedChange::Fees(fees) => self.fees = fees,
         }
     }
 
@@ -259,11 +323,17 @@ impl<'a> Execution<'a> {
             rules: self.rules,
             tree: apply(self.parent.tree().clone(), &changes.collect::<Vec<_>>()),
             parameters: self.parameters,
+            fees: self.fees,
             validators: Arc::new(sets),
             snapshot_height,
         };
+        let pages = self.programs.pages.sign(self.programs.chain, self.height);
+        let of_pages = pages.iter().map(|page| (page.id(), Outcome::APPLIED));
+        self.outcomes.extend(of_pages);
         ExecutedBlock {
             state,
+            receipts: self.programs.receipts,
+            pages,
             outcomes: self.outcomes,
             failed_operations: self.failed_operations,
         }

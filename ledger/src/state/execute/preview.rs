@@ -4,12 +4,14 @@ use super::{Execution, FailedOperation, Inadmissible};
 use crate::{
     codec,
     outcome::Outcome,
+    program::receipt::Receipt,
     state::{
         State,
         entries::{KEY_BYTES_MAX, Key},
         tree::Place,
     },
     transaction::VerifiedTransaction,
+    units::TimestampMs,
 };
 
 /// The result of a transaction in the next block, if that had no other transactions.
@@ -19,6 +21,8 @@ pub struct Preview {
     pub failed_operation: Option<FailedOperation>,
     /// The entries that would change, sorted by place.
     pub changes: Vec<EntryChange>,
+    /// `None` unless it uses programs.
+    pub receipt: Option<Receipt>,
 }
 
 /// An entry with its encoded value before and after a change. `None` means that there is no entry.
@@ -30,12 +34,16 @@ pub struct EntryChange {
 }
 
 impl State {
-    /// Applies a transaction to this state and drops the result.
+    /// Applies a transaction to this state in a block of this time, and drops the result.
     ///
     /// # Errors
     /// If the next block may not contain it.
-    pub fn preview(&self, transaction: &VerifiedTransaction) -> Result<Preview, Inadmissible> {
-        let mut execution = Execution::new(self);
+    pub fn preview(
+        &self,
+        transaction: &VerifiedTransaction,
+        time: TimestampMs,
+    ) -> Result<Preview, Inadmissible> {
+        let mut execution = Execution::new(self).at(time);
         let outcome = execution.apply(transaction)?;
         execution.write_settings();
         let changes = execution.changes();
@@ -44,6 +52,7 @@ impl State {
             outcome,
             failed_operation,
             changes,
+            receipt: execution.programs.receipts.pop(),
         })
     }
 }

@@ -90,12 +90,15 @@ impl Attempt<'_, '_> {
         Ok(approved)
     }
 
-    fn read_reserved<R: ReservedRecord>(&self, name: &R::Name) -> Result<R, UnreadableEntry> {
+    pub(super) fn read_reserved<R: ReservedRecord>(
+        &self,
+        name: &R::Name,
+    ) -> Result<R, UnreadableEntry> {
         let record: Option<Record> = self.read(&R::record_name(name))?;
         R::of_record(name, record.as_ref())
     }
 
-    fn write_reserved<R: ReservedRecord>(&mut self, name: &R::Name, value: &R) {
+    pub(super) fn write_reserved<R: ReservedRecord>(&mut self, name: &R::Name, value: &R) {
         let record = Record {
             value: codec::encode(value),
             version: Version(1),

@@ -5,12 +5,15 @@ import { follow } from './events.js';
 import { Freshness } from './freshness.js';
 import { hasCryptography } from './hash.js';
 import { toHex } from './hex.js';
-import { parseJson, query, request } from './http.js';
+import { escape, parseJson, query, request } from './http.js';
+import { readIdentity } from './identity.js';
 import { asRequest, checkOptions, isMapped, nodeUrl, unicode } from './input.js';
+import { rangeQuery, readRange } from './key-range.js';
 import { headerHash, LightClient, trustBlock, trustGenesis } from './light.js';
 import { addressOrPrefix, digitsOf, historyOf, isPrefix, pathOf } from './paths.js';
 import { entryByPlace, recordsByPlace } from './places.js';
 import { contradicts } from './position.js';
+import { argumentsJson, concernsByProgram, methodName, programAction, programAddress, programFailure, programName, receiptIn } from './programs.js';
 import { checkKey, Sender } from './sender.js';
 import { provenEntry, provenPage } from './state.js';
 import { asExecuted, concerns, isInBlock, readContent, verifyTransactions } from './transaction.js';
@@ -42,6 +45,8 @@ import { asExecuted, concerns, isInBlock, readContent, verifyTransactions } from
  */
 /** @typedef {{ height?: number, minHeight?: number }} AtHeight */
 /** @typedef {AtHeight & { after?: string | null, limit?: number }} PageOptions `after` is `next_after` of the page before */
+
+/** @typedef {import('./programs.js').Receipt} Receipt */
 
 /** Blocks that stay in memory, because somebody may ask for more of their transactions. */
 const BLOCKS_MAX = 4;
@@ -214,6 +219,79 @@ export class Client {
   }
 
   /**
+   * A page of a space in the order of the keys. `next` is the `from` of the next page, or with `reverse` its `to`. `complete` is false:
+   * only `records` proves that none is missing.
+   * @param {string} space
+   * @param {import('./key-range.js').RangeOptions} [options]
+   * @returns {Promise<Source & Awaited<ReturnType<typeof readRange>>>}
+   */
+  async range(space, options = {}) {
+    const [path, keys, { height }] = [pathOf(space), rangeQuery(options), options];
+    if (!path) throw new TintypeError('bad_request', 'no URL can name this space', 'use `records`');
+    return this.#askFresh(options, async (node) => {
+      const answer = await request(node, `${path}/range${keys}`).catch(async (error) => {
+        // This proves that there is no such space.
+        if (error.details.absence) await this.space(space, { height });
+        throw error;
+      });
+      const header = await this.#verifyHeader(node, answer, { height });
+      const page = await readRange(answer, header?.state_root, space, options);
+      return { height: answer.height, state_root: answer.state_root, verified: false, ...source(header), ...page };
+    });
+  }
+
+  /**
+   * The owner of a program, which is null if its code is final, and the SHA-256 of the code.
+   * @param {string} name
+   * @param {AtHeight} [at]
+   * @returns {Promise<Source & { name: string, address: string, owner: string | null, code_hash: string, code_bytes: number }>}
+   */
+  async program(name, at = {}) {
+    const address = await programAddress(asRequest(() => programName(name)));
+    const { value, height, state_root, verified } = await this.record(`program/${address}`, 'program', at).catch((error) => {
+      throw error.code === 'not_found' ? new TintypeError(error.code, `there is no program ${name}`, 'check its name', error.details) : error;
+    });
+    return { name, address, ...JSON.parse(`${value}`), height, state_root, verified };
+  }
+
+  /**
+   * Has a node run a method that only reads. The result is that node's word.
+   * @param {string} program
+   * @param {string} method
+   * @param {unknown} [given] the arguments
+   * @param {Fresh & { caller?: string }} [options]
+   * @returns {Promise<Source & Pick<Receipt, 'result' | 'fuel' | 'events'>>}
+   */
+  async query(program, method, given, options = {}) {
+    checkOptions(options, ['caller', 'minHeight']);
+    const path = asRequest(() => {
+      const caller = options.caller == null ? null : readIdentity('tt', options.caller, 'caller');
+      return `/v1/programs/${programName(program)}/query/${methodName(method)}${query({ arguments: argumentsJson(given), caller })}`;
+    });
+    const { error, ...answer } = await this.#askFresh(options, (node) => request(node, path));
+    if (error) throw programFailure({ error, fuel: answer.fuel }, { height: answer.height });
+    return { ...answer, verified: false };
+  }
+
+  /**
+   * The result, events and fuel of a transaction with programs. Its block proves them.
+   * @type {(id: string, options?: Fresh) => Promise<Receipt & { height: number, verified: boolean }>}
+   */
+  async receipt(id, options = {}) {
+    /** @type {any} */
+    const { id: full, height, block_hash, operations, verified } = await this.transaction(id, options);
+    if (!height || operations?.some(programAction) === false) {
+      throw new TintypeError('not_found', `the transaction has no receipt: ${height ? 'it uses no program' : 'it is in no block'}`);
+    }
+    const { transactions } = await this.#blockAt(height, block_hash);
+    return this.#askFresh({ minHeight: height }, async (node) => {
+      const { receipt } = await request(node, `/v1/transactions/${full}`);
+      const page = await readContent(await request(node, `/v1/transactions/${escape(receipt.page)}`));
+      return { ...receiptIn(page, transactions, full), height, verified };
+    });
+  }
+
+  /**
    * A block by its height or hash.
    * @param {number | string} [name]
    * @param {Fresh & { details?: boolean }} [options]
@@ -249,7 +327,8 @@ export class Client {
     checkOptions(options, ['minHeight']);
     id = digitsOf('the id of a transaction', id, /^[0-9a-f]{8,64}$/);
     const read = async (/** @type {string} */ node) => {
-      const answer = await readContent(await request(node, `/v1/transactions/${id}`));
+      // No proof covers a receipt here.
+      const { receipt: _, ...answer } = await readContent(await request(node, `/v1/transactions/${id}`));
       if (!answer.height || !this.#canVerify()) return { ...answer, verified: false };
       const block = await this.#blockAt(answer.height, answer.block_hash);
       const { height, hash, time, transactions, outcomes } = block;
@@ -304,7 +383,8 @@ export class Client {
         if (verified) {
           const block = await this.#blockAt(one.height, one.time);
           one = asExecuted(one, block);
-          if (!isInBlock(one, block) || !concerns(one, subject)) throw invalid('a transaction does not match its block');
+          const isAbout = async () => concerns(one, subject) || concernsByProgram(one, subject, () => this.receipt(one.id));
+          if (!isInBlock(one, block) || !(await isAbout())) throw invalid('a transaction does not match its block');
         }
         transactions.push({ ...one, verified });
       }

@@ -18,10 +18,11 @@ import { readContent } from './transaction.js';
  * @property {AbortSignal} [signal] ends the stream
  */
 /**
- * A final block. With a filter, it lists only the matching transactions. `reports` is how many transactions are reports of nodes. No client
- * has sent them.
+ * A final block. With a filter, it lists only the matching transactions. `reports` is how many transactions are reports of nodes, or pages
+ * of receipts. No client has sent them. `receipts` says what the programs in `details` did.
  * @typedef {{ event: 'block', height: number, round: number, hash: string, state_root: string, proposer: string, time: number,
- *   transactions: number, reports: number, transaction_ids: string[], details?: import('./client.js').TransactionDetail[] }} BlockEvent
+ *   transactions: number, reports: number, transaction_ids: string[], details?: import('./client.js').TransactionDetail[],
+ *   receipts?: import('./programs.js').Receipt[] }} BlockEvent
  */
 /**
  * What happens to one node. Comes only without a filter.

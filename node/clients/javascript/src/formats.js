@@ -24,6 +24,9 @@ import { toHex, toText } from './hex.js';
  * What `send` takes: an operation whose numbers may also be bigints or texts of digits.
  * @typedef {Operation | { kind: 'transfer', to: string, amount: Whole }
  *   | { kind: 'approve_validator', public_key: string, power: Whole }
+ *   | { kind: 'deploy', program: string, code: Uint8Array }
+ *   | { kind: 'call', program: string, method: string, arguments?: unknown, amount?: Whole }
+ *   | { kind: 'renounce', program: string }
  *   | (Omit<Extract<Operation, { kind: 'put' }>, 'if_version'> & { if_version: Whole })
  *   | (Omit<Extract<Operation, { kind: 'delete' }>, 'if_version'> & { if_version: Whole })}
  *   GivenOperation

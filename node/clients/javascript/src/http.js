@@ -14,12 +14,19 @@ const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|[-\d][\d.eE+-]*/g;
  * Other integers become bigints only if they are that large.
  * @type {(text: string) => any}
  */
-export function parseJson(text) {
-  const wrap = (/** @type {string} */ token) => (/^\d{16,}$/.test(token) ? `{"$digits":"${token}"}` : token);
-  const wrapped = /[:,[]\s*\d{16}/.test(text) ? text.replace(TOKEN, wrap) : text;
+export const parseJson = (text) => parseExactly(text, /^(amount|balance|seed)$/);
+
+/**
+ * Parses JSON, and rounds no integer. Those whose names match `amounts` always become bigints.
+ * @type {(text: string, amounts?: RegExp) => any}
+ */
+export function parseExactly(text, amounts) {
+  const wrap = (/** @type {string} */ token) => (/^-?\d{16,}$/.test(token) ? `{"$digits":"${token}"}` : token);
+  const wrapped = /(^|[:,[])\s*-?\d{16}/.test(text) ? text.replace(TOKEN, wrap) : text;
   return JSON.parse(wrapped, (name, value) => {
-    const read = value?.$digits ? exact(value.$digits) : value;
-    return /^(amount|balance|seed)$/.test(name) ? BigInt(read) : read;
+    // Programs choose the names and types in their own JSON.
+    const read = /^-?\d{16,}$/.test(value?.$digits) ? exact(value.$digits) : value;
+    return amounts?.test(name) && Number.isInteger(read) ? BigInt(read) : read;
   });
 }
 

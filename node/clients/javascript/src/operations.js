@@ -4,6 +4,7 @@ import { TintypeError } from './error.js';
 import { fromText, hex, plainHex, toBytes, toHex } from './hex.js';
 import { kindOf, readIdentity } from './identity.js';
 import { checkFields, malformed, quoted, spaceName, typeOf, unicode, whole } from './input.js';
+import { asPut, PROGRAM_FIELDS } from './programs.js';
 
 /** @typedef {import('./formats.js').Operation} Operation */
 /**
@@ -88,10 +89,11 @@ function bytesOf(operation, name) {
 
 /** @type {(operation: any, note: Parameters<Check>[2]) => Operation} */
 function checkOperation(operation, note) {
-  const help = `give an object whose kind is one of: ${Object.keys(KINDS).join(', ')}`;
+  const help = `give an object whose kind is one of: ${Object.keys({ ...KINDS, ...PROGRAM_FIELDS }).join(', ')}`;
   if (typeOf(operation) !== 'an object') throw malformed(`an operation must be an object, not ${typeOf(operation)}`, help);
   const { kind } = operation;
   if (typeof kind !== 'string') throw malformed(`kind must be a text, not ${typeOf(kind)}`, help);
+  if (Object.hasOwn(PROGRAM_FIELDS, kind)) return checkOperation(asPut(operation), note);
   if (!Object.hasOwn(KINDS, kind)) throw malformed(`there is no kind ${quoted(kind)} to send`, help);
   const { fields, bytes = [], unused = [] } = KINDS[kind];
   checkFields(kind, operation, ['kind', ...Object.keys(fields), ...[...bytes, ...unused].flatMap((name) => [name, `${name}_hex`])]);

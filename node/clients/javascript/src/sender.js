@@ -17,6 +17,7 @@ import { exchange, request } from './http.js';
 import { checkFields, hasAll, isMapped, malformed, typeOf } from './input.js';
 import { MixUps } from './mix-ups.js';
 import { checkOperations, inOperation } from './operations.js';
+import { FAILED_OUTCOME, programFailure } from './programs.js';
 import { signTransaction } from './transaction.js';
 
 /** @typedef {import('./formats.js').Operation} Operation */
@@ -36,9 +37,9 @@ import { signTransaction } from './transaction.js';
 /** The codes of transactions that no node accepts. */
 const INVALID = /^(too_large|operation_count|out_of_bounds|report_not_alone|report_refused|invalid_signature|malformed)$/;
 /** The codes of transactions that the node did not keep, but that may be accepted later. After other codes it may have kept them. */
-const NOT_KEPT = /^(nonce_taken|stale_nonce|future_nonce|expired|unknown_account|wrong_chain|pool_full|sender_full|not_followed)$/;
+const NOT_KEPT = /^(nonce_taken|stale_nonce|future_nonce|expired|unknown_account|wrong_chain|pool_full|sender_full|not_followed|insufficient_for_fee)$/;
 /** The codes of errors that rarely pass. If all nodes have one, the sender tries only for some seconds. */
-const LASTING = /^(unknown_account|wrong_chain|verification_failed|forbidden)$/;
+const LASTING = /^(unknown_account|wrong_chain|verification_failed|forbidden|insufficient_for_fee)$/;
 const LASTING_FAILURES_MAX = 8;
 
 /** Transactions on their way at the same time. Nodes accept 4096 of one account. */
@@ -107,6 +108,21 @@ export class Sender {
       item.reject = (error) => (clearTimeout(timer), reject(error));
       this.#pending.push(item);
       this.#run();
+    });
+  }
+
+  /**
+   * Calls a method of a program, like `send`, and returns its receipt. If the program fails, the error has the code `program_failed`.
+   * @param {string} program
+   * @param {string} method
+   * @param {unknown} [given] the arguments
+   * @param {{ amount?: number | bigint | string, timeout_ms?: number | string }} [options] `amount` is paid to the program
+   */
+  async call(program, method, given, { amount, ...options } = {}) {
+    const { id } = await this.send({ kind: 'call', program, method, arguments: given, amount }, options);
+    return this.#client.receipt(id).catch(({ message }) => {
+      const help = 'do not send a new one: ask for `client.receipt(id)`';
+      throw new TintypeError('timeout', `transaction ${id} is committed, but its receipt cannot be read: ${message}`, help, { id });
     });
   }
 
@@ -268,8 +284,16 @@ export class Sender {
     const { answers } = await post(node, failed).catch(() => ({ answers: [] }));
     failed.forEach(({ failure, reject }, index) => {
       const { code, details } = /** @type {TintypeError} */ (failure);
-      reject(errorOf(answers[index]?.code === code ? answers[index] : {}, code, details));
+      const error = errorOf(answers[index]?.code === code ? answers[index] : {}, code, details);
+      if (code === FAILED_OUTCOME) this.#withReceipt(error).then(reject);
+      else reject(error);
     });
+  }
+
+  /** Only its receipt says whether a program has failed, and why. @type {(error: TintypeError) => Promise<TintypeError>} */
+  async #withReceipt(error) {
+    const receipt = await this.#client.receipt(error.details.id).catch(() => null);
+    return receipt?.error ? programFailure(receipt, error.details) : error;
   }
 
   /**

@@ -7,9 +7,12 @@ from .errors import Error, InputError, NotVerifiedError, RefusedError, Undecided
 from .forms import format_address, format_public_key, parse_address, parse_public_key
 from .genesis import Genesis
 from .history import History
+from .key_range import RecordRange
 from .keys import SecretKey, address_of
 from .light import Checkpoint
+from .programs import call, deploy, program_address, renounce
 from .proof_checker import ProofChecker
+from .receipts import CallResult, Program, ProgramError, ProgramEvent, QueryResult, Receipt
 from .sender import Sender
 from .transactions import (
     ActAs,
@@ -33,6 +36,7 @@ __all__ = [
     "Approve",
     "Block",
     "BlockEvent",
+    "CallResult",
     "ChangeParameters",
     "ChangeValidator",
     "Checkpoint",
@@ -46,9 +50,15 @@ __all__ = [
     "NotVerifiedError",
     "Operation",
     "Parameters",
+    "Program",
+    "ProgramError",
+    "ProgramEvent",
     "ProofChecker",
     "Put",
+    "QueryResult",
+    "Receipt",
     "Record",
+    "RecordRange",
     "RefusedError",
     "SecretKey",
     "Sender",
@@ -63,8 +73,12 @@ __all__ = [
     "UndecidedError",
     "UnreachableError",
     "address_of",
+    "call",
+    "deploy",
     "format_address",
     "format_public_key",
     "parse_address",
     "parse_public_key",
+    "program_address",
+    "renounce",
 ]

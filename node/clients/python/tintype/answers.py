@@ -10,6 +10,8 @@ from dataclasses import dataclass, field
 
 from .blocks import Certificate, Header
 from .codec import U32, U64, Bytes32, Hash
+from .programs import program_address, target_of
+from .receipts import Receipt
 from .transactions import ActAs, CreateSpace, Delete, Put, SetWriters, Transaction, Transfer
 
 
@@ -97,12 +99,17 @@ class TransactionDetail:
             raise ValueError("the transaction has another id")
 
     def is_about(self, account: str | None, space: str | None, key: bytes | None) -> bool:
-        """Whether this belongs to the history of an account, a space or a record."""
+        """Whether this belongs to the history of an account, a space or a record. Only its receipt shows what a
+        program has paid and written."""
         if self.transaction.sender == account:
             return True
         if self.outcome != "applied":
             return False
         for operation in self.transaction.operations:
+            if target := target_of(operation):
+                is_paid = not target.is_free_call and program_address(target.program) == account
+                if is_paid or (target.program == space and key is None):
+                    return True
             match operation:
                 case Transfer(to=subject) | ActAs(account=subject):
                     if subject == account:
@@ -129,11 +136,13 @@ class BlockEvent:
     transactions: U64
     """The number of transactions in the block."""
     reports: U64
-    """How many of these are reports of nodes. No client has sent them."""
+    """How many of these are reports of nodes, or pages of receipts. No client has sent them."""
     transaction_ids: tuple[Hash, ...]
     """The ids of the transactions. With a filter, only of those that match it."""
     details: tuple[TransactionDetail, ...]
     """The transactions themselves. Empty without a filter, unless they were requested."""
+    receipts: tuple[Receipt, ...] = field(default=(), kw_only=True)
+    """What the programs in `details` did, with their events."""
 
 
 @dataclass(frozen=True)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 from collections.abc import Callable, Iterator
 from dataclasses import replace
@@ -27,11 +28,14 @@ from .floor import HeightFloor
 from .genesis import Genesis
 from .history import History
 from .inputs import checked, checked_hash, checked_height, checked_key
+from .key_range import KeyRange, RecordRange
 from .light import Checkpoint
 from .marks import BehindError, BlockMark, read_head, read_light_block
 from .node import Node, api_path
+from .programs import arguments_json, checked_method, checked_name, program_address, target_of
 from .proof_checker import HASH_DIGITS_MIN, Document, Page, ProofChecker, read_unproven
-from .transactions import Parameters
+from .receipts import Program, QueryResult, Receipt, query_result, reading, receipt_in
+from .transactions import Parameters, Transaction
 
 T = TypeVar("T")
 L = TypeVar("L", Account, Space, Record)
@@ -105,6 +109,84 @@ class Client:
         segments = (*self._space_path(space), "records")
         return self._list(partial(self.checker.records, space=space), segments, height, min_height)
 
+    def record_range(
+        self,
+        space: str,
+        *,
+        prefix: bytes | None = None,
+        from_key: bytes | None = None,
+        to_key: bytes | None = None,
+        reverse: bool = False,
+        limit: int = 100,
+        height: int | None = None,
+        min_height: int | None = None,
+    ) -> RecordRange:
+        """Up to `limit` records, at most 1,000, in the order of their keys. Both ends belong to the range."""
+        ends = {"prefix": prefix, "from_key": from_key, "to_key": to_key}
+        ends = {name: None if key is None else checked_key(key, f"`{name}`") for name, key in ends.items()}
+        keys = KeyRange(**ends, reverse=checked(bool, reverse, "`reverse`"))
+        query = {**ends, "reverse": "true" if reverse else None, "limit": checked(U64, limit, "`limit`")}
+        segments = (*self._space_path(space), "range")
+        return self._read(partial(keys.read, self.checker, space), segments, height, min_height, **query)
+
+    def program(self, name: str, *, height: int | None = None, min_height: int | None = None) -> Program:
+        """The owner of a program, and the hash of its code."""
+        address = program_address(name)
+        try:
+            record = self.record(f"program/{address}", b"program", height=height, min_height=min_height)
+        except RefusedError as error:
+            if error.code != "not_found":
+                raise
+            raise RefusedError("not_found", f"there is no program {name}", "check the name", error.details) from None
+        with reading():
+            found = json.loads(record.value)
+            code = (found["code_hash"], found["code_bytes"])
+            return Program(name, address, found["owner"], *code, record.height, record.verified)
+
+    def query(
+        self,
+        program: str,
+        method: str,
+        arguments: object = None,
+        *,
+        caller: str | None = None,
+        min_height: int | None = None,
+    ) -> QueryResult:
+        """Has a node run a method that only reads. The result is that node's word: `record` proves what it has read."""
+        caller = None if caller is None else checked(Address, caller, "the caller")
+        segments = ("programs", checked_name(program), "query", checked_method(method))
+        path = api_path(*segments, arguments=arguments_json(arguments), caller=caller)
+
+        def read(node: Node, floor: int) -> QueryResult:
+            answer = query_result(node.get(path))
+            height = answer.details["height"] if isinstance(answer, Error) else answer.height
+            if height < floor:
+                raise BehindError.at(node, height, floor)
+            if isinstance(answer, Error):
+                raise answer
+            return answer
+
+        return self._ask_current(read, min_height)
+
+    def receipt(self, id: str, *, min_height: int | None = None) -> Receipt:
+        """The result, events and fuel of a transaction with programs. Its block proves them."""
+        status = self.transaction(id, min_height=min_height)
+        operations = status.transaction.operations if status.transaction else ()
+        if status.id is None or status.height is None or (operations and not any(map(target_of, operations))):
+            why = "it is in no block" if status.height is None else "it uses no program"
+            raise RefusedError("not_found", f"the transaction has no receipt: {why}", "", {"id": status.id})
+        return self._receipt(status.id, self._block_of(status))
+
+    def _receipt(self, id: str, block: Block) -> Receipt:
+        def read(node: Node, floor: int) -> Receipt:
+            _check_reached(node, floor)
+            with reading():
+                name = checked_hash(node.get(api_path("transactions", id))["receipt"]["page"], "the page")
+                page = Transaction.decode(bytes.fromhex(node.get(api_path("transactions", name))["transaction"]))
+            return receipt_in(page, block.transactions, id, block.height, block.verified)
+
+        return self._ask_current(read, block.height)
+
     def parameters(self, *, height: int | None = None, min_height: int | None = None) -> Parameters:
         return self._read(self.checker.parameters, ("parameters",), height, min_height)
 
@@ -145,11 +227,14 @@ class Client:
         """Verifies that a transaction is in its block, if the client has `trust`."""
         if status.height is None or self.checker.trust is None:
             return status
+        return self.checker.transaction(status, self._block_of(status))
+
+    def _block_of(self, status: TransactionStatus) -> Block:
         # The last block is kept, because a sender has many transactions in one block.
         block = self._last_block
         if block is None or block.hash != status.block_hash:
-            block = self._last_block = self.block(status.height)
-        return self.checker.transaction(status, block)
+            block = self._last_block = self.block(status.height or 0)
+        return block
 
     def history(
         self,
@@ -183,7 +268,10 @@ class Client:
             if trust is None or (isinstance(trust, Checkpoint) and detail.height < trust.height):
                 return detail
             detail = self.checker.detail(detail, block_at(detail.height))
-            if not detail.is_about(account, space, key):
+            is_about = detail.is_about(account, space, key)
+            if not is_about and any(map(target_of, detail.transaction.operations)):
+                is_about = self._receipt(detail.id, block_at(detail.height)).is_about(account, space, key)
+            if not is_about:
                 raise NotVerifiedError(
                     "verification_failed", f"transaction {detail.id} belongs to another history", "ask another node"
                 )

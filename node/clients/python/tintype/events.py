@@ -6,6 +6,7 @@ import itertools
 import json
 import time
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
 from typing import Any
 
 from .answers import BlockEvent
@@ -13,6 +14,7 @@ from .errors import Error, NotVerifiedError, UnreachableError
 from .marks import BehindError, BlockMark, read_head, read_mark
 from .node import Node, api_path
 from .proof_checker import read_unproven
+from .receipts import receipt_from
 
 # Nodes send a comment every 15 seconds if there is no event.
 SILENCE_SECONDS_MAX = 45.0
@@ -83,7 +85,8 @@ class _Follower:
                 if event.height >= self._next_height:
                     self._last = BlockMark(last.chain_id, event.height, event.hash, event.time)
                     self._next_height = event.height + 1
-                    yield event
+                    receipts = tuple(receipt_from(one, event.height) for one in document.get("receipts") or ())
+                    yield replace(event, receipts=receipts)
         raise UnreachableError("unreachable", f"{node.url} ended the stream", "ask another node")
 
     def _check(self, node: Node) -> BlockMark:

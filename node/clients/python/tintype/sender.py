@@ -54,7 +54,9 @@ from .inputs import checked_secret_key, role_for, wrong_type
 from .keys import SecretKey
 from .mix_ups import Bare, MixUps, bare_in
 from .node import Node, api_path
+from .programs import call, target_of
 from .proof_checker import Document, read_unproven
+from .receipts import FAILED_OUTCOME, Receipt
 from .transactions import Operation, Transaction, Transfer, checked_operations
 
 Future = concurrent.futures.Future[TransactionStatus]
@@ -149,6 +151,21 @@ class Sender:
             help = "do not send a new one: the sender goes on until this one is decided"
             reason = f"it is undecided after {float(timeout):g} s"
             raise submission.undecided("timeout", reason, help) from self._problem
+
+    def call(
+        self, program: str, method: str, arguments: object = None, *, amount: int = 0, timeout: float = 60.0
+    ) -> Receipt:
+        """Calls a method of a program, like `send`, and returns its receipt.
+
+        If the program fails, the error has the code `program_failed`, and `kind` and `fuel` in its details.
+        """
+        status = self.send(call(program, method, arguments, amount=amount), timeout=timeout)
+        try:
+            return self._client.receipt(status.id or "")
+        except Error as error:
+            message = f"transaction {status.id} is committed, but its receipt cannot be read: {error.message}"
+            help = "do not send a new one: ask for `client.receipt(id)`"
+            raise UndecidedError(error.code, message, help, {"id": status.id}) from error
 
     def submit(self, *operations: Operation) -> Future:
         """Like `send`, but returns at once. The future can be cancelled until the transaction is signed.
@@ -297,7 +314,7 @@ class Sender:
         else:
             has_progress = any(submission.future.done() for submission in self._undecided)
         if not has_progress:
-            raise Error("no_progress", f"{node.url} made no progress")
+            raise Error("no_progress", f"{node.url} made no progress: {statuses[0].message}")
 
     def _apply(self, node: Node, submission: _Submission, status: TransactionStatus) -> bool:
         """Does what a node's answer demands. Returns whether the transaction waits on this node."""
@@ -331,10 +348,16 @@ class Sender:
         elif status.status == "committed":
             submission.future.set_result(status)
         else:
-            error = RefusedError(
-                status.code or "failed", f"the transaction failed: {status.message}", status.help or "", vars(status)
-            )
-            submission.future.set_exception(error)
+            submission.future.set_exception(self._failure(status, operations))
+
+    def _failure(self, status: TransactionStatus, operations: tuple[Operation, ...]) -> RefusedError:
+        """The error for a transaction that has failed in its block."""
+        if status.code == FAILED_OUTCOME and any(map(target_of, operations)):
+            receipt = self._client.receipt(status.id or "")
+            if receipt.error:
+                return receipt.error.refusal(receipt.fuel, vars(status))
+        message = f"the transaction failed: {status.message}"
+        return RefusedError(status.code or "failed", message, status.help or "", vars(status))
 
     def _replace(self, submission: _Submission) -> None:
         """A node says that the nonce is used. If it is certain that no version used it, a new nonce is needed."""

@@ -358,7 +358,7 @@ impl Backend for FakeNode {
 
     fn preview(&self, transaction: Untrusted<SignedTransaction>) -> Result<Preview, Refusal> {
         let verified = transaction.verify(&self.genesis.chain_id())?;
-        Ok(self.inner().head().preview(&verified)?)
+        Ok(self.inner().head().preview(&verified, Default::default())?)
     }
 
     fn snapshot_header(&self) -> Option<CertifiedHeader> {

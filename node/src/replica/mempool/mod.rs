@@ -12,6 +12,8 @@
 //! Every transaction that enters or leaves the pool other than by a block is reported ([`Mempool::take_changes`]). This includes
 //! transactions that were refused because another one has used their nonce.
 
+mod filling;
+mod fuel;
 mod invariants;
 mod nonces;
 mod queue;
@@ -22,20 +24,17 @@ use crate::{digest_map::DigestMap, replica::Refusal};
 use ledger::{
     genesis::Parameters,
     hash::{Address, TxId},
-    state::{Execution, Inadmissible, State, entries::Account},
+    state::{Inadmissible, State, entries::Account},
     transaction::VerifiedTransaction,
     units::{Height, Nonce},
 };
 pub use source::Source;
 
+use fuel::FuelShares;
 use nonces::Nonces;
 use queue::{PendingTransaction, Queue};
 use reports::Reports;
 use std::collections::{BTreeMap, BTreeSet};
-
-/// A block is closed after this many accounts whose next transaction does not fit into it. Searching further would read the whole pool
-/// for a few bytes.
-const TOO_LARGE_MAX: usize = 64;
 
 /// The limits of a mempool.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -97,6 +96,7 @@ pub struct Mempool {
     /// The parameters that all transactions were last checked against.
     parameters: Option<Parameters>,
     nonces: Nonces,
+    fuel: FuelShares,
     /// Changes that [`Mempool::take_changes`] has not returned yet. The replica calls it after each input.
     changes: Vec<MempoolChange>,
 }
@@ -172,6 +172,11 @@ impl Mempool {
         let last_valid = transaction.last_valid;
         if last_valid < height {
             return Err(Inadmissible::Expired { last_valid, height }.into());
+        }
+        let (balance, needed) = (account.balance, head.fee_needed(&transaction));
+        // What another node has accepted must not leave a gap here. It fails in its block at worst.
+        if balance < needed && matches!(source, Source::Client) {
+            return Err(Inadmissible::Fee { balance, needed }.into());
         }
         let next = self.next_nonce(&sender, account.nonce);
         let queue = self.senders.get(&sender);
@@ -350,42 +355,6 @@ impl Mempool {
         self.own.remove(&arrival);
         self.bytes = self.bytes.saturating_sub(transaction.encoded_bytes());
         Some(transaction)
-    }
-
-    /// Fills a block with at most `max` ready transactions: the oldest first, and those of each account in the order of their nonces. A
-    /// transaction that does not fit into the rest of the block only holds back its own account.
-    pub fn fill(&self, execution: &mut Execution<'_>, max: usize) -> Vec<VerifiedTransaction> {
-        let mut taken = self.reports.fill(execution);
-        let mut too_large = 0;
-        let mut taken_to = DigestMap::<Address, Nonce>::default();
-        for (arrival, (sender, nonce)) in &self.by_arrival {
-            let Some(queue) = self.senders.get(sender) else {
-                continue;
-            };
-            let behind = taken_to.get(sender).is_some_and(|to| nonce < to);
-            if behind || self.ahead.contains(arrival) {
-                continue;
-            }
-            // Transactions may have arrived out of order, so each one also adds all its predecessors.
-            let from = taken_to.get(sender).copied().unwrap_or_default();
-            for (nonce, PendingTransaction { transaction, .. }) in
-                queue.pending.range(from..=*nonce)
-            {
-                if taken.len() >= max || too_large >= TOO_LARGE_MAX {
-                    return taken;
-                }
-                let fits = transaction.encoded_bytes() <= execution.bytes_left();
-                too_large += usize::from(!fits);
-                if !fits || execution.apply(transaction).is_err() {
-                    // No later transaction of this sender can be in this block.
-                    taken_to.insert(*sender, Nonce(u64::MAX));
-                    break;
-                }
-                taken_to.insert(*sender, nonce.next());
-                taken.push(transaction.clone());
-            }
-        }
-        taken
     }
 
     /// Removes the transactions in the block that led to `head`, and those that can no longer be in any block. Only the latter are

@@ -5,6 +5,7 @@ use ledger::{
     genesis::{Genesis, GenesisAccount, Parameters},
     hash::ChainId,
     picture::TxIdPrefix,
+    state::Execution,
     test_chain::{self, key},
     transaction::{Operation, Transaction, TransactionError},
     units::{Amount, Height},

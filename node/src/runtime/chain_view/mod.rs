@@ -153,7 +153,7 @@ impl ChainView {
         }
         self.state_dropper.drop_in_background(old);
         let transactions = block.transactions.iter();
-        let sent = transactions.filter(|transaction| transaction.report().is_none());
+        let sent = transactions.filter(|transaction| !transaction.is_made_by_node());
         self.transactions_total
             .fetch_add(sent.count() as u64, Ordering::Relaxed);
         self.has_committed.store(true, Ordering::Relaxed);

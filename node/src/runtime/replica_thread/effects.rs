@@ -174,7 +174,7 @@ impl EffectHandler {
         for wait in transactions.record_committed(ids.iter()) {
             instruments.finality.observe(wait.as_secs_f64());
         }
-        let reports = block.transactions.iter().filter(|t| t.report().is_some());
+        let reports = block.transactions.iter().filter(|t| t.is_made_by_node());
         let event = BlockEvent {
             reports: reports.count() as u64,
             ..BlockEvent::new(&block.header, committed.certificate.round, ids)

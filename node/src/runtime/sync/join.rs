@@ -28,6 +28,7 @@ pub const POLL_INTERVAL: Duration = Duration::from_millis(20);
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How a new node gets its state.
+#[expect(clippy::large_enum_variant, reason = "a node joins once")]
 pub enum JoinResult {
     /// A state was fetched. The header belongs to its last block.
     State(State, Box<CertifiedHeader>),

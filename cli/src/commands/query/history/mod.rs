@@ -16,6 +16,7 @@ use client::{Client, ProofChecker, get_history, paths};
 use ledger::{
     hash::Address,
     outcome::Code,
+    program::receipt::PROGRAM_FAILED,
     state::entries::Key,
     units::{Height, Nonce},
 };
@@ -168,6 +169,14 @@ pub fn summary(detail: &TransactionDetail, names: &Names) -> String {
     let text = operations.join("; ");
     match detail.outcome {
         Code::Applied => text,
+        PROGRAM_FAILED
+            if detail
+                .content
+                .signed()
+                .is_some_and(|s| s.transaction.uses_programs()) =>
+        {
+            format!("failed ({}): {text}", client::PROGRAM_FAILED_CODE)
+        }
         code => format!("failed ({}): {text}", client::code_text(code)),
     }
 }

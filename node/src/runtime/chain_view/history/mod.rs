@@ -24,7 +24,7 @@ use crate::{
 use ledger::{
     block::CommittedBlock,
     hash::{Domain, hash},
-    state::{entries::Key, subjects},
+    state::{block_subjects, entries::Key},
     store::{BlockEntry, Index, IndexFolder, IndexKey, LogReader, StoreError},
     units::Height,
 };
@@ -196,13 +196,12 @@ impl History {
             }
             let block = CommittedBlock::from_log(&record.payload);
             let block = block.map_err(|e| ReadError::Failed(e.to_string()))?;
-            let transactions = block.block.transactions.iter().zip(&block.outcomes);
-            for (index, (signed, outcome)) in (0..).zip(transactions) {
+            for (index, subjects) in (0..).zip(block_subjects(&block)) {
                 let at = Position {
                     height: record.height,
                     index,
                 };
-                if at < before && subjects(&signed.transaction, outcome).contains(subject) {
+                if at < before && subjects.contains(subject) {
                     found.push(at);
                 }
             }
@@ -232,9 +231,7 @@ fn read_entry(payload: &[u8]) -> Result<BlockEntry, String> {
     let block = CommittedBlock::from_log(payload).map_err(|e| e.to_string())?;
     let header = &block.block.header;
     let mut keys = Vec::new();
-    let all = block.block.transactions.iter().zip(&block.outcomes);
-    for (index, (signed, outcome)) in (0..).zip(all) {
-        let subjects = subjects(&signed.transaction, outcome);
+    for (index, subjects) in (0..).zip(block_subjects(&block)) {
         keys.extend(subjects.iter().map(|subject| (key(subject), index)));
     }
     Ok(BlockEntry {

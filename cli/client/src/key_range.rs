@@ -1,0 +1,135 @@
+//! Lists records in the order of their keys. Each record is proven, but not that none is missing.
+
+use crate::{Client, Lookup, ProofChecker, Result, paths, query};
+use api_types::{RecordRange, Space, SpaceRecord, StateProof};
+use ledger::{
+    light::VerifiedState,
+    state::{entries, key_order::KeyRange},
+    units::Height,
+};
+use percent_encoding::{NON_ALPHANUMERIC, percent_encode};
+
+/// The most records that a node sends at once.
+const PAGE_RECORDS_MAX: usize = 1000;
+
+/// The first records of a range.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct RecordsInOrder {
+    pub records: Vec<SpaceRecord>,
+    /// The key after them, if the range has one. See [`KeyRange::continued_at`].
+    pub next: Option<Vec<u8>>,
+    /// The state that they are from.
+    pub state_proof: StateProof,
+    /// Whether each record is proven.
+    pub verified: bool,
+}
+
+/// Requests up to `limit` records of a range, at this height or else the latest one.
+///
+/// # Errors
+/// `not_found` if there is no such space. [`ErrorKind::NotVerified`](crate::ErrorKind::NotVerified) if a record is false,
+/// outside of the range, or out of order.
+pub fn get_range(
+    checker: &ProofChecker<'_>,
+    client: &Client,
+    (space, range): (&str, &KeyRange),
+    limit: usize,
+    height: Option<Height>,
+) -> Result<RecordsInOrder> {
+    let mut all = get_page(checker, client, (space, range), limit, height)?;
+    while let Some(next) = all.next.clone().filter(|_| all.records.len() < limit) {
+        let (rest, height) = (range.clone().continued_at(next), all.state_proof.height);
+        let page = get_page(
+            checker,
+            client,
+            (space, &rest),
+            limit - all.records.len(),
+            Some(height),
+        )?;
+        all.records.extend(page.records);
+        (all.next, all.verified) = (page.next, all.verified && page.verified);
+    }
+    Ok(all)
+}
+
+fn path(space: &str, range: &KeyRange, limit: usize, height: Option<Height>) -> String {
+    let mut path = paths::record_range(space) + &query(height.map(|h| h.0), &["proof=true"]);
+    path += &format!("&limit={limit}&reverse={}", range.reverse);
+    let keys = [
+        ("prefix", Some(&range.prefix)),
+        ("from_key", range.from.as_ref()),
+        ("to_key", range.to.as_ref()),
+    ];
+    for (name, key) in keys {
+        path.extend(key.map(|key| format!("&{name}={}", percent_encode(key, NON_ALPHANUMERIC))));
+    }
+    path
+}
+
+fn get_page(
+    checker: &ProofChecker<'_>,
+    client: &Client,
+    (space, range): (&str, &KeyRange),
+    limit: usize,
+    height: Option<Height>,
+) -> Result<RecordsInOrder> {
+    let limit = limit.min(PAGE_RECORDS_MAX);
+    let page: RecordRange = match client.lookup(&path(space, range, limit, height))? {
+        Lookup::Found(page) => page,
+        Lookup::NotFound(error, _) => {
+            // This proves that there is no such space. Otherwise the node lacks the route.
+            let path = paths::space(space) + &query(height.map(|h| h.0), &["proof=true"]);
+            checker.get_verified::<Space>(&path, space)?;
+            return Err(error.help("a node of an older release has no ranges: list all records"));
+        }
+    };
+    let invalid = |why: &str| checker.invalid_answer(why);
+    let keys = page.records.iter().map(|one| &one.record.key_hex);
+    let keys = keys.chain(&page.next_hex).map(hex::decode);
+    let mut keys: Vec<Vec<u8>> = keys
+        .collect::<std::result::Result<_, _>>()
+        .map_err(|e| invalid(&e.to_string()))?;
+    let is_in_order = keys.is_sorted_by(|first, second| range.is_before(first, second));
+    let has_progress = page.next_hex.is_none() || !page.records.is_empty();
+    if !is_in_order
+        || !has_progress
+        || page.records.len() > limit
+        || !keys.iter().all(|key| range.contains(key))
+    {
+        return Err(invalid("its records are not the first ones of the range"));
+    }
+    if height.is_some_and(|height| height != page.state_proof.height) {
+        return Err(invalid("it is for another height than requested"));
+    }
+    let verified = checker.verify_proof(&page.state_proof, |state, proof| {
+        check_records(state, space, &page, &keys)?;
+        state
+            .entry::<entries::Space>(space, proof)
+            .map_err(|e| e.to_string())
+    })?;
+    Ok(RecordsInOrder {
+        next: page.next_hex.and_then(|_| keys.pop()),
+        records: page.records.into_iter().map(|one| one.record).collect(),
+        state_proof: page.state_proof,
+        verified: verified.is_some(),
+    })
+}
+
+fn check_records(
+    state: &VerifiedState,
+    space: &str,
+    page: &RecordRange,
+    keys: &[Vec<u8>],
+) -> std::result::Result<(), String> {
+    for (one, key) in page.records.iter().zip(keys) {
+        let proof =
+            hex::decode(one.proof.as_deref().unwrap_or_default()).map_err(|e| e.to_string())?;
+        let proven = state.entry::<entries::Record>(&(space.to_owned(), key.clone()), &proof);
+        let proven = proven.map_err(|e| e.to_string())?.into_value();
+        if proven.is_none_or(|record| SpaceRecord::new(key, record) != one.record) {
+            return Err("a record does not match its proof".into());
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,56 @@
+//! `tintype tx fees`: turns the arguments into a change of the chain's fees.
+
+use crate::{
+    failure::{Failure, Result},
+    names::typed::TypedIdentities,
+};
+use clap::Args;
+use ledger::{
+    fees::{Fees, PRICE_MAX},
+    hash::Address,
+    units::Amount,
+};
+
+#[derive(Debug, Args)]
+#[group(required = true, multiple = true)]
+pub struct FeesArgs {
+    /// Price of 1,024 bytes of any transaction
+    #[arg(long, value_name = "AMOUNT", value_parser = clap::value_parser!(u64).range(..=PRICE_MAX))]
+    per_kib: Option<u64>,
+    /// Price of a million units of fuel
+    #[arg(long, value_name = "AMOUNT", value_parser = clap::value_parser!(u64).range(..=PRICE_MAX))]
+    per_million_fuel: Option<u64>,
+    /// Account that gets the fees: a name or an address
+    #[arg(long, value_name = "NAME")]
+    collector: Option<String>,
+}
+
+impl FeesArgs {
+    /// The fees to approve. What is not given stays as in force, so without a node all must be given.
+    pub fn change(&self, in_force: Option<&Fees>, typed: &mut TypedIdentities<'_>) -> Result<Fees> {
+        let collector = self.collector.as_ref().map(|name| typed.address(name));
+        let collector = collector.transpose()?.or(in_force.map(|f| f.collector));
+        let per_kib = self.per_kib.map(Amount).or(in_force.map(|f| f.per_kib));
+        let for_fuel = self
+            .per_million_fuel
+            .map(Amount)
+            .or(in_force.map(|f| f.per_million_fuel));
+        let (Some(per_kib), Some(per_million_fuel), Some(collector)) =
+            (per_kib, for_fuel, collector)
+        else {
+            return Err(Failure::usage(
+                "without a node, give both prices and the collector",
+            ));
+        };
+        let fees = Fees {
+            per_kib,
+            per_million_fuel,
+            collector,
+        };
+        match collector == Address::default() && !fees.are_zero() {
+            true => Err(Failure::usage("nobody would get these fees")
+                .help("name an account with --collector")),
+            false => Ok(fees),
+        }
+    }
+}

@@ -1,0 +1,193 @@
+//! `tintype program`: creates, builds, deploys and calls WebAssembly programs.
+
+mod build;
+mod project;
+mod read;
+
+use super::tx::{self, SendArgs};
+use crate::{
+    context::Context,
+    failure::{Exit, Failure, Result},
+    input,
+    secrets::concealed,
+};
+use clap::Subcommand;
+use ledger::{
+    program::{Action, vm::Compiled},
+    transaction::{TRANSACTION_BYTES_MAX, TransactionError},
+    units::Amount,
+};
+use serde::de::IgnoredAny;
+use std::path::{Path, PathBuf};
+
+#[derive(Debug, Subcommand)]
+pub enum ProgramCommand {
+    /// Create a Rust project with a counter and its tests
+    New {
+        /// Folder to create; its name becomes that of the package
+        #[arg(id = "project", value_name = "FOLDER")]
+        folder: PathBuf,
+    },
+    /// Compile a project to FOLDER/NAME.wasm, and check that a chain would take it
+    Build {
+        /// Folder of the project
+        #[arg(id = "project", value_name = "FOLDER", default_value = ".")]
+        folder: PathBuf,
+    },
+    /// Put a program on the chain, or replace the code of your own. Its records and balance stay
+    Deploy {
+        /// Name of the program, and of its space
+        name: String,
+        /// The WebAssembly module, or `-` for standard input
+        file: PathBuf,
+        #[command(flatten)]
+        send: SendArgs,
+    },
+    /// Call a method in a transaction, and show its result and events
+    Call {
+        /// Name of the program
+        name: String,
+        /// Name of the method
+        method: String,
+        /// Its arguments
+        #[arg(value_name = "JSON", allow_negative_numbers = true)]
+        arguments: Option<String>,
+        /// Pay this amount to the program with the call
+        #[arg(long, value_name = "N", default_value_t = 0)]
+        amount: u64,
+        #[command(flatten)]
+        send: SendArgs,
+    },
+    /// Run a method that only reads, without a transaction. The result is the node's word
+    Query {
+        /// Name of the program
+        name: String,
+        /// Name of the method
+        method: String,
+        /// Its arguments
+        #[arg(value_name = "JSON", allow_negative_numbers = true)]
+        arguments: Option<String>,
+        /// Account that the method takes for its caller: a name or an address
+        #[arg(long, value_name = "NAME")]
+        from: Option<String>,
+        /// Answer only from this height or a later one, such as that of your last transaction
+        #[arg(long, value_name = "H")]
+        min_height: Option<u64>,
+    },
+    /// Show a program's owner, address, balance, methods and the hash of its code
+    Show {
+        /// Name of the program
+        name: String,
+    },
+    /// Give up the right to replace a program's code, for good
+    Renounce {
+        /// Name of the program
+        name: String,
+        #[command(flatten)]
+        send: SendArgs,
+    },
+}
+
+impl ProgramCommand {
+    pub const fn works_on_files(&self) -> bool {
+        matches!(self, Self::New { .. } | Self::Build { .. })
+    }
+}
+
+pub fn run(context: &Context, command: &ProgramCommand) -> Result {
+    let submit = |name: &str, action: Action<'_>, send: &SendArgs| {
+        check(name, action)?;
+        tx::submit_one(context, send, action.operation(name))
+    };
+    match command {
+        ProgramCommand::New { folder } => project::create(context, folder),
+        ProgramCommand::Build { folder } => build::run(context, folder),
+        ProgramCommand::Deploy { name, file, send } => {
+            let (code, _) = read_code(file)?;
+            submit(name, Action::Deploy { code: &code }, send)
+        }
+        ProgramCommand::Call {
+            name,
+            method,
+            arguments,
+            amount,
+            send,
+        } => submit(
+            name,
+            call(method, arguments.as_deref(), Amount(*amount))?,
+            send,
+        ),
+        ProgramCommand::Query {
+            name,
+            method,
+            arguments,
+            from,
+            min_height,
+        } => {
+            check(name, call(method, arguments.as_deref(), Amount(0))?)?;
+            let arguments = arguments.as_deref().unwrap_or_default();
+            read::query(
+                context,
+                (name, method),
+                arguments,
+                from.as_deref(),
+                *min_height,
+            )
+        }
+        ProgramCommand::Show { name } => {
+            check(name, Action::Renounce)?;
+            read::show(context, name)
+        }
+        ProgramCommand::Renounce { name, send } => {
+            let question = format!("Nobody can ever fix or replace {name} afterwards. Go on?");
+            if !send.yes && !send.dry_run && !context.out.confirm(&question) {
+                return Err(Failure::failed("cancelled", "nothing was sent"));
+            }
+            submit(name, Action::Renounce, send)
+        }
+    }
+}
+
+/// The arguments are sent as they were typed.
+fn call<'a>(method: &'a str, arguments: Option<&'a str>, amount: Amount) -> Result<Action<'a>> {
+    if let Some(Err(why)) = arguments.map(serde_json::from_str::<IgnoredAny>) {
+        let message = format!(
+            "the arguments are not JSON: {}",
+            concealed(&why.to_string())
+        );
+        return Err(Failure::usage(message)
+            .help(r#"quote them for the shell, as in '{"by": 2}' or '"text"'"#));
+    }
+    Ok(Action::Call {
+        method,
+        amount,
+        arguments: arguments.unwrap_or_default().as_bytes(),
+    })
+}
+
+fn check(name: &str, action: Action<'_>) -> Result {
+    action.check(name, 0).map_err(|why| match why {
+        TransactionError::Malformed(rule) => Failure::usage(rule),
+        too_long => Failure::usage(too_long.to_string()),
+    })
+}
+
+/// Reads a module, and checks it as the chain will.
+fn read_code(file: &Path) -> Result<(Vec<u8>, Compiled)> {
+    let help =
+        "give the file that `tintype program build` names; docs/programs.md lists the limits";
+    if file.is_dir() {
+        return Err(Failure::usage(format!("{} is a folder", file.display())).help(help));
+    }
+    let code = input::bytes(file, 64 * TRANSACTION_BYTES_MAX as u64)?;
+    let compiled = match code.starts_with(b"\0asm") {
+        true => Compiled::new(&code).map_err(|why| why.to_string()),
+        // The engine would quote its first bytes.
+        false => Err("it is no WebAssembly module".to_owned()),
+    };
+    let compiled = compiled.map_err(|why| {
+        let message = format!("cannot use {}: {why}", file.display());
+        Failure::new(Exit::Refused, "invalid_code", message).help(help)
+    })?;
+    Ok((code, compiled))
+}

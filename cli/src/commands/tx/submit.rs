@@ -1,0 +1,189 @@
+//! Sends a transaction and shows its outcome, or only shows it or what it would do.
+
+use super::{SendArgs, signed};
+use crate::{
+    api::{DryRun, EntryChange, TransactionAnswer},
+    commands::{
+        approvals::deadline_of,
+        review::{Consent, Findings, Review},
+    },
+    context::Context,
+    differences::summary,
+    failure::{Exit, Failure, Result},
+    names::{Names, typed::TypedIdentities},
+    proofs::{proof_checker, verification_text},
+    sender::sender,
+    table::{fields, table},
+    transaction_text::{pairs, receipt_pairs, with_receipt},
+};
+use client::{Client, Explained, PROGRAM_FAILED_CODE, get_receipt};
+use ledger::{keys::SecretKey, transaction::Operation};
+use serde_json::{Value, json};
+
+/// What a command needs to send any transaction.
+pub(super) struct Submission<'a> {
+    pub context: &'a Context,
+    pub args: &'a SendArgs,
+    pub consent: Consent,
+    pub typed: &'a TypedIdentities<'a>,
+}
+
+impl Submission<'_> {
+    /// Chooses a node and reviews the operations. The client ends its requests at the timeout.
+    pub(super) fn review(&self, operations: &[Operation]) -> Result<(Client, Findings)> {
+        let Self {
+            context,
+            consent,
+            typed,
+            ..
+        } = *self;
+        let deadline = deadline_of(self.args.options());
+        let attempt = || {
+            let client = context.client()?.with_deadline(Some(deadline));
+            let findings = Review {
+                context,
+                client: &client,
+                typed,
+                consent,
+            }
+            .run(operations)?;
+            Ok::<_, Failure>((client, findings))
+        };
+        let (client, findings) = match attempt() {
+            // The node has died since it was chosen.
+            Err(failure) if failure.exit == Exit::Unreachable && context.nodes.len() != 1 => {
+                attempt()
+            }
+            reviewed => reviewed,
+        }?;
+        Ok((
+            client.with_deadline(Some(deadline + findings.thinking)),
+            findings,
+        ))
+    }
+
+    pub(super) fn send(&self, key: &SecretKey, operations: Vec<Operation>) -> Result {
+        let Self { context, args, .. } = *self;
+        if args.last_valid.is_some() {
+            return signed::sign_offline(context, args, key, operations, self.typed);
+        }
+        let reviewed = self.review(&operations);
+        let (client, findings) = reviewed.map_err(|failure| match failure.exit {
+            Exit::Unreachable if args.sign_only => {
+                failure.help("to sign without a node, give --nonce and --last-valid")
+            }
+            _ => failure,
+        })?;
+        let (sender, options) = (sender(&client, context)?, args.options());
+        if args.dry_run {
+            let answer = sender.dry_run_explained(key, &operations, options)?;
+            return self.show_dry_run(answer, &findings);
+        }
+        if args.sign_only {
+            signed::print(context, &sender.sign(key, &operations, options)?);
+            return Ok(());
+        }
+        self.show(
+            &sender.send(key, &operations, options)?,
+            &operations,
+            &findings,
+        )
+    }
+
+    fn show_dry_run(&self, mut answer: Explained<DryRun>, findings: &Findings) -> Result {
+        let receipt = answer.receipt.take();
+        if receipt.as_ref().is_some_and(|r| r.error.is_some()) {
+            answer.answer.code = Some(PROGRAM_FAILED_CODE.into());
+        }
+        let document = with_receipt(json!(findings.beside(&answer)), receipt.as_ref());
+        self.context.out.result(&document, || {
+            let mut head = vec![("status", dry_run_status(&answer))];
+            head.extend(receipt.iter().flat_map(receipt_pairs));
+            fields(&head) + &changes_text(&answer.changes, self.typed.names)
+        });
+        match answer.code {
+            None => Ok(()),
+            Some(_) => Err(Failure::silent(Exit::Refused)),
+        }
+    }
+
+    /// Shows the outcome of a transaction that was sent, with its receipt if it has one.
+    pub(super) fn show(
+        &self,
+        answer: &TransactionAnswer,
+        operations: &[Operation],
+        findings: &Findings,
+    ) -> Result {
+        let (mut document, mut lines) = (json!(findings.beside(answer)), pairs(answer));
+        let uses_programs = operations.iter().any(|o| o.program_action().is_some());
+        if uses_programs && answer.height.is_some() {
+            let (receipt, verified, verdict) = self.receipt(answer).map_err(|failure| {
+                let id = answer.id.unwrap_or_default();
+                let message = format!(
+                    "transaction {id} is committed, but its result is not known: {failure}"
+                );
+                let help =
+                    format!("do not send it again; see the result with `tintype query tx {id}`");
+                Failure { message, ..failure }
+                    .help(help)
+                    .with_details(answer)
+            })?;
+            document = with_receipt(document, Some(&receipt));
+            document["verified"] = verified.into();
+            lines.extend(receipt_pairs(&receipt));
+            lines.push(("verified", verdict));
+        }
+        self.context.out.result(&document, || fields(&lines));
+        Ok(())
+    }
+
+    /// Asks one node after the other, since the one that has committed the transaction may be gone.
+    fn receipt(&self, answer: &TransactionAnswer) -> Result<(crate::api::Receipt, bool, String)> {
+        let mut found = Err(Failure::new(
+            Exit::Unreachable,
+            "unreachable",
+            "no node answers",
+        ));
+        for client in self.context.clients_best_first()? {
+            let client = client.with_min_height(answer.height);
+            let checker = proof_checker(&self.context.dir, &client)?;
+            found = match get_receipt(&checker, &client, &answer.id.unwrap_or_default()) {
+                Ok(Some((receipt, verified))) => {
+                    return Ok((receipt, verified, verification_text(&checker, verified)));
+                }
+                Ok(None) => Err(checker.invalid_answer("it has no receipt").into()),
+                Err(error) => Err(error.into()),
+            };
+        }
+        found
+    }
+}
+
+pub(super) fn dry_run_status(answer: &DryRun) -> String {
+    match &answer.code {
+        None => "would be committed".to_owned(),
+        Some(code) => format!("would fail ({code}): {}", answer.message),
+    }
+}
+
+/// What a transaction would change, as a table after an empty line.
+fn changes_text(changes: &[EntryChange], names: &Names) -> String {
+    let value = |value: &Value| match value {
+        Value::Object(fields) => summary(fields),
+        _ => "-".to_owned(),
+    };
+    let name = |key: &String| names.name_of(&key.parse().ok()?);
+    let row = |change: &EntryChange| {
+        vec![
+            change.kind.clone(),
+            name(&change.key).unwrap_or_else(|| change.key.clone()),
+            value(&change.before),
+            value(&change.after),
+        ]
+    };
+    let rows: Vec<Vec<String>> = changes.iter().map(row).collect();
+    match rows.as_slice() {
+        [] => String::new(),
+        rows => format!("\n{}", table(&["KIND", "KEY", "NOW", "THEN"], rows)),
+    }
+}

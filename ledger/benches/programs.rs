@@ -1,0 +1,198 @@
+//! Benchmark of the slowest blocks that programs can make: each is full of one kind of work, and is
+//! executed without compiled code at hand. The best of five runs counts.
+//!
+//! Run it with `cargo bench -p tintype-ledger --bench programs`. `TINTYPE_BENCH_OUT` works as in the
+//! benchmark of the tree.
+
+#![allow(
+    clippy::panic,
+    clippy::print_stdout,
+    clippy::unwrap_used,
+    dead_code,
+    reason = "a benchmark, which shares files with others"
+)]
+
+use chain::{Chain, alice, bob, call, deploy, method, module};
+use ledger::{
+    program::{limits::CODE_BYTES_MAX, vm::Compiled},
+    state::Execution,
+    transaction::Operation,
+};
+use std::time::Instant;
+
+#[path = "../tests/ledger/programs/chain.rs"]
+mod chain;
+#[path = "tree/out.rs"]
+mod out;
+
+const RUNS: usize = 5;
+const NEXT: &str = "(local.set $i (i32.add (local.get $i) (i32.const 1)))";
+
+fn forever(body: &str) -> Vec<u8> {
+    method(&format!("(loop $again {body} (br $again))"))
+}
+
+/// Loops that use up the fuel of a transaction.
+fn loops() -> Vec<(&'static str, Vec<u8>)> {
+    let with = |items: &str, body: &str| {
+        module(&format!(
+            r#"{items} (func (export "run") (loop $again {body} (br $again)))"#
+        ))
+    };
+    let wide = format!(
+        r#"(data "{}") (func $f (local {}))"#,
+        "x".repeat(30_000),
+        "i64 ".repeat(25_000)
+    );
+    let divide = "(local.set $i (i32.wrap_i64 (i64.div_u (i64.const -1) (i64.extend_i32_u (i32.or (local.get $i) (i32.const 3))))))";
+    let tiny = "(f64.store (i32.const 16) (f64.mul (f64.load (i32.const 8)) (f64.const 1.1)))";
+    let get = "(i32.store (i32.const 0) (local.get $i)) (drop (call $get (i32.const 0) (i32.const 0) (i32.const 0) (i32.const 4)))";
+    vec![
+        ("an empty loop", forever("")),
+        ("divisions", forever(divide)),
+        ("subnormal floats", forever(tiny)),
+        ("calls", with("(func $f)", "(call $f)")),
+        (
+            "indirect calls",
+            with(
+                "(table 1 funcref) (elem (i32.const 0) $f) (func $f)",
+                "(call_indirect (i32.const 0))",
+            ),
+        ),
+        ("calls with many locals", with(&wide, "(call $f)")),
+        (
+            "copies",
+            forever("(memory.copy (i32.const 1) (i32.const 0) (i32.const 65000))"),
+        ),
+        (
+            "short copies",
+            forever("(memory.copy (i32.const 1) (i32.const 0) (i32.const 15))"),
+        ),
+        (
+            "copies of tables",
+            with(
+                "(table 10000 funcref)",
+                "(table.copy (i32.const 1) (i32.const 0) (i32.const 9999))",
+            ),
+        ),
+        (
+            "growing by nothing",
+            forever("(drop (memory.grow (local.get $i)))"),
+        ),
+        (
+            "the host's functions",
+            forever("(call $address (i32.const 0))"),
+        ),
+        ("reads", forever(&format!("{NEXT} {get}"))),
+    ]
+}
+
+/// Calls that end soon, so that a block has many.
+fn short_calls() -> Vec<(&'static str, Vec<u8>)> {
+    let pay = "(i32.store (i32.const 8) (local.get $i)) (call $pay (i32.const 0) (i64.const 0))";
+    let payments = format!(
+        "(drop (call $arguments)) (call $take (i32.const 0)) (loop $again {NEXT} {pay} (br_if $again (i32.lt_u (local.get $i) (i32.const 250))))"
+    );
+    vec![
+        ("empty calls", method("")),
+        (
+            "large memories",
+            method("(drop (memory.grow (i32.const 31)))"),
+        ),
+        ("payments", method(&payments)),
+    ]
+}
+
+/// Modules of almost the largest size. `salt` makes their hashes differ.
+fn large_modules(salt: u64) -> Vec<(&'static str, Vec<u8>)> {
+    let room = CODE_BYTES_MAX - 2000;
+    let with = |items: &str| module(&format!(r#"(func (export "run")) (data "{salt}") {items}"#));
+    let function = |body: &str| with(&format!("(func (param i32) (local i32) {body})"));
+    let nested = |open: &str, bytes| open.repeat(room / bytes) + &"end ".repeat(room / bytes);
+    let deep = |then: &str, bytes| {
+        let count = room / bytes;
+        [
+            "local.get 0 ".repeat(count),
+            then.repeat(count),
+            "drop ".repeat(count),
+        ]
+        .concat()
+    };
+    vec![
+        ("nested blocks", function(&nested("block ", 3))),
+        ("nested conditions", function(&nested("local.get 0 if ", 5))),
+        (
+            "a table of branches",
+            function(&format!("local.get 0 br_table {}", "0 ".repeat(131_000))),
+        ),
+        (
+            "many operands, and blocks",
+            function(&deep("block end ", 12)),
+        ),
+        (
+            "many operands, and locals",
+            function(&deep("local.get 0 local.set 1 ", 14)),
+        ),
+        (
+            "many functions",
+            with(&format!("(func {})", "nop ".repeat(40)).repeat(room / 45)),
+        ),
+    ]
+}
+
+/// Fills a block with the transactions for 0, 1, 2 and so on, and times its execution.
+fn measure(name: &str, chain: &Chain, operation: impl Fn(u64) -> Operation) {
+    let (mut execution, mut block) = (Execution::new(&chain.state), Vec::new());
+    for at in 0.. {
+        let transaction = chain.sign(&bob(), at, vec![operation(at)]);
+        if !execution.has_room_for_programs()
+            || transaction.encoded_bytes() > execution.bytes_left()
+        {
+            break;
+        }
+        execution.apply(&transaction).unwrap();
+        block.push(transaction);
+    }
+    let receipts = execution.finish().receipts;
+    let run = |_| {
+        Compiled::forget_all();
+        let started = Instant::now();
+        chain.execute(&block);
+        started.elapsed()
+    };
+    let ms = (0..RUNS).map(run).min().unwrap().as_secs_f64() * 1e3;
+    let fuel: u64 = receipts.iter().map(|receipt| receipt.fuel).sum();
+    let (count, end) = (
+        block.len(),
+        receipts[0].error.as_ref().map_or("applied", |e| &e.message),
+    );
+    println!("{name:<40} {ms:>7.1} ms {count:>5} transactions {fuel:>9} fuel  {end}");
+    out::append(
+        &serde_json::json!({"case": name, "ms": ms, "transactions": count, "fuel": fuel})
+            .to_string(),
+    );
+}
+
+fn main() {
+    for (name, code) in loops().into_iter().chain(short_calls()) {
+        let mut chain = Chain::new(9, 0);
+        match chain.send(&alice(), vec![deploy("p", &code)]).1.error {
+            Some(error) => println!("{name:<40} refused: {error}"),
+            None => measure(name, &chain, |at| call("p", "run", 0, &at.to_le_bytes())),
+        }
+    }
+    let salted: Vec<_> = (0..8).map(large_modules).collect();
+    for (kind, (name, _)) in salted[0].iter().enumerate() {
+        let code = |at: u64| &salted[usize::try_from(at % 8).unwrap()][kind].1;
+        let mut chain = Chain::new(9, 0);
+        measure(&format!("deploying {name}"), &chain, |at| {
+            deploy(&format!("p{at}"), code(at))
+        });
+        for at in 0..8 {
+            chain.send(&alice(), vec![deploy(&format!("p{at}"), code(at))]);
+        }
+        measure(&format!("calling {name}"), &chain, |at| {
+            call(&format!("p{}", at % 8), "run", 0, b"")
+        });
+    }
+}

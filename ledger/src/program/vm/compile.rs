@@ -1,0 +1,223 @@
+//! Checks and compiles a module, and keeps the most recently used ones.
+
+use super::{Call, Usage, host};
+use crate::{
+    hash::Hash,
+    program::{
+        is_method_name,
+        limits::{
+            CALL_DEPTH_MAX, CODE_BYTES_MAX, MEMORY_BYTES_MAX, STACK_BYTES_MAX, TABLE_ELEMENTS_MAX,
+            fuel,
+        },
+    },
+};
+use hashlink::LruCache;
+use std::{
+    fmt,
+    sync::{Arc, LazyLock, Mutex, PoisonError},
+};
+use wasmi::{CompilationMode, Config, CustomFuelCosts, EnforcedLimits, Engine, ExternType, Module};
+use wasmparser::{Parser, Payload};
+
+/// Compiled modules that a process keeps. The largest takes a few MiB.
+const CACHED_MAX: usize = 64;
+const PAGE_BYTES: u64 = 64 << 10;
+
+static CACHE: LazyLock<Mutex<LruCache<Hash, Arc<Compiled>>>> =
+    LazyLock::new(|| Mutex::new(LruCache::new(CACHED_MAX)));
+
+/// A valid module, ready to run.
+pub struct Compiled {
+    /// An engine frees code only when it is dropped, so each module has its own.
+    pub(super) engine: Engine,
+    pub(super) module: Module,
+    instance_fuel: u64,
+}
+
+/// Why code cannot be deployed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{reason}{}", detail.as_ref().map(|text| format!(": {text}")).unwrap_or_default())]
+pub struct InvalidCode {
+    /// All nodes agree on this text.
+    pub reason: String,
+    /// What the engine says.
+    pub detail: Option<String>,
+}
+
+impl InvalidCode {
+    fn new(reason: impl fmt::Display) -> Self {
+        Self {
+            reason: reason.to_string(),
+            detail: None,
+        }
+    }
+
+    fn from_engine(error: impl fmt::Display) -> Self {
+        Self {
+            detail: Some(error.to_string()),
+            ..Self::new("the code is not a WebAssembly module that this chain can run")
+        }
+    }
+}
+
+impl Compiled {
+    /// Checks code as a deployment does.
+    pub fn new(code: &[u8]) -> Result<Self, InvalidCode> {
+        if code.len() > CODE_BYTES_MAX {
+            let bytes = code.len();
+            let reason = format_args!("the code has {bytes} bytes, allowed are {CODE_BYTES_MAX}");
+            return Err(InvalidCode::new(reason));
+        }
+        let size = ModuleSize::of(code).map_err(InvalidCode::from_engine)?;
+        size.check(code.len())?;
+        let engine = Engine::new(&config());
+        let module = Module::new(&engine, code).map_err(InvalidCode::from_engine)?;
+        if !matches!(module.get_export(host::MEMORY), Some(ExternType::Memory(_))) {
+            return Err(InvalidCode::new("the module does not export its `memory`"));
+        }
+        // Finds imports that do not exist, and segments that do not fit. No code runs.
+        let mut store = host::Host::store(&engine, Call::default(), None, Usage::default());
+        store.set_fuel(u64::MAX).map_err(InvalidCode::from_engine)?;
+        host::instantiate(&mut store, &module).map_err(InvalidCode::from_engine)?;
+        Ok(Self {
+            instance_fuel: size.instance_fuel(),
+            engine,
+            module,
+        })
+    }
+
+    /// The compiled form of the code with this hash. `code` is called only if it is not kept.
+    pub(crate) fn cached<E>(
+        hash: Hash,
+        code: impl FnOnce() -> Result<Vec<u8>, E>,
+    ) -> Result<Result<Arc<Self>, InvalidCode>, E> {
+        let cache = || CACHE.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(known) = cache().get(&hash) {
+            return Ok(Ok(Arc::clone(known)));
+        }
+        let compiled = Self::new(&code()?).map(Arc::new);
+        if let Ok(compiled) = &compiled {
+            cache().insert(hash, Arc::clone(compiled));
+        }
+        Ok(compiled)
+    }
+
+    /// Empties the cache, as a restart does. No result depends on this.
+    pub fn forget_all() {
+        CACHE.lock().unwrap_or_else(PoisonError::into_inner).clear();
+    }
+
+    /// What each call pays before its first instruction.
+    pub const fn instance_fuel(&self) -> u64 {
+        self.instance_fuel
+    }
+
+    /// The exported functions without parameters and results, sorted.
+    pub fn methods(&self) -> Vec<&str> {
+        let names = self.module.exports().map(|export| export.name());
+        let mut methods: Vec<&str> = names.filter(|name| self.has_method(name)).collect();
+        methods.sort_unstable();
+        methods
+    }
+
+    pub(super) fn has_method(&self, name: &str) -> bool {
+        let Some(ExternType::Func(function)) = self.module.get_export(name) else {
+            return false;
+        };
+        is_method_name(name) && function.params().is_empty() && function.results().is_empty()
+    }
+}
+
+/// WebAssembly 2.0 without SIMD and multiple values. Blocks with many values are slow to compile.
+fn config() -> Config {
+    let mut config = Config::default();
+    config
+        .compilation_mode(CompilationMode::Eager)
+        .consume_fuel(true)
+        .fuel_cost(CustomFuelCosts {
+            bytes_copied_per_fuel: fuel::BYTES_PER_UNIT,
+            fuel_per_bytes_translated: 0,
+            fuel_per_bytes_validated: 0,
+        })
+        .enforced_limits(EnforcedLimits::strict())
+        .set_max_recursion_depth(CALL_DEPTH_MAX)
+        .set_max_stack_height(STACK_BYTES_MAX)
+        .set_max_cached_stacks(1)
+        .allow_start_fn(false)
+        .ignore_custom_sections(true)
+        .wasm_multi_value(false)
+        .wasm_multi_memory(false)
+        .wasm_tail_call(false)
+        .wasm_extended_const(false);
+    config
+}
+
+/// What a module declares. A few bytes can declare much, so this is read before the engine runs.
+#[derive(Default)]
+struct ModuleSize {
+    memory_bytes: u64,
+    table_elements: u64,
+    locals: u64,
+    items: u64,
+    imports_and_exports: u64,
+    data_bytes: u64,
+}
+
+impl ModuleSize {
+    fn of(code: &[u8]) -> wasmparser::Result<Self> {
+        let mut size = Self::default();
+        for payload in Parser::new(0).parse_all(code) {
+            match payload? {
+                Payload::ImportSection(all) => size.imports_and_exports += u64::from(all.count()),
+                Payload::ExportSection(all) => size.imports_and_exports += u64::from(all.count()),
+                Payload::FunctionSection(all) => size.items += u64::from(all.count()),
+                Payload::GlobalSection(all) => size.items += u64::from(all.count()),
+                Payload::ElementSection(all) => size.items += all.range().len() as u64,
+                Payload::DataSection(all) => {
+                    size.items += u64::from(all.count());
+                    size.data_bytes += all.range().len() as u64;
+                }
+                Payload::MemorySection(all) => {
+                    for memory in all {
+                        let bytes = memory?.initial.saturating_mul(PAGE_BYTES);
+                        size.memory_bytes = size.memory_bytes.saturating_add(bytes);
+                    }
+                }
+                Payload::TableSection(all) => {
+                    for table in all {
+                        size.table_elements = size.table_elements.saturating_add(table?.ty.initial);
+                    }
+                }
+                Payload::CodeSectionEntry(body) => {
+                    for locals in body.get_locals_reader()? {
+                        size.locals += u64::from(locals?.0);
+                    }
+                }
+                _ => {}
+            }
+        }
+        Ok(size)
+    }
+
+    /// A local that is used takes two bytes, so only a module that is made to be slow has more.
+    fn check(&self, code_bytes: usize) -> Result<(), InvalidCode> {
+        let limits = [
+            ("bytes of memory", self.memory_bytes, MEMORY_BYTES_MAX),
+            ("table elements", self.table_elements, TABLE_ELEMENTS_MAX),
+            ("locals", self.locals, code_bytes),
+        ];
+        match limits.iter().find(|(_, found, max)| *found > *max as u64) {
+            None => Ok(()),
+            Some((what, found, max)) => Err(InvalidCode::new(format_args!(
+                "the module declares {found} {what}, allowed are {max}"
+            ))),
+        }
+    }
+
+    fn instance_fuel(&self) -> u64 {
+        (self.memory_bytes + self.data_bytes) / u64::from(fuel::BYTES_PER_UNIT)
+            + self.table_elements
+            + self.items * fuel::MODULE_ITEM
+            + self.imports_and_exports * fuel::IMPORT_OR_EXPORT
+    }
+}

@@ -1,0 +1,145 @@
+//! Each limit ends a call or refuses a module, with its own message.
+
+use super::chain::*;
+use ledger::program::{
+    limits::TRANSACTION_FUEL_MAX, receipt::ProgramErrorKind as Kind, vm::Compiled,
+};
+
+#[test]
+fn each_limit_ends_a_call() {
+    let forever = |body: &str| method(&format!("(loop $again {body} (br $again))"));
+    let put = |bytes| {
+        format!("(call $put (i32.const 0) (i32.const 3) (i32.const 0) (i32.const {bytes}))")
+    };
+    let emit = |bytes| {
+        format!("(call $emit (i32.const 0) (i32.const 3) (i32.const 0) (i32.const {bytes}))")
+    };
+    let wide = format!(
+        r#"(func $f (export "run") (local {}) (call $f))"#,
+        "i64 ".repeat(300)
+    );
+    for (code, kind, words) in [
+        (forever(""), Kind::OutOfFuel, "out of fuel"),
+        (
+            forever("(drop (call $height))"),
+            Kind::OutOfFuel,
+            "out of fuel",
+        ),
+        (
+            forever("(drop (memory.grow (i32.const 1)))"),
+            Kind::Limit,
+            "out of memory",
+        ),
+        (
+            module(r#"(func $f (export "run") (call $f))"#),
+            Kind::Limit,
+            "the stack is full",
+        ),
+        (module(&wide), Kind::Limit, "the stack is full"),
+        (forever(&put(1)), Kind::Limit, "256 writes"),
+        (
+            forever(&put(10_000)),
+            Kind::Limit,
+            "bytes of written values",
+        ),
+        (forever(&emit(1)), Kind::Limit, "64 events"),
+        (forever(&emit(10_000)), Kind::Limit, "bytes of results"),
+        (
+            method("(call $delete (i32.const 0) (i32.const 0))"),
+            Kind::Limit,
+            "a key has 1 to",
+        ),
+        (
+            method("(call $result (i32.const -1) (i32.const 2))"),
+            Kind::Trap,
+            "outside of its memory",
+        ),
+        (
+            method("(call $result (i32.const 0) (i32.const -1))"),
+            Kind::OutOfFuel,
+            "out of fuel",
+        ),
+        (
+            method("(drop (i32.load (i32.const 65535)))"),
+            Kind::Trap,
+            "outside of its memory",
+        ),
+        (
+            method("(drop (i32.div_u (i32.const 1) (local.get $i)))"),
+            Kind::Trap,
+            "divided by zero",
+        ),
+        (method("unreachable"), Kind::Trap, "aborted"),
+    ] {
+        let (_, receipt) = Chain::with(&code).send(&bob(), vec![call("p", "run", 0, b"")]);
+        let error = receipt.error.unwrap();
+        assert!(
+            error.kind == kind && error.message.contains(words),
+            "{words}: {error:?}"
+        );
+        assert_eq!(
+            receipt.fuel == TRANSACTION_FUEL_MAX,
+            kind == Kind::OutOfFuel
+        );
+    }
+}
+
+#[test]
+fn the_calls_of_a_transaction_share_its_limits() {
+    let count = "(local.tee $i (i32.add (local.get $i) (i32.const 1)))";
+    let body = format!("(loop $again (br_if $again (i32.lt_u {count} (i32.const 800000))))");
+    let mut chain = Chain::with(&method(&body));
+    let mut error = |calls| {
+        chain
+            .send(&bob(), vec![call("p", "run", 0, b""); calls])
+            .1
+            .error
+    };
+    assert_eq!(error(1), None);
+    assert_eq!(error(20).unwrap().kind, Kind::OutOfFuel);
+}
+
+#[test]
+fn a_module_that_is_too_large_slow_or_strange_is_refused() {
+    let text = |items: &str| wat::parse_str(format!("(module {items})")).unwrap();
+    let memory = r#"(memory (export "memory") 1)"#;
+    let locals = format!("(func (local {}))", "i64 ".repeat(20_000));
+    for (code, words) in [
+        (b"\0asm\x01\0\0\0\xff".to_vec(), "not a WebAssembly module"),
+        (text(""), "does not export its `memory`"),
+        (
+            text(r#"(memory (export "memory") 60000)"#),
+            "bytes of memory",
+        ),
+        (module("(table 1000000000 funcref)"), "table elements"),
+        (module(&locals), "locals"),
+        (module("(func $f) (start $f)"), "not a WebAssembly module"),
+        (
+            module("(func (result i32 i32) (i32.const 1) (i32.const 1))"),
+            "not a WebAssembly module",
+        ),
+        (
+            module("(func (drop (v128.const i64x2 0 0)))"),
+            "not a WebAssembly module",
+        ),
+        (
+            module(r#"(data (i32.const 65535) "ab")"#),
+            "not a WebAssembly module",
+        ),
+        (
+            text(&format!(r#"(import "wasi" "clock" (func)) {memory}"#)),
+            "the unknown `clock`",
+        ),
+    ] {
+        let why = Compiled::new(&code).err().expect(words);
+        assert!(why.to_string().contains(words), "{words}: {why}");
+        let mut chain = Chain::new(9, 0);
+        let error = chain
+            .send(&alice(), vec![deploy("p", &code)])
+            .1
+            .error
+            .unwrap();
+        assert_eq!((error.kind, error.message), (Kind::InvalidCode, why.reason));
+        assert!(chain.state.space("p").is_none());
+    }
+}

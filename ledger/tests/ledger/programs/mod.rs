@@ -1,0 +1,8 @@
+//! Programs in WebAssembly's text format, on a chain without a network.
+
+mod blocks;
+mod calls;
+mod chain;
+mod fees;
+mod limits;
+mod vectors;

@@ -1,0 +1,109 @@
+// The operations on programs, which are puts without a space, and their receipts (docs/formats-programs.md).
+
+import { invalid, TintypeError } from './error.js';
+import { hash, Tag } from './hash.js';
+import { fromText, toHex } from './hex.js';
+import { parseExactly } from './http.js';
+import { checkFields, malformed, unicode, whole } from './input.js';
+
+/** @typedef {{ program: string, name: string, data: any }} ProgramEvent */
+/**
+ * What the programs in a transaction did. `result` is that of the last call. `calls` is empty if the transaction failed.
+ * @typedef {{ id: string, fuel: number, fee: number, result: any, events: ProgramEvent[], calls: { program: string, result: any,
+ *   paid: string[], written: string[] }[], error: { kind: string, message: string } | null }} Receipt
+ */
+
+/** The outcome that a block has for a transaction whose program failed. */
+export const FAILED_OUTCOME = 'unsound_change';
+
+/** @type {(what: string, pattern: RegExp, rule: string) => (name: string) => string} */
+const named = (what, pattern, rule) => (name) => {
+  if (pattern.test(unicode(what, name))) return name;
+  throw malformed(`${what} is no valid name`, `use 1 to 64 letters, digits${rule}`);
+};
+export const programName = named('program', /^[a-z\d][\w.-]{0,63}$/i, ", '-', '_' and '.', and begin with a letter or digit");
+export const methodName = named('method', /^\w{1,64}$/, " and '_'");
+
+/** The account of a program. No key has this address. @type {(program: string) => Promise<string>} */
+export const programAddress = async (program) => hash(Tag.place, fromText(`program/${programName(program)}`));
+
+/** JSON in which bigints are numbers. Empty if there are no arguments. @type {(given: unknown) => string} */
+export function argumentsJson(given) {
+  // No text of the caller can have a lone surrogate, so it marks a bigint.
+  /** @type {(name: string, value: unknown) => unknown} */
+  const exactly = (name, value) => {
+    if (typeof value === 'bigint') return `\ud800${value}`;
+    const isRounded = typeof value === 'number' && !(Math.abs(value) <= Number.MAX_SAFE_INTEGER);
+    if (isRounded || value instanceof Map || value instanceof Set || typeof value === 'function') {
+      throw malformed('arguments has a value that JSON would lose', 'give plain objects and arrays, and large numbers as bigints');
+    }
+    return typeof value === 'string' ? unicode('arguments', value) : value;
+  };
+  return given == null ? '' : JSON.stringify(given, exactly).replace(/"\\ud800(-?\d+)"/g, '$1');
+}
+
+/** @type {Record<string, string[]>} */
+export const PROGRAM_FIELDS = { deploy: ['code'], call: ['method', 'arguments', 'amount'], renounce: [] };
+
+/** The put for a deployment, a call or a renunciation. @type {(operation: any) => any} */
+export function asPut(operation) {
+  const { kind, program, code, method, amount = 0 } = operation;
+  checkFields(kind, operation, ['kind', 'program', ...PROGRAM_FIELDS[kind]]);
+  const put = { kind: 'put', space: '', key: `${kind}/${programName(program)}`, value: '' };
+  if (kind === 'renounce') return put;
+  if (kind === 'call') return { ...put, key: `${put.key}/${methodName(method)}/${whole('amount', amount)}`, value: argumentsJson(operation.arguments) };
+  if (code instanceof Uint8Array && toHex(code.subarray(0, 4)) === '0061736d') return { ...put, value: code };
+  throw malformed('code is no WebAssembly module', 'give the bytes of the file that `tintype program build` makes');
+}
+
+/**
+ * What an operation from the chain does with a program, or null.
+ * @type {(operation: any) => { kind: string, program: string, method?: string, amount: bigint } | null}
+ */
+export function programAction({ kind, space, key }) {
+  const found = kind === 'put' && space === '' && /^(?:(deploy|renounce)\/([\w.-]+)|call\/([\w.-]+)\/(\w+)\/(\d+))$/.exec(key);
+  return found ? { kind: found[1] ?? 'call', program: found[2] ?? found[3], method: found[4], amount: BigInt(found[5] ?? 0) } : null;
+}
+
+/** Whether a transaction is a page with the receipts of its block. @type {(transaction: any) => boolean} */
+export const isPage = ({ operations: [first] }) => first?.kind === 'put' && first.space === '' && first.key === 'receipts';
+
+/** @type {(text: string | null) => any} */
+function jsonOrText(text) {
+  try {
+    return text === null ? null : parseExactly(text);
+  } catch {
+    return text;
+  }
+}
+
+/** The receipt of a transaction, in a page of the block with these ids. @type {(page: any, ids: string[], id: string) => Receipt} */
+export function receiptIn(page, ids, id) {
+  const all = ids.includes(page.id) && isPage(page) ? parseExactly(page.operations[0].value) : [];
+  const found = all.find((/** @type {any} */ one) => ids[one.index] === id);
+  if (!found) throw invalid("it names no receipt that is in the transaction's block");
+  /** @type {(Receipt['calls'][0] & { events: ProgramEvent[] })[]} */
+  const raw = found.calls;
+  const calls = raw.map(({ program, result, paid, written }) => ({ program, result: jsonOrText(result), paid, written }));
+  const events = raw.flatMap(({ program, events: own }) => own.map(({ name, data }) => ({ program, name, data: jsonOrText(data) })));
+  return { id, fuel: found.fuel, fee: found.fee, result: calls.at(-1)?.result ?? null, events, calls, error: found.error };
+}
+
+/**
+ * Whether the programs of an applied transaction make it part of a history.
+ * @type {(one: any, of: any, receipt: () => Promise<Receipt>) => Promise<boolean>}
+ */
+export async function concernsByProgram({ outcome, operations }, { account, space, key }, receipt) {
+  const actions = outcome === 'applied' ? operations.map(programAction).filter(Boolean) : [];
+  if (actions.length === 0 || (!account && key === undefined)) return actions.some((/** @type {any} */ { program }) => program === space);
+  for (const { kind, program, amount } of actions) if ((amount || kind !== 'call') && (await programAddress(program)) === account) return true;
+  for (const { program, paid, written } of (await receipt()).calls) {
+    if (paid.length > 0 && [...paid, await programAddress(program)].includes(account)) return true;
+    if (program === space && written.some((one) => fromText(one) === toHex(key))) return true;
+  }
+  return false;
+}
+
+/** @type {(receipt: Pick<Receipt, 'error' | 'fuel'>, details: object) => TintypeError} */
+export const programFailure = ({ error, fuel }, details) =>
+  new TintypeError('program_failed', `${error?.message}`, 'nothing of it has taken effect', { ...details, kind: error?.kind, fuel });

@@ -1,0 +1,80 @@
+// Programs and ranges of keys on a testnet, also through a node that lies.
+
+import assert from 'node:assert/strict';
+import { after, before, test } from 'node:test';
+import { parseJson } from '../src/http.js';
+import { Client, programAddress } from '../src/index.js';
+import { example } from './example.js';
+import { alterAnswers } from './faults.js';
+import { startTestnet } from './testnet.js';
+
+let testnet, client, alice, seller, opened, shown, released;
+
+before(async () => {
+  const code = await example('escrow');
+  testnet = await startTestnet();
+  client = new Client(testnet.urls, { trust: testnet.genesis });
+  alice = client.sender(await testnet.key('alice'));
+  seller = (await testnet.key('carol')).address;
+  await alice.send({ kind: 'deploy', program: 'escrow', code });
+  opened = await alice.call('escrow', 'open', { seller, deadline: 2n ** 64n - 1n }, { amount: 9 });
+  shown = await client.query('escrow', 'show', { id: 1 });
+  released = await alice.call('escrow', 'release', { id: 1 });
+  const puts = [255, 0, 43, 32, 7].map((key) => ({ kind: 'put', space: 'log', key: Uint8Array.of(key), value: 'v' }));
+  await alice.send([{ kind: 'create_space', space: 'log', writers: [] }, ...puts]);
+});
+after(() => testnet?.stop());
+
+test('results and events are proven, and a query is not', async (t) => {
+  assert.deepEqual([opened.result, opened.verified], [1, true]);
+  assert.deepEqual([shown.result.deadline, shown.verified], [2n ** 64n - 1n, false]);
+  assert.deepEqual(released.events, [{ program: 'escrow', name: 'released', data: { id: 1, to: seller, amount: 9 } }]);
+  const { value } = await client.events({ from: opened.height, account: seller, signal: t.signal }).next();
+  assert.equal(value.receipts[0].events[0].name, 'released');
+  const { owner, verified } = await client.program('escrow');
+  assert.deepEqual([owner, verified], [(await testnet.key('alice')).address, true]);
+});
+
+test('a failure has the message and the fuel', async () => {
+  for (const attempt of [() => alice.call('escrow', 'show', { id: 1 }), () => client.query('escrow', 'show', { id: 1 })]) {
+    const { code, message, details } = await attempt().catch((error) => error);
+    assert.deepEqual([code, message, details.fuel > 0], ['program_failed', 'deal 1 is not open', true]);
+  }
+});
+
+test('histories have what a program paid and wrote', async () => {
+  const ids = async (of) => (await client.history(of)).transactions.map(({ id }) => id).slice(0, 2);
+  assert.deepEqual(await ids({ account: seller }), [released.id]);
+  assert.deepEqual(await ids({ space: 'escrow', key: `deal/${'1'.padStart(20, '0')}` }), [released.id, opened.id]);
+  assert.deepEqual(await ids({ account: await programAddress('escrow') }), [released.id, opened.id]);
+});
+
+test('slips are refused before anything is signed', async () => {
+  const call = { kind: 'call', program: 'escrow', method: 'show' };
+  const slips = [{ program: 'a/b' }, { method: 'm/1' }, { arguments: new Map() }, { arguments: [2 ** 64] }, { amount: 1.5 }, { args: 1 }];
+  for (const slip of slips) await assert.rejects(alice.send({ ...call, ...slip }), { code: 'malformed' });
+  await assert.rejects(alice.send({ kind: 'deploy', program: 'a', code: 'a.wasm' }), { code: 'malformed' });
+});
+
+test('no JSON of a program keeps an answer from being read', () => {
+  const odd = { amount: 1.5, balance: 'none', seed: null, inner: { $digits: 'x' } };
+  assert.deepEqual(parseJson(JSON.stringify(odd)), odd);
+});
+
+test('a false receipt is not believed', async (t) => {
+  const { page } = (await client.get(`/v1/transactions/${released.id}`)).receipt;
+  let lie = { result: 2 };
+  alterAnswers(t, ({ receipt }) => Object.assign(receipt ?? {}, lie));
+  assert.equal((await client.receipt(opened.id)).result, 1);
+  lie = { page };
+  await assert.rejects(client.receipt(opened.id), { code: 'verification_failed' });
+});
+
+test('a range is sorted, and each record is proven', async (t) => {
+  const { records, next, verified, complete } = await client.range('log', { from: ' ', reverse: true, limit: 2 });
+  assert.deepEqual([records.map(({ key_hex }) => key_hex), next, verified, complete], [['ff', '2b'], Uint8Array.of(32), true, false]);
+  assert.equal((await client.range('missing').catch((error) => error)).details.verified, true);
+  let lie;
+  alterAnswers(t, (answer, url) => url.includes('/range') && lie(answer.records));
+  for (lie of [(all) => all.reverse(), (all) => (all[0].key_hex = '01')]) await assert.rejects(client.range('log'), { code: 'verification_failed' });
+});

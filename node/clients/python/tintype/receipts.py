@@ -1,0 +1,163 @@
+"""What programs did: receipts, and the answers to queries.
+
+A block ends with *pages*: transactions that hold its receipts as JSON. So a verified block proves them.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass
+from typing import Any
+
+from .errors import NotVerifiedError, RefusedError
+from .programs import program_address
+from .transactions import Put, Transaction
+
+# The outcome that a block has for a transaction whose program failed.
+FAILED_OUTCOME = "unsound_change"
+
+
+@dataclass(frozen=True)
+class ProgramEvent:
+    program: str
+    name: str
+    data: Any
+
+
+@dataclass(frozen=True)
+class CallResult:
+    program: str
+    result: Any
+    paid: tuple[str, ...]
+    """The accounts that it paid."""
+    written: tuple[str, ...]
+    """The keys of the records that it wrote or deleted."""
+
+
+@dataclass(frozen=True)
+class ProgramError:
+    kind: str
+    """`refused` by the program itself, `out_of_fuel`, `limit`, `trap`, `not_found`, `invalid_code` or
+    `not_the_owner`."""
+    message: str
+
+    def refusal(self, fuel: int, details: Mapping[str, Any]) -> RefusedError:
+        details = {**details, "kind": self.kind, "fuel": fuel}
+        return RefusedError("program_failed", self.message, "nothing of it has taken effect", details)
+
+
+@dataclass(frozen=True)
+class Receipt:
+    """What the programs in a transaction did."""
+
+    id: str
+    height: int
+    fuel: int
+    fee: int
+    calls: tuple[CallResult, ...]
+    """One for each call. Empty if the transaction failed."""
+    events: tuple[ProgramEvent, ...]
+    error: ProgramError | None
+    verified: bool
+
+    @property
+    def result(self) -> Any:
+        """What the last call returned."""
+        return self.calls[-1].result if self.calls else None
+
+    def is_about(self, account: str | None, space: str | None, key: bytes | None) -> bool:
+        """Whether a call paid from or to this account, or changed this record."""
+        return any(
+            (call.paid and account in (*call.paid, program_address(call.program)))
+            or (call.program == space and key in map(str.encode, call.written))
+            for call in self.calls
+        )
+
+
+@dataclass(frozen=True)
+class QueryResult:
+    """What a method returns without changing anything. It is the word of a node, so `verified` is false."""
+
+    result: Any
+    fuel: int
+    events: tuple[ProgramEvent, ...]
+    height: int
+    verified: bool = False
+
+
+@dataclass(frozen=True)
+class Program:
+    name: str
+    address: str
+    owner: str | None
+    """`None` if the code is final."""
+    code_hash: str
+    """The SHA-256 of the code."""
+    code_bytes: int
+    height: int
+    verified: bool
+
+
+@contextmanager
+def reading() -> Iterator[None]:
+    """Converts the errors about JSON of another shape."""
+    try:
+        yield
+    except (AttributeError, LookupError, TypeError, ValueError, RecursionError) as error:
+        raise NotVerifiedError("verification_failed", f"the answer is invalid: {error}", "ask another node") from error
+
+
+def receipt_in(page: Transaction, ids: Sequence[str], id: str, height: int, verified: bool) -> Receipt:
+    """The receipt of the transaction `id`, in the block with these `ids`."""
+    with reading():
+        match page.operations:
+            case (Put("", b"receipts", value),) if page.id in ids:
+                found = [one for one in json.loads(value) if ids[one["index"]] == id]
+            case _:
+                found = []
+        if not found:
+            raise ValueError("it names no receipt that is in the transaction's block")
+        receipt = found[0]
+        events = [
+            {"program": call["program"], "name": event["name"], "data": _json_or_text(event["data"])}
+            for call in receipt["calls"]
+            for event in call["events"]
+        ]
+        calls = [{**call, "result": _json_or_text(call["result"])} for call in receipt["calls"]]
+        return receipt_from({**receipt, "id": id, "calls": calls, "events": events}, height, verified)
+
+
+def receipt_from(document: Mapping[str, Any], height: int, verified: bool = False) -> Receipt:
+    """A receipt as the HTTP API shows it."""
+    with reading():
+        calls = tuple(
+            CallResult(call["program"], call["result"], tuple(call["paid"]), tuple(call["written"]))
+            for call in document["calls"]
+        )
+        id, fuel, fee = document["id"], document["fuel"], document["fee"]
+        return Receipt(id, height, fuel, fee, calls, _events(document), _error(document), verified)
+
+
+def query_result(document: Mapping[str, Any]) -> QueryResult | RefusedError:
+    with reading():
+        if error := _error(document):
+            return error.refusal(document["fuel"], {"height": int(document["height"]), "verified": False})
+        return QueryResult(document["result"], document["fuel"], _events(document), int(document["height"]))
+
+
+def _events(document: Mapping[str, Any]) -> tuple[ProgramEvent, ...]:
+    return tuple(ProgramEvent(event["program"], event["name"], event["data"]) for event in document["events"])
+
+
+def _error(document: Mapping[str, Any]) -> ProgramError | None:
+    error = document["error"]
+    return ProgramError(error["kind"], error["message"]) if error else None
+
+
+def _json_or_text(text: str | None) -> Any:
+    try:
+        return None if text is None else json.loads(text)
+    except (ValueError, RecursionError):
+        return text

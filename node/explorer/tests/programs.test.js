@@ -1,0 +1,33 @@
+// What the page shows of programs, and of records in the order of their keys.
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { example } from '../../clients/javascript/tests/example.js';
+import { alice, open, openAnew, shows, testnet, useTestnet } from './pages.js';
+
+useTestnet();
+
+test('calls are sentences, and have a verified receipt', async (t) => {
+  await alice.send({ kind: 'deploy', program: 'counter', code: await example('counter') });
+  const { id } = await alice.call('counter', 'add', { by: 41 });
+  const failed = await alice.call('counter', 'add', {}, { amount: 3 }).catch((error) => error.details.id);
+  const page = await open(t, `chain=${testnet.chain}/space/counter`);
+  await shows(page, /alice called add of counter with “\{"by":41\}”.*alice deployed the program counter/s);
+  await openAnew(page, `chain=${testnet.chain}/transaction/${id}`);
+  await shows(page, /Receipt.*✓ verified here.*results\s*41.*events\s*added 41.*fuel/s);
+  await openAnew(page, `chain=${testnet.chain}/transaction/${failed}`);
+  await shows(page, /could not call add of counter, paying 3: the program failed.*the counter takes no money/s);
+});
+
+test('a space lists a range of its keys', async (t) => {
+  const keys = Array.from({ length: 40 }, (_, at) => `${'ab'[at % 2]}/${10 + at}`);
+  await alice.send([{ kind: 'create_space', space: 'log', writers: [] }, ...keys.map((key) => ({ kind: 'put', space: 'log', key, value: '' }))]);
+  const page = await open(t, `chain=${testnet.chain}/space/log`);
+  const listed = () => page.locator('table[aria-label="Records"] td.key').allInnerTexts();
+  await shows(page, 'a node says that none is missing');
+  assert.deepEqual(await listed(), keys.toSorted().slice(0, 25));
+  await page.getByLabel('Keys begin with').fill('b/');
+  await page.getByLabel('To key').fill('b/15');
+  await page.getByRole('button', { name: 'Highest key first' }).click();
+  await shows(page, /^b\/15.*b\/13.*b\/11[^/]*$/s, 'table[aria-label="Records"]');
+});

@@ -1,0 +1,166 @@
+//! The records of a space in the order of their keys. Each can have its own proof.
+//!
+//! The first request for a space sorts all its keys. Later ones apply only what has changed since the
+//! request before, so a node that nobody asks does no work.
+
+use super::{
+    Api,
+    error::{ApiError, ApiResult},
+    extract::{self, PageQuery, Query, shortened},
+    query::{found_or_error, space_name, state_at, state_proof},
+    records::{page_limits, state_query},
+    types::{self, ProvenRecord, RecordRange},
+};
+use axum::{Json, extract::State, http::Uri};
+use hashlink::LruCache;
+use ledger::{
+    codec,
+    state::{
+        StateView,
+        entries::{Entry, Key, Record, Space},
+        key_order::{KeyRange, SortedKeys},
+        tree::PageLimits,
+    },
+    units::Height,
+};
+use serde::Deserialize;
+use std::sync::{Arc, Mutex, PoisonError};
+
+/// Spaces whose keys stay sorted. Each also keeps the records of its last request in memory.
+const SPACES_MAX: usize = 64;
+
+pub(super) struct KeyOrders(Mutex<LruCache<String, Arc<Mutex<SortedKeys>>>>);
+
+impl Default for KeyOrders {
+    fn default() -> Self {
+        Self(Mutex::new(LruCache::new(SPACES_MAX)))
+    }
+}
+
+impl KeyOrders {
+    fn of(&self, space: &str) -> Arc<Mutex<SortedKeys>> {
+        let mut spaces = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let sorted = spaces.remove(space).unwrap_or_default();
+        spaces.insert(space.to_owned(), Arc::clone(&sorted));
+        sorted
+    }
+}
+
+#[derive(Clone, Debug, Default, Deserialize, utoipa::IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+#[expect(dead_code, reason = "the keys are read from the query as bytes")]
+pub(super) struct KeyRangeQuery {
+    /// Only keys that begin with this. In all keys, bytes that are no text are written as %XX.
+    prefix: Option<String>,
+    /// The lowest key, which belongs to the range.
+    from_key: Option<String>,
+    /// The highest key, which belongs to the range.
+    to_key: Option<String>,
+    /// Begin with the highest key.
+    #[serde(default)]
+    #[param(required = false)]
+    reverse: bool,
+    /// Most records on the page, by default 100. A page may have fewer although more records follow.
+    #[param(minimum = 1, maximum = 1000)]
+    limit: Option<u64>,
+    /// Height of the state. Default: the latest. Use the height of the first page for all pages of a list.
+    #[param(value_type = Option<u64>)]
+    height: Option<Height>,
+    /// Include a proof of each record.
+    #[serde(default)]
+    #[param(required = false)]
+    proof: bool,
+}
+
+#[utoipa::path(get, path = types::paths::RECORD_RANGE, tag = "state", summary = "List records in the order of their keys",
+    params(("space" = String, Path, description = "Name of the space", min_length = 1, max_length = 64), KeyRangeQuery),
+    responses(
+        (status = 200, description = "The first records of the range", body = RecordRange),
+        (status = "4XX", description = "The request is invalid, nothing was found, or the node no longer keeps it", body = types::ErrorDocument),
+    ))]
+pub(super) async fn list(
+    State(api): State<Api>,
+    uri: Uri,
+    Query(query): Query<KeyRangeQuery>,
+) -> ApiResult<RecordRange> {
+    let space = space_name(extract::segment(&uri, 2))?;
+    let page = PageQuery {
+        height: query.height,
+        proof: query.proof,
+        after: None,
+        limit: query.limit,
+    };
+    let (limits, at) = (page_limits(&page)?, state_query(&page));
+    let bytes = |name| extract::parameter_bytes(uri.query()?, name);
+    let range = KeyRange {
+        prefix: bytes("prefix").unwrap_or_default(),
+        from: bytes("from_key"),
+        to: bytes("to_key"),
+        reverse: query.reverse,
+    };
+    let orders = Arc::clone(&api.key_orders);
+    api.read(move |node| {
+        let state = state_at(node, at)?;
+        let state_proof = state_proof(node, &state, &Key::Space(space.clone()), at)?;
+        found_or_error(
+            state.entry::<Space>(&space)?,
+            || format!("space {:?}", shortened(&space)),
+            "check the name, and whether the space was created after that height",
+            &state_proof,
+            at,
+        )?;
+        let (subtree, sorted) = (
+            state.tree().subtree(&Key::space_subtree(&space))?,
+            orders.of(&space),
+        );
+        let mut sorted = sorted.lock().unwrap_or_else(PoisonError::into_inner);
+        sorted.update(&space, subtree);
+        let keys = sorted.first(
+            &range,
+            usize::try_from(limits.entries + 1).unwrap_or(usize::MAX),
+        );
+        drop(sorted);
+        let records = read(&state, &space, &keys, limits, at.proof)?;
+        let next = keys.get(records.len());
+        if next.is_some() {
+            node.keep_for_reader(state.height());
+        }
+        Ok(Json(RecordRange {
+            space,
+            records,
+            next: next.map(|key| String::from_utf8_lossy(key).into_owned()),
+            next_hex: next.map(hex::encode),
+            complete: false,
+            state_proof,
+        }))
+    })
+    .await
+}
+
+/// The records of as many keys as fit on a page, and at least one.
+fn read(
+    state: &StateView,
+    space: &str,
+    keys: &[Vec<u8>],
+    limits: PageLimits,
+    with_proofs: bool,
+) -> Result<Vec<ProvenRecord>, ApiError> {
+    let (mut records, mut bytes) = (Vec::new(), 0);
+    for (key, count) in keys.iter().zip(1..=limits.entries) {
+        let name = (space.to_owned(), key.clone());
+        let record: Option<Record> = state.entry(&name)?;
+        let record = record.ok_or_else(|| ApiError::internal("a sorted key has no record"))?;
+        bytes += (key.len() + record.value.len()) as u64;
+        if bytes > limits.bytes && count > 1 {
+            break;
+        }
+        let prove = || state.tree().prove(&Record::key(&name).place());
+        let proof = with_proofs.then(prove).transpose()?;
+        records.push(ProvenRecord {
+            record: types::SpaceRecord::new(key, record),
+            proof: proof.map(|proof| hex::encode(codec::encode(&proof))),
+        });
+    }
+    Ok(records)
+}

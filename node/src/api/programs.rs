@@ -1,0 +1,91 @@
+//! Queries of programs, and the receipts in blocks.
+
+use super::{
+    Api,
+    error::{ApiError, ApiResult},
+    extract::{self, Query},
+    types::{self, QueryResult, Receipt},
+};
+use axum::{Json, extract::State, http::Uri};
+use ledger::{
+    block::CommittedBlock,
+    hash::Address,
+    program::{Action, receipt::BlockReceipts},
+    units::Amount,
+};
+use serde::Deserialize;
+use tokio::sync::OwnedSemaphorePermit;
+
+#[derive(Clone, Debug, Default, Deserialize, utoipa::IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(super) struct MethodQuery {
+    /// The arguments as JSON. Default: none.
+    arguments: Option<String>,
+    /// The account that the method takes for its caller. Default: the address of 32 zeros.
+    #[param(value_type = Option<String>, pattern = "^((0[xX])?[0-9a-fA-F]{64}|[tT]{2}1[0-9a-zA-Z]{58})$")]
+    caller: Option<Address>,
+}
+
+#[utoipa::path(get, path = types::paths::PROGRAM_QUERY, tag = "state", summary = "Run a method of a program without changing anything",
+    params(("program" = String, Path, description = "Name of the program", pattern = "^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$"),
+        ("method" = String, Path, description = "Name of the method", pattern = "^[A-Za-z0-9_]{1,64}$"), MethodQuery),
+    responses(
+        (status = 200, description = "What the method returns on the latest state, or why it fails. No proof covers this", body = QueryResult),
+        (status = "4XX", description = "The request is invalid, or the node follows only some spaces", body = types::ErrorDocument),
+    ))]
+pub(super) async fn query(
+    State(api): State<Api>,
+    uri: Uri,
+    Query(MethodQuery { arguments, caller }): Query<MethodQuery>,
+) -> ApiResult<QueryResult> {
+    let text = |index| String::from_utf8_lossy(&extract::segment(&uri, index)).into_owned();
+    let (program, method, arguments) = (text(2), text(4), arguments.unwrap_or_default());
+    let call = Action::Call {
+        method: &method,
+        amount: Amount(0),
+        arguments: arguments.as_bytes(),
+    };
+    let help = "check the names and the arguments";
+    call.check(&program, 0)
+        .map_err(|why| ApiError::bad_request(why.to_string(), help))?;
+    let turn = take_turn(&api).await;
+    api.read(move |node| {
+        let (state, time) = node.state_for_programs()?;
+        let caller = caller.unwrap_or_default();
+        let receipt = state.query((&program, &method), arguments.as_bytes(), caller, time);
+        drop(turn);
+        let receipt = receipt.map_err(|error| ApiError::internal(error.to_string()))?;
+        Ok(Json(QueryResult::new(
+            &receipt,
+            state.height(),
+            state.root(),
+        )))
+    })
+    .await
+}
+
+/// Waits until a query or a dry run may run programs. Whoever runs them must own the result, so that
+/// a client who leaves does not end the turn.
+pub(super) async fn take_turn(api: &Api) -> Option<OwnedSemaphorePermit> {
+    api.limits.programs.clone().acquire_owned().await.ok()
+}
+
+/// The receipts of those transactions at these positions that have one.
+pub(super) fn receipts(
+    committed: &CommittedBlock,
+    indexes: impl IntoIterator<Item = u32>,
+) -> Vec<Receipt> {
+    let transactions = &committed.block.transactions;
+    let all = BlockReceipts::of(transactions);
+    // Hashing a page for each of its receipts would take long.
+    let mut last_page = None;
+    let of = |index: u32| {
+        let (receipt, at) = all.with_page(index)?;
+        let known = last_page.filter(|(known, _)| *known == at);
+        let (_, page) = *last_page.insert(known.unwrap_or_else(|| (at, transactions[at].id())));
+        let id = transactions.get(index as usize)?.id();
+        Some(Receipt::new(id, receipt, Some(page)))
+    };
+    indexes.into_iter().filter_map(of).collect()
+}

@@ -1,0 +1,75 @@
+//! Limits how much fuel one account gets from this node's proposals.
+//!
+//! Every node executes every call, so an account that always burns the most would take half of each
+//! block's time. This is no rule of the protocol: the account's transactions only wait. All nodes
+//! count the same blocks, so changing the proposer gains nothing.
+
+use ledger::{hash::Address, program::limits::TRANSACTION_FUEL_MAX, units::TimestampMs};
+use std::collections::BTreeMap;
+
+/// Three transactions a second with the most fuel, or some thousand small calls.
+const FUEL_PER_MS: u64 = 30_000;
+/// An account may begin a transaction while it owes less than this.
+const DEBT_MAX: u64 = TRANSACTION_FUEL_MAX;
+
+/// Has only accounts that used fuel in the last second. A block's fuel bounds their number.
+#[derive(Debug, Default)]
+pub(super) struct FuelShares {
+    debts: BTreeMap<Address, u64>,
+    /// The time of the last block.
+    counted_at: TimestampMs,
+}
+
+impl FuelShares {
+    fn repaid_by(&self, time: TimestampMs) -> u64 {
+        let passed_ms = time.0.saturating_sub(self.counted_at.0);
+        passed_ms.saturating_mul(FUEL_PER_MS)
+    }
+
+    pub(super) fn record_block(
+        &mut self,
+        time: TimestampMs,
+        used: impl Iterator<Item = (Address, u64)>,
+    ) {
+        let repaid = self.repaid_by(time);
+        self.debts.retain(|_, debt| {
+            *debt = debt.saturating_sub(repaid);
+            *debt > 0
+        });
+        self.counted_at = time;
+        for (sender, fuel) in used {
+            *self.debts.entry(sender).or_default() += fuel;
+        }
+    }
+
+    /// Whether a block of this time may take another transaction of an account that has already used
+    /// `in_block` in it.
+    pub(super) fn allows(&self, sender: &Address, time: TimestampMs, in_block: u64) -> bool {
+        let debt = self.debts.get(sender).copied().unwrap_or(0);
+        debt.saturating_sub(self.repaid_by(time)) + in_block < DEBT_MAX
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_account_that_burns_the_most_gets_its_rate_and_others_do_not_wait() {
+        let (mut shares, burner, other) =
+            (FuelShares::default(), Address([1; 32]), Address([2; 32]));
+        let mut burned = 0;
+        for time in (0..10_000).step_by(5).map(TimestampMs) {
+            assert!(shares.allows(&other, time, 0));
+            assert!(!shares.allows(&burner, time, TRANSACTION_FUEL_MAX));
+            let used = shares
+                .allows(&burner, time, 0)
+                .then_some((burner, TRANSACTION_FUEL_MAX));
+            burned += used.iter().count();
+            shares.record_block(time, used.into_iter().chain([(other, 100_000)]));
+        }
+        assert_eq!(burned, 31);
+        shares.record_block(TimestampMs(11_000), std::iter::empty());
+        assert!(shares.debts.is_empty());
+    }
+}

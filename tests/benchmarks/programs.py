@@ -1,0 +1,81 @@
+"""Scenarios with programs, and with records in the order of their keys."""
+
+import json
+from functools import partial
+from statistics import median
+
+from chains import NEVER, testnet
+from meter import output
+from program import example
+from results import Figures, Goal, Result, markdown, number
+from settings import Settings
+from states import cargo
+
+RATE = "transactions/s"
+# Half of the default `propose_timeout_ms`.
+BLOCK_MS_MAX = 250
+# A module whose method `burn` is an endless loop.
+BURNER = bytes.fromhex(
+    "0061736d01000000 010401600000 03020100 0503010001"
+    "071102 066d656d6f72790200 046275726e0000 0a0901070003400c000b0b"
+)
+# More than an account's share of fuel lets it run in a second.
+BURNS_PER_SECOND = 20
+REQUESTS = 200
+
+
+def calls(settings: Settings) -> Result:
+    """calls of the counter beside transfers, with four validators under full load"""
+    code = example("counter")
+
+    def measure(options: str) -> Figures:
+        with testnet(settings.program) as chain:
+            chain(f"program deploy counter {code}")
+            return {RATE: chain.load(settings.program, settings.seconds, options).rate}
+
+    sides = {"calls": partial(measure, "--call counter add"), "transfers": partial(measure, "")}
+    return settings.compare(sides, {RATE: Goal(at_least=1 / 3)})
+
+
+def burner(settings: Settings) -> Result:
+    """transfers while one account calls an endless loop as often as it can"""
+
+    def measure(burns: bool) -> Figures:
+        with testnet(settings.program) as chain:
+            (chain.host.folder / "burner.wasm").write_bytes(BURNER)
+            chain("program deploy burner burner.wasm")
+            queued = BURNS_PER_SECOND * (settings.seconds + 10) * burns
+            for nonce in range(queued):
+                chain(f"program call burner burn --from dave --nonce {nonce} --no-wait")
+            rate = chain.load(settings.program, settings.seconds).rate
+            assert not burns or chain("query account dave")["nonce"] < queued, "the burner ran out of calls"
+            return {RATE: rate}
+
+    sides = {"with the burner": partial(measure, True), "without": partial(measure, False)}
+    return settings.compare(sides, {RATE: Goal(at_least=0.5)})
+
+
+def latest_ten(settings: Settings) -> Result:
+    """the ten highest keys of a space with 1 M records, and of one with 1,000"""
+    later = "later requests, ms"
+
+    def measure(entries: int) -> Figures:
+        with testnet(settings.program, f"--validators 1 --entries {entries} --snapshot-interval {NEVER}") as chain:
+            (space,) = json.loads(chain.get("/v1/spaces"))["spaces"]
+            url = f"{chain.url}/v1/spaces/{space['name']}/range?reverse=true&limit=10&proof=true"
+            curl = ["curl", "--fail", "--silent", "--noproxy", "*", "--write-out", "%{time_total}\n"]
+            times = [float(line) for line in output(chain.host, curl + ["-o", "/dev/null", url] * REQUESTS).split()]
+        return {later: 1e3 * median(times[1:]), "first request, ms": 1e3 * times[0]}
+
+    entries = settings.large_state(1_000_000)
+    sides = {f"{count:,} records": partial(measure, count) for count in (entries, 1000)}
+    return settings.compare(sides, {later: Goal(at_most=3)}, runs=3)
+
+
+def worst_blocks(_: Settings) -> Result:
+    """the slowest blocks that programs can make, executed on one core"""
+    cases = cargo(0, "bench", "--locked", "-p", "tintype-ledger", "--bench", "programs")
+    rows = [{"work": case, "ms": cases[case]["ms"]} for case in sorted(cases, key=lambda case: -cases[case]["ms"])]
+    goal = {True: f"at most {BLOCK_MS_MAX}: met", False: f"at most {BLOCK_MS_MAX}: missed"}
+    cells = ([str(row["work"]), number(row["ms"]), goal[row["ms"] <= BLOCK_MS_MAX]] for row in rows[:5])
+    return Result(rows, markdown([f"the slowest of {len(rows)} blocks, full of", "ms", "goal"], cells), "")

@@ -1,0 +1,92 @@
+"""The manual's way from nothing to an auction that Python calls, while a node dies and another joins."""
+
+import os
+import re
+import shutil
+import subprocess
+from pathlib import Path
+
+from program import ROOT, TARGET, eventually
+from scene import Scene
+
+import tintype
+
+
+class Auction(Scene):
+    @classmethod
+    def prepare(cls):
+        program = cls.program
+        # As an installed program, outside of the checkout.
+        program.binary = Path(shutil.copy(program.binary, program.folder / "tintype"))
+        program.env["CARGO_TARGET_DIR"] = str(TARGET / "programs")
+        started = program(f"testnet --detach --snapshot-interval 20 --base-port {program.reserve_ports()}")
+        genesis = tintype.Genesis.load(program.folder / "testnet/genesis.json")
+        cls.client = tintype.Client(*(node["http"] for node in started["nodes"]), trust=genesis)
+        program("program new auction")
+        shutil.copy(program("program build auction")["file"], program.folder / "counter.wasm")
+
+    def write_and_test(self, source):
+        project = self.program.folder / "auction"
+        (project / "src/lib.rs").write_text(source)
+        variables = os.environ | {"CARGO_TARGET_DIR": str(TARGET / "programs"), "CARGO_PROFILE_DEV_DEBUG": "false"}
+        done = subprocess.run(["cargo", "test"], cwd=project, env=variables, capture_output=True, text=True)
+        self.assertIn("test result: ok. 1 passed", done.stdout, done.stderr[-3000:] + done.stdout)
+
+    def test_the_new_project_is_a_counter(self):
+        self.program("program deploy counter counter.wasm")
+        tried = self.program("""program call counter add '{"by": 5}' --dry-run""")
+        self.assertIn("counter/count", [change["key"] for change in tried["changes"]])
+        called = self.program("""program call counter add '{"by": 5}'""")
+        self.assert_has(called, result=5, fuel=tried["fuel"], verified=True)
+        self.assertEqual(called["events"], [{"program": "counter", "name": "added", "data": 5}])
+        self.assert_has(self.program(f"query tx {called['id']}"), result=5, verified=True)
+        self.assert_has(self.program(f"program query counter count --min-height {called['height']}"), result=5, verified=False)
+        failed = self.program("program call counter reset --from bob", 3)["error"]
+        self.assertEqual(failed["code"], "program_failed")
+        self.assertRegex(failed["message"], r"only the owner may reset the counter \(fuel used: \d+\)")
+        self.program("program renounce counter --yes")
+        self.assert_fails("program deploy counter counter.wasm", 3, "program_failed")
+        self.assert_has(self.program("program show counter"), owner=None, methods=["add", "count", "reset"])
+
+    def test_the_program_in_the_manual_passes_its_test(self):
+        self.write_and_test(re.search(r"```rust\n(.*?)```", (ROOT / "docs/programs.md").read_text(), re.DOTALL)[1])
+
+    def test_bids_count_once_while_a_node_dies_and_another_joins(self):
+        program, client = self.program, self.client
+        self.write_and_test(Path(__file__).with_name("auction.rs").read_text())
+        program(f"program deploy auction {program('program build auction')['file']}")
+        keys = {name: tintype.SecretKey.load(program.folder / "testnet/keys" / name) for name in ("alice", "bob", "carol")}
+        alice, bob, carol = (tintype.Sender(client, key) for key in keys.values())
+        alice.call("auction", "start", 100_000)
+
+        def held(name):
+            return client.account(keys[name].address).balance
+
+        before = {name: held(name) for name in keys}
+        for price in range(1, 61):
+            if price == 20:
+                program("testnet kill node0")
+            if price == 45:
+                program("testnet add")
+            receipt = (carol, bob)[price % 2].call("auction", "bid", amount=price)
+            self.assertEqual((receipt.verified, receipt.events[0].data), (True, {"amount": price}))
+        with self.assertRaises(tintype.RefusedError) as refused:
+            bob.call("auction", "bid", amount=60)
+        self.assertEqual((refused.exception.code, refused.exception.message), ("program_failed", "bid more than 60"))
+        closed = alice.call("auction", "close")
+        self.assertEqual(closed.result, keys["carol"].address)
+        # Each bid has a record, whose deposit is 1.
+        self.assertEqual({name: held(name) - before[name] for name in keys}, {"alice": 60, "bob": -30, "carol": -90})
+
+        latest = program("query space auction --prefix bid/ --reverse --limit 2")
+        self.assertEqual([record["key"] for record in latest["records"]], ["bid/00000060", "bid/00000059"])
+        self.assert_has(latest, next="bid/00000058", verified=True, complete=False)
+        program("testnet start node0")
+        for node in ("node0", "node4"):
+            program.reach(f"testnet/{node}", closed.height)
+        self.assertIn("fetched and verified the snapshot", (program.folder / "testnet/node4/node.log").read_text())
+        eventually("all roots agree", lambda: program(f"verify roots --height {closed.height}"))
+        self.assert_has(program("program show auction --node node4"), balance=0, verified=True)
+        program("testnet down")
+        program("verify ledger --dir testnet/node0")
+        program("testnet --detach")

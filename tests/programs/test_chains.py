@@ -1,0 +1,83 @@
+"""Programs on chains that are restored, forked, upgraded, or have fees."""
+
+import json
+
+from program import example
+from scene import PAYEE, Scene, outcomes
+
+import tintype
+from tintype import CreateSpace, Put, TakeSnapshot
+
+
+class Chains(Scene):
+    def make_testnet(self, folder, options=""):
+        self.addCleanup(self.program.run, f"testnet down --dir {folder}")
+        self.program(f"testnet --detach --dir {folder} --base-port {self.program.reserve_ports()} {options}")
+        return lambda line, exit_code=0: self.program(f"{line} --dir {folder}", exit_code)
+
+    def test_a_release_that_waits_in_a_picture_is_paid_once_after_a_restore(self):
+        net = self.network({"a": 1, "b": 1}, block_bytes_max=200_000, transaction_bytes_max=150_000)
+        terms = {"seller": PAYEE, "deadline": 50_000}
+        opening = tintype.deploy("escrow", example("escrow").read_bytes()), tintype.call("escrow", "open", terms, amount=70)
+        self.program.reach("b", net.commit("a", net.sign("alice", CreateSpace("ballast"), *opening)))
+        # The ballast keeps the releases out of the snapshot's block.
+        sent = [net.sign("alice", TakeSnapshot())]
+        sent += [net.sign("alice", Put("ballast", b"key", bytes(60_000))) for _ in range(20)]
+        releases = [net.sign("alice", tintype.call("escrow", "release", {"id": 1})) for _ in range(2)]
+        with net.paused("b"):
+            net.send("a", sent + releases)
+        height = net.snapshot_from("a", 1)
+        self.assertEqual(len(net.waiting_at("a", height, releases)), 2)
+        net.picture("a", height)
+        self.program(f"snapshot export {height} archive --dir a")
+        restored = outcomes(self.restore("archive", "new"))
+        self.assertEqual([restored[release.id] for release in releases], ["applied", "failed"])
+        self.assertEqual([self.paid("new"), self.paid("a")], [70, 70])
+        self.assert_has(self.program("program show escrow --dir new"), balance=0, verified=True)
+        self.assertEqual(self.query(f"tx {releases[0].id}", "new")["events"][0]["name"], "released")
+
+    def test_a_chain_of_protocol_8_gets_programs_and_fees_and_a_fork_has_them(self):
+        run = self.make_testnet("old", "--protocol 8")
+        deploy = f"program deploy counter {example('counter')}"
+        self.assertIn("tx upgrade", run(deploy, 3)["error"]["message"])
+        run("tx upgrade")
+        run(deploy)
+        run("tx fees --per-kib 100 --per-million-fuel 1000 --collector dave")
+
+        def balances():
+            return [run(f"query account {name}")["balance"] for name in ("bob", "dave")]
+
+        before = balances()
+        call = {"kind": "call", "program": "counter", "method": "add", "arguments": {"by": 2}}
+        self.program.write("calls.json", [call, call])
+        called = run("tx batch calls.json --from bob")
+        self.assertEqual([one["result"] for one in called["calls"]], [2, 4])
+        self.assertGreater(called["fee"], called["fuel"] // 1000)
+        self.assertEqual(balances(), [before[0] - called["fee"] - 1, before[1] + called["fee"]])
+        run("tx transfer alice bob 1")
+        history = run("query history --space counter --key count")
+        self.assertEqual([one["id"] for one in history["transactions"]], [called["id"]])
+
+        run("snapshot take")
+        forked = self.make_testnet("forked", f"--fork {self.program.url('old/node0')}")
+        self.assert_has(forked("program call counter add"), result=5, verified=True)
+        self.assert_has(run("program query counter count"), result=4)
+
+    def test_records_come_in_the_order_of_their_keys(self):
+        run = self.make_testnet("ordered", "--validators 1")
+        keys = [f"{sensor}/{at:02}" for sensor in "ab" for at in range(15)]
+        puts = [{"kind": "put", "space": "log", "key": key, "value": json.dumps(key)} for key in reversed(keys)]
+        self.program.write("puts.json", [{"kind": "create_space", "space": "log", "writers": []}, *puts])
+        run("tx batch puts.json")
+        for options, expected, following in [
+            ("", keys, None),
+            ("--prefix a/ --reverse --limit 10", keys[14:4:-1], "a/04"),
+            ("--from-key a/13 --to-key b/01", keys[13:17], None),
+            ("--from-key b --to-key a", [], None),
+        ]:
+            for proves_all in (False, True):
+                found = run(f"query space log {options} {'--all' * proves_all}")
+                self.assertEqual([record["key"] for record in found["records"]], expected)
+                self.assert_has(found, next=following, verified=True, complete=proves_all)
+        run("tx delete log b/14")
+        self.assertEqual(run("query space log --reverse --limit 1")["records"][0]["key"], "b/13")
