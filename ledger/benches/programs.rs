@@ -14,7 +14,10 @@
 
 use chain::{Chain, alice, bob, call, deploy, method, module};
 use ledger::{
-    program::{limits::CODE_BYTES_MAX, vm::Compiled},
+    program::{
+        limits::{BLOCK_FUEL_MAX, CODE_BYTES_MAX},
+        vm::Compiled,
+    },
     state::Execution,
     transaction::Operation,
 };
@@ -25,6 +28,10 @@ mod chain;
 #[path = "tree/out.rs"]
 mod out;
 
+/// The most fuel of a valid block: its last transaction may burn all it has, and call new code.
+const FUEL_MAX: u64 = 36_000_000;
+/// A block with less fuel has met another limit.
+const SCALE_MAX: f64 = FUEL_MAX as f64 / BLOCK_FUEL_MAX as f64;
 const RUNS: usize = 5;
 const NEXT: &str = "(local.set $i (i32.add (local.get $i) (i32.const 1)))";
 
@@ -153,7 +160,7 @@ fn measure(name: &str, chain: &Chain, operation: impl Fn(u64) -> Operation) {
         execution.apply(&transaction).unwrap();
         block.push(transaction);
     }
-    let receipts = execution.finish().receipts;
+    let (fuel, receipts) = (execution.fuel(), execution.finish().receipts);
     let run = |_| {
         Compiled::forget_all();
         let started = Instant::now();
@@ -161,14 +168,16 @@ fn measure(name: &str, chain: &Chain, operation: impl Fn(u64) -> Operation) {
         started.elapsed()
     };
     let ms = (0..RUNS).map(run).min().unwrap().as_secs_f64() * 1e3;
-    let fuel: u64 = receipts.iter().map(|receipt| receipt.fuel).sum();
+    let scaled = ms * (FUEL_MAX as f64 / fuel as f64).min(SCALE_MAX);
     let (count, end) = (
         block.len(),
         receipts[0].error.as_ref().map_or("applied", |e| &e.message),
     );
-    println!("{name:<40} {ms:>7.1} ms {count:>5} transactions {fuel:>9} fuel  {end}");
+    println!(
+        "{name:<40} {ms:>7.1} ms, {scaled:>5.0} at most, {count:>5} transactions {fuel:>9} fuel  {end}"
+    );
     out::append(
-        &serde_json::json!({"case": name, "ms": ms, "transactions": count, "fuel": fuel})
+        &serde_json::json!({"case": name, "ms": ms, "scaled_ms": scaled, "transactions": count, "fuel": fuel})
             .to_string(),
     );
 }
@@ -181,6 +190,18 @@ fn main() {
             None => measure(name, &chain, |at| call("p", "run", 0, &at.to_le_bytes())),
         }
     }
+    let mut chain = Chain::new(9, 0);
+    for at in 0..100 {
+        let code = module(&format!(r#"(func (export "run")) (data "{at}")"#));
+        chain.send(&alice(), vec![deploy(&format!("p{at}"), &code)]);
+    }
+    measure("more programs than the cache has", &chain, |at| {
+        call(&format!("p{}", at % 100), "missing", 0, b"")
+    });
+    let unfit = r#"(module (memory (export "memory") 32) (table 10000 funcref) (data (i32.const -1) "ab"))"#;
+    measure("deploying what cannot start", &chain, |_| {
+        deploy("q", &wat::parse_str(unfit).unwrap())
+    });
     let salted: Vec<_> = (0..8).map(large_modules).collect();
     for (kind, (name, _)) in salted[0].iter().enumerate() {
         let code = |at: u64| &salted[usize::try_from(at % 8).unwrap()][kind].1;

@@ -16,8 +16,7 @@ RATE = "transactions/s"
 BLOCK_MS_MAX = 250
 # A module whose method `burn` is an endless loop.
 BURNER = bytes.fromhex(
-    "0061736d01000000 010401600000 03020100 0503010001"
-    "071102 066d656d6f72790200 046275726e0000 0a0901070003400c000b0b"
+    "0061736d01000000 010401600000 03020100 0503010001071102 066d656d6f72790200 046275726e0000 0a0901070003400c000b0b"
 )
 # More than an account's share of fuel lets it run in a second.
 BURNS_PER_SECOND = 20
@@ -75,7 +74,11 @@ def latest_ten(settings: Settings) -> Result:
 def worst_blocks(_: Settings) -> Result:
     """the slowest blocks that programs can make, executed on one core"""
     cases = cargo(0, "bench", "--locked", "-p", "tintype-ledger", "--bench", "programs")
-    rows = [{"work": case, "ms": cases[case]["ms"]} for case in sorted(cases, key=lambda case: -cases[case]["ms"])]
-    goal = {True: f"at most {BLOCK_MS_MAX}: met", False: f"at most {BLOCK_MS_MAX}: missed"}
-    cells = ([str(row["work"]), number(row["ms"]), goal[row["ms"] <= BLOCK_MS_MAX]] for row in rows[:5])
-    return Result(rows, markdown([f"the slowest of {len(rows)} blocks, full of", "ms", "goal"], cells), "")
+    rows = sorted(cases.values(), key=lambda row: -row["scaled_ms"])
+
+    def cells(row: Figures) -> list[str]:
+        goal = f"at most {BLOCK_MS_MAX}: {'met' if row['scaled_ms'] <= BLOCK_MS_MAX else 'missed'}"
+        return [str(row["case"]), number(row["ms"]), number(row["scaled_ms"]), goal]
+
+    head = [f"the slowest of {len(rows)} blocks, full of", "ms", "scaled to the most fuel, ms", "goal"]
+    return Result(rows, markdown(head, map(cells, rows[:5])), "")

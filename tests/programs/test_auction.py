@@ -40,7 +40,9 @@ class Auction(Scene):
         self.assert_has(called, result=5, fuel=tried["fuel"], verified=True)
         self.assertEqual(called["events"], [{"program": "counter", "name": "added", "data": 5}])
         self.assert_has(self.program(f"query tx {called['id']}"), result=5, verified=True)
-        self.assert_has(self.program(f"program query counter count --min-height {called['height']}"), result=5, verified=False)
+        self.assert_has(
+            self.program(f"program query counter count --min-height {called['height']}"), result=5, verified=False
+        )
         failed = self.program("program call counter reset --from bob", 3)["error"]
         self.assertEqual(failed["code"], "program_failed")
         self.assertRegex(failed["message"], r"only the owner may reset the counter \(fuel used: \d+\)")
@@ -55,7 +57,9 @@ class Auction(Scene):
         program, client = self.program, self.client
         self.write_and_test(Path(__file__).with_name("auction.rs").read_text())
         program(f"program deploy auction {program('program build auction')['file']}")
-        keys = {name: tintype.SecretKey.load(program.folder / "testnet/keys" / name) for name in ("alice", "bob", "carol")}
+        keys = {
+            name: tintype.SecretKey.load(program.folder / "testnet/keys" / name) for name in ("alice", "bob", "carol")
+        }
         alice, bob, carol = (tintype.Sender(client, key) for key in keys.values())
         alice.call("auction", "start", 100_000)
 

@@ -18,7 +18,10 @@ class Chains(Scene):
     def test_a_release_that_waits_in_a_picture_is_paid_once_after_a_restore(self):
         net = self.network({"a": 1, "b": 1}, block_bytes_max=200_000, transaction_bytes_max=150_000)
         terms = {"seller": PAYEE, "deadline": 50_000}
-        opening = tintype.deploy("escrow", example("escrow").read_bytes()), tintype.call("escrow", "open", terms, amount=70)
+        opening = (
+            tintype.deploy("escrow", example("escrow").read_bytes()),
+            tintype.call("escrow", "open", terms, amount=70),
+        )
         self.program.reach("b", net.commit("a", net.sign("alice", CreateSpace("ballast"), *opening)))
         # The ballast keeps the releases out of the snapshot's block.
         sent = [net.sign("alice", TakeSnapshot())]
@@ -54,7 +57,13 @@ class Chains(Scene):
         self.assertEqual([one["result"] for one in called["calls"]], [2, 4])
         self.assertGreater(called["fee"], called["fuel"] // 1000)
         self.assertEqual(balances(), [before[0] - called["fee"] - 1, before[1] + called["fee"]])
-        run("tx transfer alice bob 1")
+        poor = tintype.SecretKey.create()
+        run(f"tx transfer alice {poor.address_bech32} 30")
+        sender = tintype.Sender(tintype.Client(self.program.url("old/node0")), poor)
+        # Each of the three could pay alone.
+        futures = [sender.submit(tintype.Transfer(poor.address, 0)) for _ in range(3)]
+        codes = [getattr(future.exception(60), "code", None) for future in futures]
+        self.assertEqual(codes, [None, "insufficient_for_fee", "insufficient_for_fee"])
         history = run("query history --space counter --key count")
         self.assertEqual([one["id"] for one in history["transactions"]], [called["id"]])
 

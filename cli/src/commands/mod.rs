@@ -317,7 +317,7 @@ pub fn run(context: &Context, command: Command, program: fn() -> clap::Command) 
         Command::Remote(command) => remote::run(context, &command),
         Command::Tx(args) => tx::run(context, &args),
         Command::Query(args) => query::run(context, &args),
-        Command::Program(command) => self::program::run(context, &command),
+        Command::Program(command) => program::run(context, &command),
         Command::Events(args) => events::run(context, &args),
         Command::Keys(command) => keys::run(context, &command),
         Command::Snapshot(command) => snapshot::run(context, &command),

@@ -42,6 +42,8 @@ pub const BLOCK_RECEIPTS_BYTES_MAX: usize = 512 << 10;
 pub(crate) mod fuel {
     /// Any operation on a program.
     pub const OPERATION: u64 = 2_000;
+    /// Compiling any module, besides its bytes.
+    pub const MODULE: u64 = 10_000;
     pub const COMPILED_BYTE: u64 = 32;
     /// Bytes of memory that are allocated, filled or copied for one unit.
     pub const BYTES_PER_UNIT: u32 = 16;

@@ -31,7 +31,7 @@ pub struct Compiled {
     /// An engine frees code only when it is dropped, so each module has its own.
     pub(super) engine: Engine,
     pub(super) module: Module,
-    instance_fuel: u64,
+    size: ModuleSize,
 }
 
 /// Why code cannot be deployed.
@@ -69,7 +69,7 @@ impl Compiled {
             return Err(InvalidCode::new(reason));
         }
         let size = ModuleSize::of(code).map_err(InvalidCode::from_engine)?;
-        size.check(code.len())?;
+        size.check()?;
         let engine = Engine::new(&config());
         let module = Module::new(&engine, code).map_err(InvalidCode::from_engine)?;
         if !matches!(module.get_export(host::MEMORY), Some(ExternType::Memory(_))) {
@@ -80,7 +80,7 @@ impl Compiled {
         store.set_fuel(u64::MAX).map_err(InvalidCode::from_engine)?;
         host::instantiate(&mut store, &module).map_err(InvalidCode::from_engine)?;
         Ok(Self {
-            instance_fuel: size.instance_fuel(),
+            size,
             engine,
             module,
         })
@@ -107,9 +107,26 @@ impl Compiled {
         CACHE.lock().unwrap_or_else(PoisonError::into_inner).clear();
     }
 
+    /// What [`Self::new`] costs for this code, also if it fails.
+    pub(crate) fn fuel_to_compile(code: &[u8]) -> u64 {
+        let size = ModuleSize::of(code)
+            .ok()
+            .filter(|size| size.check().is_ok());
+        size.unwrap_or_else(|| ModuleSize::empty(code))
+            .compile_fuel()
+    }
+
+    pub(crate) fn compile_fuel(&self) -> u64 {
+        self.size.compile_fuel()
+    }
+
     /// What each call pays before its first instruction.
-    pub const fn instance_fuel(&self) -> u64 {
-        self.instance_fuel
+    pub(super) fn instance_fuel(&self) -> u64 {
+        self.size.instance_fuel()
+    }
+
+    pub(crate) const fn code_bytes(&self) -> usize {
+        self.size.code_bytes
     }
 
     /// The exported functions without parameters and results, sorted.
@@ -155,6 +172,7 @@ fn config() -> Config {
 /// What a module declares. A few bytes can declare much, so this is read before the engine runs.
 #[derive(Default)]
 struct ModuleSize {
+    code_bytes: usize,
     memory_bytes: u64,
     table_elements: u64,
     locals: u64,
@@ -164,8 +182,15 @@ struct ModuleSize {
 }
 
 impl ModuleSize {
+    fn empty(code: &[u8]) -> Self {
+        Self {
+            code_bytes: code.len(),
+            ..Self::default()
+        }
+    }
+
     fn of(code: &[u8]) -> wasmparser::Result<Self> {
-        let mut size = Self::default();
+        let mut size = Self::empty(code);
         for payload in Parser::new(0).parse_all(code) {
             match payload? {
                 Payload::ImportSection(all) => size.imports_and_exports += u64::from(all.count()),
@@ -200,11 +225,11 @@ impl ModuleSize {
     }
 
     /// A local that is used takes two bytes, so only a module that is made to be slow has more.
-    fn check(&self, code_bytes: usize) -> Result<(), InvalidCode> {
+    fn check(&self) -> Result<(), InvalidCode> {
         let limits = [
             ("bytes of memory", self.memory_bytes, MEMORY_BYTES_MAX),
             ("table elements", self.table_elements, TABLE_ELEMENTS_MAX),
-            ("locals", self.locals, code_bytes),
+            ("locals", self.locals, self.code_bytes),
         ];
         match limits.iter().find(|(_, found, max)| *found > *max as u64) {
             None => Ok(()),
@@ -212,6 +237,11 @@ impl ModuleSize {
                 "the module declares {found} {what}, allowed are {max}"
             ))),
         }
+    }
+
+    /// Compiling makes one instance, to try it.
+    fn compile_fuel(&self) -> u64 {
+        fuel::MODULE + self.code_bytes as u64 * fuel::COMPILED_BYTE + self.instance_fuel()
     }
 
     fn instance_fuel(&self) -> u64 {

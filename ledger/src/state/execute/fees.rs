@@ -1,10 +1,11 @@
 //! Takes the fees of transactions, and counts the approvals of new fees.
 //!
 //! A sender pays for its bytes and for all the fuel that it could use before anything runs, and
-//! gets the price of the unused fuel back. A failed transaction pays, too.
+//! gets the price of the unused fuel back. A failed transaction pays, too, and one that cannot pay
+//! is in no block.
 
 use super::{
-    Execution,
+    Execution, Inadmissible,
     attempt::{Abort, Attempt},
 };
 use crate::{
@@ -54,15 +55,24 @@ impl Prepayment {
         }
     }
 
-    pub(super) const fn total(self) -> Amount {
-        Amount(self.bytes.0.saturating_add(self.fuel.0))
+    /// What is left of a balance.
+    pub(super) fn taken_from(self, balance: Amount) -> Result<Amount, Inadmissible> {
+        let needed = Amount(self.bytes.0.saturating_add(self.fuel.0));
+        let left = balance.0.checked_sub(needed.0);
+        left.map(Amount)
+            .ok_or(Inadmissible::Fee { balance, needed })
     }
 }
 
 impl State {
-    /// The balance that the sender needs for the fees of a transaction in the next block.
-    pub fn fee_needed(&self, transaction: &VerifiedTransaction) -> Amount {
-        Prepayment::of(&self.fees, transaction, self.next_validators()).total()
+    /// Checks that a sender with this balance can pay for a transaction in the next block.
+    pub fn check_fee(
+        &self,
+        transaction: &VerifiedTransaction,
+        balance: Amount,
+    ) -> Result<(), Inadmissible> {
+        let fee = Prepayment::of(&self.fees, transaction, self.next_validators());
+        fee.taken_from(balance).map(drop)
     }
 }
 

@@ -33,7 +33,7 @@ use crate::{
     fees::Fees,
     genesis::Parameters,
     hash::{Address, TransactionIdsHash, TransactionsRoot, TxId},
-    outcome::{Code, Outcome},
+    outcome::{Outcome},
     picture::{Pictures, ReportBudget, ReportError, WaitingReport},
     program::receipt::{PROGRAM_FAILED, ProgramError, Receipt},
     protocol::Rules,
@@ -70,7 +70,6 @@ pub enum Inadmissible {
     /// This program cannot execute the transaction, so it must not vote for a block with it.
     #[error(transparent)]
     Unreadable(#[from] UnreadableEntry),
-    /// Only a mempool says this. In a block, such a transaction fails.
     #[error("the sender has {balance}, and needs {needed} for the fee")]
     Fee { balance: Amount, needed: Amount },
 }
@@ -206,17 +205,9 @@ impl<'a> Execution<'a> {
             .ok_or(Inadmissible::UnknownSender(sender))?;
         check_admissible(&account, transaction, self.height)?;
         account.nonce = account.nonce.next();
-        let mut paid = Prepayment::of(&self.parent.fees, transaction, &self.sets.current);
-        let (outcome, mut run, error) = if account.balance >= paid.total() {
-            account.balance.0 -= paid.total().0;
-            self.attempt(transaction, &account)?
-        } else {
-            (paid.bytes, paid.fuel) = (paid.bytes.min(account.balance), Amount(0));
-            account.balance.0 -= paid.bytes.0;
-            self.write(&sender, &account);
-            let (code, found) = (Code::InsufficientBalance, account.balance.0);
-            (Outcome { code, found }, ProgramRun::default(), None)
-        };
+        let paid = Prepayment::of(&self.parent.fees, transaction, &self.sets.current);
+        account.balance = paid.taken_from(account.balance)?;
+        let (outcome, mut run, error) = self.attempt(transaction, &account)?;
         let fuel = run.usage.fuel;
         let fee = self.settle_fee(sender, paid, fuel);
         if transaction.uses_programs() {

@@ -29,8 +29,8 @@ use std::{collections::BTreeMap, sync::Arc};
 pub(super) struct ProgramRun {
     pub usage: Usage,
     pub calls: Vec<CallReceipt>,
-    /// The sizes of the code that it has called.
-    called: BTreeMap<Hash, usize>,
+    /// The code that it has called.
+    called: BTreeMap<Hash, Arc<Compiled>>,
     is_query: bool,
 }
 
@@ -42,15 +42,16 @@ pub(super) struct BlockPrograms {
     /// That of the transactions, which is the one for their receipts.
     pub chain: ChainId,
     fuel: u64,
-    called: BTreeMap<Hash, usize>,
+    /// The block pays once for compiling each, so it must not depend on the cache to keep them.
+    called: BTreeMap<Hash, Arc<Compiled>>,
 }
 
 impl BlockPrograms {
     pub(super) fn record(&mut self, receipt: Receipt, run: &ProgramRun) {
         self.fuel += receipt.fuel;
-        for (hash, bytes) in &run.called {
-            if self.called.insert(*hash, *bytes).is_none() {
-                self.fuel += *bytes as u64 * fuel::COMPILED_BYTE;
+        for (hash, compiled) in &run.called {
+            if self.called.insert(*hash, Arc::clone(compiled)).is_none() {
+                self.fuel += compiled.compile_fuel();
             }
         }
         self.pages.add(&receipt);
@@ -62,6 +63,11 @@ impl Execution<'_> {
     /// Whether the block may take another transaction that uses programs.
     pub const fn has_room_for_programs(&self) -> bool {
         self.programs.fuel < BLOCK_FUEL_MAX && self.programs.pages.bytes < BLOCK_RECEIPTS_BYTES_MAX
+    }
+
+    /// The fuel of the block so far, with that for compiling the programs that it calls.
+    pub const fn fuel(&self) -> u64 {
+        self.programs.fuel
     }
 
     /// The receipt of the last transaction that used programs.
@@ -162,12 +168,9 @@ impl Attempt<'_, '_> {
                 self.create_space((address, sender), name, &[])?;
             }
         }
-        self.run
-            .usage
-            .burn(code.len() as u64 * fuel::COMPILED_BYTE)?;
+        self.run.usage.burn(Compiled::fuel_to_compile(code))?;
         let program = Program::new(sender, code);
-        let compiled = compiled(&program, || Ok(code.to_vec()))?;
-        self.run.usage.burn(compiled.instance_fuel())?;
+        compiled(&program, || Ok(code.to_vec()))?;
         for record in before.iter().flat_map(|before| before.code_records(name)) {
             let part: Option<Record> = self.read(&record)?;
             part.iter()
@@ -204,23 +207,11 @@ impl Attempt<'_, '_> {
     }
 
     fn call(&mut self, call: Call<'_>, program: &Program) -> Result<(), Abort> {
-        let called = &mut self.run.called;
-        let others = called
-            .iter()
-            .filter(|(hash, _)| **hash != program.code_hash);
-        if others.map(|(_, bytes)| bytes).sum::<usize>() + program.code_bytes
-            > CALLED_CODE_BYTES_MAX
-        {
-            let message =
-                format_args!("a transaction may call {CALLED_CODE_BYTES_MAX} bytes of code");
-            return Err(Kind::Limit.because(message).into());
-        }
-        called.insert(program.code_hash, program.code_bytes);
         let address = address_of(call.program);
         if call.amount.0 > 0 {
             self.transfer(call.caller, address, call.amount)?;
         }
-        let compiled = compiled(program, || self.code(call.program, program))?;
+        let compiled = self.load(call.program, program)?;
         let mut usage = self.run.usage;
         let mut view = ProgramView {
             attempt: self,
@@ -239,6 +230,25 @@ impl Attempt<'_, '_> {
             }
         }
         Ok(())
+    }
+
+    fn load(&mut self, name: &str, program: &Program) -> Result<Arc<Compiled>, Abort> {
+        let (hash, called) = (program.code_hash, &self.run.called);
+        if let Some(compiled) = called.get(&hash) {
+            return Ok(Arc::clone(compiled));
+        }
+        let bytes: usize = called.values().map(|other| other.code_bytes()).sum();
+        if bytes + program.code_bytes > CALLED_CODE_BYTES_MAX {
+            let message =
+                format_args!("a transaction may call {CALLED_CODE_BYTES_MAX} bytes of code");
+            return Err(Kind::Limit.because(message).into());
+        }
+        let compiled = match self.execution.programs.called.get(&hash) {
+            Some(compiled) => Arc::clone(compiled),
+            None => compiled(program, || self.code(name, program))?,
+        };
+        self.run.called.insert(hash, Arc::clone(&compiled));
+        Ok(compiled)
     }
 
     fn code(&self, name: &str, program: &Program) -> Result<Vec<u8>, UnreadableEntry> {

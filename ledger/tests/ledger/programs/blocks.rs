@@ -83,7 +83,7 @@ fn a_block_with_other_receipts_is_invalid() {
     for pages in [
         Vec::new(),
         forged.pages.clone(),
-        [executed.pages.clone(), forged.pages].concat(),
+        [executed.pages, forged.pages].concat(),
     ] {
         assert_eq!(run(&pages), Some(InvalidBlock::Receipts));
     }

@@ -7,7 +7,7 @@ use ledger::{
     outcome::Code,
     program::limits::TRANSACTION_FUEL_MAX,
     state::{
-        Outcome,
+        Execution, Inadmissible, Outcome,
         entries::{Account, Key, Record, Space},
     },
     test_chain,
@@ -97,8 +97,9 @@ fn fees_that_nobody_can_pay_run_nothing_and_can_be_lowered() {
     let mut chain = Chain::with(&method(""));
     let total = supply(&chain);
     approve(&mut chain, fees(1 << 40, 1 << 40));
-    let (outcome, receipt) = chain.send(&bob(), vec![call("p", "run", 0, b"")]);
-    assert_eq!((outcome.code, receipt.fuel), (Code::InsufficientBalance, 0));
+    let unpaid = chain.sign(&bob(), 0, vec![call("p", "run", 0, b"")]);
+    let refused = Execution::new(&chain.state).apply(&unpaid);
+    assert!(matches!(refused, Err(Inadmissible::Fee { .. })));
     approve(&mut chain, fees(0, 0));
     assert_eq!(
         chain.send(&bob(), vec![call("p", "run", 0, b"")]).0,

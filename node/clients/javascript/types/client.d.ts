@@ -1,3 +1,4 @@
+import { readRange } from './key-range.js';
 import { Sender } from './sender.js';
 export type Source = {
     height: number;
@@ -79,6 +80,7 @@ export type PageOptions = AtHeight & {
     after?: string | null;
     limit?: number;
 };
+export type Receipt = import('./programs.js').Receipt;
 /** Reads one chain. If a node does not answer, or answers wrongly, the next one is asked. */
 export declare class Client {
     #private;
@@ -157,6 +159,46 @@ export declare class Client {
     records(space: string, page?: PageOptions): Promise<Source & {
         records: SpaceRecord[];
         next_after: string | null;
+    }>;
+    /**
+     * A page of a space in the order of the keys. `next` is the `from` of the next page, or with `reverse` its `to`. `complete` is false:
+     * only `records` proves that none is missing.
+     * @param {string} space
+     * @param {import('./key-range.js').RangeOptions} [options]
+     * @returns {Promise<Source & Awaited<ReturnType<typeof readRange>>>}
+     */
+    range(space: string, options?: import('./key-range.js').RangeOptions): Promise<Source & Awaited<ReturnType<typeof readRange>>>;
+    /**
+     * The owner of a program, which is null if its code is final, and the SHA-256 of the code.
+     * @param {string} name
+     * @param {AtHeight} [at]
+     * @returns {Promise<Source & { name: string, address: string, owner: string | null, code_hash: string, code_bytes: number }>}
+     */
+    program(name: string, at?: AtHeight): Promise<Source & {
+        name: string;
+        address: string;
+        owner: string | null;
+        code_hash: string;
+        code_bytes: number;
+    }>;
+    /**
+     * Has a node run a method that only reads. The result is that node's word.
+     * @param {string} program
+     * @param {string} method
+     * @param {unknown} [given] the arguments
+     * @param {Fresh & { caller?: string }} [options]
+     * @returns {Promise<Source & Pick<Receipt, 'result' | 'fuel' | 'events'>>}
+     */
+    query(program: string, method: string, given?: unknown, options?: Fresh & {
+        caller?: string;
+    }): Promise<Source & Pick<Receipt, 'result' | 'fuel' | 'events'>>;
+    /**
+     * The result, events and fuel of a transaction with programs. Its block proves them.
+     * @type {(id: string, options?: Fresh) => Promise<Receipt & { height: number, verified: boolean }>}
+     */
+    receipt(id: string, options?: {}): Promise<import("./programs.js").Receipt & {
+        height: number;
+        verified: boolean;
     }>;
     /**
      * A block by its height or hash.

@@ -41,6 +41,7 @@ export type BlockEvent = {
     reports: number;
     transaction_ids: string[];
     details?: import('./client.js').TransactionDetail[];
+    receipts?: import('./programs.js').Receipt[];
 };
 export type NodeEvent = {
     event: 'snapshot' | 'sync' | 'alarm' | 'lagged';

@@ -48,6 +48,19 @@ export type GivenOperation = Operation | {
     kind: 'approve_validator';
     public_key: string;
     power: Whole;
+} | {
+    kind: 'deploy';
+    program: string;
+    code: Uint8Array;
+} | {
+    kind: 'call';
+    program: string;
+    method: string;
+    arguments?: unknown;
+    amount?: Whole;
+} | {
+    kind: 'renounce';
+    program: string;
 } | (Omit<Extract<Operation, {
     kind: 'put';
 }>, 'if_version'> & {
@@ -77,6 +90,9 @@ export type GivenOperation = Operation | {
  * What `send` takes: an operation whose numbers may also be bigints or texts of digits.
  * @typedef {Operation | { kind: 'transfer', to: string, amount: Whole }
  *   | { kind: 'approve_validator', public_key: string, power: Whole }
+ *   | { kind: 'deploy', program: string, code: Uint8Array }
+ *   | { kind: 'call', program: string, method: string, arguments?: unknown, amount?: Whole }
+ *   | { kind: 'renounce', program: string }
  *   | (Omit<Extract<Operation, { kind: 'put' }>, 'if_version'> & { if_version: Whole })
  *   | (Omit<Extract<Operation, { kind: 'delete' }>, 'if_version'> & { if_version: Whole })}
  *   GivenOperation

@@ -4,7 +4,12 @@ import { TintypeError } from './error.js';
  * Other integers become bigints only if they are that large.
  * @type {(text: string) => any}
  */
-export declare function parseJson(text: string): any;
+export declare const parseJson: (text: string) => any;
+/**
+ * Parses JSON, and rounds no integer. Those whose names match `amounts` always become bigints.
+ * @type {(text: string, amounts?: RegExp) => any}
+ */
+export declare function parseExactly(text: string, amounts: RegExp | undefined): any;
 /** The error for a node that does not answer. @type {(node: string, cause: any) => TintypeError} */
 export declare function unreachable(node: string, cause: any): TintypeError;
 /** Requests a path. The response is successful. @type {(node: string, path: string, options?: RequestInit) => Promise<Response>} */

@@ -42,6 +42,20 @@ export declare class Sender {
     send(operations: GivenOperation | GivenOperation[], options?: {
         timeout_ms?: number | string;
     }): Promise<Committed>;
+    /**
+     * Calls a method of a program, like `send`, and returns its receipt. If the program fails, the error has the code `program_failed`.
+     * @param {string} program
+     * @param {string} method
+     * @param {unknown} [given] the arguments
+     * @param {{ amount?: number | bigint | string, timeout_ms?: number | string }} [options] `amount` is paid to the program
+     */
+    call(program: string, method: string, given?: unknown, { amount, ...options }?: {
+        amount?: number | bigint | string;
+        timeout_ms?: number | string;
+    }): Promise<import("./programs.js").Receipt & {
+        height: number;
+        verified: boolean;
+    }>;
 }
 /** Refuses all but a key, or something that signs like one. @type {(key: any) => void} */
 export declare function checkKey(key: any): void;

@@ -94,5 +94,5 @@ class Programs(unittest.TestCase):
             self.client.record_range("missing")
         self.assertIs(raised.exception.details["verified"], True)
         for lie in (list.reverse, lambda records: records[0].update(key_hex="01")):
-            client = self.lied_to(lambda path, answer: "/range" in path and lie(answer["records"]))
+            client = self.lied_to(lambda path, answer, lie=lie: "/range" in path and lie(answer["records"]))
             self.assertRaises(NotVerifiedError, client.record_range, "log")

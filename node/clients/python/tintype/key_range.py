@@ -43,7 +43,7 @@ class KeyRange:
             keys = [bytes.fromhex(one["key_hex"]) for one in document["records"]]
             records = tuple(
                 checker.record({**document, "proof": one["proof"]}, space, key)
-                for one, key in zip(document["records"], keys)
+                for one, key in zip(document["records"], keys, strict=True)
             )
             following = None if document["next_hex"] is None else bytes.fromhex(document["next_hex"])
             if following is not None:

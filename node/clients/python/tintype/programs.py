@@ -21,7 +21,9 @@ def deploy(program: str, code: bytes) -> Put:
     """Puts a WebAssembly module on the chain, or replaces the code of the sender's own program."""
     code = checked(bytes, code, "the code")
     if not code.startswith(b"\0asm"):
-        raise InputError("malformed", "the code is no WebAssembly module", "read it from `tintype program build`'s file")
+        raise InputError(
+            "malformed", "the code is no WebAssembly module", "read it from `tintype program build`'s file"
+        )
     return Put("", f"deploy/{checked_name(program)}".encode(), code)
 
 

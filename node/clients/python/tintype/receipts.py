@@ -71,7 +71,7 @@ class Receipt:
         """Whether a call paid from or to this account, or changed this record."""
         return any(
             (call.paid and account in (*call.paid, program_address(call.program)))
-            or (call.program == space and key in map(str.encode, call.written))
+            or (call.program == space and key in [one.encode() for one in call.written])
             for call in self.calls
         )
 

@@ -81,6 +81,9 @@ GAP_SECONDS = 10.0
 # A transaction with one of these errors can be in no block, whatever the state is.
 INVALID = {"malformed", "invalid_signature", "operation_count", "out_of_bounds", "too_large", "report_not_alone"}
 
+# The sender gives up when all nodes in turn say this. Its transactions can be resumed once it has the money.
+UNPAID = "insufficient_for_fee"
+
 
 @dataclass(eq=False)
 class _Submission:
@@ -131,6 +134,7 @@ class Sender:
         self._height = 0
         self._turn = 0
         self._gap_since: float | None = None
+        self._unpaid_turns = 0
         # Why the last node did not help. Shown as the cause of a timeout.
         self._problem: Error | None = None
 
@@ -225,6 +229,8 @@ class Sender:
                 except Error as error:
                     if not is_started and not isinstance(error, UnreachableError):
                         raise  # For example, there is no such account. Nothing was sent.
+                    if error.code == UNPAID and self._unpaid_turns % len(self._client.nodes) == 0:
+                        raise
                     self._problem = error
                     self._turn += 1
                     time.sleep(PAUSE_SECONDS)
@@ -301,6 +307,9 @@ class Sender:
             return  # All were cancelled.
         node = self._client.nodes[self._turn % len(self._client.nodes)]
         statuses = submit(node, [submission.versions[-1] for submission in self._undecided])
+        self._unpaid_turns = self._unpaid_turns + 1 if statuses[0].code == UNPAID else 0
+        if self._unpaid_turns:
+            raise RefusedError(UNPAID, statuses[0].message, statuses[0].help or "")
         self._fill_gap(statuses[0])
         last_waiting: _Submission | None = None
         for submission, status in zip(self._undecided, statuses):
@@ -314,7 +323,7 @@ class Sender:
         else:
             has_progress = any(submission.future.done() for submission in self._undecided)
         if not has_progress:
-            raise Error("no_progress", f"{node.url} made no progress: {statuses[0].message}")
+            raise Error("no_progress", f"{node.url} made no progress")
 
     def _apply(self, node: Node, submission: _Submission, status: TransactionStatus) -> bool:
         """Does what a node's answer demands. Returns whether the transaction waits on this node."""

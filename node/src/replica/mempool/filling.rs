@@ -17,7 +17,7 @@ impl Mempool {
     /// wait for fuel.
     pub fn fill(&self, execution: &mut Execution<'_>, max: usize) -> Vec<VerifiedTransaction> {
         let mut taken = self.reports.fill(execution);
-        let (mut too_large, mut fuel_used) = (0, DigestMap::<Address, u64>::default());
+        let (mut too_large, mut fuel) = (0, self.fuel.begin_block());
         let mut taken_to = DigestMap::<Address, Nonce>::default();
         for (arrival, (sender, nonce)) in &self.by_arrival {
             let Some(queue) = self.senders.get(sender) else {
@@ -37,21 +37,13 @@ impl Mempool {
                 }
                 let fits = transaction.encoded_bytes() <= execution.bytes_left();
                 too_large += usize::from(!fits);
-                let used = transaction
-                    .uses_programs()
-                    .then(|| fuel_used.entry(*sender).or_default());
-                let has_fuel = used.as_ref().is_none_or(|used| {
-                    execution.has_room_for_programs()
-                        && self.fuel.allows(sender, execution.time(), **used)
-                });
+                let has_fuel = fuel.allows(execution, transaction);
                 if !fits || !has_fuel || execution.apply(transaction).is_err() {
                     // No later transaction of this sender can be in this block.
                     taken_to.insert(*sender, Nonce(u64::MAX));
                     break;
                 }
-                if let Some((used, receipt)) = used.zip(execution.last_receipt()) {
-                    *used += receipt.fuel;
-                }
+                fuel.count(execution, transaction);
                 taken_to.insert(*sender, nonce.next());
                 taken.push(transaction.clone());
             }
@@ -66,5 +58,70 @@ impl Mempool {
             Some((transaction.sender(), receipt.fuel))
         });
         self.fuel.record_block(block.header.time, used);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::replica::mempool::{Limits, Mempool, Source};
+    use ledger::{
+        hash::ChainId,
+        program::Action,
+        state::{Execution, State},
+        test_chain::{self, key},
+        transaction::{Operation, Transaction, VerifiedTransaction},
+        units::{Amount, Height, Nonce},
+        untrusted::Untrusted,
+    };
+
+    fn sign(from: u8, nonce: u64, operation: Operation) -> VerifiedTransaction {
+        let chain = ChainId::default();
+        let transaction = Transaction {
+            chain,
+            sender: key(from).public_key(),
+            nonce: Nonce(nonce),
+            last_valid: Height(100),
+            operations: vec![operation],
+        };
+        Untrusted::new(transaction.sign(&key(from)))
+            .verify(&chain)
+            .unwrap()
+    }
+
+    #[test]
+    fn neither_burning_fuel_nor_calling_large_programs_closes_a_block_to_others() {
+        let mut accounts = [1, 2, 3].map(|n| test_chain::alice(&key(n), 10_000));
+        (accounts[1].name, accounts[2].name) = ("bob".into(), "carol".into());
+        let genesis = test_chain::genesis("pool", &[key(9)], accounts.into());
+        let mut state = State::genesis(&genesis).unwrap();
+        for (nonce, name) in (0..).zip(["a", "b", "c"]) {
+            let methods = r#"(func (export "run")) (func (export "burn") (loop br 0))"#;
+            let data = name.repeat(if name == "c" { 1 } else { 240_000 });
+            let text =
+                format!(r#"(module (memory (export "memory") 1) {methods} (data "{data}"))"#);
+            let code = &wat::parse_str(text).unwrap();
+            let deployment = sign(3, nonce, Action::Deploy { code }.operation(name));
+            state = Execution::run_body(&state, &[deployment]).unwrap().state;
+        }
+        let call = |name, method| {
+            Action::Call {
+                method,
+                amount: Amount(0),
+                arguments: b"",
+            }
+            .operation(name)
+        };
+        for (names, method, taken) in [(["c"; 3], "burn", 1), (["a", "a", "b"], "run", 2)] {
+            let mut pool = Mempool::new(Limits::default(), Height::GENESIS);
+            let heavy = (0..)
+                .zip(names)
+                .map(|(nonce, name)| sign(1, nonce, call(name, method)));
+            let other = sign(2, 0, call("c", "run"));
+            for transaction in heavy.chain([other.clone()]) {
+                pool.add(transaction, Source::Client, &state).unwrap();
+            }
+            let block = pool.fill(&mut Execution::new(&state), 100);
+            assert_eq!((block.len(), block.last()), (taken + 1, Some(&other)));
+        }
     }
 }

@@ -4,13 +4,23 @@
 //! block's time. This is no rule of the protocol: the account's transactions only wait. All nodes
 //! count the same blocks, so changing the proposer gains nothing.
 
-use ledger::{hash::Address, program::limits::TRANSACTION_FUEL_MAX, units::TimestampMs};
-use std::collections::BTreeMap;
+use ledger::{
+    hash::Address,
+    program::limits::{BLOCK_FUEL_MAX, TRANSACTION_FUEL_MAX},
+    state::Execution,
+    transaction::VerifiedTransaction,
+    units::TimestampMs,
+};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Three transactions a second with the most fuel, or some thousand small calls.
 const FUEL_PER_MS: u64 = 30_000;
 /// An account may begin a transaction while it owes less than this.
 const DEBT_MAX: u64 = TRANSACTION_FUEL_MAX;
+
+/// An account brings no further program into a block once this much was compiled for it. It does not
+/// pay for that, and could otherwise close each block to the calls of others.
+const COMPILING_MAX: u64 = BLOCK_FUEL_MAX / 4;
 
 /// Has only accounts that used fuel in the last second. A block's fuel bounds their number.
 #[derive(Debug, Default)]
@@ -44,9 +54,72 @@ impl FuelShares {
 
     /// Whether a block of this time may take another transaction of an account that has already used
     /// `in_block` in it.
-    pub(super) fn allows(&self, sender: &Address, time: TimestampMs, in_block: u64) -> bool {
+    fn allows(&self, sender: &Address, time: TimestampMs, in_block: u64) -> bool {
         let debt = self.debts.get(sender).copied().unwrap_or(0);
         debt.saturating_sub(self.repaid_by(time)) + in_block < DEBT_MAX
+    }
+
+    pub(super) fn begin_block(&self) -> BlockShares<'_> {
+        BlockShares {
+            shares: self,
+            used: BTreeMap::new(),
+            programs: BTreeSet::new(),
+            total: 0,
+        }
+    }
+}
+
+/// What each account has used of a block that is being filled.
+pub(super) struct BlockShares<'a> {
+    shares: &'a FuelShares,
+    /// Its own fuel, and that for compiling.
+    used: BTreeMap<Address, (u64, u64)>,
+    programs: BTreeSet<&'a str>,
+    total: u64,
+}
+
+fn programs_of(transaction: &VerifiedTransaction) -> impl Iterator<Item = &str> {
+    let actions = transaction
+        .operations
+        .iter()
+        .filter_map(|o| o.program_action());
+    actions.map(|(program, _)| program)
+}
+
+impl<'a> BlockShares<'a> {
+    pub(super) fn allows(
+        &self,
+        execution: &Execution<'_>,
+        transaction: &VerifiedTransaction,
+    ) -> bool {
+        if !transaction.uses_programs() {
+            return true;
+        }
+        let sender = transaction.sender();
+        let (own, compiling) = self.used.get(&sender).copied().unwrap_or_default();
+        let is_known = || programs_of(transaction).all(|name| self.programs.contains(name));
+        execution.has_room_for_programs()
+            && self.shares.allows(&sender, execution.time(), own)
+            && (compiling < COMPILING_MAX || is_known())
+    }
+
+    /// Call this after the transaction is applied.
+    pub(super) fn count(
+        &mut self,
+        execution: &Execution<'_>,
+        transaction: &'a VerifiedTransaction,
+    ) {
+        let added = execution.fuel() - std::mem::replace(&mut self.total, execution.fuel());
+        if let Some(receipt) = execution.last_receipt().filter(|_| added > 0) {
+            let (own, compiling) = self.used.entry(transaction.sender()).or_default();
+            *own += receipt.fuel;
+            *compiling += added - receipt.fuel;
+            // A failed transaction may not have reached all its programs.
+            let reached = receipt.calls.iter().map(|call| call.program.as_str());
+            let reached: BTreeSet<&str> = reached.collect();
+            self.programs
+                .extend(programs_of(transaction).filter(|name| reached.contains(name)));
+        }
     }
 }
 

@@ -22,6 +22,7 @@ mod source;
 
 use crate::{digest_map::DigestMap, replica::Refusal};
 use ledger::{
+    fees::Fees,
     genesis::Parameters,
     hash::{Address, TxId},
     state::{Inadmissible, State, entries::Account},
@@ -93,8 +94,8 @@ pub struct Mempool {
     arrivals: u64,
     evictions: u64,
     bytes: u64,
-    /// The parameters that all transactions were last checked against.
-    parameters: Option<Parameters>,
+    /// The parameters and fees that all transactions were last checked against.
+    parameters: Option<(Parameters, Fees)>,
     nonces: Nonces,
     fuel: FuelShares,
     /// Changes that [`Mempool::take_changes`] has not returned yet. The replica calls it after each input.
@@ -173,11 +174,7 @@ impl Mempool {
         if last_valid < height {
             return Err(Inadmissible::Expired { last_valid, height }.into());
         }
-        let (balance, needed) = (account.balance, head.fee_needed(&transaction));
-        // What another node has accepted must not leave a gap here. It fails in its block at worst.
-        if balance < needed && matches!(source, Source::Client) {
-            return Err(Inadmissible::Fee { balance, needed }.into());
-        }
+        head.check_fee(&transaction, account.balance)?;
         let next = self.next_nonce(&sender, account.nonce);
         let queue = self.senders.get(&sender);
         if let Some(pending) = queue.and_then(|q| q.pending.get(&nonce)) {
@@ -406,11 +403,15 @@ impl Mempool {
             if let Some(queue) = self.senders.get_mut(&sender) {
                 queue.advance(expected, &mut self.ahead);
             }
+            self.drop_unpaid(&sender, head);
         }
         self.expire(head.height().next());
-        if self.parameters.as_ref() != Some(head.parameters()) {
-            self.parameters = Some(*head.parameters());
+        if self.parameters != Some((*head.parameters(), *head.fees())) {
+            self.parameters = Some((*head.parameters(), *head.fees()));
             self.drop_beyond_limits(head);
+            for sender in Vec::from_iter(self.senders.keys().copied()) {
+                self.drop_unpaid(&sender, head);
+            }
         }
     }
 
@@ -438,6 +439,24 @@ impl Mempool {
             if let Some(transaction) = self.remove(arrival) {
                 self.report_dropped(&transaction, why.into());
             }
+        }
+    }
+
+    /// Removes an account's next transaction if the account cannot pay its fee. It would count as
+    /// ready, and no block could take it.
+    fn drop_unpaid(&mut self, sender: &Address, head: &State) {
+        let account = (!head.fees().are_zero()).then(|| head.account(sender));
+        let unpaid = account.flatten().and_then(|account| {
+            let next = self.senders.get(sender)?.pending.get(&account.nonce)?;
+            Some((
+                next.arrival,
+                head.check_fee(&next.transaction, account.balance).err()?,
+            ))
+        });
+        if let Some((arrival, why)) = unpaid
+            && let Some(transaction) = self.remove(arrival)
+        {
+            self.report_dropped(&transaction, why.into());
         }
     }
 

@@ -1,0 +1,24 @@
+export type RangeOptions = import('./client.js').AtHeight & {
+    prefix?: string | Uint8Array;
+    from?: string | Uint8Array;
+    to?: string | Uint8Array;
+    reverse?: boolean;
+    limit?: number;
+};
+/**
+ * `from` and `to` belong to the range.
+ * @typedef {import('./client.js').AtHeight & { prefix?: string | Uint8Array, from?: string | Uint8Array, to?: string | Uint8Array,
+ *   reverse?: boolean, limit?: number }} RangeOptions
+ */
+/** @type {(options: RangeOptions) => string} */
+export declare function rangeQuery(options: RangeOptions): string;
+/**
+ * Checks the order of an answer, and with a `root` its proofs.
+ * @type {(answer: any, root: string | undefined, space: string, options: RangeOptions) => Promise<{
+ *   records: import('./client.js').SpaceRecord[], next: Uint8Array | null, complete: boolean }>}
+ */
+export declare function readRange({ records: listed, next_hex }: any, root: string | undefined, space: string, { prefix, from, to, reverse }: RangeOptions): Promise<{
+    records: import('./client.js').SpaceRecord[];
+    next: Uint8Array | null;
+    complete: boolean;
+}>;
