@@ -33,7 +33,7 @@ use crate::{
     fees::Fees,
     genesis::Parameters,
     hash::{Address, TransactionIdsHash, TransactionsRoot, TxId},
-    outcome::{Outcome},
+    outcome::Outcome,
     picture::{Pictures, ReportBudget, ReportError, WaitingReport},
     program::receipt::{PROGRAM_FAILED, ProgramError, Receipt},
     protocol::Rules,

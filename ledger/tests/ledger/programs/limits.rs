@@ -143,3 +143,22 @@ fn a_module_that_is_too_large_slow_or_strange_is_refused() {
         assert!(chain.state.space("p").is_none());
     }
 }
+
+proptest::proptest! {
+    /// The loop ends by its counter, so only few changes make it burn all fuel.
+    #[test]
+    fn a_damaged_module_is_refused_or_runs_the_same_twice(changes: [(proptest::sample::Index, u8); 2]) {
+        let body = "(loop $again (call $put (i32.const 0) (i32.const 3) (local.get $i) (i32.const 3))
+            (br_if $again (i32.lt_u (local.tee $i (i32.add (local.get $i) (i32.const 1))) (i32.const 9))))";
+        let mut code = method(body);
+        for (at, byte) in changes {
+            *at.get_mut(&mut code) = byte;
+        }
+        let run = || {
+            let mut chain = Chain::new(9, 1);
+            let (_, receipt) = chain.send(&alice(), vec![deploy("p", &code), call("p", "run", 0, b"")]);
+            (receipt, chain.state.root())
+        };
+        proptest::prop_assert_eq!(run(), run());
+    }
+}

@@ -31,10 +31,16 @@ fn fuel_and_roots_are_pinned_and_do_not_depend_on_the_cache() {
             let (_, receipt) = chain.send(&bob(), vec![call("p", method, 1, b"")]);
             (receipt.fuel, receipt.error.is_none())
         });
-        assert_eq!(used, [(0, true), (0, false), (0, true)]);
+        assert_eq!(used, [(16_579, true), (16_585, false), (30_699, true)]);
         let nan = chain.state.record("p", b"key").unwrap().value;
         assert_eq!(nan, 0x7ff8_0000_0000_0000_u64.to_le_bytes());
-        assert_eq!(chain.state.root().to_string(), "ROOT");
+        assert_eq!(
+            chain.state.root().to_string(),
+            "8c7248879016140cfe273e355884d376e43ba127fe8ffb143f56fcf8b9e86733"
+        );
     }
-    assert_eq!(address_of("counter").to_string(), "ADDRESS");
+    assert_eq!(
+        address_of("counter").to_string(),
+        "088050fc17b5529d30bb4dc8b839eb2faf92c3922df08528bc66b7679d5a1ea3"
+    );
 }
