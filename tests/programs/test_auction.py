@@ -23,7 +23,7 @@ class Auction(Scene):
         genesis = tintype.Genesis.load(program.folder / "testnet/genesis.json")
         cls.client = tintype.Client(*(node["http"] for node in started["nodes"]), trust=genesis)
         program("program new auction")
-        shutil.copy(program("program build auction")["file"], program.folder / "counter.wasm")
+        shutil.copy(program.folder / program("program build auction")["file"], program.folder / "counter.wasm")
 
     def write_and_test(self, source):
         project = self.program.folder / "auction"

@@ -79,14 +79,15 @@ class Chains(Scene):
         self.program.write("puts.json", [{"kind": "create_space", "space": "log", "writers": []}, *puts])
         run("tx batch puts.json")
         for options, expected, following in [
-            ("", keys, None),
+            ("--limit 100", keys, None),
             ("--prefix a/ --reverse --limit 10", keys[14:4:-1], "a/04"),
             ("--from-key a/13 --to-key b/01", keys[13:17], None),
-            ("--from-key b --to-key a", [], None),
+            ("--prefix c", [], None),
         ]:
             for proves_all in (False, True):
                 found = run(f"query space log {options} {'--all' * proves_all}")
                 self.assertEqual([record["key"] for record in found["records"]], expected)
                 self.assert_has(found, next=following, verified=True, complete=proves_all)
+        self.assertIn("swap", run("query space log --from-key b --to-key a", 2)["error"]["help"])
         run("tx delete log b/14")
         self.assertEqual(run("query space log --reverse --limit 1")["records"][0]["key"], "b/13")

@@ -1,3 +1,5 @@
+//! The spelling of operations on programs, and the rules for their names.
+
 use super::*;
 
 fn put(key: &str, value: &[u8]) -> Operation {

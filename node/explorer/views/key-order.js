@@ -3,7 +3,7 @@
 import { h } from '../lib/element.js';
 import { list } from './list.js';
 
-const FIELDS = { prefix: 'Keys begin with', from: 'From key', to: 'To key' };
+const FIELDS = { prefix: 'Keys begin with', fromKey: 'From key', toKey: 'To key' };
 
 export const keyOrder = {
   /**

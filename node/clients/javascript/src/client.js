@@ -219,7 +219,7 @@ export class Client {
   }
 
   /**
-   * A page of a space in the order of the keys. `next` is the `from` of the next page, or with `reverse` its `to`. `complete` is false:
+   * A page of a space in the order of the keys. `next` is the `fromKey` of the next page, or with `reverse` its `toKey`. `complete` is false:
    * only `records` proves that none is missing.
    * @param {string} space
    * @param {import('./key-range.js').RangeOptions} [options]
@@ -284,7 +284,7 @@ export class Client {
       throw new TintypeError('not_found', `the transaction has no receipt: ${height ? 'it uses no program' : 'it is in no block'}`);
     }
     const { transactions } = await this.#blockAt(height, block_hash);
-    return this.#askFresh({ minHeight: height }, async (node) => {
+    return this.ask(async (node) => {
       const { receipt } = await request(node, `/v1/transactions/${full}`);
       const page = await readContent(await request(node, `/v1/transactions/${escape(receipt.page)}`));
       return { ...receiptIn(page, transactions, full), height, verified };

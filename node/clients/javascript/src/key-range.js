@@ -7,15 +7,15 @@ import { asRequest, checkOptions } from './input.js';
 import { provenEntry } from './state.js';
 
 /**
- * `from` and `to` belong to the range.
- * @typedef {import('./client.js').AtHeight & { prefix?: string | Uint8Array, from?: string | Uint8Array, to?: string | Uint8Array,
+ * `fromKey` and `toKey` belong to the range.
+ * @typedef {import('./client.js').AtHeight & { prefix?: string | Uint8Array, fromKey?: string | Uint8Array, toKey?: string | Uint8Array,
  *   reverse?: boolean, limit?: number }} RangeOptions
  */
 
 /** @type {(options: RangeOptions) => string} */
 export function rangeQuery(options) {
-  checkOptions(options, ['prefix', 'from', 'to', 'reverse', 'limit', 'height', 'minHeight']);
-  const { prefix, from, to, reverse, limit, height } = options;
+  checkOptions(options, ['prefix', 'fromKey', 'toKey', 'reverse', 'limit', 'height', 'minHeight']);
+  const { prefix, fromKey: from, toKey: to, reverse, limit, height } = options;
   const keys = Object.entries({ prefix, from_key: from, to_key: to });
   const given = asRequest(() => keys.map(([name, key]) => (key == null ? '' : `&${name}=${escape(key)}`)));
   return query({ reverse, limit, height, proof: true }) + given.join('');
@@ -26,7 +26,7 @@ export function rangeQuery(options) {
  * @type {(answer: any, root: string | undefined, space: string, options: RangeOptions) => Promise<{
  *   records: import('./client.js').SpaceRecord[], next: Uint8Array | null, complete: boolean }>}
  */
-export async function readRange({ records: listed, next_hex }, root, space, { prefix, from, to, reverse }) {
+export async function readRange({ records: listed, next_hex }, root, space, { prefix, fromKey: from, toKey: to, reverse }) {
   // Hex sorts like its bytes.
   /** @type {string[]} */
   const keys = [...listed.map((/** @type {any} */ one) => one.key_hex), ...(next_hex ? [next_hex] : [])];

@@ -71,7 +71,7 @@ test('a false receipt is not believed', async (t) => {
 });
 
 test('a range is sorted, and each record is proven', async (t) => {
-  const { records, next, verified, complete } = await client.range('log', { from: ' ', reverse: true, limit: 2 });
+  const { records, next, verified, complete } = await client.range('log', { fromKey: ' ', reverse: true, limit: 2 });
   assert.deepEqual([records.map(({ key_hex }) => key_hex), next, verified, complete], [['ff', '2b'], Uint8Array.of(32), true, false]);
   assert.equal((await client.range('missing').catch((error) => error)).details.verified, true);
   let lie;

@@ -161,7 +161,7 @@ export declare class Client {
         next_after: string | null;
     }>;
     /**
-     * A page of a space in the order of the keys. `next` is the `from` of the next page, or with `reverse` its `to`. `complete` is false:
+     * A page of a space in the order of the keys. `next` is the `fromKey` of the next page, or with `reverse` its `toKey`. `complete` is false:
      * only `records` proves that none is missing.
      * @param {string} space
      * @param {import('./key-range.js').RangeOptions} [options]

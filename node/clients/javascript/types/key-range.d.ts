@@ -1,13 +1,13 @@
 export type RangeOptions = import('./client.js').AtHeight & {
     prefix?: string | Uint8Array;
-    from?: string | Uint8Array;
-    to?: string | Uint8Array;
+    fromKey?: string | Uint8Array;
+    toKey?: string | Uint8Array;
     reverse?: boolean;
     limit?: number;
 };
 /**
- * `from` and `to` belong to the range.
- * @typedef {import('./client.js').AtHeight & { prefix?: string | Uint8Array, from?: string | Uint8Array, to?: string | Uint8Array,
+ * `fromKey` and `toKey` belong to the range.
+ * @typedef {import('./client.js').AtHeight & { prefix?: string | Uint8Array, fromKey?: string | Uint8Array, toKey?: string | Uint8Array,
  *   reverse?: boolean, limit?: number }} RangeOptions
  */
 /** @type {(options: RangeOptions) => string} */
@@ -17,7 +17,7 @@ export declare function rangeQuery(options: RangeOptions): string;
  * @type {(answer: any, root: string | undefined, space: string, options: RangeOptions) => Promise<{
  *   records: import('./client.js').SpaceRecord[], next: Uint8Array | null, complete: boolean }>}
  */
-export declare function readRange({ records: listed, next_hex }: any, root: string | undefined, space: string, { prefix, from, to, reverse }: RangeOptions): Promise<{
+export declare function readRange({ records: listed, next_hex }: any, root: string | undefined, space: string, { prefix, fromKey: from, toKey: to, reverse }: RangeOptions): Promise<{
     records: import('./client.js').SpaceRecord[];
     next: Uint8Array | null;
     complete: boolean;
