@@ -22,7 +22,7 @@ use super::segments::{
     self, BlockRecord, Blocks, Location, LogReader, OffsetTable, OpenReport, SEGMENT_BYTES_LIMIT,
     Segments,
 };
-use super::{Result, disk, salvage, volume};
+use super::{Result, disk, salvage, segment_files, volume};
 use crate::{hash::Hash, units::Height};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -76,7 +76,8 @@ impl Log {
         // After a crash, names that are visible need not be durable, just like bytes.
         disk::fsync_dir(dir)?;
         disk::fsync_dir(disk::parent_of(dir))?;
-        let (mut segments, last) = segments::list(dir)?;
+        let (old, last) = segment_files::list(dir)?;
+        let mut segments = Segments { old, last: None };
         let (active, torn_tail) = match last {
             None => (None, None),
             Some(first) => {
@@ -171,7 +172,7 @@ impl Log {
                 })
             }
         };
-        let path = segments::segment_path(self.reader.dir(), height);
+        let path = segment_files::segment_path(self.reader.dir(), height);
         let header = FileHeader::new(FileKind::LogSegment, height, previous);
         let active = RecordFile::prepare(&path, header)?.publish(&path)?;
         let table = OffsetTable {
@@ -287,7 +288,7 @@ fn takes_more(active: &RecordFile, full: u64) -> bool {
 }
 
 fn open_active(dir: &Path, first: u64) -> Result<(RecordFile, OffsetTable, Option<TornTail>)> {
-    let path = segments::segment_path(dir, first);
+    let path = segment_files::segment_path(dir, first);
     let mut offsets = Vec::new();
     let (active, torn_tail) = RecordFile::open(&path, FileKind::LogSegment, |record| {
         offsets.push(segments::check_block(&path, first, record)?);
@@ -305,7 +306,7 @@ fn open_active(dir: &Path, first: u64) -> Result<(RecordFile, OffsetTable, Optio
 /// Sets the log in `dir` aside, and puts an empty one there that begins at `next`.
 fn replace_folder(dir: &Path, next: u64) -> Result<PathBuf> {
     let begin_in = |folder: &Path| {
-        let path = segments::segment_path(folder, next);
+        let path = segment_files::segment_path(folder, next);
         let header = FileHeader::new(FileKind::LogSegment, next, None);
         RecordFile::prepare(&path, header)?.publish(&path)
     };

@@ -31,6 +31,7 @@ pub mod records;
 mod remains;
 mod salvage;
 mod scan;
+mod segment_files;
 mod segments;
 pub mod versions;
 pub mod volume;

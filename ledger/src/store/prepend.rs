@@ -9,6 +9,7 @@
 use super::error::StoreError;
 use super::format::{FileHeader, RecordKind, SegmentRef};
 use super::records::{FailureLatch, RecordFile};
+use super::segment_files;
 use super::segments::{self, BlockRecord, LogReader, SEGMENT_BYTES_LIMIT};
 use super::{Result, disk};
 use crate::units::Height;
@@ -37,7 +38,7 @@ impl Prepender {
         };
         self.latch.check(self.reader.dir())?;
         let after = self.check(first, blocks)?;
-        let path = segments::segment_path(self.reader.dir(), first.0);
+        let path = segment_files::segment_path(self.reader.dir(), first.0);
         let written = write(&path, first, after, blocks);
         if written.is_err() {
             // A remaining temporary file would only waste space until the next start.

@@ -3,8 +3,8 @@
 //! A log may begin at any height, but must have no gap. So segments go oldest first, and each
 //! removal is durable before the next one begins. The last segment always stays.
 
-use super::segments::{self, LogReader};
 use super::{Result, disk};
+use super::{segment_files, segments::LogReader};
 use crate::units::Height;
 use std::path::PathBuf;
 
@@ -86,6 +86,6 @@ impl Pruner {
         segments.old.remove(0);
         drop(segments);
         self.reader.drop_tables_below(end);
-        Some(segments::segment_path(self.reader.dir(), oldest))
+        Some(segment_files::segment_path(self.reader.dir(), oldest))
     }
 }

@@ -11,7 +11,7 @@ use super::{
         RecordHeader,
     },
     scan::{RecordPosition, read_record, reader_at},
-    segments::parse_name,
+    segment_files::parse_name,
 };
 use crate::units::Height;
 use std::{

@@ -2,8 +2,8 @@
 
 use super::error::{IoContext, StoreError};
 use super::format::{FileHeader, FileKind};
-use super::segments::SegmentInfo;
-use super::{Result, disk, scan, segments, volume};
+use super::segment_files::SegmentInfo;
+use super::{Result, disk, scan, segment_files, segments, volume};
 use std::fs::{self, File, OpenOptions};
 use std::path::{Path, PathBuf};
 
@@ -27,14 +27,14 @@ pub(super) fn set_aside_damage(dir: &Path) -> Result<Option<PathBuf>> {
     let aside = volume::aside_path(dir, "damaged")?;
     disk::create_dir(&aside)?;
     for first in damage.whole_files.iter().rev() {
-        let path = segments::segment_path(dir, *first);
-        disk::rename(&path, &segments::segment_path(&aside, *first))?;
+        let path = segment_files::segment_path(dir, *first);
+        disk::rename(&path, &segment_files::segment_path(&aside, *first))?;
     }
     disk::fsync_dir(&aside)?;
     disk::fsync_dir(dir)?;
     if let Some((first, len)) = damage.shortened {
-        let path = segments::segment_path(dir, first);
-        copy(&path, &segments::segment_path(&aside, first))?;
+        let path = segment_files::segment_path(dir, first);
+        copy(&path, &segment_files::segment_path(&aside, first))?;
         disk::fsync_dir(&aside)?;
         let file = OpenOptions::new()
             .write(true)
@@ -51,7 +51,7 @@ pub(super) fn set_aside_damage(dir: &Path) -> Result<Option<PathBuf>> {
 }
 
 fn find_damage(dir: &Path) -> Result<Option<Damage>> {
-    let firsts = segments::names(dir)?;
+    let firsts = segment_files::names(dir)?;
     let mut before: Option<SegmentInfo> = None;
     for (i, first) in firsts.iter().enumerate() {
         let is_last = i + 1 == firsts.len();
@@ -81,7 +81,7 @@ fn find_damage(dir: &Path) -> Result<Option<Damage>> {
 }
 
 fn is_prepended(dir: &Path, first: u64) -> bool {
-    let path = segments::segment_path(dir, first);
+    let path = segment_files::segment_path(dir, first);
     let header = File::open(&path)
         .ok()
         .and_then(|file| FileHeader::read(&file, &path, FileKind::LogSegment).ok());
@@ -95,10 +95,10 @@ fn check(
     before: Option<SegmentInfo>,
     is_last: bool,
 ) -> Result<SegmentInfo> {
-    let path = segments::segment_path(dir, first);
+    let path = segment_files::segment_path(dir, first);
     let file = File::open(&path).at("open", &path)?;
     let header = FileHeader::read(&file, &path, FileKind::LogSegment)?;
-    segments::check_name(&path, first, &header)?;
+    segment_files::check_name(&path, first, &header)?;
     if before.is_some_and(|before| !before.is_followed_by(&header)) {
         let what = "it does not belong after the segment before it";
         return Err(StoreError::damaged(&path, 0, 0, what));

@@ -9,7 +9,7 @@
 use super::format::{
     FILE_HEADER_BYTES, FileHeader, FileKind, RECORD_HEADER_BYTES, RECORD_HEADER_LEN, RecordHeader,
 };
-use super::{Result, StoreError, disk, scan, segments, wal};
+use super::{Result, StoreError, disk, scan, segment_files, wal};
 use crate::{hash::Hash, newer::NewerData};
 use std::{fs::File, io::Read, path::Path};
 
@@ -22,8 +22,12 @@ pub fn check_log(dir: &Path, is_newer: impl Fn(&[u8]) -> Option<NewerData>) -> R
     // An interrupted reset leaves the log under its temporary name.
     for dir in [dir, &disk::temporary_name(dir)] {
         let mut has_seen_block = false;
-        for first in segments::names(dir).unwrap_or_default().into_iter().rev() {
-            let path = segments::segment_path(dir, first);
+        for first in segment_files::names(dir)
+            .unwrap_or_default()
+            .into_iter()
+            .rev()
+        {
+            let path = segment_files::segment_path(dir, first);
             check_header(&path)?;
             if !has_seen_block {
                 let found = find_record(&path, FileKind::LogSegment, |start| {

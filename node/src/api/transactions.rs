@@ -285,16 +285,7 @@ pub(super) async fn lookup(
     if let Some(answer) = in_past(&api, &name).await? {
         return Ok(Json(answer));
     }
-    let id: TxId = if name.len() == HASH_DIGITS {
-        let wrong = |_| ApiError::bad_request("invalid transaction id", "give 64 hex digits");
-        name.parse().map_err(wrong)?
-    } else {
-        let found = api.read(move |node| Ok(node.transaction_id(&name))).await?;
-        match found {
-            Err(why @ ReadError::Unknown(_)) => return Err(unknown(&api, &why.to_string()).await),
-            found => found?,
-        }
-    };
+    let id = whole_id(&api, name).await?;
     let status = match wait {
         None => api.read(move |node| Ok(node.transaction(&id))).await?,
         Some(seconds) => {
@@ -346,6 +337,21 @@ pub(super) async fn lookup(
         answer.content = pending.first().map(TransactionContent::from);
     }
     Ok(Json(found))
+}
+
+/// The id that begins with these digits.
+async fn whole_id(api: &Api, digits: String) -> Result<TxId, ApiError> {
+    if digits.len() == HASH_DIGITS {
+        let wrong = |_| ApiError::bad_request("invalid transaction id", "give 64 hex digits");
+        return digits.parse().map_err(wrong);
+    }
+    match api
+        .read(move |node| Ok(node.transaction_id(&digits)))
+        .await?
+    {
+        Err(why @ ReadError::Unknown(_)) => Err(unknown(api, &why.to_string()).await),
+        found => Ok(found?),
+    }
 }
 
 /// The answer for a transaction from before a restore.

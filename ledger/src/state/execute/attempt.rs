@@ -1,7 +1,7 @@
 //! Applies the operations of one transaction on top of the block's changes so far. The changes are kept only if no operation
 //! fails.
 
-use super::{Execution, Overlay, from_overlay, program::ProgramRun};
+use super::{Execution, Overlay, from_overlay, program_use::ProgramRun};
 use crate::{
     codec,
     fees::Fees,

@@ -15,6 +15,7 @@ mod failed_operation;
 mod fees;
 mod preview;
 mod program;
+mod program_use;
 mod validator_change;
 
 pub use block::InvalidBlock;
@@ -44,7 +45,7 @@ use crate::{
 };
 use attempt::{Abort, ApprovedChange, Attempt};
 use fees::Prepayment;
-use program::{BlockPrograms, ProgramRun};
+use program_use::{BlockPrograms, ProgramRun};
 use std::{cell::Cell, collections::BTreeMap, sync::Arc};
 
 /// Snapshots that users may request from one regular snapshot to the next. So nobody can keep all nodes busy with snapshots.

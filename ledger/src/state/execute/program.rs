@@ -1,4 +1,4 @@
-//! Deploys, calls and renounces programs, and keeps count of what a block's programs use.
+//! Deploys, calls and renounces programs.
 //!
 //! The caller pays the deposits for whatever a call creates, and is the writer of its records. So a
 //! program's balance changes only by what it is paid and what it pays.
@@ -8,12 +8,12 @@ use super::{
     attempt::{Abort, Attempt},
 };
 use crate::{
-    hash::{Address, ChainId, Hash},
+    hash::Address,
     program::{
         Action, Program, address_of,
-        limits::{BLOCK_FUEL_MAX, BLOCK_RECEIPTS_BYTES_MAX, CALLED_CODE_BYTES_MAX, fuel},
-        receipt::{CallReceipt, Pages, ProgramError, ProgramErrorKind as Kind, Receipt},
-        vm::{Call, Compiled, Ledger, Stop, Usage},
+        limits::{CALLED_CODE_BYTES_MAX, fuel},
+        receipt::{ProgramError, ProgramErrorKind as Kind, Receipt},
+        vm::{Call, Compiled, Ledger, Stop},
     },
     state::{
         State,
@@ -22,59 +22,7 @@ use crate::{
     },
     units::{Amount, TimestampMs, Version},
 };
-use std::{collections::BTreeMap, sync::Arc};
-
-/// What the programs of one transaction have done so far.
-#[derive(Default)]
-pub(super) struct ProgramRun {
-    pub usage: Usage,
-    pub calls: Vec<CallReceipt>,
-    /// The code that it has called.
-    called: BTreeMap<Hash, Arc<Compiled>>,
-    is_query: bool,
-}
-
-/// What the programs of a block have done so far.
-#[derive(Default)]
-pub(super) struct BlockPrograms {
-    pub receipts: Vec<Receipt>,
-    pub pages: Pages,
-    /// That of the transactions, which is the one for their receipts.
-    pub chain: ChainId,
-    fuel: u64,
-    /// The block pays once for compiling each, so it must not depend on the cache to keep them.
-    called: BTreeMap<Hash, Arc<Compiled>>,
-}
-
-impl BlockPrograms {
-    pub(super) fn record(&mut self, receipt: Receipt, run: &ProgramRun) {
-        self.fuel += receipt.fuel;
-        for (hash, compiled) in &run.called {
-            if self.called.insert(*hash, Arc::clone(compiled)).is_none() {
-                self.fuel += compiled.compile_fuel();
-            }
-        }
-        self.pages.add(&receipt);
-        self.receipts.push(receipt);
-    }
-}
-
-impl Execution<'_> {
-    /// Whether the block may take another transaction that uses programs.
-    pub const fn has_room_for_programs(&self) -> bool {
-        self.programs.fuel < BLOCK_FUEL_MAX && self.programs.pages.bytes < BLOCK_RECEIPTS_BYTES_MAX
-    }
-
-    /// The fuel of the block so far, with that for compiling the programs that it calls.
-    pub const fn fuel(&self) -> u64 {
-        self.programs.fuel
-    }
-
-    /// The receipt of the last transaction that used programs.
-    pub fn last_receipt(&self) -> Option<&Receipt> {
-        self.programs.receipts.last()
-    }
-}
+use std::sync::Arc;
 
 impl State {
     /// Runs a method as in a next block of this time, but fails if it writes or pays.

@@ -5,82 +5,63 @@ use ledger::program::{
     limits::TRANSACTION_FUEL_MAX, receipt::ProgramErrorKind as Kind, vm::Compiled,
 };
 
+fn assert_ends(code: &[u8], kind: Kind, words: &str) {
+    let (_, receipt) = Chain::with(code).send(&bob(), vec![call("p", "run", 0, b"")]);
+    let error = receipt.error.as_ref();
+    let fits = error.is_some_and(|error| error.kind == kind && error.message.contains(words));
+    assert!(fits, "{words}: {error:?}");
+    let has_burnt_all = receipt.fuel == TRANSACTION_FUEL_MAX;
+    assert_eq!(has_burnt_all, kind == Kind::OutOfFuel);
+}
+
 #[test]
 fn each_limit_ends_a_call() {
     let forever = |body: &str| method(&format!("(loop $again {body} (br $again))"));
-    let put = |bytes| {
-        format!("(call $put (i32.const 0) (i32.const 3) (i32.const 0) (i32.const {bytes}))")
+    let write = |function, bytes| {
+        forever(&format!(
+            "(call ${function} (i32.const 0) (i32.const 3) (i32.const 0) (i32.const {bytes}))"
+        ))
     };
-    let emit = |bytes| {
-        format!("(call $emit (i32.const 0) (i32.const 3) (i32.const 0) (i32.const {bytes}))")
+    let recursion = |locals| {
+        let locals = "i64 ".repeat(locals);
+        module(&format!(
+            r#"(func $f (export "run") (local {locals}) (call $f))"#
+        ))
     };
-    let wide = format!(
-        r#"(func $f (export "run") (local {}) (call $f))"#,
-        "i64 ".repeat(300)
-    );
-    for (code, kind, words) in [
-        (forever(""), Kind::OutOfFuel, "out of fuel"),
-        (
-            forever("(drop (call $height))"),
-            Kind::OutOfFuel,
-            "out of fuel",
-        ),
-        (
-            forever("(drop (memory.grow (i32.const 1)))"),
-            Kind::Limit,
-            "out of memory",
-        ),
-        (
-            module(r#"(func $f (export "run") (call $f))"#),
-            Kind::Limit,
-            "the stack is full",
-        ),
-        (module(&wide), Kind::Limit, "the stack is full"),
-        (forever(&put(1)), Kind::Limit, "256 writes"),
-        (
-            forever(&put(10_000)),
-            Kind::Limit,
-            "bytes of written values",
-        ),
-        (forever(&emit(1)), Kind::Limit, "64 events"),
-        (forever(&emit(10_000)), Kind::Limit, "bytes of results"),
-        (
-            method("(call $delete (i32.const 0) (i32.const 0))"),
-            Kind::Limit,
-            "a key has 1 to",
-        ),
-        (
-            method("(call $result (i32.const -1) (i32.const 2))"),
-            Kind::Trap,
-            "outside of its memory",
-        ),
-        (
-            method("(call $result (i32.const 0) (i32.const -1))"),
-            Kind::OutOfFuel,
-            "out of fuel",
-        ),
-        (
-            method("(drop (i32.load (i32.const 65535)))"),
-            Kind::Trap,
-            "outside of its memory",
-        ),
-        (
-            method("(drop (i32.div_u (i32.const 1) (local.get $i)))"),
-            Kind::Trap,
-            "divided by zero",
-        ),
-        (method("unreachable"), Kind::Trap, "aborted"),
+    for code in [
+        forever(""),
+        forever("(drop (call $height))"),
+        method("(call $result (i32.const 0) (i32.const -1))"),
     ] {
-        let (_, receipt) = Chain::with(&code).send(&bob(), vec![call("p", "run", 0, b"")]);
-        let error = receipt.error.unwrap();
-        assert!(
-            error.kind == kind && error.message.contains(words),
-            "{words}: {error:?}"
-        );
-        assert_eq!(
-            receipt.fuel == TRANSACTION_FUEL_MAX,
-            kind == Kind::OutOfFuel
-        );
+        assert_ends(&code, Kind::OutOfFuel, "out of fuel");
+    }
+    let grow = forever("(drop (memory.grow (i32.const 1)))");
+    let no_key = method("(call $delete (i32.const 0) (i32.const 0))");
+    for (code, words) in [
+        (grow, "out of memory"),
+        (recursion(0), "the stack is full"),
+        (recursion(300), "the stack is full"),
+        (write("put", 1), "256 writes"),
+        (write("put", 10_000), "bytes of written values"),
+        (write("emit", 1), "64 events"),
+        (write("emit", 10_000), "bytes of results"),
+        (no_key, "a key has 1 to"),
+    ] {
+        assert_ends(&code, Kind::Limit, words);
+    }
+}
+
+#[test]
+fn each_trap_has_its_message() {
+    let outside = "outside of its memory";
+    let divide = "(drop (i32.div_u (i32.const 1) (local.get $i)))";
+    for (body, words) in [
+        ("(call $result (i32.const -1) (i32.const 2))", outside),
+        ("(drop (i32.load (i32.const 65535)))", outside),
+        (divide, "divided by zero"),
+        ("unreachable", "aborted"),
+    ] {
+        assert_ends(&method(body), Kind::Trap, words);
     }
 }
 
