@@ -22,7 +22,7 @@ from typing import Any, TypeVar
 
 import year_clients
 from hosts import ENV, Host, network
-from program import HERE, ROOT, binary, build, eventually
+from program import HERE, ROOT, binary, build, eventually, example
 from runbooks import Operator, Section, replaced
 from year_clients import AGREES, CLIENTS, Record, Sent, acknowledged
 
@@ -38,6 +38,8 @@ SNAPSHOT_INTERVAL, KEEP_BLOCKS = 20, 60
 NODE_FOLDER = "var/lib/tintype"
 MONITORING = ROOT / "node/deploy/monitoring"
 PROMETHEUS = "127.0.0.1:9090"
+AS_BUYER = "--key shop/keys/buyer"
+PRICES = (70, 400)
 
 INIT = Section("nodes.md#1-create-the-nodes")
 CHECK = Section("nodes.md#5-check-the-network")
@@ -95,6 +97,7 @@ class Year:
         for operator in (*self.members, self.office, *self.heirs):
             isolate(operator.host)
             operator.install(old_program if old_program and operator in self.members else program)
+        self.escrow = example("escrow")
         self.record = Record(self.office.host.folder)
         self.record.file.touch()
 
@@ -131,8 +134,8 @@ class Year:
 
     def replace_programs(self) -> None:
         """Restart the hosts one by one, with the new program and a limit for the disk"""
-        [example] = Section("disk.md#pruning").blocks("toml")
-        limits = replaced(example, {"1_000_000": str(KEEP_BLOCKS)})
+        [shown] = Section("disk.md#pruning").blocks("toml")
+        limits = replaced(shown, {"1_000_000": str(KEEP_BLOCKS)})
         for member in self.members:
             file = member.host.folder / NODE_FOLDER / "tintype.toml"
             member.stop()
@@ -183,6 +186,18 @@ class Year:
         assert [answer["status"] for answer in answers] == ["pending", "pending", "committed"], answers
         eventually("blocks have the new protocol", lambda: self.header()["protocol_version"] == newest)
 
+    def open_deals(self) -> None:
+        """Deploy an escrow, and pay into it"""
+        office = self.office
+        buyer, self.seller = (office.ask(f"tintype keys add {one} --dir shop")["address"] for one in ("buyer", "seller"))
+        paid = self.members[0].ask(f"tintype tx transfer treasury {buyer} 10000 --yes")
+        office.do(f"tintype query account {buyer} --min-height {paid['height']}")
+        shutil.copy(self.escrow, office.host.folder)
+        office.do(f"tintype program deploy escrow escrow.wasm {AS_BUYER}")
+        terms = json.dumps({"seller": self.seller, "deadline": 1_000_000})
+        for price in PRICES:
+            office.do(f"tintype program call escrow open '{terms}' --amount {price} {AS_BUYER}")
+
     def replace_keys(self) -> None:
         """Replace all four keys"""
         for index, member in enumerate(self.members):
@@ -206,10 +221,11 @@ class Year:
         self.office.do(Section("verifying.md#how-answers-are-verified").command("tintype verify chain"))
         self.assert_validators()
         self.await_absent([])
+        self.release(1)
 
     def lose_all_hosts(self) -> None:
         """Lose all hosts, with their folders and keys"""
-        self.await_backup(self.record.height())
+        self.await_backup(max(self.record.height(), self.released_at))
         on_each(self.members, lambda member: member.host.kill())
         self.office.host.stop(self.load)
         self.office.host.stop(self.backup)
@@ -255,6 +271,7 @@ class Year:
         on_each(self.members, lambda member: member.do(CHECK.command("tintype verify roots")))
         erin = self.office.ask(NO_NODE.command("tintype query account", {"treasury": self.erin}))
         assert (erin["balance"], erin["verified"]) == (5, True), erin
+        self.release(2)
         for member in self.members:
             self.assert_no_damage(member)
 
@@ -266,6 +283,7 @@ class Year:
         prune,
         lose_a_validator,
         upgrade,
+        open_deals,
         replace_keys,
         forget_the_old_keys,
         lose_all_hosts,
@@ -309,6 +327,14 @@ class Year:
         self.backup_log = self.office.host.folder / f"{place}.log"
         self.backup = self.office.spawn(BACKUP.command("tintype backup /", changes) + " --json", place)
         self.await_backup(self.record.height())
+
+    def release(self, deal: int) -> None:
+        line = f"tintype program call escrow release '{json.dumps({'id': deal})}' {AS_BUYER}"
+        released = self.office.ask(line)
+        self.released_at = int(released["height"])
+        assert f"deal {deal} is not open" in self.office.ask(line, 3)["error"]["message"]
+        seller = self.office.ask(f"tintype query account {self.seller} --min-height {self.released_at}")
+        assert (seller["balance"], seller["verified"], released["verified"]) == (sum(PRICES[:deal]), True, True), seller
 
     def start_prometheus(self) -> None:
         targets = [member.url.removeprefix("http://") for member in self.members]

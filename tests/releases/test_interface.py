@@ -1,5 +1,6 @@
 """Nothing that a release offered to scripts and apps has disappeared."""
 
+import re
 import shutil
 import tempfile
 import unittest
@@ -7,7 +8,7 @@ from pathlib import Path
 
 import interface
 from program import ROOT, binary, releases
-from tour import fields
+from tour import PROGRAMS, fields
 
 
 class Interface(unittest.TestCase):
@@ -21,6 +22,10 @@ class Interface(unittest.TestCase):
         for release in releases(interface.FILE):
             with self.subTest(release.name):
                 self.assertEqual(interface.lost(interface.load(release), self.today), [])
+
+    def test_the_next_recording_has_the_steps_with_programs(self):
+        steps = [subject for subject in self.today if re.match(r"exit \d: (program|\w+ fees|query space .*--prefix)", subject)]
+        self.assertEqual(len(steps), len(PROGRAMS.strip().splitlines()))
 
     def test_each_kind_of_loss_is_noticed_in_each_release(self):
         samples = {

@@ -105,6 +105,22 @@ remote remove first --dir laptop
 testnet logs node0
 """
 
+# A module whose method `run` does nothing.
+MODULE = bytes.fromhex("0061736d01000000 010401600000 03020100 0503010001 071002 066d656d6f72790200 0372756e0000 0a040102000b")
+PROGRAMS = """
+program new project
+program deploy idle idle.wasm
+program call idle run --dry-run
+program call idle run
+3 program call idle missing
+program query idle run
+program show idle
+program renounce idle --yes
+query space notes --prefix h --reverse --limit 1
+tx fees --per-kib 0 --per-million-fuel 1 --collector dave
+query fees
+"""
+
 OPERATING = """
 1 testnet start node0
 testnet add --sync snapshot
@@ -200,6 +216,8 @@ class Tour:
 
     def end(self) -> None:
         program = self.program
+        (program.folder / "idle.wasm").write_bytes(MODULE)
+        self.steps(PROGRAMS)
         self.steps(OPERATING)
         program("init --dir empty")
         program.write("empty/genesis.json", program.read("testnet/genesis.json"))
