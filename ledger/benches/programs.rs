@@ -35,63 +35,102 @@ const SCALE_MAX: f64 = FUEL_MAX as f64 / BLOCK_FUEL_MAX as f64;
 const RUNS: usize = 5;
 const NEXT: &str = "(local.set $i (i32.add (local.get $i) (i32.const 1)))";
 
-fn forever(body: &str) -> Vec<u8> {
-    method(&format!("(loop $again {body} (br $again))"))
+/// An endless loop with so many copies of its body that the loop itself does not count.
+fn forever(items: &str, before: &str, body: &str) -> Vec<u8> {
+    let body = format!("{body} ").repeat(64);
+    module(&format!(
+        r#"{items} (func (export "run") (local $i i32) (local $x f64) {before} (loop $again {body} (br $again)))"#
+    ))
 }
 
-/// Loops that use up the fuel of a transaction.
-fn loops() -> Vec<(&'static str, Vec<u8>)> {
-    let with = |items: &str, body: &str| {
-        module(&format!(
-            r#"{items} (func (export "run") (loop $again {body} (br $again)))"#
-        ))
-    };
-    let wide = format!(
-        r#"(data "{}") (func $f (local {}))"#,
-        "x".repeat(30_000),
-        "i64 ".repeat(25_000)
+/// Loops that use up the fuel of a transaction, each with one instruction or function of the host.
+fn loops() -> Vec<(String, Vec<u8>)> {
+    let table = "(table 10000 funcref) (elem (i32.const 0) $f) (func $f)";
+    let get = format!(
+        "{NEXT} (i32.store (i32.const 0) (local.get $i)) (drop (call $get (i32.const 0) (i32.const 0) (i32.const 0) (i32.const 4)))"
     );
-    let divide = "(local.set $i (i32.wrap_i64 (i64.div_u (i64.const -1) (i64.extend_i32_u (i32.or (local.get $i) (i32.const 3))))))";
-    let tiny = "(f64.store (i32.const 16) (f64.mul (f64.load (i32.const 8)) (f64.const 1.1)))";
-    let get = "(i32.store (i32.const 0) (local.get $i)) (drop (call $get (i32.const 0) (i32.const 0) (i32.const 0) (i32.const 4)))";
-    vec![
-        ("an empty loop", forever("")),
-        ("divisions", forever(divide)),
-        ("subnormal floats", forever(tiny)),
-        ("calls", with("(func $f)", "(call $f)")),
+    let cases = [
+        ("empty loops", "loop end"),
         (
-            "indirect calls",
-            with(
-                "(table 1 funcref) (elem (i32.const 0) $f) (func $f)",
-                "(call_indirect (i32.const 0))",
-            ),
+            "divisions",
+            "(local.set $i (i32.wrap_i64 (i64.div_u (i64.const -1) (i64.extend_i32_u (i32.or (local.get $i) (i32.const 3))))))",
         ),
-        ("calls with many locals", with(&wide, "(call $f)")),
+        ("calls", "(call $f)"),
+        ("indirect calls", "(call_indirect (local.get $i))"),
         (
             "copies",
-            forever("(memory.copy (i32.const 1) (i32.const 0) (i32.const 65000))"),
+            "(memory.copy (i32.const 1) (i32.const 0) (i32.const 65000))",
         ),
         (
             "short copies",
-            forever("(memory.copy (i32.const 1) (i32.const 0) (i32.const 15))"),
+            "(memory.copy (i32.const 1) (i32.const 0) (i32.const 15))",
         ),
         (
             "copies of tables",
-            with(
-                "(table 10000 funcref)",
-                "(table.copy (i32.const 1) (i32.const 0) (i32.const 9999))",
-            ),
+            "(table.copy (i32.const 1) (i32.const 0) (i32.const 9999))",
         ),
+        ("growing by nothing", "(drop (memory.grow (local.get $i)))"),
         (
-            "growing by nothing",
-            forever("(drop (memory.grow (local.get $i)))"),
+            "growing tables by nothing",
+            "(drop (table.grow (ref.null func) (local.get $i)))",
         ),
-        (
-            "the host's functions",
-            forever("(call $address (i32.const 0))"),
-        ),
-        ("reads", forever(&format!("{NEXT} {get}"))),
-    ]
+        ("the host's functions", "(call $address (i32.const 0))"),
+        ("reads", &get),
+    ];
+    let mut all: Vec<_> = cases
+        .map(|(name, body)| (name.into(), forever(table, "", body)))
+        .into();
+    for locals in [30, 1_000, 10_000] {
+        let wide = format!(
+            r#"(data "{}") (func $f (local {}))"#,
+            "x".repeat(locals),
+            "i64 ".repeat(locals)
+        );
+        all.push((
+            format!("calls with {locals} locals"),
+            forever(&wide, "", "(call $f)"),
+        ));
+    }
+    for (name, step) in [
+        ("products", "f64.const 1.0000001 f64.mul"),
+        ("quotients", "f64.const 1.0000001 f64.div"),
+        ("sums", "f64.const 0x1p-1070 f64.add"),
+        ("roots", "drop local.get $x f64.sqrt"),
+        ("rounding", "f64.nearest"),
+        ("conversions", "f32.demote_f64 f64.promote_f32"),
+        ("minima", "local.get $x f64.min"),
+    ] {
+        let tiny = "(local.set $x (f64.const 0x1p-1060))";
+        let body = format!("local.get $x {} drop", format!("{step} ").repeat(16));
+        all.push((
+            format!("subnormal floats: {name}"),
+            forever("", tiny, &body),
+        ));
+    }
+    all.push(("loads that miss the cache".into(), scattered_loads()));
+    all.push(("branches that nobody can predict".into(), random_branches()));
+    all
+}
+
+/// Each line of the largest memory holds the address of another one, in one long cycle.
+fn scattered_loads() -> Vec<u8> {
+    let next = "(i32.and (i32.add (i32.mul (local.get $i) (i32.const 1229)) (i32.const 22464)) (i32.const 0x1fffff))";
+    let link = format!(
+        "(drop (memory.grow (i32.const 31))) (loop $link (i32.store (local.get $i) (local.tee $i {next})) (br_if $link (local.get $i)))"
+    );
+    forever(
+        "",
+        &link,
+        &format!("local.get $i {} local.set $i", "i32.load ".repeat(16)),
+    )
+}
+
+fn random_branches() -> Vec<u8> {
+    let random =
+        "(i32.shr_u (local.tee $i (i32.mul (local.get $i) (i32.const 747796405))) (i32.const 30))";
+    let body =
+        format!("block block block block {random} br_table 0 1 2 3 end br 2 end br 1 end br 0 end");
+    forever("", NEXT, &body)
 }
 
 /// Calls that end soon, so that a block has many.
@@ -183,11 +222,14 @@ fn measure(name: &str, chain: &Chain, operation: impl Fn(u64) -> Operation) {
 }
 
 fn main() {
-    for (name, code) in loops().into_iter().chain(short_calls()) {
+    let short = short_calls()
+        .into_iter()
+        .map(|(name, code)| (name.into(), code));
+    for (name, code) in loops().into_iter().chain(short) {
         let mut chain = Chain::new(9, 0);
         match chain.send(&alice(), vec![deploy("p", &code)]).1.error {
-            Some(error) => println!("{name:<40} refused: {error}"),
-            None => measure(name, &chain, |at| call("p", "run", 0, &at.to_le_bytes())),
+            Some(error) => panic!("{name} is refused: {error}"),
+            None => measure(&name, &chain, |at| call("p", "run", 0, &at.to_le_bytes())),
         }
     }
     let mut chain = Chain::new(9, 0);

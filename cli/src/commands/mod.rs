@@ -132,7 +132,7 @@ Examples:
   tintype program new counter                # a Rust project with tests
   tintype program build counter
   tintype program deploy counter counter/counter.wasm
-  tintype program call counter add '{\"by\": 2}'
+  tintype program call counter add '{\"by\":2}'
   tintype program call counter add --dry-run # its changes and fuel
   tintype program query counter count
   tintype events --space counter             # its events")]

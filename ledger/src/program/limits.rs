@@ -1,7 +1,7 @@
 //! The limits of programs, and what their work costs in fuel. All of this belongs to protocol 9: a
 //! change of any number takes a new version.
 //!
-//! A WebAssembly instruction costs about one unit. The other prices keep the time for a unit in the
+//! Most WebAssembly instructions cost one unit. The other prices keep the time for a unit in the
 //! same range, whatever a program does. `ledger/benches/programs.rs` measures the worst blocks.
 
 /// The code of a program. It fits into a transaction of the default size.
@@ -40,6 +40,12 @@ pub const BLOCK_FUEL_MAX: u64 = 15_000_000;
 pub const BLOCK_RECEIPTS_BYTES_MAX: usize = 512 << 10;
 
 pub(crate) mod fuel {
+    /// An instruction that loads from the memory, which may miss the processor's caches.
+    pub const LOAD: u8 = 6;
+    /// A product, quotient or root of floats. Processors take long for subnormal ones.
+    pub const SLOW_FLOAT: u8 = 16;
+    /// Calling a function, rounding a float, and growing, filling or copying a memory or a table.
+    pub const SLOW_INSTRUCTION: u8 = 5;
     /// Any operation on a program.
     pub const OPERATION: u64 = 2_000;
     /// Compiling any module, besides its bytes.

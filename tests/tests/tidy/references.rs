@@ -52,7 +52,13 @@ fn describe_argument(argument: &Arg) -> String {
 }
 
 /// Describes a command and those below it. An option that it inherits stands only at its parent.
-fn describe(page: &mut String, command: &Command, parent: Option<&Command>) {
+/// `shared` has the lists of such options so far, each with its command.
+fn describe(
+    page: &mut String,
+    command: &Command,
+    parent: Option<&Command>,
+    shared: &mut BTreeMap<String, String>,
+) {
     let name = command.get_bin_name().unwrap_or(command.get_name());
     let level = if name.split(' ').count() > 2 { 3 } else { 2 };
     let about = command.get_long_about().or(command.get_about());
@@ -69,15 +75,26 @@ fn describe(page: &mut String, command: &Command, parent: Option<&Command>) {
         .filter(|a| !matches!(a.get_long(), Some("help" | "version")))
         .collect();
     arguments.sort_by_key(|argument| !argument.is_positional());
+    let global = arguments.iter().filter(|a| a.is_global_set());
+    let global: String = global.map(|a| describe_argument(a)).collect();
+    let first = shared.entry(global.clone()).or_insert(name.to_owned());
+    let is_repeated = !global.is_empty() && first != name;
+    arguments.retain(|argument| !(is_repeated && argument.is_global_set()));
     page.extend(arguments.iter().map(|a| describe_argument(a)));
-    if !arguments.is_empty() {
+    if is_repeated {
+        *page += &format!(
+            "- the options of [`{first}`](#{})\n",
+            first.replace(' ', "-")
+        );
+    }
+    if is_repeated || !arguments.is_empty() {
         page.push('\n');
     }
-    if arguments.iter().any(|argument| argument.is_global_set()) {
+    if !global.is_empty() && command.has_subcommands() {
         *page += &format!("The commands below `{name}` take these options, too.\n\n");
     }
     for below in command.get_subcommands().filter(|c| !c.is_hide_set()) {
-        describe(page, below, Some(command));
+        describe(page, below, Some(command), shared);
     }
 }
 
@@ -89,7 +106,7 @@ fn the_reference_of_commands_matches_the_help() {
     let links = program.get_subcommands().map(Command::get_name);
     let links: Vec<String> = links.map(|c| format!("[{c}](#tintype-{c})")).collect();
     page += &format!("{}\n\n", links.join(" · "));
-    describe(&mut page, &program, None);
+    describe(&mut page, &program, None, &mut BTreeMap::new());
     let page = format!("{}\n", page.trim_end());
     let path = root().join("docs/commands.md");
     if std::env::var_os("TINTYPE_WRITE_DOCS").is_some() {

@@ -16,7 +16,10 @@ use std::{
     fmt,
     sync::{Arc, LazyLock, Mutex, PoisonError},
 };
-use wasmi::{CompilationMode, Config, CustomFuelCosts, EnforcedLimits, Engine, ExternType, Module};
+use wasmi::{
+    CompilationMode, Config, CustomFuelCosts, EnforcedLimits, Engine, ExternType, Module,
+    OperatorCost,
+};
 use wasmparser::{Parser, Payload};
 
 /// Compiled modules that a process keeps. The largest takes a few MiB.
@@ -156,6 +159,7 @@ fn config() -> Config {
             fuel_per_bytes_translated: 0,
             fuel_per_bytes_validated: 0,
         })
+        .operator_cost(instruction_prices())
         .enforced_limits(EnforcedLimits::strict())
         .set_max_recursion_depth(CALL_DEPTH_MAX)
         .set_max_stack_height(STACK_BYTES_MAX)
@@ -167,6 +171,24 @@ fn config() -> Config {
         .wasm_tail_call(false)
         .wasm_extended_const(false);
     config
+}
+
+fn instruction_prices() -> OperatorCost {
+    let mut prices = OperatorCost::default();
+    macro_rules! set {
+        ($price:ident: $($instruction:ident)*) => { $(prices.$instruction = fuel::$price;)* };
+    }
+    set! { LOAD:
+        i32_load i64_load f32_load f64_load i32_load8_s i32_load8_u i32_load16_s i32_load16_u
+        i64_load8_s i64_load8_u i64_load16_s i64_load16_u i64_load32_s i64_load32_u
+    }
+    set! { SLOW_FLOAT: f32_mul f32_div f32_sqrt f64_mul f64_div f64_sqrt }
+    set! { SLOW_INSTRUCTION:
+        call call_indirect memory_grow memory_init memory_copy memory_fill table_grow table_init
+        table_copy table_fill f32_ceil f32_floor f32_trunc f32_nearest f64_ceil f64_floor f64_trunc
+        f64_nearest
+    }
+    prices
 }
 
 /// What a module declares. A few bytes can declare much, so this is read before the engine runs.

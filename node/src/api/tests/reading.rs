@@ -387,7 +387,7 @@ fn has_limits(parameter: &serde_json::Value) -> bool {
     is_any_text || has_limit || schema["type"].to_string().contains("boolean")
 }
 
-const PATHS: [&str; 38] = [
+const PATHS: [&str; 40] = [
     "/health",
     "/ready",
     "/caught-up",
@@ -402,6 +402,8 @@ const PATHS: [&str; 38] = [
     "/v1/accounts/{address}/transactions",
     "/v1/spaces",
     "/v1/spaces/{space}",
+    "/v1/spaces/{space}/range",
+    "/v1/programs/{program}/query/{method}",
     "/v1/spaces/{space}/records",
     "/v1/spaces/{space}/records/{key}",
     "/v1/spaces/{space}/records/{key}/transactions",
