@@ -29,7 +29,7 @@ mod chain;
 mod out;
 
 /// The most fuel of a valid block: its last transaction may burn all it has, and call new code.
-const FUEL_MAX: u64 = 36_000_000;
+const FUEL_MAX: u64 = BLOCK_FUEL_MAX + 21_000_000;
 /// A block with less fuel has met another limit.
 const SCALE_MAX: f64 = FUEL_MAX as f64 / BLOCK_FUEL_MAX as f64;
 const RUNS: usize = 5;

@@ -6,7 +6,7 @@ from statistics import median
 
 from chains import NEVER, testnet
 from meter import output
-from program import example
+from program import BURNER, example
 from results import Figures, Goal, Result, markdown, number
 from settings import Settings
 from states import cargo
@@ -14,10 +14,6 @@ from states import cargo
 RATE = "transactions/s"
 # Half of the default `propose_timeout_ms`.
 BLOCK_MS_MAX = 250
-# A module whose method `burn` is an endless loop.
-BURNER = bytes.fromhex(
-    "0061736d01000000 010401600000 03020100 0503010001071102 066d656d6f72790200 046275726e0000 0a0901070003400c000b0b"
-)
 # More than an account's share of fuel lets it run in a second.
 BURNS_PER_SECOND = 20
 REQUESTS = 200
@@ -45,7 +41,7 @@ def burner(settings: Settings) -> Result:
             chain("program deploy burner burner.wasm")
             queued = BURNS_PER_SECOND * (settings.seconds + 10) * burns
             for nonce in range(queued):
-                chain(f"program call burner burn --from dave --nonce {nonce} --no-wait")
+                chain(f"program call burner burn --from dave --nonce {nonce} --valid-for 100000 --no-wait")
             rate = chain.load(settings.program, settings.seconds).rate
             assert not burns or chain("query account dave")["nonce"] < queued, "the burner ran out of calls"
             return {RATE: rate}

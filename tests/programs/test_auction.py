@@ -12,6 +12,24 @@ from scene import Scene
 import tintype
 
 
+# It needs more memory than the SDK's first buffer has.
+HOARDER = """
+tintype_sdk::methods!(hoard);
+
+fn hoard(count: u64) -> tintype_sdk::Result<u64> {
+    let mut all = Vec::new();
+    (0..count).for_each(|number| all.push(number.to_string()));
+    all.retain(|text| text.len() > 1);
+    Ok(all.iter().map(|text| text.parse::<u64>().unwrap()).sum())
+}
+
+#[test]
+fn sums() {
+    assert_eq!(tintype_sdk::testing::Chain::new().query("hoard", 2000).unwrap(), 1999 * 1000 - 45);
+}
+"""
+
+
 class Auction(Scene):
     @classmethod
     def prepare(cls):
@@ -52,6 +70,9 @@ class Auction(Scene):
 
     def test_the_program_in_the_manual_passes_its_test(self):
         self.write_and_test(re.search(r"```rust\n(.*?)```", (ROOT / "docs/programs.md").read_text(), re.DOTALL)[1])
+
+    def test_a_program_can_allocate_much(self):
+        self.write_and_test(HOARDER)
 
     def test_bids_count_once_while_a_node_dies_and_another_joins(self):
         program, client = self.program, self.client

@@ -2,7 +2,7 @@
 
 import json
 
-from program import example
+from program import BURNER, example
 from scene import PAYEE, Scene, outcomes
 
 import tintype
@@ -71,6 +71,16 @@ class Chains(Scene):
         forked = self.make_testnet("forked", f"--fork {self.program.url('old/node0')}")
         self.assert_has(forked("program call counter add"), result=5, verified=True)
         self.assert_has(run("program query counter count"), result=4)
+
+    def test_calls_that_wait_for_fuel_make_no_empty_blocks_and_do_not_expire(self):
+        run = self.make_testnet("burning", "--validators 1")
+        key = tintype.SecretKey.load(self.program.folder / "burning/keys/dave")
+        sender = tintype.Sender(tintype.Client(self.program.url("burning/node0")), key)
+        first = sender.send(tintype.deploy("burner", BURNER)).height
+        futures = [sender.submit(tintype.call("burner", "burn")) for _ in range(8)]
+        self.assertEqual({future.exception(60).message for future in futures}, {"out of fuel: a transaction has 10000000"})
+        last = run("query history --space burner")["transactions"]
+        self.assertLess(max(one["height"] for one in last) - first, 30)
 
     def test_records_come_in_the_order_of_their_keys(self):
         run = self.make_testnet("ordered", "--validators 1")

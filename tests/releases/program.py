@@ -25,6 +25,10 @@ TARGET = Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target")).resolve()
 # Only a hang reaches this limit.
 TIMEOUT_SECONDS = 120
 PORTS_PER_RANGE = 32
+# A module whose method `burn` is an endless loop.
+BURNER = bytes.fromhex(
+    "0061736d01000000 010401600000 03020100 0503010001071102 066d656d6f72790200 046275726e0000 0a0901070003400c000b0b"
+)
 HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 

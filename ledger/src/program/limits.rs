@@ -35,7 +35,7 @@ pub const MESSAGE_BYTES_MAX: usize = 1 << 10;
 pub const TRANSACTION_FUEL_MAX: u64 = 10_000_000;
 /// A block takes no further transaction with programs once it has used this much fuel. Compiling each
 /// program that it calls counts once, too, although no transaction pays for that.
-pub const BLOCK_FUEL_MAX: u64 = 15_000_000;
+pub const BLOCK_FUEL_MAX: u64 = 20_000_000;
 /// Nor does it once its receipts have this size.
 pub const BLOCK_RECEIPTS_BYTES_MAX: usize = 512 << 10;
 
@@ -52,14 +52,14 @@ pub(crate) mod fuel {
     pub const MODULE: u64 = 10_000;
     pub const COMPILED_BYTE: u64 = 32;
     /// Bytes of memory that are allocated, filled or copied for one unit.
-    pub const BYTES_PER_UNIT: u32 = 16;
+    pub const BYTES_PER_UNIT: u32 = 32;
     /// Each call creates the module's functions, globals, elements and segments anew.
     pub const MODULE_ITEM: u64 = 8;
-    pub const IMPORT_OR_EXPORT: u64 = 128;
+    pub const IMPORT_OR_EXPORT: u64 = 96;
     /// Any function of the host.
     pub const HOST_CALL: u64 = 50;
     pub const READ: u64 = 1_000;
     pub const WRITE: u64 = 4_000;
     pub const WRITTEN_BYTE: u64 = 4;
-    pub const OUTPUT_BYTE: u64 = 16;
+    pub const OUTPUT_BYTE: u64 = 8;
 }

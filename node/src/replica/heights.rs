@@ -63,9 +63,11 @@ impl Replica {
             ));
         }
         if self.phase == HeightPhase::Pausing {
+            let has_transactions =
+                !self.mempool.has_nothing_ready() && !self.waits_for_fuel(step.now);
             let (height, set) = (self.next_height(), self.state.next_validators());
             let early = self.early.get(&height);
-            let work = !self.mempool.has_nothing_ready() && !self.is_before_genesis(step.now)
+            let work = has_transactions && !self.is_before_genesis(step.now)
                 || early.is_some_and(|early| early.has_begun_elsewhere(set))
                 || self.block_sync.has_block(height)
                 || self.hurries_to_snapshot()
@@ -76,6 +78,18 @@ impl Replica {
             return Ok(self.phase != HeightPhase::Pausing);
         }
         self.feed_synced(step)
+    }
+
+    /// Whether a block would be empty, because all ready transactions wait for fuel. Such blocks
+    /// would follow each other at once, until the transactions expire.
+    fn waits_for_fuel(&mut self, now: Now) -> bool {
+        let wait = self.mempool.wait_for_fuel(now.unix);
+        if let Some(wait) = wait
+            && !std::mem::replace(&mut self.has_fuel_timer, true)
+        {
+            self.emit(Effect::SetTimer(Timer::Fuel, wait));
+        }
+        wait.is_some()
     }
 
     /// Whether empty blocks should follow at once, because a requested snapshot waits for them.

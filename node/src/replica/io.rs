@@ -87,6 +87,8 @@ pub enum Timer {
     Regossip,
     /// Counts how long a starting validator has waited for its peers.
     Startup,
+    /// An account whose calls wait gets fuel again.
+    Fuel,
 }
 
 /// An input of a replica.

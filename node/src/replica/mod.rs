@@ -98,6 +98,8 @@ pub struct Replica {
     was_removed: bool,
     /// Whether a block since the last snapshot height has requested a snapshot.
     awaits_snapshot: bool,
+    /// Whether [`Timer::Fuel`] is set.
+    has_fuel_timer: bool,
     phase: HeightPhase,
     /// Whether this node disagrees with the chain, or lacks its rules. Then it does not continue.
     halted: bool,
@@ -152,6 +154,7 @@ impl Replica {
             decided: Height::GENESIS,
             was_removed: false,
             awaits_snapshot: false,
+            has_fuel_timer: false,
             phase: HeightPhase::UnderWay,
             halted: false,
             upgrade_approvals: ApprovalPool::default(),

@@ -16,6 +16,8 @@
 //! survive a call. The functions here work only inside a call; [`testing`] makes such calls.
 
 mod address;
+#[cfg(target_arch = "wasm32")]
+mod allocator;
 mod host;
 mod method;
 #[cfg(not(target_arch = "wasm32"))]

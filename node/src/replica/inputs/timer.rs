@@ -47,6 +47,7 @@ impl Replica {
                     }
                 }
             }
+            Timer::Fuel => self.has_fuel_timer = false,
             Timer::Regossip => self.regossip(),
             Timer::BlockTimeReached(block) => self.candidates.stop_withholding(&block),
             Timer::Consensus(_) | Timer::Idle(_) | Timer::BlockSync(_) => {}

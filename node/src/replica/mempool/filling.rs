@@ -3,9 +3,14 @@
 use super::{Mempool, queue::PendingTransaction};
 use crate::digest_map::DigestMap;
 use ledger::{
-    block::Block, hash::Address, program::receipt::Receipt, state::Execution,
-    transaction::VerifiedTransaction, units::Nonce,
+    block::Block,
+    hash::Address,
+    program::receipt::Receipt,
+    state::Execution,
+    transaction::VerifiedTransaction,
+    units::{Nonce, TimestampMs},
 };
+use std::time::Duration;
 
 /// A block is closed after this many accounts whose next transaction does not fit into it. Searching further would read the whole pool
 /// for a few bytes.
@@ -49,6 +54,27 @@ impl Mempool {
             }
         }
         taken
+    }
+
+    /// If all ready transactions wait for fuel: the time until the first of them gets some.
+    pub fn wait_for_fuel(&self, now: TimestampMs) -> Option<Duration> {
+        let (mut held, mut shortest_ms) = (0, None::<u64>);
+        for (sender, ms) in self.fuel.waiting(now) {
+            let queue = self.senders.get(sender);
+            let first =
+                queue.and_then(|queue| Some((queue.next, queue.pending.first_key_value()?)));
+            if let Some((next, (nonce, first))) = first
+                && *nonce < next
+                && first.transaction.uses_programs()
+            {
+                held += next.0 - nonce.0;
+                shortest_ms = Some(shortest_ms.map_or(ms, |other| other.min(ms)));
+            }
+        }
+        let ready = (self.by_arrival.len() - self.ahead.len()) as u64;
+        shortest_ms
+            .filter(|_| held == ready)
+            .map(Duration::from_millis)
     }
 
     /// Counts the fuel of a committed block against the shares of its senders.

@@ -59,6 +59,14 @@ impl FuelShares {
         debt.saturating_sub(self.repaid_by(time)) + in_block < DEBT_MAX
     }
 
+    /// The accounts that must wait at this time, each with the milliseconds that are left.
+    pub(super) fn waiting(&self, time: TimestampMs) -> impl Iterator<Item = (&Address, u64)> {
+        let limit = self.repaid_by(time).saturating_add(DEBT_MAX);
+        self.debts.iter().filter_map(move |(sender, debt)| {
+            Some((sender, debt.checked_sub(limit)? / FUEL_PER_MS + 1))
+        })
+    }
+
     pub(super) fn begin_block(&self) -> BlockShares<'_> {
         BlockShares {
             shares: self,
