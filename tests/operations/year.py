@@ -189,7 +189,9 @@ class Year:
     def open_deals(self) -> None:
         """Deploy an escrow, and pay into it"""
         office = self.office
-        buyer, self.seller = (office.ask(f"tintype keys add {one} --dir shop")["address"] for one in ("buyer", "seller"))
+        buyer, self.seller = (
+            office.ask(f"tintype keys add {one} --dir shop")["address"] for one in ("buyer", "seller")
+        )
         paid = self.members[0].ask(f"tintype tx transfer treasury {buyer} 10000 --yes")
         office.do(f"tintype query account {buyer} --min-height {paid['height']}")
         shutil.copy(self.escrow, office.host.folder)

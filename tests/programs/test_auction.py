@@ -11,7 +11,6 @@ from scene import Scene
 
 import tintype
 
-
 # It needs more memory than the SDK's first buffer has.
 HOARDER = """
 tintype_sdk::methods!(hoard);

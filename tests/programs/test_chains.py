@@ -42,7 +42,7 @@ class Chains(Scene):
     def test_a_chain_of_protocol_8_gets_programs_and_fees_and_a_fork_has_them(self):
         run = self.make_testnet("old", "--protocol 8")
         deploy = f"program deploy counter {example('counter')}"
-        self.assertIn("tx upgrade", run(deploy, 3)["error"]["message"])
+        self.assertIn("tx upgrade", run(deploy, 3)["error"]["help"])
         run("tx upgrade")
         run(deploy)
         run("tx fees --per-kib 100 --per-million-fuel 1000 --collector dave")
@@ -68,8 +68,9 @@ class Chains(Scene):
         self.assertEqual([one["id"] for one in history["transactions"]], [called["id"]])
 
         run("snapshot take")
-        forked = self.make_testnet("forked", f"--fork {self.program.url('old/node0')}")
+        forked = self.make_testnet("forked", f"--fork {self.program.url('old/node0')} --impersonate")
         self.assert_has(forked("program call counter add"), result=5, verified=True)
+        self.assert_has(forked(f"program call counter add --from {poor.address_bech32}"), result=6, fee=0)
         self.assert_has(run("program query counter count"), result=4)
 
     def test_calls_that_wait_for_fuel_make_no_empty_blocks_and_do_not_expire(self):
@@ -78,7 +79,9 @@ class Chains(Scene):
         sender = tintype.Sender(tintype.Client(self.program.url("burning/node0")), key)
         first = sender.send(tintype.deploy("burner", BURNER)).height
         futures = [sender.submit(tintype.call("burner", "burn")) for _ in range(8)]
-        self.assertEqual({future.exception(60).message for future in futures}, {"out of fuel: a transaction has 10000000"})
+        self.assertEqual(
+            {future.exception(60).message for future in futures}, {"out of fuel: a transaction has 10000000"}
+        )
         last = run("query history --space burner")["transactions"]
         self.assertLess(max(one["height"] for one in last) - first, 30)
 

@@ -24,7 +24,11 @@ class Interface(unittest.TestCase):
                 self.assertEqual(interface.lost(interface.load(release), self.today), [])
 
     def test_the_next_recording_has_the_steps_with_programs(self):
-        steps = [subject for subject in self.today if re.match(r"exit \d: (program|\w+ fees|query space .*--prefix)", subject)]
+        steps = [
+            subject
+            for subject in self.today
+            if re.match(r"exit \d: (program|\w+ fees|query space .*--prefix)", subject)
+        ]
         self.assertEqual(len(steps), len(PROGRAMS.strip().splitlines()))
 
     def test_each_kind_of_loss_is_noticed_in_each_release(self):

@@ -106,7 +106,9 @@ testnet logs node0
 """
 
 # A module whose method `run` does nothing.
-MODULE = bytes.fromhex("0061736d01000000 010401600000 03020100 0503010001 071002 066d656d6f72790200 0372756e0000 0a040102000b")
+MODULE = bytes.fromhex(
+    "0061736d01000000 010401600000 03020100 0503010001 071002 066d656d6f72790200 0372756e0000 0a040102000b"
+)
 PROGRAMS = """
 program new project
 program deploy idle idle.wasm

@@ -110,10 +110,13 @@ pub fn query_program(
 pub fn program_failure(error: &ProgramError, fuel: u64) -> Error {
     let help = match error.kind.as_str() {
         "refused" => "this is the program's own message; all of the transaction was undone",
-        "out_of_fuel" | "limit" => "do less in one transaction; docs/programs.md lists the limits",
+        "out_of_fuel" => "do less in one transaction",
+        "limit" => "docs/programs.md lists the limits",
         "not_found" => "check the names; `tintype program show NAME` lists the methods",
         "invalid_code" => "build it with `tintype program build`",
-        "not_the_owner" => "sign with the owner's key, or deploy under another name",
+        "not_the_owner" => {
+            "deploy under another name; `tintype program show NAME` names the owner, if there is one"
+        }
         _ => "this is a fault of the program; all of the transaction was undone",
     };
     let message = format!("{} (fuel used: {fuel})", error.message);

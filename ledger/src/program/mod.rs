@@ -36,6 +36,8 @@ use sha2::{Digest, Sha256};
 
 /// What [`is_program_name`] accepts, for messages.
 pub const NAME_RULE: &str = "a program's name has 1 to 64 letters, digits, '-', '_' and '.', and begins with a letter or digit";
+/// How the refusal on an older chain begins.
+pub const NEEDS_PROTOCOL: &str = "programs need protocol 9";
 /// What [`is_method_name`] accepts, for messages.
 pub const METHOD_RULE: &str = "the name of a method or event has 1 to 64 letters, digits and '_'";
 

@@ -33,6 +33,7 @@ use crate::{
     genesis::{Generated, Genesis, GenesisError, Parameters},
     hash::{Address, StateRoot},
     picture::{self, Pictures, WaitingReport},
+    program::NEEDS_PROTOCOL,
     protocol::{Rules, UnsupportedProtocol},
     transaction::{TransactionError, VerifiedTransaction},
     units::{Amount, Height},
@@ -269,7 +270,7 @@ fn check_limits(
             Some(_) => {
                 let in_force = rules.version;
                 return Err(TransactionError::Malformed(format!(
-                    "programs need protocol 9, and the chain uses {in_force}; its validators can approve it with `tintype tx upgrade`"
+                    "{NEEDS_PROTOCOL}, and the chain uses {in_force}"
                 )));
             }
             None => {}

@@ -6,7 +6,7 @@ use ledger::{
     program::receipt,
     units::{Amount, Height},
 };
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, de::IgnoredAny};
 use serde_json::Value;
 use utoipa::ToSchema;
 
@@ -101,20 +101,36 @@ impl Receipt {
     }
 }
 
-/// A text stays a text if it is not JSON, or if a number in it would be rounded.
+/// A text stays a text if it is not JSON. An integer beyond 64 bits becomes a string of its digits,
+/// because a [`Value`] would round it.
 fn json_or_text(text: &str) -> Value {
-    fn is_rounded(value: &Value) -> bool {
-        match value {
-            Value::Number(n) => n.is_f64() && n.as_f64().is_some_and(|n| n.abs() >= 2_f64.powi(63)),
-            Value::Array(items) => items.iter().any(is_rounded),
-            Value::Object(fields) => fields.values().any(is_rounded),
-            _ => false,
+    let (mut exact, mut rest) = (String::with_capacity(text.len()), text);
+    while let Some(first) = rest.chars().next() {
+        let is_in_number = |c: char| c.is_ascii_digit() || "+-.eE".contains(c);
+        let length = match first {
+            '"' => string_length(rest),
+            '-' | '0'..='9' => rest.find(|c| !is_in_number(c)).unwrap_or(rest.len()),
+            other => other.len_utf8(),
+        };
+        let (token, after) = rest.split_at(length);
+        let digits = token.strip_prefix('-').unwrap_or(token);
+        let is_integer = !digits.is_empty() && digits.bytes().all(|b| b.is_ascii_digit());
+        match is_integer && token.parse::<u64>().is_err() && token.parse::<i64>().is_err() {
+            true => exact.extend(["\"", token, "\""]),
+            false => exact.push_str(token),
         }
+        rest = after;
     }
-    let value = serde_json::from_str(text).ok();
-    value
-        .filter(|value| !is_rounded(value))
-        .unwrap_or_else(|| text.into())
+    serde_json::from_str(&exact).unwrap_or_else(|_| text.into())
+}
+
+/// The bytes of the JSON string with which a text begins, or else of the whole text.
+fn string_length(text: &str) -> usize {
+    let mut strings = serde_json::Deserializer::from_str(text).into_iter::<IgnoredAny>();
+    match strings.next() {
+        Some(Ok(_)) => strings.byte_offset(),
+        _ => text.len(),
+    }
 }
 
 /// What a method returns without changing anything. This is the word of the node: no proof covers it.
@@ -164,12 +180,15 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn what_is_not_exactly_json_stays_text() {
+    fn no_integer_is_rounded_and_what_is_not_json_stays_text() {
+        let large = "18446744073709551616";
         assert_eq!(
-            json_or_text("[18446744073709551615, 0.5]"),
-            json!([u64::MAX, 0.5])
+            json_or_text(&format!(
+                r#"{{"é\"{large}": [{large}, -{large}, 18446744073709551615, -1, 1e300]}}"#
+            )),
+            json!({format!("é\"{large}"): [large, format!("-{large}"), u64::MAX, -1, 1e300]})
         );
-        for text in ["hello", r#"{"a": [18446744073709551616]}"#] {
+        for text in ["hello", "\"open", "-", ""] {
             assert_eq!(json_or_text(text), text);
         }
     }

@@ -5,6 +5,7 @@
 use crate::handle::Refusal;
 use axum::http::StatusCode;
 use ledger::{
+    program::NEEDS_PROTOCOL,
     state::{Code, Inadmissible},
     transaction::TransactionError,
     upgrade::UpgradeError,
@@ -24,7 +25,7 @@ const fn code(status: StatusCode, code: &'static str, help: &'static str) -> Err
 }
 
 /// The code for a transaction that the node did not accept.
-pub(super) const fn refusal(refusal: &Refusal) -> ErrorCode {
+pub(super) fn refusal(refusal: &Refusal) -> ErrorCode {
     match refusal {
         Refusal::Invalid(error) => transaction(error),
         Refusal::Inadmissible(reason) => inadmissible(reason),
@@ -101,7 +102,7 @@ const fn upgrade(error: &UpgradeError) -> ErrorCode {
 }
 
 /// The code for a transaction that cannot be in the next block.
-const fn inadmissible(reason: &Inadmissible) -> ErrorCode {
+fn inadmissible(reason: &Inadmissible) -> ErrorCode {
     match reason {
         Inadmissible::Limits(error) => transaction(error),
         Inadmissible::UnknownSender(_) => code(
@@ -143,7 +144,7 @@ const fn inadmissible(reason: &Inadmissible) -> ErrorCode {
 }
 
 /// The code for a transaction that is invalid in every state.
-pub(super) const fn transaction(error: &TransactionError) -> ErrorCode {
+pub(super) fn transaction(error: &TransactionError) -> ErrorCode {
     match error {
         TransactionError::TooLarge { .. } => code(
             StatusCode::PAYLOAD_TOO_LARGE,
@@ -175,6 +176,11 @@ pub(super) const fn transaction(error: &TransactionError) -> ErrorCode {
             "invalid_signature",
             "sign exactly these bytes with the sender's key",
         ),
+        TransactionError::Malformed(why) if why.starts_with(NEEDS_PROTOCOL) => code(
+            StatusCode::BAD_REQUEST,
+            "malformed",
+            "the validators can approve it with `tintype tx upgrade`",
+        ),
         TransactionError::Malformed(_) => code(
             StatusCode::BAD_REQUEST,
             "malformed",
@@ -194,7 +200,7 @@ pub(super) const fn outcome(code: Code) -> Option<(&'static str, &'static str)> 
         Code::BalanceOverflow => ("balance_overflow", "send less, or to another account"),
         Code::SpaceExists => (
             "space_exists",
-            "use the existing space, or choose another name",
+            "choose another name, or use the existing space for records",
         ),
         Code::SpaceNotFound => ("space_not_found", "create the space first"),
         Code::NotAWriter => (

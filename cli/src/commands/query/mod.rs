@@ -135,7 +135,7 @@ pub fn run(context: &Context, args: &QueryArgs) -> Result {
             | QueryCommand::History(_)
     ) || matches!(&args.command, QueryCommand::Space(space) if space.lists_records());
     if args.proof && has_no_proof {
-        let message = "--proof works only for an account, a record, a space or the validators";
+        let message = "--proof works only for one account, record or space, without a list of its records, or for the validators";
         return Err(Failure::usage(message).help("remove --proof"));
     }
     let has_no_state = matches!(

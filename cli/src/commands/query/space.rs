@@ -181,6 +181,7 @@ fn list_records(context: &Context, space: &SpaceArgs, args: &QueryArgs) -> Resul
         verified,
     } = list;
     let (next_hex, is_complete) = (next.as_ref().map(hex::encode), verified && space.all);
+    let rest = next.clone().map(|next| range.continued_at(next));
     let next = next.map(|key| String::from_utf8_lossy(&key).into_owned());
     let document = json!({
         "space": name,
@@ -198,17 +199,9 @@ fn list_records(context: &Context, space: &SpaceArgs, args: &QueryArgs) -> Resul
             (false, true) => "not proven: the node may have left records out; --all proves it",
             (false, false) => "not proven",
         };
-        let option = if range.reverse {
-            "--to-key"
-        } else {
-            "--from-key"
-        };
-        let more = next.zip(next_hex).map(|(text, hex)| {
-            let key = match space.hex || text.contains(char::REPLACEMENT_CHARACTER) {
-                true => format!("{hex} --hex"),
-                false => format!("{text:?}"),
-            };
-            format!("\nThere are more: continue with {option} {key}\n")
+        let more = rest.map(|rest| {
+            let options = options_for(&rest, space.hex);
+            format!("\nThere are more. Give these keys to continue: {options}\n")
         });
         let summary = fields(&[
             ("space", name.to_owned()),
@@ -223,6 +216,25 @@ fn list_records(context: &Context, space: &SpaceArgs, args: &QueryArgs) -> Resul
     Ok(())
 }
 
+/// The options that select the keys of a range. They are in hex unless a shell passes all as they are.
+fn options_for(range: &KeyRange, wants_hex: bool) -> String {
+    let prefix = Some(&range.prefix).filter(|prefix| !prefix.is_empty());
+    let keys = [
+        ("prefix", prefix),
+        ("from-key", range.from.as_ref()),
+        ("to-key", range.to.as_ref()),
+    ];
+    let keys = keys.iter().filter_map(|(name, key)| Some((name, (*key)?)));
+    let is_plain = |byte: &u8| byte.is_ascii_alphanumeric() || b"/._-:@+,".contains(byte);
+    let is_hex = wants_hex || !keys.clone().all(|(_, key)| key.iter().all(is_plain));
+    let options = keys.map(|(name, key)| match is_hex {
+        true => format!("--{name}={}", hex::encode(key)),
+        false => format!("--{name}={}", String::from_utf8_lossy(key)),
+    });
+    let options: Vec<String> = options.chain(is_hex.then(|| "--hex".into())).collect();
+    options.join(" ")
+}
+
 fn record_table(records: &[api::SpaceRecord]) -> String {
     let row = |r: &api::SpaceRecord| {
         let value = r.value.clone();
@@ -235,4 +247,21 @@ fn record_table(records: &[api::SpaceRecord]) -> String {
     };
     let rows: Vec<Vec<String>> = records.iter().map(row).collect();
     table(&["KEY", "VALUE", "VERSION", "WRITTEN-AT"], &rows)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_options_to_continue_name_the_whole_range_in_one_form() {
+        let range = KeyRange {
+            prefix: b"k".into(),
+            ..KeyRange::default()
+        };
+        let at = |next: &[u8]| options_for(&range.clone().continued_at(next.into()), false);
+        assert_eq!(at(b"k/1"), "--prefix=k --from-key=k/1");
+        assert_eq!(at(b"k\x02"), "--prefix=6b --from-key=6b02 --hex");
+        assert_eq!(at(b"k$"), "--prefix=6b --from-key=6b24 --hex");
+    }
 }

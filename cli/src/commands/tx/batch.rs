@@ -8,7 +8,7 @@ use crate::{
 };
 use ledger::{program::Action, transaction::Operation, units::Amount};
 use serde::{Deserialize, Deserializer, de};
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, value::RawValue};
 use std::fmt;
 
 /// The fields of an operation that have addresses. Names are accepted there, too.
@@ -39,18 +39,21 @@ pub fn parse_operations(
     }
     let numbered = (1..).zip(list);
     numbered
-        .map(|(number, fields)| operation(number, fields.0, typed))
+        .map(|(number, fields)| operation(number, fields, typed))
         .collect()
 }
 
 fn operation(
     number: usize,
-    mut given: Map<String, Value>,
+    Fields {
+        mut given,
+        arguments,
+    }: Fields,
     typed: &mut TypedIdentities<'_>,
 ) -> Result<Operation> {
     let wrong = |why: &dyn fmt::Display| invalid(&format!("operation {number}"), why);
     if given.get("kind").is_some_and(|kind| kind == "call") {
-        return call(given).map_err(|e| wrong(&e));
+        return call(given, &arguments).map_err(|e| wrong(&e));
     }
     // Any key can be removed.
     let is_removal = given
@@ -87,19 +90,19 @@ fn operation(
 /// A call is easier to write in this form than as the `put` that it is.
 fn call(
     mut given: Map<String, Value>,
+    arguments: &str,
 ) -> std::result::Result<Operation, Box<dyn std::error::Error>> {
     #[derive(Deserialize)]
     #[serde(deny_unknown_fields)]
     struct Call {
         program: String,
         method: String,
-        arguments: Option<Value>,
         #[serde(default)]
         amount: Amount,
     }
     given.remove("kind");
+    given.remove("arguments");
     let call: Call = serde_json::from_value(given.into())?;
-    let arguments = call.arguments.map(|a| a.to_string()).unwrap_or_default();
     let action = Action::Call {
         method: &call.method,
         amount: call.amount,
@@ -111,7 +114,7 @@ fn call(
 
 fn invalid(what: &str, why: &dyn fmt::Display) -> Failure {
     Failure::usage(format!("invalid {what}: {}", concealed(&why.to_string()))).help(
-        "write a JSON list such as [{\"kind\": \"transfer\", \"to\": \"bob\", \"amount\": 5}]",
+        "write a JSON list such as [{\"kind\": \"transfer\", \"to\": \"bob\", \"amount\": 5}]; the kind `call` calls a program",
     )
 }
 
@@ -128,11 +131,16 @@ fn resolve(field: &mut Value, replacement: &mut dyn FnMut(&str) -> Result<String
 }
 
 /// A JSON object in which no field stands twice. [`Value`] would keep the last one.
-struct Fields(Map<String, Value>);
+#[derive(Default)]
+struct Fields {
+    given: Map<String, Value>,
+    /// The text of a call's arguments, in which no number is rounded. Empty for none.
+    arguments: String,
+}
 
 impl<'de> Deserialize<'de> for Fields {
     fn deserialize<D: Deserializer<'de>>(from: D) -> std::result::Result<Self, D::Error> {
-        from.deserialize_map(Self(Map::new()))
+        from.deserialize_map(Self::default())
     }
 }
 
@@ -147,8 +155,15 @@ impl<'de> de::Visitor<'de> for Fields {
         mut self,
         mut map: A,
     ) -> std::result::Result<Self, A::Error> {
-        while let Some((name, value)) = map.next_entry::<String, Value>()? {
-            if self.0.insert(name.clone(), value).is_some() {
+        while let Some(name) = map.next_key::<String>()? {
+            let value = if name == "arguments" {
+                let raw: Option<Box<RawValue>> = map.next_value()?;
+                self.arguments.extend(raw.as_deref().map(RawValue::get));
+                Value::Null
+            } else {
+                map.next_value()?
+            };
+            if self.given.insert(name.clone(), value).is_some() {
                 return Err(de::Error::custom(format!(
                     "the field {name:?} stands twice"
                 )));
@@ -187,6 +202,20 @@ mod tests {
                 assert_eq!(parse(&text).unwrap(), [Operation::Transfer { to, amount }]);
             }
         }
+    }
+
+    #[test]
+    fn the_arguments_of_a_call_are_signed_as_written() {
+        let arguments = r#"{"z": 1267650600228229401496703205377, "a": 0.10}"#;
+        let list = format!(
+            r#"[{{"kind": "call", "program": "p", "method": "m", "arguments": {arguments}}}]"#
+        );
+        let call = Action::Call {
+            method: "m",
+            amount: Amount(0),
+            arguments: arguments.as_bytes(),
+        };
+        assert_eq!(parse(&list).unwrap(), [call.operation("p")]);
     }
 
     #[test]

@@ -15,7 +15,7 @@ use crate::{
     program::limits::TRANSACTION_FUEL_MAX,
     state::{
         State,
-        entries::{APPROVAL_BLOCKS, Account, Record},
+        entries::{APPROVAL_BLOCKS, Account, Impersonator, Record},
         read::{UnreadableEntry, assert_readable},
         reserved::{ApprovedFees, ReservedRecord},
     },
@@ -32,9 +32,10 @@ pub(super) struct Prepayment {
 }
 
 impl Prepayment {
-    /// Validators govern for free, or fees that they cannot pay would last for ever.
+    /// Validators govern for free, or fees that they cannot pay would last for ever. The impersonator
+    /// of a fork has no money of its own, and pays nothing.
     pub(super) fn of(
-        fees: &Fees,
+        state: &State,
         transaction: &VerifiedTransaction,
         voters: &ValidatorSet,
     ) -> Self {
@@ -46,7 +47,12 @@ impl Prepayment {
                 || operation.approved_fees().is_some()
         };
         let is_validator = || voters.get(&transaction.sender()).is_some();
-        if fees.are_zero() || is_validator() && transaction.operations.iter().all(governs) {
+        let is_impersonator = || state.entry(&()) == Ok(Some(Impersonator(transaction.sender())));
+        let fees = &state.fees;
+        if fees.are_zero()
+            || is_impersonator()
+            || is_validator() && transaction.operations.iter().all(governs)
+        {
             return Self::default();
         }
         Self {
@@ -71,7 +77,7 @@ impl State {
         transaction: &VerifiedTransaction,
         balance: Amount,
     ) -> Result<(), Inadmissible> {
-        let fee = Prepayment::of(&self.fees, transaction, self.next_validators());
+        let fee = Prepayment::of(self, transaction, self.next_validators());
         fee.taken_from(balance).map(drop)
     }
 }

@@ -206,7 +206,7 @@ impl<'a> Execution<'a> {
             .ok_or(Inadmissible::UnknownSender(sender))?;
         check_admissible(&account, transaction, self.height)?;
         account.nonce = account.nonce.next();
-        let paid = Prepayment::of(&self.parent.fees, transaction, &self.sets.current);
+        let paid = Prepayment::of(self.parent, transaction, &self.sets.current);
         account.balance = paid.taken_from(account.balance)?;
         let (outcome, mut run, error) = self.attempt(transaction, &account)?;
         let fuel = run.usage.fuel;

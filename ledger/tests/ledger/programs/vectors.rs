@@ -31,7 +31,7 @@ fn fuel_and_roots_are_pinned_and_do_not_depend_on_the_cache() {
             let (_, receipt) = chain.send(&bob(), vec![call("p", method, 1, b"")]);
             (receipt.fuel, receipt.error.is_none())
         });
-        assert_eq!(used, [(16_579, true), (16_585, false), (30_699, true)]);
+        assert_eq!(used, [(15_318, true), (15_328, false), (19_760, true)]);
         let nan = chain.state.record("p", b"key").unwrap().value;
         assert_eq!(nan, 0x7ff8_0000_0000_0000_u64.to_le_bytes());
         assert_eq!(

@@ -65,6 +65,15 @@ export function programAction({ kind, space, key }) {
   return found ? { kind: found[1] ?? 'call', program: found[2] ?? found[3], method: found[4], amount: BigInt(found[5] ?? 0) } : null;
 }
 
+/**
+ * The call that an operation from the chain is, or null. `arguments` is null if there are none, or if they are no text.
+ * @type {(operation: any) => { program: string, method?: string, arguments: any, amount: bigint } | null}
+ */
+export function callOf(operation) {
+  const { kind, ...call } = programAction(operation) ?? {};
+  return kind === 'call' ? /** @type {any} */ ({ ...call, arguments: jsonOrText(operation.value || null) }) : null;
+}
+
 /** Whether a transaction is a page with the receipts of its block. @type {(transaction: any) => boolean} */
 export const isPage = ({ operations: [first] }) => first?.kind === 'put' && first.space === '' && first.key === 'receipts';
 

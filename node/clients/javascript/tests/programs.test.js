@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { parseJson } from '../src/http.js';
-import { Client, programAddress } from '../src/index.js';
+import { callOf, Client, programAddress } from '../src/index.js';
 import { example } from './example.js';
 import { alterAnswers } from './faults.js';
 import { startTestnet } from './testnet.js';
@@ -33,6 +33,12 @@ test('results and events are proven, and a query is not', async (t) => {
   assert.equal(value.receipts[0].events[0].name, 'released');
   const { owner, verified } = await client.program('escrow');
   assert.deepEqual([owner, verified], [(await testnet.key('alice')).address, true]);
+});
+
+test('a call is read back from the chain', async () => {
+  const [operation] = (await client.transaction(opened.id)).operations;
+  assert.deepEqual(callOf(operation), { program: 'escrow', method: 'open', arguments: { seller, deadline: 2n ** 64n - 1n }, amount: 9n });
+  assert.equal(callOf({ ...operation, space: 'log' }), null);
 });
 
 test('a failure has the message and the fuel', async () => {

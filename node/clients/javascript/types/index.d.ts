@@ -2,5 +2,5 @@ export * from './client.js';
 export { TintypeError } from './error.js';
 export { formatAddress, formatPublicKey, parseAddress, parsePublicKey } from './identity.js';
 export { Key } from './keys.js';
-export { programAddress } from './programs.js';
+export { callOf, programAddress } from './programs.js';
 export { Sender } from './sender.js';

@@ -49,6 +49,16 @@ export declare function programAction({ kind, space, key }: any): {
     method?: string;
     amount: bigint;
 } | null;
+/**
+ * The call that an operation from the chain is, or null. `arguments` is null if there are none, or if they are no text.
+ * @type {(operation: any) => { program: string, method?: string, arguments: any, amount: bigint } | null}
+ */
+export declare function callOf(operation: any): {
+    program: string;
+    method?: string;
+    arguments: any;
+    amount: bigint;
+} | null;
 /** Whether a transaction is a page with the receipts of its block. @type {(transaction: any) => boolean} */
 export declare const isPage: (transaction: any) => boolean;
 /** The receipt of a transaction, in a page of the block with these ids. @type {(page: any, ids: string[], id: string) => Receipt} */

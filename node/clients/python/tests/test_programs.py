@@ -32,6 +32,14 @@ class Programs(unittest.TestCase):
         cls.released = cls.alice.call("escrow", "release", {"id": 1})
         cls.alice.send(CreateSpace("log"), *(Put("log", bytes([key]), b"v") for key in (255, 0, 43, 32, 7)))
 
+    def test_a_call_is_read_back_from_the_chain(self):
+        [operation] = self.client.transaction(self.opened.id).transaction.operations
+        terms = {"seller": self.seller, "deadline": 2**64 - 1}
+        self.assertEqual(tintype.call_of(operation), tintype.Call("escrow", "open", terms, 9))
+        self.assertEqual(tintype.call_of(Put("", b"call/p/m/0", b"\xff")).arguments, b"\xff")
+        for other in (tintype.renounce("p"), Put("space", b"call/p/m/0", b"")):
+            self.assertIsNone(tintype.call_of(other))
+
     def lied_to(self, lie):
         proxy = Proxy(self.net.urls[0])
         self.addCleanup(proxy.stop)

@@ -10,7 +10,7 @@ from .history import History
 from .key_range import RecordRange
 from .keys import SecretKey, address_of
 from .light import Checkpoint
-from .programs import call, deploy, program_address, renounce
+from .programs import Call, call, call_of, deploy, program_address, renounce
 from .proof_checker import ProofChecker
 from .receipts import CallResult, Program, ProgramError, ProgramEvent, QueryResult, Receipt
 from .sender import Sender
@@ -36,6 +36,7 @@ __all__ = [
     "Approve",
     "Block",
     "BlockEvent",
+    "Call",
     "CallResult",
     "ChangeParameters",
     "ChangeValidator",
@@ -74,6 +75,7 @@ __all__ = [
     "UnreachableError",
     "address_of",
     "call",
+    "call_of",
     "deploy",
     "format_address",
     "format_public_key",

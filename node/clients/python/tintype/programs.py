@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import re
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from .codec import U64, tagged_hash
 from .entries import PLACE_TAG
@@ -14,7 +14,7 @@ from .transactions import Operation, Put
 
 _NAME = "[A-Za-z0-9][A-Za-z0-9._-]{0,63}"
 _METHOD = "[A-Za-z0-9_]{1,64}"
-_KEY = re.compile(f"(?:deploy|renounce)/({_NAME})|call/({_NAME})/{_METHOD}/([0-9]+)".encode())
+_KEY = re.compile(f"(?:deploy|renounce)/({_NAME})|call/({_NAME})/({_METHOD})/([0-9]+)".encode())
 
 
 def deploy(program: str, code: bytes) -> Put:
@@ -53,7 +53,29 @@ class Target(NamedTuple):
 def target_of(operation: Operation) -> Target | None:
     """For an operation in a block, which has checked its form."""
     found = _KEY.fullmatch(operation.key) if isinstance(operation, Put) and not operation.space else None
-    return Target((found[1] or found[2]).decode(), found[3] == b"0") if found else None
+    return Target((found[1] or found[2]).decode(), found[4] == b"0") if found else None
+
+
+class Call(NamedTuple):
+    program: str
+    method: str
+    arguments: Any
+    """`None` if there are none, and bytes if they are not JSON."""
+    amount: int
+
+
+def call_of(operation: Operation) -> Call | None:
+    """Reads what `call` has made. `None` for any other operation."""
+    if not isinstance(operation, Put) or operation.space:
+        return None
+    found = _KEY.fullmatch(operation.key)
+    if not found or not found[2]:
+        return None
+    try:
+        arguments = json.loads(operation.value) if operation.value else None
+    except (ValueError, RecursionError):
+        arguments = operation.value
+    return Call(found[2].decode(), found[3].decode(), arguments, int(found[4]))
 
 
 def checked_name(program: str) -> str:

@@ -44,7 +44,7 @@ class ProgramError:
     message: str
 
     def refusal(self, fuel: int, details: Mapping[str, Any]) -> RefusedError:
-        details = {**details, "kind": self.kind, "fuel": fuel}
+        details = {**details, "code": "program_failed", "kind": self.kind, "fuel": fuel}
         return RefusedError("program_failed", self.message, "nothing of it has taken effect", details)
 
 
