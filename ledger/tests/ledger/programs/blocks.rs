@@ -21,7 +21,7 @@ fn earlier_protocols_have_no_programs() {
     let deployment = chain.sign(&alice(), 0, vec![deploy("p", &method(""))]);
     let refused = Execution::new(&chain.state).apply(&deployment).unwrap_err();
     assert!(
-        refused.to_string().contains("tintype tx upgrade"),
+        refused.to_string().contains("programs need protocol 9"),
         "{refused}"
     );
 }
