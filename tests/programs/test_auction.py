@@ -63,6 +63,7 @@ class Auction(Scene):
         failed = self.program("program call counter reset --from bob", 3)["error"]
         self.assertEqual(failed["code"], "program_failed")
         self.assertRegex(failed["message"], r"only the owner may reset the counter \(fuel used: \d+\)")
+        self.assert_fails(f"program query counter count {'1' * 9000}", 3, "too_large")
         self.program("program renounce counter --yes")
         self.assert_fails("program deploy counter counter.wasm", 3, "program_failed")
         self.assert_has(self.program("program show counter"), owner=None, methods=["add", "count", "reset"])

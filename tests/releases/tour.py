@@ -121,6 +121,7 @@ program renounce idle --yes
 query space notes --prefix h --reverse --limit 1
 tx fees --per-kib 0 --per-million-fuel 1 --collector dave
 query fees
+tx fees --per-kib 0 --per-million-fuel 0 --collector dave
 """
 
 OPERATING = """

@@ -9,6 +9,8 @@ use ledger::{
 
 /// The code of an error that a program has caused. Its details have the `kind` and the `fuel`.
 pub const PROGRAM_FAILED_CODE: &str = "program_failed";
+/// The arguments of a query travel in the head of a request, with up to three bytes for each.
+const QUERY_ARGUMENTS_BYTES_MAX: usize = 8 << 10;
 
 /// Requests what the programs in a transaction did, and returns whether its block proves this. `None`
 /// if the transaction uses no program, or is in no block yet.
@@ -96,6 +98,12 @@ pub fn query_program(
     arguments: &str,
     caller: Option<Address>,
 ) -> Result<QueryResult> {
+    if arguments.len() > QUERY_ARGUMENTS_BYTES_MAX {
+        let message = format!("a query may have {QUERY_ARGUMENTS_BYTES_MAX} bytes of arguments");
+        return Err(
+            Error::new(ErrorKind::Refused, "too_large", message).help("make a dry run of the call")
+        );
+    }
     let path = paths::program_query(program, method);
     let mut path = format!("{path}?arguments={}", paths::encoded(arguments));
     path.extend(caller.map(|caller| format!("&caller={caller}")));

@@ -20,8 +20,7 @@ use tokio::sync::OwnedSemaphorePermit;
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub(super) struct MethodQuery {
-    /// The arguments as JSON. Default: none.
-    #[param(max_length = 65536)]
+    /// The arguments as JSON. Default: none. Up to 8 KiB always fit into the head of a request.
     arguments: Option<String>,
     /// The account that the method takes for its caller. Default: the address of 32 zeros.
     #[param(value_type = Option<String>, pattern = "^((0[xX])?[0-9a-fA-F]{64}|[tT]{2}1[0-9a-zA-Z]{58})$")]

@@ -13,7 +13,7 @@ import { headerHash, LightClient, trustBlock, trustGenesis } from './light.js';
 import { addressOrPrefix, digitsOf, historyOf, isPrefix, pathOf } from './paths.js';
 import { entryByPlace, recordsByPlace } from './places.js';
 import { contradicts } from './position.js';
-import { argumentsJson, concernsByProgram, methodName, programAction, programAddress, programFailure, programName, receiptIn } from './programs.js';
+import { concernsByProgram, methodName, programAction, programAddress, programFailure, programName, queryArguments, receiptIn } from './programs.js';
 import { checkKey, Sender } from './sender.js';
 import { provenEntry, provenPage } from './state.js';
 import { asExecuted, concerns, isInBlock, readContent, verifyTransactions } from './transaction.js';
@@ -266,7 +266,7 @@ export class Client {
     checkOptions(options, ['caller', 'minHeight']);
     const path = asRequest(() => {
       const caller = options.caller == null ? null : readIdentity('tt', options.caller, 'caller');
-      return `/v1/programs/${programName(program)}/query/${methodName(method)}${query({ arguments: argumentsJson(given), caller })}`;
+      return `/v1/programs/${programName(program)}/query/${methodName(method)}${query({ arguments: queryArguments(given), caller })}`;
     });
     const { error, ...answer } = await this.#askFresh(options, (node) => request(node, path));
     if (error) throw programFailure({ error, fuel: answer.fuel }, { height: answer.height });

@@ -42,6 +42,16 @@ export function argumentsJson(given) {
   return given == null ? '' : JSON.stringify(given, exactly).replace(/"\\ud800(-?\d+)"/g, '$1');
 }
 
+/** The arguments of a query travel in the head of a request, with up to three bytes for each. */
+const QUERY_ARGUMENTS_BYTES_MAX = 8192;
+
+/** @type {(given: unknown) => string} */
+export function queryArguments(given) {
+  const text = argumentsJson(given);
+  if (fromText(text).length / 2 <= QUERY_ARGUMENTS_BYTES_MAX) return text;
+  throw malformed(`a query may have ${QUERY_ARGUMENTS_BYTES_MAX} bytes of arguments`, 'make a dry run of the call');
+}
+
 /** @type {Record<string, string[]>} */
 export const PROGRAM_FIELDS = { deploy: ['code'], call: ['method', 'arguments', 'amount'], renounce: [] };
 

@@ -48,6 +48,10 @@ test('a failure has the message and the fuel', async () => {
   }
 });
 
+test('a query with too many arguments is not sent', async () => {
+  await assert.rejects(client.query('escrow', 'show', ' '.repeat(20_000)), /8192 bytes of arguments/);
+});
+
 test('histories have what a program paid and wrote', async () => {
   const ids = async (of) => (await client.history(of)).transactions.map(({ id }) => id).slice(0, 2);
   assert.deepEqual(await ids({ account: seller }), [released.id]);

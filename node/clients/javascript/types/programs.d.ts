@@ -35,6 +35,8 @@ export declare const methodName: (name: string) => string;
 export declare const programAddress: (program: string) => Promise<string>;
 /** JSON in which bigints are numbers. Empty if there are no arguments. @type {(given: unknown) => string} */
 export declare function argumentsJson(given: unknown): string;
+/** @type {(given: unknown) => string} */
+export declare function queryArguments(given: unknown): string;
 /** @type {Record<string, string[]>} */
 export declare const PROGRAM_FIELDS: Record<string, string[]>;
 /** The put for a deployment, a call or a renunciation. @type {(operation: any) => any} */

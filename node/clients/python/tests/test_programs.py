@@ -84,6 +84,7 @@ class Programs(unittest.TestCase):
             lambda: tintype.call("a", "m", {1, 2}),
             lambda: tintype.call("a", "m", amount=1.5),
             lambda: tintype.deploy("a", b"counter.wasm"),
+            lambda: self.client.query("escrow", "show", " " * 20_000),
         ):
             self.assertRaises(InputError, slip)
 

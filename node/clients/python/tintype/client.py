@@ -32,7 +32,7 @@ from .key_range import KeyRange, RecordRange
 from .light import Checkpoint
 from .marks import BehindError, BlockMark, read_head, read_light_block
 from .node import Node, api_path
-from .programs import arguments_json, checked_method, checked_name, program_address, target_of
+from .programs import checked_method, checked_name, program_address, query_arguments, target_of
 from .proof_checker import HASH_DIGITS_MIN, Document, Page, ProofChecker, read_unproven
 from .receipts import Program, QueryResult, Receipt, query_result, reading, receipt_in
 from .transactions import Parameters, Transaction
@@ -155,7 +155,7 @@ class Client:
         """Has a node run a method that only reads. The result is that node's word: `record` proves what it has read."""
         caller = None if caller is None else checked(Address, caller, "the caller")
         segments = ("programs", checked_name(program), "query", checked_method(method))
-        path = api_path(*segments, arguments=arguments_json(arguments), caller=caller)
+        path = api_path(*segments, arguments=query_arguments(arguments), caller=caller)
 
         def read(node: Node, floor: int) -> QueryResult:
             answer = query_result(node.get(path))

@@ -15,6 +15,8 @@ from .transactions import Operation, Put
 _NAME = "[A-Za-z0-9][A-Za-z0-9._-]{0,63}"
 _METHOD = "[A-Za-z0-9_]{1,64}"
 _KEY = re.compile(f"(?:deploy|renounce)/({_NAME})|call/({_NAME})/({_METHOD})/([0-9]+)".encode())
+# The arguments of a query travel in the head of a request, with up to three bytes for each.
+QUERY_ARGUMENTS_BYTES_MAX = 8 << 10
 
 
 def deploy(program: str, code: bytes) -> Put:
@@ -97,3 +99,11 @@ def arguments_json(arguments: object) -> str:
         return "" if arguments is None else json.dumps(arguments, separators=(",", ":"), allow_nan=False)
     except (TypeError, ValueError, RecursionError) as error:
         raise InputError("malformed", f"the arguments cannot be written as JSON: {error}") from None
+
+
+def query_arguments(arguments: object) -> str:
+    text = arguments_json(arguments)
+    if len(text) > QUERY_ARGUMENTS_BYTES_MAX:
+        message = f"a query may have {QUERY_ARGUMENTS_BYTES_MAX} bytes of arguments"
+        raise InputError("malformed", message, "make a dry run of the call")
+    return text

@@ -381,7 +381,7 @@ async fn snapshots_are_taken_listed_and_shown() {
 /// Whether the description of a parameter says which values are allowed. Keys and positions can be any text.
 fn has_limits(parameter: &serde_json::Value) -> bool {
     let (name, schema) = (&parameter["name"], &parameter["schema"]);
-    let is_any_text = ["key", "before", "prefix", "from_key", "to_key"]
+    let is_any_text = ["key", "before", "arguments", "prefix", "from_key", "to_key"]
         .iter()
         .any(|any| name == any);
     let limits = ["pattern", "maxLength", "maximum", "minimum"];
