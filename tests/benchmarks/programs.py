@@ -39,11 +39,14 @@ def burner(settings: Settings) -> Result:
         with testnet(settings.program) as chain:
             (chain.host.folder / "burner.wasm").write_bytes(BURNER)
             chain("program deploy burner burner.wasm")
+            # Not a key of the testnet, from which the load would try to pay its accounts.
+            address = chain("keys add burner --dir outside")["address"]
+            chain(f"tx transfer alice {address} 1 --yes")
             queued = BURNS_PER_SECOND * (settings.seconds + 10) * burns
             for nonce in range(queued):
-                chain(f"program call burner burn --from dave --nonce {nonce} --valid-for 100000 --no-wait")
+                chain(f"program call burner burn --key outside/keys/burner --nonce {nonce} --valid-for 100000 --no-wait")
             rate = chain.load(settings.program, settings.seconds).rate
-            assert not burns or chain("query account dave")["nonce"] < queued, "the burner ran out of calls"
+            assert not burns or chain(f"query account {address}")["nonce"] < queued, "the burner ran out of calls"
             return {RATE: rate}
 
     sides = {"with the burner": partial(measure, True), "without": partial(measure, False)}
