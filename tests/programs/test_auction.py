@@ -5,6 +5,7 @@ import re
 import shutil
 import subprocess
 from pathlib import Path
+from unittest import mock
 
 from program import ROOT, TARGET, eventually
 from scene import Scene
@@ -67,6 +68,15 @@ class Auction(Scene):
         self.program("program renounce counter --yes")
         self.assert_fails("program deploy counter counter.wasm", 3, "program_failed")
         self.assert_has(self.program("program show counter"), owner=None, methods=["add", "count", "reset"])
+
+    def test_a_missing_target_gets_the_command_that_installs_it(self):
+        self.program("program new bare")
+        compiler = self.program.folder / "bare/rustc"
+        compiler.write_text(f'#!/bin/sh\nexec "{shutil.which("rustc")}" --sysroot "{compiler.parent}" "$@"\n')
+        compiler.chmod(0o755)
+        with mock.patch.dict(self.program.env, PATH=f"{compiler.parent}:{os.environ['PATH']}"):
+            error = self.program("program build bare", 1)["error"]
+        self.assert_has(error, code="no_toolchain", help="run `rustup target add wasm32-unknown-unknown`")
 
     def test_the_program_in_the_manual_passes_its_test(self):
         self.write_and_test(re.search(r"```rust\n(.*?)```", (ROOT / "docs/programs.md").read_text(), re.DOTALL)[1])
