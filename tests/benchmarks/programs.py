@@ -44,9 +44,12 @@ def burner(settings: Settings) -> Result:
             chain(f"tx transfer alice {address} 1 --yes")
             queued = BURNS_PER_SECOND * (settings.seconds + 10) * burns
             for nonce in range(queued):
-                chain(f"program call burner burn --key outside/keys/burner --nonce {nonce} --valid-for 100000 --no-wait")
+                chain(
+                    f"program call burner burn --key outside/keys/burner --nonce {nonce} --valid-for 100000 --no-wait"
+                )
             rate = chain.load(settings.program, settings.seconds).rate
-            assert not burns or chain(f"query account {address}")["nonce"] < queued, "the burner ran out of calls"
+            burned = chain(f"query account {address}")["nonce"]
+            assert not burns or burned < queued, "the burner ran out of calls"
             return {RATE: rate}
 
     sides = {"with the burner": partial(measure, True), "without": partial(measure, False)}
