@@ -14,6 +14,7 @@ from collections.abc import Callable
 from datetime import date
 from pathlib import Path
 
+import builds
 import cometbft
 import distance
 import flame
@@ -30,9 +31,9 @@ DEFAULT = (
     *(speed.validators_13, speed.validators_25, speed.idle),
 )
 OTHERS = (
-    *(speed.build, distance.distance, distance.distant_join, cometbft.cometbft),
+    *(builds.build, builds.build_profile, distance.distance, distance.distant_join, cometbft.cometbft),
     *(speed.history, speed.snapshots, speed.large_snapshots, states.pauses, states.starts, states.replay),
-    *(states.tree, states.jmt, states.proofs, states.store, states.index, flame.flame),
+    *(states.tree, states.jmt, states.proofs, states.store, states.index, flame.flame, flame.profiles),
     *(programs.calls, programs.burner, programs.worst_blocks, programs.latest_ten),
 )
 SCENARIOS: dict[str, Callable[[Settings], Result]] = {one.__name__.replace("_", "-"): one for one in DEFAULT + OTHERS}

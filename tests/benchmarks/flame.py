@@ -1,12 +1,15 @@
-"""Profiles four validators under full load with `perf`, and sums up the time of each part."""
+"""Profiles four validators with `perf`, and sums up the time of each part."""
 
 import shutil
 import subprocess
+import time
 from collections import Counter
+from collections.abc import Sequence
 
-from chains import testnet
+from chains import LOW_RATE, Chain, testnet
 from results import Result, markdown, number
 from settings import Settings
+from speed import SETTLE_SECONDS
 
 # A stack counts for the first part of which a frame has one of the words.
 PARTS = {
@@ -20,6 +23,11 @@ PARTS = {
     "HTTP": ("hyper", "axum", "node::api", "serde_json"),
     "kernel": ("entry_SYSCALL", "do_syscall", "asm_"),
     "the rest": ("",),
+}
+# A stack counts for each of these of which a frame has one of the words, whatever its part is.
+ACROSS_PARTS = {
+    "in all parts: decompressing points": ("decompress::step", "EdwardsY::decompress", "sqrt_ratio_i"),
+    "in all parts: the kernel": PARTS["kernel"],
 }
 
 
@@ -41,18 +49,49 @@ def shares(stacks: "Counter[str]") -> dict[str, float]:
     return found
 
 
+def shares_across(stacks: "Counter[str]") -> dict[str, float]:
+    return {
+        work: sum(samples for stack, samples in stacks.items() if any(word in stack for word in words)) / stacks.total()
+        for work, words in ACROSS_PARTS.items()
+    }
+
+
+def stacks_during(chain: Chain, command: Sequence[str], hertz: int) -> "Counter[str]":
+    assert shutil.which("perf"), "this needs `perf`: `apt-get install linux-perf`"
+    data, nodes = chain.host.folder / "perf.data", ",".join(map(str, chain.pids()))
+    record = ["perf", "record", "-q", "-F", str(hertz), "--call-graph", "dwarf,16384", "-p", nodes, "-o", str(data)]
+    subprocess.run([*record, "--", *command], stdout=subprocess.DEVNULL, check=True)
+    script = ["perf", "script", "--no-inline", "-F", "comm,ip,sym", "-i", str(data)]
+    stacks = folded(subprocess.run(script, capture_output=True, text=True, check=True).stdout)
+    assert stacks, "perf took no samples"
+    return stacks
+
+
+def profiles(settings: Settings) -> Result:
+    """the parts of `flame` for many-accounts, latency and idle; needs perf"""
+    bench = [str(settings.program), "bench", "--seconds", str(settings.seconds)]
+    # The less the nodes do, the more often `perf` has to look.
+    loads = {
+        "20,000 accounts": ([*bench, "--accounts", "20000"], 199),
+        f"{LOW_RATE} transfers/s": ([*bench, "--rate", str(LOW_RATE)], 499),
+        "no load": (["sleep", str(settings.seconds)], 4999),
+    }
+    columns = []
+    for command, hertz in loads.values():
+        with testnet(settings.program) as chain:
+            time.sleep(SETTLE_SECONDS)
+            stacks = stacks_during(chain, chain.host.command(command), hertz)
+        columns.append(shares(stacks) | shares_across(stacks))
+    rows = ([part, *(number(100 * column[part]) for column in columns)] for part in columns[0])
+    return Result(columns, markdown(["share, %", *loads], rows), f"--seconds {settings.seconds}")
+
+
 def flame(settings: Settings) -> Result:
     """where four validators spend their time; needs perf, and inferno to draw"""
-    assert shutil.which("perf"), "this needs `perf`: `apt-get install linux-perf`"
     assert not settings.writes or shutil.which("inferno-flamegraph"), "the graph needs `cargo install inferno`"
     with testnet(settings.program, "--snapshot-interval 20") as chain:
-        data, nodes = chain.host.folder / "perf.data", ",".join(map(str, chain.pids()))
-        record = ["perf", "record", "-q", "-F", "199", "--call-graph", "dwarf,16384", "-p", nodes, "-o", str(data)]
         load = chain.host.command([settings.program, "bench", "--seconds", str(settings.seconds)])
-        subprocess.run([*record, "--", *load], stdout=subprocess.DEVNULL, check=True)
-        script = ["perf", "script", "--no-inline", "-F", "comm,ip,sym", "-i", str(data)]
-        stacks = folded(subprocess.run(script, capture_output=True, text=True, check=True).stdout)
-    assert stacks, "perf took no samples"
+        stacks = stacks_during(chain, load, 199)
     parts = shares(stacks)
     table = markdown(["part", "share, %"], ([part, number(100 * share)] for part, share in parts.items()))
     result = Result([parts], table, f"--seconds {settings.seconds}")

@@ -3,18 +3,12 @@
 Each run has a new chain, and `bench` of this program loads both sides.
 """
 
-import os
-import resource
-import subprocess
-import sys
-import tempfile
 import time
 from functools import partial
 from pathlib import Path
 
 from chains import LOW_RATE, NEVER, Load, testnet
 from meter import SERIAL_THREAD, cpu_seconds
-from program import ROOT, source_of
 from results import Figures, Goal, Result
 from settings import Settings
 
@@ -122,30 +116,6 @@ def idle(settings: Settings) -> Result:
             return {name: 100 * used / seconds, "blocks/s": (chain.metrics("height")[0] - height) / seconds}
 
     return settings.against_baseline(measure, {name: Goal(at_most=1 / 3)})
-
-
-def cold_build(source: Path) -> Figures:
-    subprocess.run(["cargo", "fetch", "--locked"], cwd=source, check=True)
-    with tempfile.TemporaryDirectory(prefix="tintype-build-") as target:
-        begun, before = time.monotonic(), resource.getrusage(resource.RUSAGE_CHILDREN)
-        line = ["cargo", "build", "--quiet", "--release", "--locked", "--target-dir", target]
-        # A wrapper such as sccache would make the build warm.
-        subprocess.run(line, cwd=source, env={**os.environ, "RUSTC_WRAPPER": ""}, stdout=sys.stderr, check=True)
-        after = resource.getrusage(resource.RUSAGE_CHILDREN)
-        return {
-            "CPU minutes": (after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime) / 60,
-            "minutes": (time.monotonic() - begun) / 60,
-            "program, MB": Path(target, "release/tintype").stat().st_size / 1e6,
-        }
-
-
-def build(settings: Settings) -> Result:
-    """a cold release build of this checkout and of the baseline's commit (one run)"""
-    with source_of(settings.baseline_commit) as old:
-        sides = {"this program": partial(cold_build, ROOT), f"`{settings.baseline_commit}`": partial(cold_build, old)}
-        result = settings.compare(sides, {"CPU minutes": Goal(at_most=0.7)}, runs=1)
-    result.options = f"--runs {settings.runs or 1}"
-    return result
 
 
 def with_options(settings: Settings, options: str, has_history: bool = True) -> Figures:

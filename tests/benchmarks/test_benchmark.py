@@ -9,8 +9,9 @@ from contextlib import redirect_stderr
 from functools import partial
 
 import benchmark
+from builds import by_group
 from cometbft import configured
-from flame import folded, shares
+from flame import folded, shares, shares_across
 from meter import Counters, under_load
 from program import binary
 from results import Goal, compared, comparison_table, in_turns, number, sizes_table, with_section
@@ -84,6 +85,17 @@ class Measuring(unittest.TestCase):
         self.assertEqual(stacks, {"votes;node::runtime::check;curve25519::mul": 3, "disk;[unknown]": 1})
         found = {part: share for part, share in shares(stacks).items() if share}
         self.assertEqual(found, {"checking signatures": 0.75, "the rest": 0.25})
+
+    def test_time_in_the_kernel_counts_for_its_part_and_for_the_kernel(self):
+        stacks = folded("net \n\t 1f do_syscall_64\n\t 2f yamux::write\n\nnet \n\t 2f yamux::write\n\n")
+        self.assertEqual(shares(stacks)["gossip and other networking"], 1)
+        self.assertEqual(list(shares_across(stacks).values()), [0, 0.5])
+
+    def test_the_groups_of_a_build_add_up_to_its_time(self):
+        times = {"tintype": "0m0.00s 0m0.00s\n1m2.50s 0m0.50s\n", "tintype-p2p": "0m4s 0m1s\n", "watch": "0m2s"}
+        found = {group: seconds for group, seconds in by_group(times, 100).items() if seconds}
+        self.assertEqual(list(found.values()), [63, 5, 2, 30])
+        self.assertEqual(list(found)[:3], ["the command line", "Tintype's other crates", "all other dependencies"])
 
     def test_a_setting_of_cometbft_changes_only_in_its_section(self):
         text = 'size = 1\n[rpc]\n# [a] size = 0\nsize = 2\n[p2p]\nsize = 3\nladdr = ""\n'
