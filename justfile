@@ -166,6 +166,17 @@ sim SEED *ARGS="":
 search FIRST="1" COUNT="100000":
     cargo run --release --locked -p tintype-tests --bin simulate -- --search --seed {{FIRST}} --seeds {{COUNT}}
 
+# Check that the search finds the stall of `two-orders` without its defence. Edits files in place.
+search-undefended COUNT="2000":
+    #!/usr/bin/env bash
+    set -eu
+    patch=tests/src/simulation/undefended.patch
+    git apply "$patch"
+    trap 'git apply --reverse "$patch"' EXIT
+    cargo run --release --locked --config .ci/assertions.toml --config .ci/quick-build.toml \
+        -p tintype-tests --bin simulate -- --search --seeds {{COUNT}} | grep 'after the faults height' ||
+        { echo "error: the search found no stall" >&2; exit 1; }
+
 # Run one seed of the search again, and print everything that happens.
 replay SEED:
     cargo run --release --locked -p tintype-tests --bin simulate -- --replay --seed {{SEED}}
