@@ -148,7 +148,13 @@ mutants *ARGS:
     run() {
         # cargo-mutants passes if it finds nothing, as after a file was renamed.
         [ -n "$(cargo mutants --list "${@:2}")" ] || { echo "error: no mutants for $1" >&2; exit 1; }
-        cargo mutants --in-place --output "target/mutants.out/$1" {{ARGS}} "${@:2}" || status=$?
+        cargo mutants --in-place --output "target/mutants.out/$1" {{ARGS}} "${@:2}"
+        # With 3, a test did not end. So it noticed its mutant, but another one may have been missed.
+        case $? in
+            0) ;;
+            3) [ ! -s "target/mutants.out/$1/mutants.out/missed.txt" ] || status=2 ;;
+            *) status=1 ;;
+        esac
     }
     run certificates -p tintype-ledger -f ledger/src/certificate.rs -f ledger/src/block/rules.rs \
         -C --lib -- -- certificate block::tests light::tests::headers
