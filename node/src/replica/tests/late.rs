@@ -169,19 +169,21 @@ fn a_message_far_ahead_makes_a_node_ask_for_blocks_at_once() {
     assert_eq!(requested(&mut node), [1]);
 }
 
+/// Answers in the name of the first validator. Returns the first heights of the next requests.
+fn answer(node: &mut Node, blocks: &[CommittedBlock]) -> Vec<u64> {
+    let fetched = |b: &CommittedBlock| {
+        let block = b.block.clone().from_own_log();
+        (Arc::new(block), b.certificate.clone())
+    };
+    let (peer, blocks) = (keys()[0].public_key(), blocks.iter().map(fetched).collect());
+    node.step(Input::Blocks { peer, blocks }, NOW);
+    requested(node)
+}
+
 #[test]
 fn the_sender_of_a_batch_is_asked_again_until_it_has_at_most_one_block() {
     let (others, _) = three_blocks();
     let (peer, blocks) = (keys()[0].public_key(), &others[0].journal.blocks);
-    let answer = |node: &mut Node, blocks: &[CommittedBlock]| {
-        let fetched = |b: &CommittedBlock| {
-            let block = b.block.clone().from_own_log();
-            (Arc::new(block), b.certificate.clone())
-        };
-        let blocks = blocks.iter().map(fetched).collect();
-        node.step(Input::Blocks { peer, blocks }, NOW);
-        requested(node)
-    };
     for further in [0, 1] {
         let mut node = Node::start(&keys()[3]);
         node.claim(peer, 2);
@@ -189,5 +191,27 @@ fn the_sender_of_a_batch_is_asked_again_until_it_has_at_most_one_block() {
         assert_eq!(answer(&mut node, &blocks[..2]), [3]);
         assert!(answer(&mut node, &blocks[2..2 + further]).is_empty());
         assert_eq!(node.replica.state.height().0, 2 + further as u64);
+    }
+}
+
+#[test]
+fn a_peer_that_lacks_a_block_loses_its_place_only_if_it_claimed_to_have_it() {
+    let (others, _) = three_blocks();
+    let [sender, other, ..] = keys().map(|key| key.public_key());
+    for (claimed, order) in [(2, [sender, other]), (3, [other, sender])] {
+        let mut node = Node::start(&keys()[3]);
+        node.claim(sender, claimed);
+        assert_eq!(requested(&mut node), [1]);
+        assert_eq!(answer(&mut node, &others[0].journal.blocks[..2]), [3]);
+        assert!(answer(&mut node, &[]).is_empty());
+
+        node.claim(sender, 3);
+        node.claim(other, 3);
+        node.step(Input::Timer(Timer::BlockSync(Height(3))), NOW);
+        let asked = node.effects.iter().filter_map(|effect| match effect {
+            Effect::FetchBlocks { from, .. } => Some(*from),
+            _ => None,
+        });
+        assert_eq!(asked.collect::<Vec<_>>(), order, "it claimed {claimed}");
     }
 }
