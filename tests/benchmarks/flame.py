@@ -4,7 +4,8 @@ import shutil
 import subprocess
 import time
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, nullcontext
 
 from chains import LOW_RATE, Chain, testnet
 from results import Result, markdown, number
@@ -67,20 +68,31 @@ def stacks_during(chain: Chain, command: Sequence[str], hertz: int) -> "Counter[
     return stacks
 
 
+@contextmanager
+def sending(chain: Chain, options: str) -> Iterator[None]:
+    """Runs `bench`, and begins when it has funded its accounts and signed its transfers."""
+    command = chain.host.command([chain.program, "bench", *options.split()])
+    with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as bench:
+        assert bench.stderr and any(line.startswith("sending") for line in bench.stderr), "`bench` sent nothing"
+        yield
+        rest = bench.stderr.read()
+    assert bench.returncode == 0, f"`bench {options}` failed: {rest}"
+
+
 def profiles(settings: Settings) -> Result:
     """the parts of `flame` for many-accounts, latency and idle; needs perf"""
-    bench = [str(settings.program), "bench", "--seconds", str(settings.seconds)]
     # The less the nodes do, the more often `perf` has to look.
     loads = {
-        "20,000 accounts": ([*bench, "--accounts", "20000"], 199),
-        f"{LOW_RATE} transfers/s": ([*bench, "--rate", str(LOW_RATE)], 499),
-        "no load": (["sleep", str(settings.seconds)], 4999),
+        "20,000 accounts": ("--accounts 20000", 199),
+        f"{LOW_RATE} transfers/s": (f"--rate {LOW_RATE}", 499),
+        "no load": (None, 4999),
     }
     columns = []
-    for command, hertz in loads.values():
+    for options, hertz in loads.values():
         with testnet(settings.program) as chain:
             time.sleep(SETTLE_SECONDS)
-            stacks = stacks_during(chain, chain.host.command(command), hertz)
+            with sending(chain, f"--seconds {settings.seconds} {options}") if options else nullcontext():
+                stacks = stacks_during(chain, ["sleep", str(settings.seconds)], hertz)
         columns.append(shares(stacks) | shares_across(stacks))
     rows = ([part, *(number(100 * column[part]) for column in columns)] for part in columns[0])
     return Result(columns, markdown(["share, %", *loads], rows), f"--seconds {settings.seconds}")
