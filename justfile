@@ -1,5 +1,8 @@
 # Commands for contributors. `just` lists them. (https://just.systems)
 
+# The simulator as the gate builds it, with the assertions of a debug build.
+gate_simulator := "--release --locked --config .ci/assertions.toml --config .ci/quick-build.toml -p tintype-tests --bin simulate"
+
 # List the recipes.
 default:
     @just --list --unsorted
@@ -124,7 +127,7 @@ bench:
 peers: (benchmark "jmt --sizes 1000000")
 
 # Write the tables and plots of large states in docs/benchmarks.md, in about 40 minutes.
-figures: (benchmark "tree jmt proofs store index starts replay large-snapshots pauses flame --write")
+figures: (benchmark "tree jmt proofs store index starts replay large-snapshots pauses flame profiles --write")
 
 # Measure what a feature costs, for example `just compare history --accounts 100000`.
 compare FEATURE *ARGS: (benchmark FEATURE ARGS)
@@ -158,10 +161,12 @@ mutants *ARGS:
     }
     run certificates -p tintype-ledger -f ledger/src/certificate.rs -f ledger/src/block/rules.rs \
         -C --lib -- -- certificate block::tests light::tests::headers
+    run bodies -p tintype-ledger -f ledger/src/block/mod.rs -C --lib -- -- block::
     run light -p tintype-ledger -f 'ledger/src/light/**' -e deprecated.rs -C --lib -- -- light::
     run deprecated -p tintype-ledger -f ledger/src/light/deprecated.rs -C --test=ledger -- -- deprecated::
     run replica -p tintype-node -f '**/replica/consensus/{guard,verify}.rs' -f '**/replica/inputs/peer_blocks.rs' \
         -C --lib -- -- replica::consensus replica::tests::{certificates,fetching,late}
+    run validation -p tintype-node -f '**/replica/validation.rs' -C --lib -- -- replica::tests
     exit "$status"
 
 # Simulate a network of four replicas from a seed.
@@ -179,13 +184,14 @@ search-undefended COUNT="2000":
     patch=tests/src/simulation/undefended.patch
     git apply "$patch"
     trap 'git apply --reverse "$patch"' EXIT
-    cargo run --release --locked --config .ci/assertions.toml --config .ci/quick-build.toml \
-        -p tintype-tests --bin simulate -- --search --seeds {{COUNT}} | grep 'after the faults height' ||
-        { echo "error: the search found no stall" >&2; exit 1; }
+    cargo build {{gate_simulator}}
+    found="$(cargo run --quiet {{gate_simulator}} -- --search --seeds {{COUNT}})" || true
+    echo "$found"
+    [[ "$found" == *"after the faults height"* ]] || { echo "error: the search found no stall" >&2; exit 1; }
 
 # Run one seed of the search again, and print everything that happens.
 replay SEED:
-    cargo run --release --locked -p tintype-tests --bin simulate -- --replay --seed {{SEED}}
+    cargo run {{gate_simulator}} -- --replay --seed {{SEED}}
 
 # Check the licences, sources and advisories of all dependencies; needs cargo-deny and the internet.
 deny *CHECKS="":

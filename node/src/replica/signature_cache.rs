@@ -154,4 +154,17 @@ mod tests {
         let found = votes.map(|(vote, signature)| shared.has(&vote, &public, &signature));
         assert_eq!(found, [false, true, false]);
     }
+
+    /// Verifying this signature would refuse it.
+    #[test]
+    fn no_clone_verifies_a_remembered_signature_again() {
+        let key = SecretKey::from_seed([1; 32]);
+        let content = || Content::Vote(vote(11, &key).into());
+        let (public, signature) = (key.public_key(), vote(12, &key).sign(&CHAIN, &key));
+        let first = SignatureCache::new(CHAIN);
+        let second = first.clone();
+        assert!(!second.is_valid(content(), &public, &signature));
+        first.insert_own(content(), public, signature);
+        assert!(second.is_valid(content(), &public, &signature));
+    }
 }

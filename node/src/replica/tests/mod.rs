@@ -9,6 +9,7 @@ mod pause;
 mod proposers;
 mod refused;
 mod starting;
+mod validation;
 
 use super::{
     message::{CompactBlock, Message, SignedVote, VoteSet, WalRecord},
@@ -383,7 +384,7 @@ fn a_replica_that_has_diverged_signs_nothing() {
     assert!(!before.is_empty() && node.replica.is_voting());
     node.claim(peer, 9);
     node.step(Input::Blocks { peer, blocks }, NOW);
-    let alarmed = |e: &Effect| matches!(e, Effect::Alarm(Alarm::Diverged { .. }));
+    let alarmed = |e: &Effect| matches!(e, Effect::Alarm(Alarm::Diverged { reason, .. }) if reason.contains("root"));
     assert!(node.effects.iter().any(alarmed), "{:?}", node.effects);
     let keeps_state = |e: &Effect| matches!(e, Effect::Diverged(own) if own.height() == Height(1));
     assert!(node.effects.iter().any(keeps_state), "{:?}", node.effects);
