@@ -243,3 +243,19 @@ fn the_first_block_and_no_other_lacks_a_parent_certificate() {
         assert_eq!(header.check_parent_certificate(Some(&beside)), refused);
     }
 }
+
+#[test]
+fn a_block_is_decoded_and_named_by_its_header() {
+    let good = committed(2);
+    let decoded = CommittedBlock::decode(&codec::encode(&good)).unwrap();
+    let mut block = decoded.verify_body().unwrap().block.from_own_log();
+    assert_eq!(block.hash(), good.block.header.hash());
+    block.header.time.0 += 1;
+    assert_ne!(block.hash(), good.block.header.hash());
+}
+
+#[test]
+fn the_root_of_no_transactions_is_the_hash_of_zeros() {
+    let zeros = Hasher::new(Domain::TransactionInner).chain([0; 8 + 32]);
+    assert_eq!(transactions_root([]), zeros.finish().into());
+}
