@@ -248,7 +248,8 @@ fn the_first_block_and_no_other_lacks_a_parent_certificate() {
 fn a_block_is_decoded_and_named_by_its_header() {
     let good = committed(2);
     let decoded = CommittedBlock::decode(&codec::encode(&good)).unwrap();
-    let mut block = decoded.verify_body().unwrap().block.from_own_log();
+    let unverified = decoded.verify_body().unwrap().block;
+    let mut block = unverified.verify_transactions(&CHAIN).unwrap();
     assert_eq!(block.hash(), good.block.header.hash());
     block.header.time.0 += 1;
     assert_ne!(block.hash(), good.block.header.hash());
