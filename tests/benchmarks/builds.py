@@ -3,7 +3,6 @@
 import os
 import re
 import resource
-import shutil
 import subprocess
 import sys
 import tempfile
@@ -12,7 +11,7 @@ from collections.abc import Mapping
 from functools import partial
 from pathlib import Path
 
-from program import ROOT, TARGET, source_of
+from program import ROOT, source_of
 from results import Figures, Goal, Result, markdown, number
 from settings import Settings
 
@@ -33,18 +32,16 @@ WRAPPER = '#!/bin/sh\n"$@" || exit\ntimes >> "${0%/*}/${CARGO_PKG_NAME:-cargo}.t
 def cold_build(source: Path, wrapper: str = "") -> Figures:
     """Without `wrapper` it uses none, because one such as sccache would make the build warm."""
     subprocess.run(["cargo", "fetch", "--locked"], cwd=source, check=True)
-    target = TARGET / "cold-build"
-    if target.exists():
-        shutil.rmtree(target)
-    begun, before = time.monotonic(), resource.getrusage(resource.RUSAGE_CHILDREN)
-    line = ["cargo", "build", "--quiet", "--release", "--locked", "--target-dir", str(target)]
-    subprocess.run(line, cwd=source, env={**os.environ, "RUSTC_WRAPPER": wrapper}, stdout=sys.stderr, check=True)
-    after = resource.getrusage(resource.RUSAGE_CHILDREN)
-    return {
-        CPU: (after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime) / 60,
-        "minutes": (time.monotonic() - begun) / 60,
-        "program, MB": (target / "release/tintype").stat().st_size / 1e6,
-    }
+    with tempfile.TemporaryDirectory(prefix="tintype-build-") as target:
+        begun, before = time.monotonic(), resource.getrusage(resource.RUSAGE_CHILDREN)
+        line = ["cargo", "build", "--quiet", "--release", "--locked", "--target-dir", target]
+        subprocess.run(line, cwd=source, env={**os.environ, "RUSTC_WRAPPER": wrapper}, stdout=sys.stderr, check=True)
+        after = resource.getrusage(resource.RUSAGE_CHILDREN)
+        return {
+            CPU: (after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime) / 60,
+            "minutes": (time.monotonic() - begun) / 60,
+            "program, MB": Path(target, "release/tintype").stat().st_size / 1e6,
+        }
 
 
 def build(settings: Settings) -> Result:
