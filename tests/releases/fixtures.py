@@ -2,9 +2,12 @@
 
 In `testnet`, node4 joined from a snapshot and replaced node3 as a validator, and node5 follows the
 space `notes`. All nodes were killed while transactions waited. `expected.json` has the answers.
+From d95cb58 on, the chain has the program `counter` and fees, node3 prunes, and `backups` has a
+backup that was killed with the nodes.
 """
 
 import re
+import shutil
 import subprocess
 import tarfile
 import threading
@@ -20,9 +23,11 @@ from program import Program, eventually, fetch
 
 FILE = "data.tar.xz"
 # These describe processes of the recording machine.
-LEFT_OUT = ("node.log", "run.json", "launcher.lock", "api-token")
+LEFT_OUT = ("node.log", "command.log", "run.json", "process.lock", "launcher.lock", "api-token")
 PORT = re.compile(r"(?:(?<=127\.0\.0\.1:)|(?<=/tcp/))\d+")
 LONG_LIVED = "--valid-for 5000"
+GENESIS = "--genesis testnet/genesis.json"
+KEEP_BLOCKS = 8
 
 
 def ask(program: Program, node: str, query: str, height: int) -> Any:
@@ -68,9 +73,12 @@ def differences(old: Any, new: Any, path: str = "") -> Iterator[str]:
 
 
 def write(program: Program, with_s3: Path, file: Path) -> None:
+    module = build_counter(program)
     program(f"testnet --detach --snapshot-interval 10 --base-port {program.reserve_ports()}")
+    backup = program.spawn("backup backups --every 10")
     write_entries(program)
-    expected = {"proofs": write_proofs(program), "keys": program("keys list")}
+    expected = write_program(program, module)
+    expected |= {"proofs": write_proofs(program), "keys": program("keys list")}
     program("snapshot take")
     program("testnet add --validator --sync snapshot")
     program("tx validator remove node3")
@@ -79,7 +87,9 @@ def write(program: Program, with_s3: Path, file: Path) -> None:
     program("tx parameter operations_max 32 --key testnet/node0/key")
     program(f"tx put notes dearer {'d' * 1025} --from bob")
     expected |= write_copies(program, with_s3)
+    start_pruning(program)
     expected |= write_crash(program)
+    expected |= write_backup(program, backup, expected["killed"][0]["height"])
     expected |= write_restored(program)
     program.write("expected.json", expected | {"time": int(time.time())})
     program.assert_no_damage()
@@ -106,6 +116,32 @@ def write_entries(program: Program) -> None:
     for line in ("tx transfer bob alice 99999999", "tx put notes hello no --if-version 9", "tx put other k no"):
         assert program(line, 3)["height"], "a failed transaction is in a block"
     program.write("signed.json", program(f"tx transfer erin bob 7 --sign-only {LONG_LIVED}"))
+
+
+def build_counter(program: Program) -> bytes:
+    """Builds the release's template with the release's SDK."""
+    program("program new counter")
+    program("program build counter")
+    module = (program.folder / "counter/counter.wasm").read_bytes()
+    shutil.rmtree(program.folder / "counter")
+    # Panic messages name folders of the recording machine. The same length keeps the module valid.
+    return re.sub(rb"(/[\w.-]+)+/registry/src/[\w.-]+", lambda path: b"." * len(path[0]), module)
+
+
+def write_program(program: Program, module: bytes) -> Any:
+    """Deploys a program, turns fees on, and makes a call that commits and one that fails."""
+    (program.folder / "counter.wasm").write_bytes(module)
+    program("program deploy counter counter.wasm")
+    program("tx fees --per-kib 10 --per-million-fuel 100 --collector dave")
+    calls = [
+        program("""program call counter add '{"by": 2}' --from bob"""),
+        program("program call counter reset --from bob", 3),
+    ]
+    lines = ("program show counter", "query fees", *(f"query tx {call['id']}" for call in calls))
+    answers = {line: program(line) for line in lines}
+    for field in ("height", "state_root"):
+        answers["query fees"].pop(field, None)
+    return {"program": answers}
 
 
 def write_proofs(program: Program) -> Any:
@@ -162,28 +198,62 @@ def write_copies(program: Program, with_s3: Path) -> Any:
     }
 
 
+def start_pruning(program: Program) -> None:
+    """Lets node3 delete its oldest blocks, among them the changes of the validators."""
+    first = program("snapshot take")["height"]
+    program("testnet stop node3")
+    program.configure("testnet/node3", "keep = 100", "keep = 1")
+    with (program.folder / "testnet/node3/tintype.toml").open("a") as file:
+        file.write(f"\n[ledger]\nkeep_blocks = {KEEP_BLOCKS}\n")
+    program("testnet start node3")
+    eventually("node3 prunes", lambda: program.status("testnet/node3")["earliest_block"] >= first)
+
+
+def write_pruned(program: Program, height: int) -> Any:
+    """Kills node3. Returns its state, and the blocks that it will keep while the chain stands."""
+    node = "testnet/node3"
+    program.reach(node, height)
+    blocks = (f"block {height - back}" for back in range(KEEP_BLOCKS))
+    queries = ("accounts", "validators", "space notes --all", "space counter --all", *blocks)
+    answers = {query: ask(program, node, query, height) for query in queries}
+    earliest = program.status(node)["earliest_block"]
+    program("testnet kill node3")
+    return {"node": node, "height": height, "answers": answers, "earliest_block": earliest}
+
+
+def write_backup(program: Program, backup: "subprocess.Popen[str]", height: int) -> Any:
+    """Kills the backup when it has the block at `height`."""
+    line = f"backup verify backups {GENESIS}"
+    eventually("the backup has the block", lambda: program(line)["to"] >= height)
+    backup.kill()
+    backup.wait()
+    return {"backup": program(line)}
+
+
 def write_crash(program: Program) -> Any:
     """Kills the testnet. Only node0 knows the last of the waiting transactions."""
     program("tx put notes later 'than the saved copy'")
     program.reach("testnet/node5", program("snapshot take")["height"])
     program("tx transfer carol alice 13")
-    for name in ("node1", "node2", "node3"):
+    for name in ("node1", "node2"):
         program(f"testnet kill {name}")
     eventually("the chain stands still", lambda: program.status("testnet/node0")["stands_still_seconds"])
     killed = [contents(program, node, program.status(node)["height"]) for node in ("testnet/node0", "testnet/node4")]
+    pruned = write_pruned(program, killed[0]["height"])
     followed = program("query space notes --all --node node5")
     options = f"--no-wait --node node0 {LONG_LIVED}"
     waiting = [program(f"tx put notes waiting {'w' * 3000} {options}")["id"]]
+    waiting.append(program(f"""program call counter add '{{"by": 30}}' --from dave {options}""")["id"])
     program("testnet kill node4")
     waiting.append(program(f"tx transfer carol bob 17 {options}")["id"])
     assert all(program(f"query tx {id} --node node0")["status"] == "pending" for id in waiting)
     program("testnet kill node0")
     program("testnet kill node5")
-    return {"killed": killed, "followed": followed, "waiting": waiting}
+    return {"killed": killed, "pruned": pruned, "followed": followed, "waiting": waiting}
 
 
 def write_restored(program: Program) -> Any:
-    report = program("restore state.tintype --dir restored --validators 1 --genesis testnet/genesis.json")
+    report = program(f"restore state.tintype --dir restored --validators 1 {GENESIS}")
     options = "--dir restored --key testnet/keys/alice"
     program(f"tx put notes restored {'r' * 2000} {options}")
     restored = contents(program, "restored/node0", program("snapshot take --dir restored --local")["height"])

@@ -1,23 +1,25 @@
 """Today's program opens the data of every release, finds everything in it, and goes on."""
 
 import functools
+import json
 import unittest
 
 import bucket
 import fixtures
 import protocol2
-from program import binary, eventually, fetch, releases, sandbox, stop
+from program import binary, eventually, fetch, releases, request, sandbox, stop
 
 DAY_SECONDS = 86_400
 ALICE = "--key testnet/keys/alice"
 
 
-def for_each_release(test):
+def for_each_release(test, without=()):
     @functools.wraps(test)
     def run(self):
-        for release in releases(fixtures.FILE):
-            if release == protocol2.RELEASE:
-                continue  # Its data needs a migration: see test_migrate.py.
+        # The data of protocol 2 needs a migration: see test_migrate.py.
+        found = [r for r in releases(fixtures.FILE) if r != protocol2.RELEASE and r.name not in without]
+        self.assertTrue(found)
+        for release in found[: self.RELEASES_MAX]:
             with self.subTest(release.name), sandbox(binary()) as self.program:
                 self.expected = fixtures.unpack(self.program, release)
                 fixtures.set_clock(self.program, self.expected["time"] + self.DAYS * DAY_SECONDS)
@@ -28,10 +30,15 @@ def for_each_release(test):
     return run
 
 
+# 1807688 had no programs, fees, pruning or backups.
+since_d95cb58 = functools.partial(for_each_release, without=("1807688",))
+
+
 class NextDay(unittest.TestCase):
     """The clock counts from the recording, so that these tests do not change as the data ages."""
 
     DAYS = 1
+    RELEASES_MAX = None
     maxDiff = None
 
     def assert_same(self, old, new, what=""):
@@ -62,13 +69,28 @@ class NextDay(unittest.TestCase):
             eventually("all validators connect", lambda: all(v["supports"] for v in run("query upgrade")["validators"]))
             self.assertEqual(run("tx upgrade")["status"], "committed")
         record = run("query record notes large")
-        balance = run(f"query account {record['writer']}")["balance"]
+        # Where there are fees, the writer pays them to dave.
+        owners = (record["writer"], self.program("keys show dave")["address"])
+        balance = sum(run(f"query account {owner}")["balance"] for owner in owners)
         height = run(f"tx delete notes large {ALICE}")["height"]
         self.assertEqual(fetch(f"{url}/v1/light/{height}")["header"]["protocol_version"], newest)
         paid = self.program.read("proof-record.json")["deposit"]
-        self.assertEqual(run(f"query account {record['writer']}")["balance"], balance + paid)
+        self.assertEqual(sum(run(f"query account {owner}")["balance"] for owner in owners), balance + paid)
+        if "program" in self.expected:
+            self.assert_program_goes_on(run)
         self.assertTrue(self.program(f"verify roots --dir {testnet}")["agree"])
         self.assertGreaterEqual(run("verify ledger node0")["to"], height)
+
+    def assert_program_goes_on(self, run):
+        """The stored code runs, and the stored fees are charged."""
+        for line in ("program show counter", "query fees"):
+            self.assert_same(self.expected["program"][line], run(line), line)
+        collector = f"query account {run('query fees')['collector']}"
+        count, collected = run("program query counter count")["result"], run(collector)["balance"]
+        call = run("""program call counter add '{"by": 2}' --key testnet/keys/bob""")
+        self.assertEqual(call["result"], count + 2)
+        self.assertEqual(run("query record counter count")["value"], str(count + 2))
+        self.assertGreater(run(collector)["balance"], collected)
 
     def assert_restores(self, place):
         program, snapshot = self.program, self.expected["snapshot"]
@@ -78,7 +100,11 @@ class NextDay(unittest.TestCase):
         program.start_node("testnet/imported")
         self.assert_contents(snapshot, "testnet/imported", only=("accounts", "space", "validators", "changes"))
         restored = program(f"restore {place} --dir new --validators 1 --genesis testnet/genesis.json")
-        self.assertEqual(restored["continues"]["root"], snapshot["answers"]["accounts"]["state_root"])
+        # From d95cb58 on, an archive has the blocks that decided its waiting transactions.
+        last = self.expected["killed"][0]["answers"][f"block {restored['continues']['height']}"]
+        self.assertEqual(restored["snapshot_height"], snapshot["height"])
+        self.assertEqual(restored["continues"]["root"], last["state_root"])
+        self.assertEqual(last["height"] > snapshot["height"], "backup" in self.expected)
         self.assert_same(self.expected["carried"], restored["carried"])
         records = program("query space notes --all --dir new")["records"]
         self.assert_same(snapshot["answers"]["space notes --all"]["records"], records)
@@ -96,6 +122,8 @@ class NextDay(unittest.TestCase):
             self.assert_commits(id)
         self.assert_goes_on()
         self.assert_contents(expected["snapshot"])
+        for line, answer in expected.get("program", {}).items():
+            self.assert_same(answer, program(line), line)
         # It was signed before the switch.
         self.assertEqual(program("tx send signed.json")["status"], "committed")
         for index in range(1, 5):
@@ -136,6 +164,39 @@ class NextDay(unittest.TestCase):
         self.assert_contents(expected["restored"])
         self.assert_goes_on("restored")
 
+    @since_d95cb58
+    def test_pruned_node_and_backup_go_on(self, program, expected):
+        pruned = expected["pruned"]
+        node = program.start_node(pruned["node"])
+        self.assert_contents(pruned)
+        self.assertGreaterEqual(program.status(pruned["node"])["earliest_block"], pruned["earliest_block"])
+        status, text = request(f"{program.url(pruned['node'])}/v1/blocks/1")
+        self.assertEqual(json.loads(text)["error"]["code"], "pruned", status)
+        stop(node)
+        program("testnet --detach")
+        backup = program.spawn("backup backups --every 10")
+        for id in expected["waiting"]:
+            self.assert_commits(id)
+        self.assertEqual(program("program query counter count")["result"], 32)
+        height = program("snapshot take")["height"]
+        eventually("it prunes on", lambda: program.status(pruned["node"])["earliest_block"] > pruned["earliest_block"])
+        line = f"backup verify backups {fixtures.GENESIS}"
+        eventually("the backup goes on", lambda: program(line)["to"] >= height)
+        stop(backup)
+        self.assertLessEqual(program(line)["from"], expected["backup"]["from"])
+        restored = program(f"restore backups --dir new --to-height {height} {fixtures.GENESIS} --dry-run")
+        self.assertEqual(restored["continues"]["root"], program(f"query block {height}")["state_root"])
+
+    @since_d95cb58
+    def test_backup(self, program, expected):
+        self.assert_same(expected["backup"], program(f"backup verify backups {fixtures.GENESIS}"))
+        answers = expected["killed"][0]["answers"]
+        restored = program(f"restore backups --dir new --validators 1 --require-complete {fixtures.GENESIS}")
+        self.assertEqual(restored["continues"]["root"], answers["accounts"]["state_root"])
+        for query in ("space notes --all", "space counter --all"):
+            self.assert_same(answers[query]["records"], program(f"query {query} --dir new")["records"])
+        self.assert_goes_on("new")
+
     @for_each_release
     def test_archive(self, program, expected):
         self.assert_restores("state.tintype")
@@ -174,7 +235,10 @@ class NextDay(unittest.TestCase):
 
 
 class NextYear(NextDay):
+    """Age acts alike on the data of all releases, so one release for each test is enough."""
+
     DAYS = 366
+    RELEASES_MAX = 1
 
 
 class Comparison(unittest.TestCase):

@@ -13,8 +13,9 @@ from program import Program, binary, build, eventually, fetch, sandbox, stop
 
 from tintype import SecretKey
 
-RELEASE = "1807688"
 OLD_PROTOCOL, NEW_PROTOCOL = 5, 9
+# The protocol with which each release begins a chain.
+PROTOCOLS = {"1807688": OLD_PROTOCOL, "d95cb58": 9}
 VALIDATORS = ("paris", "rome", "oslo", "bern")
 
 
@@ -25,12 +26,12 @@ def step(text: str) -> None:
 class Network:
     """Nodes as on separate hosts: each has a folder with one key, and its own binary."""
 
-    def __init__(self, new: Program, old_binary: Path) -> None:
+    def __init__(self, new: Program, release: str, old_binary: Path) -> None:
         self.new, self.old = new, replace(new, binary=old_binary)
         self.first_port = new.reserve_ports()
         self.processes: dict[str, subprocess.Popen[str]] = {}
         old = self.old
-        step(f"start four validators of {RELEASE}")
+        step(f"start four validators of {release}")
         for index, name in enumerate(VALIDATORS):
             self.init(old, name, index)
         payee, *clients = (old(f"keys add client{index} --dir clients") for index in range(5))
@@ -40,7 +41,7 @@ class Network:
             self.processes[name] = old.start_node(name)
         for name in VALIDATORS:
             self.wait_until_voting(name)
-        assert self.protocol_at(1) == OLD_PROTOCOL, f"{old_binary} is not the program of {RELEASE}"
+        assert self.protocol_at(1) == PROTOCOLS[release], f"{old_binary} is not the program of {release}"
         keys = [SecretKey.load(new.folder / "clients/keys" / client["name"]) for client in clients]
         self.load = Load(keys, [old.url(name) for name in VALIDATORS], payee["address"])
         new.cleanup.callback(self.load.abort)
@@ -184,17 +185,32 @@ def left_behind(network: Network) -> None:
     network.restart("rome", network.new)
 
 
+def same_rules(network: Network) -> None:
+    """Replace the validators one by one, and take one back, without a switch"""
+    for name in VALIDATORS:
+        network.restart(name, network.new)
+    network.restart("rome", network.old)
+    # While bern is down, the old binary must vote from a folder that the new one has written.
+    network.restart("bern", network.new)
+    network.restart("rome", network.new)
+    network.join("lima", network.height())
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--old", type=Path, help=f"the program of {RELEASE} [default: build it from git]")
+    parser.add_argument("--release", choices=PROTOCOLS, help="[default: each]")
+    parser.add_argument("--old", type=Path, help="the program of --release [default: build it from git]")
     args = parser.parse_args()
-    new, old = binary(), args.old.resolve() if args.old else build(RELEASE)
-    for scenario in (one_by_one, left_behind):
-        print(scenario.__doc__, flush=True)
-        with sandbox(new) as program:
-            network = Network(program, old)
-            scenario(network)
-            network.verify()
+    if args.old and not args.release:
+        parser.error("--old needs --release")
+    for release in [args.release] if args.release else PROTOCOLS:
+        new, old = binary(), args.old.resolve() if args.old else build(release)
+        for scenario in (same_rules,) if PROTOCOLS[release] == NEW_PROTOCOL else (one_by_one, left_behind):
+            print(scenario.__doc__, flush=True)
+            with sandbox(new) as program:
+                network = Network(program, release, old)
+                scenario(network)
+                network.verify()
 
 
 if __name__ == "__main__":
