@@ -38,12 +38,14 @@ services:
       - --genesis=/etc/tintype/genesis.json
       - --every=10000
       - --keep=10
+      - --http=0.0.0.0:26901
     env_file: [.env]
     configs:
       - source: genesis
         target: /etc/tintype/genesis.json
     healthcheck:
-      disable: true
+      test: [CMD, curl, --fail, --silent, --noproxy, "*", "http://127.0.0.1:26901/ready"]
+      start_period: 1m
     depends_on:
       node:
         condition: service_healthy

@@ -190,6 +190,12 @@ spec:
             - --genesis=/etc/tintype/genesis/genesis.json
             - --every=10000
             - --keep=10
+            - --http=0.0.0.0:26901
+          ports:
+            - {name: http, containerPort: 26901}
+          readinessProbe:
+            httpGet: {path: /ready, port: http}
+            timeoutSeconds: 5
           envFrom:
             - secretRef: {name: tintype-backup}
           securityContext:

@@ -23,8 +23,8 @@ def promtool(*words: str, text: str = "") -> "subprocess.CompletedProcess[str]":
 class Prometheus:
     """Runs with the example configuration, in which only the targets and the intervals differ."""
 
-    def __init__(self, program: Program, nodes: list[str]) -> None:
-        targets = [program.url(f"testnet/{node}").removeprefix("http://") for node in nodes]
+    def __init__(self, program: Program, nodes: list[str], backup: str) -> None:
+        targets = [program.url(f"testnet/{node}").removeprefix("http://") for node in nodes] + [backup]
         example = (FILES / "prometheus.yml").read_text().replace("15s", "1s")
         example = example.replace("alerts.yml", json.dumps(str(FILES / "alerts.yml")))
         (program.folder / "prometheus.yml").write_text(re.sub("targets: .*", f"targets: {targets}", example))
@@ -88,7 +88,9 @@ class Outage(unittest.TestCase):
             program("tx space create notes")
             program("testnet add follower")
             program("testnet add reader --space notes")
-            prometheus = Prometheus(program, VALIDATORS + FOLLOWERS)
+            backup = f"127.0.0.1:{program.reserve_ports()}"
+            program.spawn(f"backup backups --node node0 --every 1000 --http {backup}")
+            prometheus = Prometheus(program, VALIDATORS + FOLLOWERS, backup)
             self.wait_until_absent([], VALIDATORS + FOLLOWERS)
             self.assertEqual(self.status("reader")["fault_tolerance"]["spare_validators"], 1)
 

@@ -7,7 +7,6 @@ them, and resumes it. With two validators, neither can fall behind and miss its 
 import io
 import json
 import queue
-import re
 import shutil
 import signal
 import subprocess
@@ -286,7 +285,10 @@ def damage(file: Path, within: bytes = b"") -> None:
 
 
 def serve_bucket(program: Program) -> None:
-    """Starts the mock S3 server, extended to delete objects and to ignore unfinished uploads."""
+    """Starts the mock S3 server, extended to delete objects and to ignore unfinished uploads.
+
+    Like some compatible servers, it lacks the call that deletes many objects at once.
+    """
 
     class Base(BaseHTTPRequestHandler):
         answer: Any
@@ -307,13 +309,6 @@ def serve_bucket(program: Program) -> None:
         def do_DELETE(self) -> None:
             (program.folder / self.path.lstrip("/")).unlink(missing_ok=True)
             self.answer(204, b"")
-
-        def do_POST(self) -> None:
-            keys = re.findall("<Key>(.*?)</Key>", self.rfile.read().decode())
-            for key in keys:
-                (program.folder / "bucket" / key).unlink(missing_ok=True)
-            deleted = "".join(f"<Deleted><Key>{key}</Key></Deleted>" for key in keys)
-            self.answer(200, f"<DeleteResult>{deleted}</DeleteResult>".encode())
 
     with patch.object(bucket, "BaseHTTPRequestHandler", Base):
         bucket.serve(program)

@@ -1,19 +1,16 @@
-"""Sources of several chains, sources with a gap between them, and folders of archives."""
+"""Sources of several chains, and folders of archives."""
 
 from scene import PAY, Backup, Network, Scene
 
 
 class MixedSources(Scene):
-    """Two exports and a copy of the block log from before them."""
+    """Two exports of one chain."""
 
     @classmethod
     def prepare(cls):
         net = cls.net = Network(cls.program, {"a": 1}, snapshot_interval=40)
         net.start("a")
         net.commit("a", net.sign("alice", PAY))
-        with net.paused("a"):
-            cls.copy("a/ledger", "early/ledger")
-        cls.program.write("early/genesis.json", cls.program.read(net.genesis))
         (cls.program.folder / "exports").mkdir()
         cls.heights = []
         for _ in range(2):
@@ -37,12 +34,6 @@ class MixedSources(Scene):
         self.assert_fails("restore damaged --dry-run", 4, "incomplete")
         self.assert_has(self.rehearse(f"damaged --to-height {self.heights[0]}"), snapshot_height=self.heights[0])
         self.assert_has(self.rehearse("damaged a"), recovered_root=self.rehearse("a")["recovered_root"])
-
-    def test_a_gap_in_the_past_is_named(self):
-        process = self.program.spawn("restore early exports --dry-run --dir unused", "gap.log")
-        process.communicate()
-        self.assertEqual(process.returncode, 0)
-        self.assertRegex((self.program.folder / "gap.log").read_text(), rf"blocks \d+ to {self.heights[1]},")
 
     def test_the_backup_of_a_restored_chain_and_the_old_sources_have_the_whole_past(self):
         net = self.network({"c": 1, "d": 1})

@@ -129,6 +129,25 @@ class AfterAChangeOfValidators(Scene):
 class WithAnArchiveNode(Scene):
     """The validator prunes at once. The node `archive` has a limit that it never reaches."""
 
+    def test_it_fills_the_start_and_the_gap_of_a_backup(self):
+        net = Network(self.program, {"short": 1, "long": 1}, snapshot_interval=10)
+        self.addCleanup(lambda: net.kill(*net.running))
+        prune(self.program, "short")
+        self.program.configure("long", "idle_block_interval_ms = 100", "idle_block_interval_ms = 30")
+        # With `long` in every quorum, it misses no block.
+        net.start("long", "short")
+        for _ in range(2):
+            height = net.height("short") + 2
+            eventually("it prunes", lambda at=height: (net.get("short", "status")["earliest_block"] or 0) > at)
+            backup = Backup(self.program, f"filled --node {self.program.url('short')} --genesis {net.genesis}")
+            backup.reach("blocks", net.height("short"))
+            backup.kill()
+        self.assert_fails("backup verify filled", 4, "incomplete")
+        backup = Backup(self.program, "filled --dir long")
+        backup.reach("blocks", net.height("long") + 1)
+        backup.kill()
+        self.assertEqual(self.program("backup verify filled")["blocks_from"], 1)
+
     def test_no_gap_is_recorded_while_it_restarts_and_it_keeps_headers_when_it_jumps(self):
         net = Network(self.program, {"old": 1, "new": 0, "archive": 0}, snapshot_interval=10)
         self.addCleanup(lambda: net.kill(*net.running))

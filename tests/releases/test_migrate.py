@@ -10,6 +10,7 @@ import subprocess
 import time
 import unittest
 from dataclasses import asdict, replace
+from itertools import islice
 from unittest import mock
 
 import fixtures
@@ -202,6 +203,10 @@ class Migration(unittest.TestCase):
         # A restore puts a second chain between the clients and the old blocks.
         program(f"restore young --dir new --validators 1 --base-port {program.reserve_ports()}")
         self.assert_past("new/node0", old)
+        with program.spawn("backup of-new --dir new") as backup:
+            backup.stdout.readline()
+            backup.kill()
+        self.assert_same({"blocks_from": 1, "complete": True}, program("backup verify of-new"))
         line = "query history --space notes --key hello --dir new"
         eventually("the history is indexed", lambda: len(program(line)["transactions"]) == 3)
         ids = [later, old["transactions"][6]["id"], old["transactions"][5]["id"]]
@@ -216,6 +221,8 @@ class Migration(unittest.TestCase):
         self.assertEqual(
             [one.verified and one.id for one in client.history(space="notes", key=b"hello", past=True)], ids
         )
+        events = islice(client.events(start=1, space="notes", key_prefix=b"hello"), len(ids))
+        self.assertEqual([id for event in events for id in event.transaction_ids], ids[::-1])
         for block in reversed(old["blocks"]):
             found = client.block(block["height"], details=True)
             self.assertEqual((found.hash, found.verified), (block["hash"], True))

@@ -1,9 +1,12 @@
 //! Follows the events of a chain through restarts and changes of the node. It misses no block,
-//! repeats none, and notices when the chain goes back. It trusts the nodes.
+//! repeats none, goes on after a restore, and notices when the chain goes back. It trusts the nodes.
 
 use crate::{BAD_CERTIFICATE_CODE, Client, ErrorKind, Result, SeenBlock, WENT_BACK_CODE, paths};
-use api_types::{Event, Receipt, Status};
-use ledger::{hash::Address, units::Height};
+use api_types::{Alarm, Event, EventPosition, Receipt, Status};
+use ledger::{
+    hash::{Address, ChainId},
+    units::Height,
+};
 use std::{ops::ControlFlow, time::Duration};
 
 /// The pause after every node was tried.
@@ -27,17 +30,21 @@ pub struct Follower {
     next: Height,
     /// The highest known block. A filter may select none, so it begins as the node's head.
     seen: Option<SeenBlock>,
+    /// Only the height of the block before `next` is known, and no event has come yet.
+    has_only_height: bool,
     account: Option<Address>,
     space: Option<(String, Option<String>)>,
     details: bool,
 }
 
 impl Follower {
-    /// Begins with the block of this height.
+    /// Begins with the block of this height. If a restore has replaced the block before it, the
+    /// first event is the alarm [`Alarm::BLOCKS_UNDONE`]. To continue, prefer [`Follower::after`].
     pub const fn from_height(first: Height) -> Self {
         Self {
             next: first,
             seen: None,
+            has_only_height: true,
             account: None,
             space: None,
             details: false,
@@ -50,10 +57,27 @@ impl Follower {
     /// [`ErrorKind::Unreachable`].
     pub fn after_head(node: &Client) -> Result<Self> {
         let head = SeenBlock::from(&node.get::<Status>(paths::STATUS)?);
-        Ok(Self {
-            seen: Some(head),
-            ..Self::from_height(head.height.next())
+        Ok(Self::after_block(head))
+    }
+
+    /// Continues after a block of an earlier stream. [`Follower::run`] fails with
+    /// [`WENT_BACK_CODE`] if the chain does not have it any more.
+    pub fn after(position: EventPosition) -> Self {
+        Self::after_block(SeenBlock {
+            // The first node tells it.
+            chain: ChainId::default(),
+            height: position.height,
+            hash: position.hash,
+            time: position.time,
         })
+    }
+
+    fn after_block(seen: SeenBlock) -> Self {
+        Self {
+            seen: Some(seen),
+            has_only_height: false,
+            ..Self::from_height(seen.height.next())
+        }
     }
 
     /// Selects only transactions that this account sent or received.
@@ -110,7 +134,7 @@ impl Follower {
                     Err(error) if error.kind == ErrorKind::Refused => refusals.push(error),
                     // A proxy answers with a page of its own while its node restarts. Before the
                     // first contact, such a page means that the address is wrong.
-                    Err(error) if error.kind == ErrorKind::Failed && self.seen.is_none() => {
+                    Err(error) if error.kind == ErrorKind::Failed && !self.knows_chain() => {
                         refusals.push(error);
                     }
                     Err(error) if error.code == BAD_CERTIFICATE_CODE => refusals.push(error),
@@ -125,17 +149,27 @@ impl Follower {
         }
     }
 
+    fn knows_chain(&self) -> bool {
+        self.seen
+            .is_some_and(|seen| seen.chain != ChainId::default())
+    }
+
     /// Follows one node until its stream ends.
     fn follow(
         &mut self,
         node: &Client,
         on_event: &mut impl FnMut(Event, Vec<Receipt>) -> ControlFlow<()>,
     ) -> Result<ControlFlow<()>> {
-        let status = match &self.seen {
-            Some(seen) => seen.check(node)?,
+        let status = match self.seen {
+            Some(seen) if self.knows_chain() => seen.check_across_restores(node)?,
+            Some(seen) => {
+                let chain = node.get::<Status>(paths::STATUS)?.chain_id;
+                SeenBlock { chain, ..seen }.check(node)?
+            }
             None => node.get(paths::STATUS)?,
         };
         let mut seen = self.seen.unwrap_or_else(|| SeenBlock::from(&status));
+        seen.chain = status.chain_id;
         let mut flow = ControlFlow::Continue(());
         // Such a node cannot be checked yet. One that follows only spaces refuses the request.
         if status.height < seen.height && status.spaces.is_empty() {
@@ -145,6 +179,10 @@ impl Follower {
             // The data is empty if the filter selected nothing up to this id. A newer node may
             // also send events that this version does not know.
             let event = serde_json::from_str::<Event>(data).ok();
+            let is_news = std::mem::take(&mut self.has_only_height);
+            let event = event.filter(|event| {
+                is_news || !matches!(event, Event::Alarm(one) if one.alarm == Alarm::BLOCKS_UNDONE)
+            });
             if let Ok(height) = id.parse::<Height>() {
                 match &event {
                     _ if height <= seen.height => {}

@@ -6,6 +6,7 @@ use crate::{
     failure::{Exit, Failure, Result},
     recovery::{
         backup::{Backup, BackupProgress},
+        backup_monitor::BackupMonitor,
         export::{Destination, Exporter},
         gaps::BlockGap,
         place::BackupPlace,
@@ -18,6 +19,7 @@ use crate::{
 use clap::{Args, Subcommand};
 use ledger::units::Height;
 use serde_json::json;
+use std::net::SocketAddr;
 
 /// `tintype backup`
 #[derive(Debug, Args)]
@@ -29,9 +31,12 @@ pub struct BackupArgs {
     /// Leave at least this many blocks between two stored snapshots
     #[arg(long, value_name = "BLOCKS", default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]
     pub every: u64,
-    /// Keep only the newest COUNT snapshots, and the blocks from the oldest one on [default: all]
+    /// Keep only the newest COUNT snapshots. Deleting one also deletes all blocks before those that stay [default: all]
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u64).range(1..))]
     pub keep: Option<u64>,
+    /// Serve /health, /ready and /metrics at this address, such as 127.0.0.1:26901
+    #[arg(long, value_name = "ADDRESS")]
+    pub http: Option<SocketAddr>,
     #[command(flatten)]
     pub trust: TrustArgs,
     #[command(subcommand)]
@@ -75,6 +80,8 @@ pub fn run(context: &Context, args: &BackupArgs) -> Result {
             ));
         }
     };
+    let monitor = BackupMonitor::default();
+    args.http.map_or(Ok(()), |address| monitor.serve(address))?;
     let backup = Backup {
         exporter: Exporter {
             to: Destination::Objects(place.clone()),
@@ -87,7 +94,10 @@ pub fn run(context: &Context, args: &BackupArgs) -> Result {
         keep: args.keep,
         nodes: &|| context.clients_best_first(),
         known_nodes: context.selection()?.nodes.len(),
-        progress: &|progress| print(context, &progress),
+        progress: &|progress| {
+            monitor.observe(&progress);
+            print(context, &progress);
+        },
     };
     backup.follow_chain(&place)
 }
@@ -113,6 +123,14 @@ fn print(context: &Context, progress: &BackupProgress<'_>) {
             let document = json!({"kind": "gap", "from": gap.from, "to": gap.to});
             context.out.result(&document, || gap.to_string());
         }
+        BackupProgress::OlderBlocks(heights) => {
+            let (from, to) = (heights.start(), heights.end());
+            let document = json!({"kind": "older_blocks", "from": from, "to": to});
+            context.out.result(&document, || {
+                format!("stored the older blocks {from} to {to}")
+            });
+        }
+        BackupProgress::CaughtUp(_) | BackupProgress::Missing(_) | BackupProgress::Failing(..) => {}
     }
 }
 
@@ -143,12 +161,19 @@ fn verify(
     let document = json!({
         "ok": true, "from": from, "to": last.height, "complete": complete, "trusted": trusted,
         "chain_id": last.chain_id, "root": last.state_root, "time": recovery.time,
+        "blocks_from": recovery.past_from,
     });
     context.out.result(&document, || {
         fields(&[
             ("chain", last.chain_id.to_string()),
             ("from", grouped(from.0)),
             ("to", grouped(last.height.0)),
+            (
+                "oldest block",
+                recovery
+                    .past_from
+                    .map_or_else(|| "none".into(), |at| grouped(at.0)),
+            ),
             ("state root", last.state_root.to_string()),
             (
                 "age",

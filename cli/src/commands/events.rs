@@ -2,7 +2,7 @@
 
 use super::query::{name_or_prefix, summary};
 use crate::{
-    api::{BlockEvent, Event, Receipt},
+    api::{Alarm, BlockEvent, Event, EventPosition, Receipt},
     context::Context,
     failure::Result,
     names::Names,
@@ -24,6 +24,9 @@ pub struct EventsArgs {
     /// Begin with the block of this height [default: the next one]
     #[arg(long, value_name = "HEIGHT", value_parser = parse_number)]
     pub from: Option<u64>,
+    /// Continue after the block with this `position` in --json, and fail if the chain went back since
+    #[arg(long, value_name = "HEIGHT:HASH:TIME", conflicts_with = "from")]
+    pub after: Option<EventPosition>,
     /// Show only transactions that this account sent or received
     #[arg(long, value_name = "NAME")]
     pub account: Option<String>,
@@ -36,16 +39,17 @@ pub struct EventsArgs {
 }
 
 /// # Errors
-/// `pruned` if no node has the first block any more, `chain_went_back` after `testnet load` or
-/// `--fresh`, exit code 5 if no node is running.
+/// `pruned` if no node has the first block any more, `chain_went_back` if the chain lacks a block
+/// that was seen, exit code 5 if no node is running.
 pub fn run(context: &Context, args: &EventsArgs) -> Result {
     let (names, out) = (Names::of(&context.dir), context.out);
     let account = args.account.as_deref().map(|name| names.address(name));
     let account = account.transpose()?;
     let mut nodes = context.clients()?;
-    let mut follower = match args.from {
-        Some(height) => Follower::from_height(Height(height)),
-        None => Follower::after_head(&context.client()?)?,
+    let mut follower = match (args.from, args.after) {
+        (Some(height), _) => Follower::from_height(Height(height)),
+        (None, Some(position)) => Follower::after(position),
+        (None, None) => Follower::after_head(&context.client()?)?,
     };
     follower = follower.details(!out.is_json());
     if let Some(account) = account {
@@ -64,6 +68,13 @@ pub fn run(context: &Context, args: &EventsArgs) -> Result {
         nodes.clone()
     };
     let followed = follower.run_with_receipts(running, |event, receipts| {
+        if let Event::Alarm(alarm) = &event
+            && alarm.alarm == Alarm::BLOCKS_UNDONE
+            && out.is_json()
+        {
+            // Scripts pass over the lines that are no blocks.
+            out.note(&format!("warning: {}", visible(&alarm.message)));
+        }
         out.result(&document(&event, &receipts), || {
             text(&event, &receipts, &names)
         });
@@ -88,6 +99,8 @@ fn document(event: &Event, receipts: &[Receipt]) -> Value {
         fields.insert("kind".into(), event.name().into());
         if let Event::Block(block) = event {
             fields.insert("id".into(), block.height.to_string().into());
+            let position = EventPosition::from(block).to_string();
+            fields.insert("position".into(), position.into());
             fields.remove("transaction_ids");
             fields.insert("transactions".into(), json!(block.transaction_ids));
             fields.insert("transactions_total".into(), block.transactions.into());

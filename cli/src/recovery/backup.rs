@@ -3,15 +3,17 @@
 //! Only the start must succeed. Later failures are tried again, also with other nodes, unless the
 //! nodes have turned to another chain or theirs went back. Blocks have a thread of their own, so
 //! that a large snapshot does not delay them. If all nodes have pruned the next block, the backup
-//! records a gap, and goes on from their newest snapshot.
+//! records a gap, and goes on from their newest snapshot. Older blocks are added between snapshots,
+//! because retention must not run beside that.
 
 use super::{
     block_follower::{BlockFollower, FELL_BEHIND, NEW_PLACE, Resumed, stored_header},
-    blocks::{fetch_page, from_any, from_any_unless_pruned, is_first_restored},
+    blocks::{fetch_page, from_any, from_any_unless_pruned},
     export::Exporter,
     gaps::BlockGap,
     node_snapshot::{NewestSnapshots, NodeSnapshot, SnapshotHeight},
     objects::BucketSnapshot,
+    older_blocks::OlderBlocks,
     older_node,
     place::BackupPlace,
     report::Report,
@@ -31,6 +33,7 @@ use ledger::{
     units::Height,
 };
 use std::{
+    ops::RangeInclusive,
     panic::resume_unwind,
     sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
     thread::{self, sleep},
@@ -50,7 +53,18 @@ const BLOCKS_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long to wait for nodes that do not answer, if the others have pruned the next block.
 const SILENT_NODES_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// Something has become durable.
+/// How long older blocks may delay the first new one, and later the next snapshot.
+const OLDER_AT_START: Duration = Duration::from_secs(10);
+const OLDER_AT_A_TIME: Duration = Duration::from_secs(2);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum BackupJob {
+    Blocks,
+    Snapshots,
+    OlderBlocks,
+}
+
+/// What has become durable, and how the backup stands.
 pub enum BackupProgress<'a> {
     Snapshot(&'a Report),
     Blocks {
@@ -59,6 +73,13 @@ pub enum BackupProgress<'a> {
     },
     /// The record of blocks that are lost to this backup.
     Gap(BlockGap),
+    OlderBlocks(&'a RangeInclusive<Height>),
+    /// With this one, the backup has all new blocks that the best node had a moment ago.
+    CaughtUp(&'a Header),
+    /// How many older blocks are still to be stored, or lost in gaps.
+    Missing(u64),
+    /// Whether the last attempt has failed.
+    Failing(BackupJob, bool),
 }
 
 pub struct Backup<'a> {
@@ -92,7 +113,7 @@ impl Backup<'_> {
         self.exporter.to.prepare(chain_of(&(self.nodes)()?)?)?;
         let mut cursor = ExportCursor::default();
         self.export(&mut self.first_snapshot(first, &cursor)?, &mut cursor)?;
-        self.export_until(&AtomicBool::new(false), &mut cursor, &|_| Ok(()))
+        self.export_until(&AtomicBool::new(false), &mut cursor, &|_| Ok(()), None)
             .map_err(|failure| {
                 failure.help("keep these exports, and start again with a new folder or prefix")
             })
@@ -102,8 +123,10 @@ impl Backup<'_> {
     pub fn follow_chain(&self, place: &BackupPlace) -> Result {
         let nodes = (self.nodes)()?;
         from_any(&nodes, older_node::refuse)?;
-        self.exporter.to.prepare(chain_of(&nodes)?)?;
+        let chain = chain_of(&nodes)?;
+        self.exporter.to.prepare(chain)?;
         let _lock = lock(place)?;
+        let mut older = OlderBlocks::new(place, &self.trust, chain);
         let mut cursor = ExportCursor::default();
         // Without these headers, all that are needed come from the nodes.
         if let Ok(newest) = BucketSnapshot::open(place, None, &Trust::SelfSigned) {
@@ -120,19 +143,22 @@ impl Backup<'_> {
         };
         let mut follower = match resumed {
             Resumed::Following(follower) => *follower,
-            Resumed::NotBegun => self.begin(place, &mut cursor)?,
+            Resumed::NotBegun => self.begin(place, &mut cursor, &mut older)?,
             Resumed::Behind(from) => self.begin_after_gap(place, from, &mut cursor)?,
         };
+        self.store_older(&mut older, OLDER_AT_START);
+        self.report_older(&mut older);
         match self.store_blocks(&mut follower, &(self.nodes)()?) {
             Err(failure) if failure.code != FELL_BEHIND => return Err(failure),
             _ => {}
         }
         loop {
-            let ended = self.follow_both(place, &mut follower, &mut cursor);
+            let ended = self.follow_both(place, &mut follower, &mut cursor, &mut older);
             match ended {
                 Err(failure) if failure.code == FELL_BEHIND => {}
                 ended => return ended.map_err(|failure| failure.help(NEW_PLACE)),
             }
+            older.plan_again();
             if self.wait_for_block(follower.last.height.next()) {
                 continue;
             }
@@ -140,7 +166,7 @@ impl Backup<'_> {
             match self.begin_after_gap(place, follower.last.height.next(), &mut cursor) {
                 Ok(begun) => follower = begun,
                 Err(failure) => {
-                    self.report_once(Some(failure), &mut None);
+                    self.report_once(BackupJob::Blocks, Some(failure), &mut None);
                     sleep(RETRY_INTERVAL);
                 }
             }
@@ -153,6 +179,7 @@ impl Backup<'_> {
         place: &BackupPlace,
         follower: &mut BlockFollower,
         cursor: &mut ExportCursor,
+        older: &mut OlderBlocks<'_>,
     ) -> Result {
         let (stop, stored) = (AtomicBool::new(false), AtomicU64::new(0));
         let fits_blocks = |header: &Header| {
@@ -172,7 +199,7 @@ impl Backup<'_> {
         };
         thread::scope(|scope| {
             let exports = scope.spawn(|| {
-                let ended = self.export_until(&stop, cursor, &fits_blocks);
+                let ended = self.export_until(&stop, cursor, &fits_blocks, Some(older));
                 stop.store(true, Relaxed);
                 ended
             });
@@ -183,28 +210,41 @@ impl Backup<'_> {
         })
     }
 
-    fn begin(&self, place: &BackupPlace, cursor: &mut ExportCursor) -> Result<BlockFollower> {
+    fn begin(
+        &self,
+        place: &BackupPlace,
+        cursor: &mut ExportCursor,
+        older: &mut OlderBlocks<'_>,
+    ) -> Result<BlockFollower> {
         let mut source = self.first_snapshot(SnapshotHeight::Latest, cursor)?;
-        self.export(&mut source, cursor)?;
-        let header = source.manifest.header();
-        let mut follower = BlockFollower::after(place, header.clone());
-        // It has the carried transactions, and is in no backup of the old chain. A chain that
-        // release 1807688 restored has no such block, and must be backed up all the same.
-        if is_first_restored(header)
-            && let Err(why) = follower.store_first(&source.nodes, source.manifest.validators())
-        {
-            let warning = format!(
-                "warning: the backup has the state of block {}, but not its transactions: {why}",
-                header.height
-            );
-            self.exporter.out.note(&warning);
-        }
-        segments::mark_start(place, header.height)?;
-        Ok(follower)
+        older.announce(&source.nodes, source.manifest.height())?;
+        let report = self.exporter.export(&mut source)?;
+        segments::mark_start(place, source.manifest.height())?;
+        // Scripts take the first line as the sign that there is something to restore.
+        self.store_older(older, OLDER_AT_START);
+        self.exported(report.as_ref(), &source, cursor)?;
+        Ok(BlockFollower::after(
+            place,
+            source.manifest.header().clone(),
+        ))
     }
 
-    /// Whether a node has a block that others have pruned. A gap is never filled, so this waits for
-    /// nodes that do not answer: one of them may be the node that keeps all blocks.
+    fn store_older(&self, older: &mut OlderBlocks<'_>, limit: Duration) {
+        if older.is_due() {
+            let stored = older.store((self.nodes)(), limit);
+            self.report_once(BackupJob::OlderBlocks, stored.err(), &mut older.failure);
+            (self.progress)(BackupProgress::Missing(older.missing()));
+        }
+    }
+
+    fn report_older(&self, older: &mut OlderBlocks<'_>) {
+        for heights in std::mem::take(&mut older.unreported) {
+            (self.progress)(BackupProgress::OlderBlocks(&heights));
+        }
+    }
+
+    /// Whether a node has a block that others have pruned. This waits for nodes that do not
+    /// answer: one of them may be the node that keeps all blocks.
     fn wait_for_block(&self, height: Height) -> bool {
         let (begun, mut reported) = (Instant::now(), false);
         while begun.elapsed() < SILENT_NODES_TIMEOUT {
@@ -267,8 +307,18 @@ impl Backup<'_> {
     }
 
     fn export(&self, source: &mut NodeSnapshot, cursor: &mut ExportCursor) -> Result {
-        if let Some(report) = self.exporter.export(source)? {
-            (self.progress)(BackupProgress::Snapshot(&report));
+        let report = self.exporter.export(source)?;
+        self.exported(report.as_ref(), source, cursor)
+    }
+
+    fn exported(
+        &self,
+        report: Option<&Report>,
+        source: &NodeSnapshot,
+        cursor: &mut ExportCursor,
+    ) -> Result {
+        if let Some(report) = report {
+            (self.progress)(BackupProgress::Snapshot(report));
         }
         let manifest = &source.manifest;
         if let Some(keep) = self.keep.and_then(|keep| usize::try_from(keep).ok()) {
@@ -288,8 +338,9 @@ impl Backup<'_> {
         stop: &AtomicBool,
         cursor: &mut ExportCursor,
         check: &dyn Fn(&Header) -> Result,
+        mut older: Option<&mut OlderBlocks<'_>>,
     ) -> Result {
-        let mut export_newest = || {
+        let export_newest = |cursor: &mut ExportCursor| {
             let nodes = (self.nodes)()?;
             if let Some(last) = &cursor.last {
                 last.check(&nodes[0])?;
@@ -306,10 +357,19 @@ impl Backup<'_> {
         };
         let mut reported = None;
         while !stop.load(Relaxed) {
-            match export_newest() {
+            let before = cursor.last;
+            match export_newest(cursor) {
                 Err(failure) if failure.code == WENT_BACK_CODE => return Err(failure),
                 _ if stop.load(Relaxed) => break,
-                done => self.report_once(done.err(), &mut reported),
+                done => self.report_once(BackupJob::Snapshots, done.err(), &mut reported),
+            }
+            if let Some(older) = older.as_deref_mut() {
+                // Retention may have deleted blocks, also if it has failed.
+                if self.keep.is_some() && (cursor.last != before || reported.is_some()) {
+                    older.plan_again();
+                }
+                self.store_older(older, OLDER_AT_A_TIME);
+                self.report_older(older);
             }
             let due = Instant::now() + reported.as_ref().map_or(SNAPSHOT_POLL, |_| RETRY_INTERVAL);
             while Instant::now() < due && !stop.load(Relaxed) {
@@ -329,14 +389,18 @@ impl Backup<'_> {
         loop {
             // One more step after the exports have ended tells whether the chain is another one.
             let (begun, is_last) = (Instant::now(), stop.load(Relaxed));
-            let mut step = || {
+            let mut step = || -> Result {
                 let is_due = is_last || reported.is_some() || chosen_at.elapsed() > CHOOSE_EVERY;
                 if nodes.is_empty() || is_due {
                     (nodes, chosen_at) = ((self.nodes)()?, begun);
                 }
                 // A node has no blocks to send after its chain went back, and reports no error.
-                check_continues(&nodes, &follower.last)?;
-                self.store_blocks(follower, &nodes)
+                let head = check_continues(&nodes, &follower.last)?;
+                self.store_blocks(follower, &nodes)?;
+                if head.is_some_and(|head| head <= follower.last.height) {
+                    (self.progress)(BackupProgress::CaughtUp(&follower.last));
+                }
+                Ok(())
             };
             match step() {
                 Err(failure)
@@ -349,7 +413,7 @@ impl Backup<'_> {
                 Err(failure) if failure.code == "pruned" => {
                     return Err(Failure::failed(FELL_BEHIND, failure.message));
                 }
-                done => self.report_once(done.err(), &mut reported),
+                done => self.report_once(BackupJob::Blocks, done.err(), &mut reported),
             }
             stored.store(follower.last.height.0, Relaxed);
             sleep(BLOCK_POLL.saturating_sub(begun.elapsed()));
@@ -368,7 +432,13 @@ impl Backup<'_> {
         Ok(())
     }
 
-    fn report_once(&self, failure: Option<Failure>, reported: &mut Option<Failure>) {
+    fn report_once(
+        &self,
+        job: BackupJob,
+        failure: Option<Failure>,
+        reported: &mut Option<Failure>,
+    ) {
+        (self.progress)(BackupProgress::Failing(job, failure.is_some()));
         if let Some(why) = failure.as_ref().filter(|_| failure != *reported) {
             self.exporter.out.note(&format!("trying again: {why}"));
         }
@@ -380,16 +450,16 @@ fn chain_of(nodes: &[Client]) -> Result<ChainId> {
     Ok(nodes[0].get::<api::Status>(paths::STATUS)?.chain_id)
 }
 
-/// Fails if the chain of the best node cannot contain `last`. If that node does not answer, the
-/// others may still have blocks.
-fn check_continues(nodes: &[Client], last: &Header) -> Result {
+/// Returns the height of the best node, and fails if its chain cannot contain `last`. If that node
+/// does not answer, the others may still have blocks.
+fn check_continues(nodes: &[Client], last: &Header) -> Result<Option<Height>> {
     match SeenBlock::from(last).check(&nodes[0]) {
-        Err(error) if error.code != WENT_BACK_CODE => Ok(()),
+        Err(error) if error.code != WENT_BACK_CODE => Ok(None),
         Err(_) if chain_of(nodes)? != last.chain => Err(Failure::failed(
             "other_chain",
             "the node now runs another chain",
         )),
-        checked => Ok(checked.map(|_| ())?),
+        checked => Ok(Some(checked?.height)),
     }
 }
 

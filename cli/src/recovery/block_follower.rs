@@ -1,23 +1,15 @@
 //! Appends a chain's blocks to a backup. Each is verified as the child of the one before.
 
 use super::{
-    blocks::{
-        check_alone, fetch_after, fetch_header_or_later, fetch_page, from_any,
-        from_any_unless_pruned,
-    },
+    blocks::{fetch_after, fetch_header_or_later, from_any_unless_pruned},
     gaps::BlockGap,
     place::BackupPlace,
     segments::{self, BlockSegment},
-    trust::{Trust, forked, invalid_snapshot},
+    trust::{Trust, forked},
 };
 use crate::failure::{Failure, Result};
-use client::{Client, light_block, paths};
-use ledger::{
-    block::{CommittedBlock, Header},
-    light::HeaderPath,
-    units::Height,
-    validators::ValidatorSet,
-};
+use client::{Client, light_block};
+use ledger::{block::Header, light::HeaderPath, units::Height};
 
 /// A smaller segment is written again with the next blocks, so that a quiet chain makes few objects.
 const SEGMENT_BYTES_MIN: usize = 128 << 10;
@@ -52,29 +44,6 @@ impl BlockFollower {
             tail,
             last,
         }
-    }
-
-    /// Stores the block of the header that it began after, whose validators these are.
-    pub fn store_first(&mut self, nodes: &[Client], validators: &ValidatorSet) -> Result {
-        let mut tail = BlockSegment {
-            first: self.last.height,
-            validators: [(validators.hash(), validators.clone())].into(),
-            ..BlockSegment::default()
-        };
-        let block = from_any(nodes, |node| {
-            let page: Vec<CommittedBlock> = fetch_page(node, &paths::log(&tail.first))?;
-            page.into_iter()
-                .find(|block| block.block.header == self.last)
-                .ok_or_else(|| "it has another header".to_owned())
-                .and_then(|block| check_alone(&block, &tail.validators).map(|()| block))
-                .map_err(|why| {
-                    invalid_snapshot(&format!("block {} from {}", tail.first, node.name()), &why)
-                })
-        })?;
-        tail.blocks.push(block);
-        tail.write(&self.place)?;
-        self.tail = tail;
-        Ok(())
     }
 
     /// Continues after the last intact block, if there is one and the nodes still have the next.

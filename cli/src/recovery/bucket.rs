@@ -221,7 +221,10 @@ fn configured_builder() -> Result<AmazonS3Builder> {
             options = options.with_root_certificate(certificate);
         }
     }
-    let mut builder = AmazonS3Builder::new().with_client_options(options);
+    // Some compatible servers lack the bulk call, and each object has its own request anyway.
+    let mut builder = AmazonS3Builder::new()
+        .with_client_options(options)
+        .with_disable_bulk_delete(true);
     for (name, value) in variables {
         if name.starts_with("AWS_")
             && let Ok(key) = name.to_ascii_lowercase().parse()

@@ -23,6 +23,8 @@ pub struct Completeness {
     pub damage: Vec<String>,
     /// The blocks that a backup has missed, unless another source has them all.
     pub missed: Vec<BlockGap>,
+    /// Other old blocks that no source has. A history that only begins late has no hole.
+    pub holes: Vec<String>,
 }
 
 impl Completeness {
@@ -63,6 +65,7 @@ impl Completeness {
     pub fn gaps(&self, names: impl Fn(&[Address]) -> String) -> Vec<String> {
         let mut gaps = self.damage.clone();
         gaps.extend(self.missed.iter().map(ToString::to_string));
+        gaps.extend_from_slice(&self.holes);
         if self.lacks_picture {
             gaps.push("it has no readable picture of the waiting transactions".into());
         }

@@ -20,6 +20,7 @@
 
 mod atomic_file;
 pub mod backup;
+pub mod backup_monitor;
 mod base;
 mod block_follower;
 mod blocks;
@@ -32,10 +33,12 @@ pub mod export;
 #[cfg(test)]
 pub mod fixtures;
 pub mod gaps;
+mod heights;
 pub mod loaded_archive;
 pub mod location;
 pub mod node_snapshot;
 pub mod objects;
+mod older_blocks;
 mod older_node;
 pub mod place;
 pub mod rehearsal;

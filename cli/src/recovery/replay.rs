@@ -10,6 +10,7 @@ use super::{
     carry::{CarriedTransactions, Undecided},
     completeness::Completeness,
     gaps::BlockGap,
+    heights::merged,
     sources::Sources,
     trust::{Trust, forked, invalid_snapshot},
     waiting_outcome::WaitingOutcome,
@@ -39,6 +40,8 @@ pub struct Recovery {
     pub snapshot_height: Height,
     /// How many of the old chain's blocks the sources have.
     pub past_blocks: u64,
+    /// The lowest of them.
+    pub past_from: Option<Height>,
     /// The state after the carried transactions, still with the old validators.
     pub state: State,
     /// All balances and deposits before the carried transactions.
@@ -86,6 +89,7 @@ pub fn recover(
     };
     walk.keep_up_to(snapshot_height)?;
     walk.execute_up_to(&mut tip, options.to_height)?;
+    walk.finish_past(tip.last.height)?;
     let BlockWalk {
         mut sources,
         mut undecided,
@@ -103,15 +107,15 @@ pub fn recover(
     sources.warnings.extend(undecided.forget_used(&state));
     let (state, carried, outcomes) =
         undecided.carry((&state, TimestampMs(tip.time.0 + 1)), options.drops_waiting);
-    let mut missed = sources.blocks.open_gaps();
-    missed.retain(|gap| gap.from <= tip.last.height);
-    sources.completeness.missed = missed;
-    sources.warnings.extend(sources.blocks.faults.into_values());
+    sources
+        .warnings
+        .extend(std::mem::take(&mut sources.blocks.faults).into_values());
     Ok(Recovery {
         last: tip.last,
         time: tip.time,
         snapshot_height,
         past_blocks: count,
+        past_from: sources.blocks.next_after(Height::GENESIS),
         state,
         supply,
         carried,
@@ -214,7 +218,7 @@ impl BlockWalk<'_> {
         Ok(())
     }
 
-    /// Warns if the past has the block `after`, and no source ever had the next ones up to `last`.
+    /// Notes a hole if the past has the block `after`, and no source ever had the next ones up to `last`.
     fn note_gap(&mut self, after: Height, last: Height) {
         // The gaps of backups are reported as such.
         let is_missed = |gap: &BlockGap| gap.contains(after.next());
@@ -222,10 +226,40 @@ impl BlockWalk<'_> {
             && after < last
             && !self.sources.blocks.open_gaps().iter().any(is_missed)
         {
-            self.sources.warnings.push(format!(
+            self.sources.completeness.holes.push(format!(
                 "no source has blocks {} to {last}, so clients may be unable to verify the blocks before them",
                 after.next()
             ));
+        }
+    }
+
+    /// Notes what backups lack up to `last`, and records the heights that the new chain uses again.
+    fn finish_past(&mut self, last: Height) -> Result {
+        let Sources {
+            blocks,
+            completeness,
+            reached,
+            ..
+        } = &mut self.sources;
+        completeness.missed = blocks.open_gaps();
+        completeness.missed.retain(|gap| gap.from <= last);
+        let wanted = blocks.still_wanted().into_iter();
+        completeness
+            .holes
+            .extend(wanted.filter(|one| *one.start() <= last).map(|one| {
+                format!(
+                    "the backup has not stored blocks {} to {} yet",
+                    one.start(),
+                    one.end()
+                )
+            }));
+        let replaced = last.next()..=blocks.last().unwrap_or_default().max(*reached);
+        let undone = merged(blocks.undone.iter().cloned().chain([replaced]));
+        match self.workspace.as_deref() {
+            Some(Workspace { dir, past, .. }) if !undone.is_empty() => past
+                .set_undone(&undone)
+                .map_err(|error| Failure::io("cannot write", &dir.past(), &error)),
+            _ => Ok(()),
         }
     }
 

@@ -1,20 +1,71 @@
 //! The blocks of a backup. The object `blocks/HEIGHT` has consecutive blocks from this height on, as
-//! [`Section`]s, each after its validators.
+//! [`Section`]s, each after its validators. `older/FROM-TO` has the same for blocks that were added
+//! later, from before the backup's start or from its gaps.
 
-use super::{place::BackupPlace, trust::invalid_snapshot};
+use super::{heights::Heights, place::BackupPlace, trust::invalid_snapshot};
 use crate::failure::Result;
 use ledger::{block::CommittedBlock, codec::ENCODED_BYTES_MAX, store::frames, units::Height};
 use node::past::KnownValidators;
+use serde::{Deserialize, Serialize};
 use snapshot::archive::Section;
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, ops::RangeInclusive};
 
 const BLOCKS: &str = "blocks";
 const START: &str = "start";
+const OLDER: &str = "older";
+const OLDER_RECORD: &str = "older/record";
 /// A node's largest answer, after a small segment.
 const SEGMENT_BYTES_MAX: usize = 2 * ENCODED_BYTES_MAX;
 
-fn object_name(first: Height) -> String {
+pub fn object_name(first: Height) -> String {
     format!("{BLOCKS}/{:020}", first.0)
+}
+
+pub fn older_name(heights: &RangeInclusive<Height>) -> String {
+    format!("{OLDER}/{:020}-{:020}", heights.start().0, heights.end().0)
+}
+
+/// The heights of each segment of older blocks, lowest first.
+pub fn list_older(place: &BackupPlace) -> Result<Heights> {
+    let parse = |name: &str| {
+        let (from, to) = name.split_once('-')?;
+        let range = Height(from.parse().ok().filter(|from| *from > 0)?)..=to.parse().ok()?;
+        (!range.is_empty() && older_name(&range) == format!("{OLDER}/{name}")).then_some(range)
+    };
+    let mut found = Heights::new();
+    place.list(OLDER, |name, _| found.extend(parse(name)))?;
+    found.sort_unstable_by_key(|range| *range.start());
+    Ok(found)
+}
+
+/// What a backup knows about its older blocks.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OlderRecord {
+    /// These were stored, so that their loss shows.
+    pub stored: Heights,
+    /// A node has these, and the backup does not have them yet.
+    pub wanted: Heights,
+    /// The heights at which a replaced chain had other blocks.
+    pub undone: Heights,
+}
+
+impl OlderRecord {
+    /// The inner error is damage. A place without the record has an empty one.
+    pub fn read(place: &BackupPlace) -> Result<std::result::Result<Self, String>> {
+        let damaged = |why| format!("{OLDER_RECORD} in {} is damaged: {why}", place.name());
+        Ok(
+            match place.get_one(OLDER_RECORD.into(), ENCODED_BYTES_MAX)? {
+                Some(bytes) => frames::read(&mut &bytes[..]).map_err(damaged),
+                None => Ok(Self::default()),
+            },
+        )
+    }
+
+    pub fn write(&self, place: &BackupPlace) -> Result {
+        let mut bytes = Vec::new();
+        frames::write(&mut bytes, self).map_err(|e| invalid_snapshot(OLDER_RECORD, &e))?;
+        place.put(vec![(OLDER_RECORD.into(), bytes)])
+    }
 }
 
 /// Records that all blocks after this height are stored from now on, so that their loss shows.
@@ -40,10 +91,23 @@ fn heights_in(place: &BackupPlace, folder: &str) -> Result<BTreeSet<Height>> {
     Ok(found)
 }
 
-/// Deletes the segments that have no block after `height`, but never the last one.
-pub fn delete_up_to(place: &BackupPlace, height: Height) -> Result {
+/// The lowest block that retention keeps, given the oldest snapshot. It deletes no block while the
+/// backup still has the snapshot that it began with.
+pub fn first_kept(place: &BackupPlace, oldest: Height) -> Result<Height> {
+    Ok(match start(place)? {
+        Some(start) if start < oldest => oldest.next(),
+        _ => Height(1),
+    })
+}
+
+/// Deletes the segments that have no block from [`first_kept`] on, but never the last one.
+pub fn delete_up_to(place: &BackupPlace, oldest: Height) -> Result {
+    let first = first_kept(place, oldest)?;
+    let mut older = list_older(place)?;
+    older.retain(|range| *range.end() < first);
+    place.delete(&Vec::from_iter(older.iter().map(older_name)))?;
     let mut old: Vec<String> = list(place)?
-        .range(..=height.next())
+        .range(..=first)
         .copied()
         .map(object_name)
         .collect();
@@ -63,8 +127,16 @@ pub struct BlockSegment {
 
 impl BlockSegment {
     pub fn read(place: &BackupPlace, first: Height) -> Result<Self> {
+        Self::read_named(place, first, &object_name(first))
+    }
+
+    pub fn read_older(place: &BackupPlace, heights: &RangeInclusive<Height>) -> Result<Self> {
+        Self::read_named(place, *heights.start(), &older_name(heights))
+    }
+
+    pub fn read_named(place: &BackupPlace, first: Height, name: &str) -> Result<Self> {
         let bytes = place
-            .get_one(object_name(first), SEGMENT_BYTES_MAX)?
+            .get_one(name.to_owned(), SEGMENT_BYTES_MAX)?
             .unwrap_or_default();
         let (mut rest, mut segment) = (
             &bytes[..],
@@ -84,16 +156,21 @@ impl BlockSegment {
                 Err(error) => break error.to_string(),
             }
         };
-        segment.damage = Some(format!(
-            "{} in {} is damaged: {why}",
-            object_name(first),
-            place.name()
-        ));
+        segment.damage = Some(format!("{name} in {} is damaged: {why}", place.name()));
         Ok(segment)
     }
 
     /// Creates or replaces the object, and returns its size in bytes.
     pub fn write(&self, place: &BackupPlace) -> Result<usize> {
+        self.write_named(place, object_name(self.first))
+    }
+
+    pub fn write_older(&self, place: &BackupPlace) -> Result {
+        let heights = self.first..=self.next().previous().unwrap_or_default();
+        self.write_named(place, older_name(&heights)).map(drop)
+    }
+
+    fn write_named(&self, place: &BackupPlace, name: String) -> Result<usize> {
         let (mut bytes, mut unwritten) = (Vec::new(), self.validators.clone());
         let sections = self.blocks.iter().flat_map(|block| {
             let set = unwritten
@@ -106,9 +183,7 @@ impl BlockSegment {
             frames::write(&mut bytes, &section).map_err(|e| invalid_snapshot("a block", &e))?;
         }
         let size = bytes.len();
-        place
-            .put(vec![(object_name(self.first), bytes)])
-            .map(|()| size)
+        place.put(vec![(name, bytes)]).map(|()| size)
     }
 
     /// The height after the last block.

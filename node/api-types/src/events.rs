@@ -7,6 +7,7 @@ use ledger::{
     units::{Height, Round, TimestampMs},
 };
 use serde::{Deserialize, Serialize};
+use std::{fmt, str::FromStr};
 use utoipa::ToSchema;
 
 /// An event of `/v1/events`. The field `event` is also the name of the server-sent event.
@@ -81,6 +82,7 @@ impl BlockEvent {
 pub struct Alarm {
     /// `diverged`, `peer_differs`, `equivocation`, `votes_missing`, `not_voting`, `stands_still`, `cannot_follow`, `needs_upgrade`
     /// or `validator_absent`. `validator_back` is no problem: it says that an absence has ended.
+    /// `blocks_undone` begins a stream that continues after a height whose block a restore has replaced.
     pub alarm: String,
     #[schema(value_type = u64)]
     pub height: Height,
@@ -96,6 +98,55 @@ pub struct Alarm {
     pub other_root: Option<StateRoot>,
     /// What the alarm is about: a block, a peer's key, a validator's address, or a height.
     pub subject: String,
+}
+
+impl Alarm {
+    /// A stream continues after a height whose block a restore has replaced. Only the consumer
+    /// knows which of the two blocks it has seen.
+    pub const BLOCKS_UNDONE: &'static str = "blocks_undone";
+}
+
+/// The last block that a consumer of events has handled, written `HEIGHT:HASH:TIME`. A height alone
+/// does not show whether the chain went back. The time shows it before the chain has grown again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct EventPosition {
+    pub height: Height,
+    pub hash: BlockHash,
+    pub time: TimestampMs,
+}
+
+impl From<&BlockEvent> for EventPosition {
+    fn from(block: &BlockEvent) -> Self {
+        Self {
+            height: block.height,
+            hash: block.hash,
+            time: block.time,
+        }
+    }
+}
+
+impl fmt::Display for EventPosition {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}:{}:{}", self.height.0, self.hash, self.time.0)
+    }
+}
+
+impl FromStr for EventPosition {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let parse = || {
+            let (height, rest) = text.split_once(':')?;
+            let (hash, time) = rest.split_once(':')?;
+            Some(Self {
+                height: Height(height.parse().ok().filter(|height| *height > 0)?),
+                hash: hash.parse().ok()?,
+                time: TimestampMs(time.parse().ok()?),
+            })
+        };
+        parse().ok_or("a position is HEIGHT:HASH:TIME, with these fields of a block event")
+    }
 }
 
 /// Some events were dropped.

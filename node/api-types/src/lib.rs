@@ -9,6 +9,7 @@ mod key_range;
 mod lists;
 mod network;
 mod operations;
+mod past;
 pub mod paths;
 mod pictures;
 mod programs;
@@ -21,11 +22,12 @@ mod transactions;
 mod upgrade;
 
 pub use absence::{Absence, AbsentValidator, FaultTolerance, Outage, Outages, StatusWithAbsence};
-pub use events::{Alarm, BlockEvent, Event, Lagged};
+pub use events::{Alarm, BlockEvent, Event, EventPosition, Lagged};
 pub use key_range::{ProvenRecord, RecordRange};
 pub use lists::{Accounts, ListedAccount, ListedSpace, SpaceSummary, Spaces};
 pub use network::{ChartSample, Charts, Network, NetworkNode};
 pub use operations::{History, Operation, RecordKey, TransactionContent, TransactionDetail};
+pub use past::{HeightRange, PastHeights};
 pub use pictures::{NodePart, Picture, PictureList, PictureTransactions};
 pub use programs::{
     BlockWithReceipts, CallResult, ProgramError, ProgramEvent, QueryResult, Receipt,

@@ -10,6 +10,8 @@ pub const CHARTS: &str = "/v1/charts";
 /// The times in which validators were absent.
 pub const OUTAGES: &str = "/v1/outages";
 pub const EVENTS: &str = "/v1/events";
+/// The heights that the node has blocks for, and those that restores have undone.
+pub const PAST: &str = "/v1/past";
 /// Accepts transactions with `POST`. With `?dry_run=true` it only says what one would do.
 pub const TRANSACTIONS: &str = "/v1/transactions";
 /// By the id, or a prefix of it.

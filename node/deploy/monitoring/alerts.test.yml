@@ -251,3 +251,29 @@ tests:
             exp_annotations:
               summary: Syncs of wal on a are slow
               runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypediskslow
+
+  - interval: 1m
+    input_series:
+      - {series: 'tintype_backup_ready{job="tintype",instance="a"}', values: "1 0x7"}
+    alert_rule_test:
+      - {alertname: TintypeBackupFailing, eval_time: 4m, exp_alerts: []}
+      - alertname: TintypeBackupFailing
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {job: tintype, instance: a, severity: critical}
+            exp_annotations:
+              summary: The backup a does not follow the chain
+              runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypebackupfailing
+
+  - interval: 1m
+    input_series:
+      - {series: 'tintype_backup_missing_blocks{job="tintype",instance="a"}', values: "1000-10x90 100x80"}
+    alert_rule_test:
+      - {alertname: TintypeBackupIncomplete, eval_time: 90m, exp_alerts: []}
+      - alertname: TintypeBackupIncomplete
+        eval_time: 170m
+        exp_alerts:
+          - exp_labels: {job: tintype, instance: a, severity: warning}
+            exp_annotations:
+              summary: The backup a lacks blocks
+              runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypebackupincomplete

@@ -127,6 +127,22 @@ groups:
           summary: "A background job of {{ $labels.instance }} fails"
           runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypejobfailing
 
+      - alert: TintypeBackupFailing
+        expr: tintype_backup_ready == 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The backup {{ $labels.instance }} does not follow the chain"
+          runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypebackupfailing
+
+      - alert: TintypeBackupIncomplete
+        expr: tintype_backup_missing_blocks > 0 and delta(tintype_backup_missing_blocks[10m]) >= 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The backup {{ $labels.instance }} lacks blocks"
+          runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypebackupincomplete
+
       - alert: TintypeDiskLow
         expr: tintype_disk_free_bytes < tintype_disk_reserve_bytes
         for: 1m

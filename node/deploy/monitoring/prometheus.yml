@@ -11,4 +11,5 @@ scrape_configs:
   - job_name: tintype
     static_configs:
       # Each node's `[http] address`. A node accepts a host name only if `allowed_hosts` lists it.
+      # Add the address of `tintype backup --http`, too.
       - targets: ["127.0.0.1:26001", "127.0.0.1:26003", "127.0.0.1:26005", "127.0.0.1:26007"]

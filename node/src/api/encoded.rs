@@ -30,7 +30,11 @@ pub(super) async fn blocks(
         let blocks = (0..PAGE_BLOCKS_MAX)
             .map(|n| super::past::block(node, &BlockName::Height(from.after(n))));
         let blocks = blocks.take_while(|block| !matches!(block, Err(ReadError::Future { .. })));
-        page(blocks.map(|block| Ok(codec::encode(&block?))))
+        // A page ends before a hole.
+        let blocks = blocks
+            .enumerate()
+            .take_while(|(n, block)| *n == 0 || !matches!(block, Err(ReadError::Pruned { .. })));
+        page(blocks.map(|(_, block)| Ok(codec::encode(&block?))))
     });
     Ok((
         [(header::CONTENT_TYPE, "application/octet-stream")],

@@ -3,20 +3,25 @@
 //! Each block has its height as its id. A client that comes back with the last id that it has seen gets all blocks after it, also from
 //! another node, because blocks that are not new any more are read from the log. So a client misses no block and gets none twice. Other
 //! events have no id, and are sent only as they happen.
+//!
+//! A restored chain's stream reaches back into its [past](crate::past). If the restore undid blocks,
+//! their heights are used again. A client with a position then gets an error, and one that has only
+//! such a height gets an alarm.
 
 use super::{
     Api,
     blocks::detail,
     error::ApiError,
     extract::{EventsQuery, Query, parameter_bytes},
+    past,
     programs::receipts,
     slots::{ActiveRequest, Client, Slot},
-    types::{self, BlockEvent, BlockWithReceipts},
+    types::{self, BlockEvent, BlockWithReceipts, EventPosition},
 };
-use crate::handle::{BlockName, ReadError};
+use crate::handle::{Backend, BlockName, ReadError};
 use axum::{
     extract::State,
-    http::{HeaderMap, Uri},
+    http::{HeaderMap, StatusCode, Uri},
     response::{
         IntoResponse, Sse,
         sse::{Event, KeepAlive},
@@ -26,7 +31,7 @@ use futures_util::{StreamExt, stream};
 use ledger::{
     block::CommittedBlock,
     hash::Address,
-    state::{block_subjects, entries::Key},
+    state::{block_subjects, entries::Key, legacy::transaction_id},
     units::Height,
 };
 use std::{collections::BTreeSet, convert::Infallible, sync::Arc, time::Duration};
@@ -82,7 +87,9 @@ impl Filter {
             selected.first()?;
         }
         let details = || selected.iter().filter_map(|at| detail(committed, *at));
-        let ids = selected.iter().map(|at| all[*at as usize].id());
+        let ids = selected
+            .iter()
+            .map(|at| transaction_id(header.protocol_version, &all[*at as usize]));
         let reports = all.iter().filter(|one| one.transaction.is_made_by_node());
         let block = BlockEvent {
             transactions: all.len() as u64,
@@ -113,9 +120,9 @@ struct Listener {
 }
 
 #[utoipa::path(get, path = types::paths::EVENTS, tag = "node", summary = "Follow blocks and other events", params(EventsQuery), responses(
-    (status = 200, description = "Server-sent events: `block`, `snapshot`, `sync`, `alarm`, and `lagged` if the client reads too slowly. With a filter, only `block`",
+    (status = 200, description = "Server-sent events: `block`, `snapshot`, `sync`, `alarm`, and `lagged` if the client reads too slowly. With a filter, only `block` and the alarm `blocks_undone`",
         body = types::Event, content_type = "text/event-stream"),
-    (status = "4XX", description = "The request is invalid, or the node does not keep the first block (`pruned`)", body = types::ErrorDocument),
+    (status = "4XX", description = "The request is invalid, the node does not keep the first block (`pruned`), or the chain lacks the block of `after` (`chain_went_back`)", body = types::ErrorDocument),
 ))]
 pub(super) async fn events(
     State(api): State<Api>,
@@ -134,21 +141,28 @@ pub(super) async fn events(
         let message = "the header Last-Event-ID is not the id of a block event";
         height.ok_or_else(|| ApiError::bad_request(message, "leave it out, or use a height"))
     });
-    let from = last_seen.transpose()?.map(|height| height.next());
-    let newest = api.read(|node| Ok(node.head())).await?;
-    let newest = newest.map(|head| head.header.height).unwrap_or_default();
-    let next = from.or(query.from).unwrap_or(newest.next()).max(Height(1));
-    if next.0 > newest.0.saturating_add(ID_INTERVAL) {
-        // The client has followed another chain, or a later moment of this one.
-        let (asked, latest) = (next, newest);
-        return Err(ReadError::Future { asked, latest }.into());
-    }
-    if next <= newest {
-        let _permits = api.limits.begin_request(client.address).await;
-        // Says so at once if the node does not have this block any more.
-        api.read(move |node| Ok(node.block(&BlockName::Height(next))?))
-            .await?;
-    }
+    let start = match (last_seen.transpose()?, &query.after, query.from) {
+        (_, Some(_), Some(_)) => {
+            let message = "`from` and `after` both say where to begin";
+            return Err(ApiError::bad_request(message, "leave out one of them"));
+        }
+        (Some(height), ..) => StreamStart::At(height.next()),
+        (None, Some(text), None) => StreamStart::After(text.parse().map_err(|why: &str| {
+            ApiError::bad_request(why, "use the last block event that you have handled")
+        })?),
+        (None, None, from) => from.map_or(StreamStart::Next, StreamStart::At),
+    };
+    let (next, newest) = {
+        let _permits = match start {
+            StreamStart::Next => None,
+            _ => Some(api.limits.begin_request(client.address).await),
+        };
+        api.read(move |node| start.resolve(node)).await?
+    };
+    let warning = match start {
+        StreamStart::At(first) => undone_alarm(&api, first),
+        _ => None,
+    };
     let listener = Listener {
         slot: api.limits.streams.acquire(client.address),
         _active: client.connection.begin(),
@@ -167,9 +181,81 @@ pub(super) async fn events(
         Some((Ok::<_, Infallible>(event), listener))
     });
     // Some proxies and browsers hold the head of an answer back until its body begins.
-    let stream = stream::iter([Ok(Event::default().comment("open"))]).chain(stream);
+    let opening = [Some(Event::default().comment("open")), warning];
+    let stream = stream::iter(opening.into_iter().flatten().map(Ok)).chain(stream);
     let stream = Sse::new(stream).keep_alive(KeepAlive::new().interval(KEEP_ALIVE));
     Ok(([UNBUFFERED], stream))
+}
+
+/// Where a client wants its stream to begin.
+#[derive(Clone, Copy)]
+enum StreamStart {
+    Next,
+    At(Height),
+    After(EventPosition),
+}
+
+impl StreamStart {
+    /// Returns the first height to send, and the node's newest one.
+    fn resolve(self, node: &dyn Backend) -> Result<(Height, Height), ApiError> {
+        past::check_begun(node)?;
+        let head = node.head().map(|head| head.header);
+        let latest = head.as_ref().map_or(Height::GENESIS, |head| head.height);
+        let next = match self {
+            Self::Next => latest.next(),
+            Self::At(height) => height.max(Height(1)),
+            Self::After(seen) => seen.height.next(),
+        };
+        // Says so at once if the node does not have this block any more.
+        let first = (next <= latest).then(|| past::block(node, &BlockName::Height(next)));
+        let future = |asked| Err(ReadError::Future { asked, latest }.into());
+        let is_on_chain = match (self, first.transpose()?, head) {
+            (Self::After(seen), Some(first), _) => first.block.header.parent == seen.hash,
+            (Self::After(seen), _, Some(head)) if latest == seen.height => head.hash() == seen.hash,
+            // A node that is only behind has an earlier block.
+            (Self::After(seen), _, Some(head)) if head.time > seen.time => false,
+            (Self::After(seen), ..) => return future(seen.height),
+            // The client has followed another chain, or a later moment of this one.
+            _ if next.0 > latest.0.saturating_add(ID_INTERVAL) => return future(next),
+            _ => true,
+        };
+        if is_on_chain {
+            return Ok((next, latest));
+        }
+        let message = format!(
+            "the chain went back: block {} was seen, but this node does not have that block and is at height {latest}",
+            next.previous().unwrap_or_default()
+        );
+        let help = "discard what came from the lost blocks, and start again";
+        Err(ApiError::new(
+            StatusCode::CONFLICT,
+            "chain_went_back",
+            message,
+            help,
+        ))
+    }
+}
+
+/// The alarm for a client that may have seen an undone block before `first`.
+fn undone_alarm(api: &Api, first: Height) -> Option<Event> {
+    let (height, all) = (first.previous()?, api.node.past()?.undone());
+    let undone = all.iter().find(|range| range.contains(&height))?;
+    let (from, to) = (undone.start(), undone.end());
+    let mut event = serde_json::json!(types::Event::Alarm(types::Alarm {
+        alarm: types::Alarm::BLOCKS_UNDONE.into(),
+        height,
+        message: format!(
+            "a restore undid blocks {from} to {to}, and this chain has others in their place; if you saw block {height} before that restore, discard what came from them and start again at height {from}"
+        ),
+        own_root: None,
+        other_root: None,
+        subject: from.to_string(),
+    }));
+    // Released programs with a filter take every event for a block. To them this one is empty.
+    for list in ["transaction_ids", "details"] {
+        event[list] = serde_json::json!([]);
+    }
+    encode_as("alarm", None, &event)
 }
 
 impl Listener {
@@ -238,7 +324,7 @@ async fn read_event(
     let _permit = api.limits.replays.acquire().await;
     let filter = Arc::clone(filter);
     api.read(move |node| {
-        let event = filter.event(&node.block(&BlockName::Height(height))?);
+        let event = filter.event(&past::block(node, &BlockName::Height(height))?);
         Ok(event.and_then(|block| encode_as("block", Some(height), &block)))
     })
     .await

@@ -127,6 +127,9 @@ pub(super) struct EventsQuery {
     /// Begin with the block of this height. Default: the next one. The header `Last-Event-ID` takes precedence.
     #[param(value_type = Option<u64>)]
     pub from: Option<Height>,
+    /// In place of `from`: continue after the block with this HEIGHT:HASH:TIME, or fail with `chain_went_back` if the chain lacks it.
+    #[param(pattern = "^[1-9][0-9]*:[0-9a-f]{64}:[0-9]+$")]
+    pub after: Option<String>,
     /// Only blocks with transactions that this account sent or received.
     #[param(value_type = Option<String>, pattern = "^((0[xX])?[0-9a-fA-F]{64}|[tT]{2}1[0-9a-zA-Z]{58})$")]
     pub account: Option<Address>,

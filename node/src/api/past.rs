@@ -1,8 +1,48 @@
 //! Extends the lookups of blocks, transactions and histories to the [past](crate::past).
 
+use super::{
+    Api,
+    error::ApiResult,
+    extract::{NoQuery, Query},
+    types,
+};
 use crate::handle::{Backend, BlockName, HistoryPage, Position, ReadError};
+use axum::{Json, extract::State};
 use ledger::{block::CommittedBlock, state::entries::Key, units::Height};
 use std::io;
+
+#[utoipa::path(get, path = types::paths::PAST, tag = "chain", summary = "List the heights that the node has blocks for",
+    responses(
+        (status = 200, description = "These heights, and those that restores have undone", body = types::PastHeights),
+        (status = "4XX", description = "The request is invalid, or the node keeps no blocks", body = types::ErrorDocument),
+    ))]
+pub(super) async fn heights(
+    State(api): State<Api>,
+    Query(NoQuery {}): Query<NoQuery>,
+) -> ApiResult<types::PastHeights> {
+    api.read(|node| {
+        check_begun(node)?;
+        let mut heights = types::PastHeights::default();
+        if let Some(past) = node.past() {
+            heights.blocks = past.ranges().iter().map(Into::into).collect();
+            heights.undone = past.undone().iter().map(Into::into).collect();
+        }
+        let first = match node.block(&BlockName::Height(Height(1))) {
+            Ok(_) | Err(ReadError::Future { .. } | ReadError::Failed(_)) => Height(1),
+            Err(ReadError::Pruned { earliest }) => earliest,
+            Err(why) => return Err(why.into()),
+        };
+        let log = first
+            ..=node
+                .head()
+                .map_or(Height::GENESIS, |head| head.header.height);
+        if !log.is_empty() {
+            heights.blocks.push((&log).into());
+        }
+        Ok(Json(heights))
+    })
+    .await
+}
 
 /// Until a quorum has signed the first block of a restored chain, nothing of it is final.
 pub(super) fn check_begun(node: &dyn Backend) -> Result<(), ReadError> {
@@ -29,16 +69,14 @@ pub(super) fn block(node: &dyn Backend, name: &BlockName) -> Result<CommittedBlo
         },
         _ => None,
     };
-    match (height, own, past.ranges().first(), name) {
+    match (height, own, name) {
         (Some(height), ..) => past
             .block(height)
             .map_err(|error| ReadError::of_past(&error)),
-        (None, Err(ReadError::Pruned { .. }), Some(first), BlockName::Height(asked))
-            if asked < first.start() =>
-        {
-            Err(ReadError::Pruned {
-                earliest: *first.start(),
-            })
+        (None, Err(ReadError::Pruned { earliest }), BlockName::Height(asked)) => {
+            let mut starts = past.ranges().iter().map(|range| *range.start());
+            let earliest = starts.find(|start| start > asked).unwrap_or(earliest);
+            Err(ReadError::Pruned { earliest })
         }
         (None, own, ..) => own,
     }

@@ -100,6 +100,7 @@ fn reading_routes() -> OpenApiRouter<Api> {
         .routes(routes!(pictures::transactions))
         .routes(routes!(encoded::bodies))
         .routes(routes!(encoded::blocks))
+        .routes(routes!(super::past::heights))
         .routes(routes!(snapshots::chunk))
         .routes(routes!(pending::list))
         .routes(routes!(states::parts))

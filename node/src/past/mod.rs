@@ -36,6 +36,7 @@ const FORMAT: u32 = 1;
 const BLOCKS: &str = "blocks";
 const SUMMARY: &str = "summary";
 const FIRST_BLOCK: &str = "first-block";
+const UNDONE: &str = "undone";
 /// The most blocks that are read to complete the start of a hash.
 const CANDIDATES_MAX: usize = 16;
 
@@ -57,6 +58,7 @@ pub struct Past {
     summary: PastSummary,
     /// Oldest blocks first.
     runs: Vec<IndexRun>,
+    undone: Vec<RangeInclusive<Height>>,
 }
 
 impl Past {
@@ -74,16 +76,26 @@ impl Past {
         let summary: PastSummary = frames::read(&mut file)?;
         let runs = (0..summary.runs).map(|number| IndexRun::open(dir, number));
         let runs = runs.collect::<io::Result<_>>()?;
+        let undone = match File::open(dir.join(UNDONE)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
+            file => frames::read(&mut file?)?,
+        };
         Ok(Some(Self {
             dir: dir.to_owned(),
             summary,
             runs,
+            undone,
         }))
     }
 
     /// The heights of all blocks, in order.
     pub fn ranges(&self) -> &[RangeInclusive<Height>] {
         &self.summary.ranges
+    }
+
+    /// The heights at which a replaced chain had blocks that a restore left out.
+    pub fn undone(&self) -> &[RangeInclusive<Height>] {
+        &self.undone
     }
 
     pub fn has(&self, height: Height) -> bool {

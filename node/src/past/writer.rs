@@ -1,7 +1,7 @@
 //! Writes the past of a restored chain, block by block.
 
 use super::{
-    BLOCKS, FORMAT, KnownValidators, PastSummary, SUMMARY,
+    BLOCKS, FORMAT, KnownValidators, PastSummary, SUMMARY, UNDONE,
     index::{IndexEntry, IndexKey, IndexRun},
     write_first_block,
 };
@@ -11,10 +11,12 @@ use ledger::{
     state::{block_subjects, legacy},
     store::frames,
     transaction::SignedTransaction,
+    units::Height,
 };
 use std::{
     fs::{self, File},
     io::{self, BufWriter},
+    ops::RangeInclusive,
     path::{Path, PathBuf},
 };
 
@@ -86,6 +88,13 @@ impl PastWriter {
             true => self.write_run(),
             false => Ok(()),
         }
+    }
+
+    /// Records the heights of [`Past::undone`](super::Past::undone).
+    pub fn set_undone(&self, heights: &[RangeInclusive<Height>]) -> io::Result<()> {
+        frames::replace_file(&self.dir.join(UNDONE), |file| {
+            frames::write(file, heights).map(drop)
+        })
     }
 
     fn write_run(&mut self) -> io::Result<()> {

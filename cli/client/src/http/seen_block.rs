@@ -37,6 +37,8 @@ struct LightSummary {
 
 #[derive(Deserialize)]
 struct HeaderTime {
+    #[serde(default)]
+    parent: BlockHash,
     time: TimestampMs,
 }
 
@@ -100,6 +102,26 @@ impl SeenBlock {
         Err(Error::new(ErrorKind::NotVerified, WENT_BACK_CODE, message)
             .help("discard what came from the lost blocks, and start again")
             .with_details(&json!({"seen_height": seen, "node_height": height})))
+    }
+
+    /// Like [`Self::check`], but a restored chain passes if it continues after this block.
+    pub(crate) fn check_across_restores(&self, node: &Client) -> Result<Status> {
+        let went_back = match self.check(node) {
+            Err(error) if error.code == WENT_BACK_CODE => error,
+            checked => return checked,
+        };
+        let status: Status = node.get_any_state(paths::STATUS)?;
+        if status.chain_id == self.chain {
+            return Err(went_back);
+        }
+        match node.get_any_state::<LightSummary>(&paths::light(&self.height.next())) {
+            Ok(next) if self.height > Height::GENESIS && next.header.parent == self.hash => {
+                Ok(status)
+            }
+            // A restored chain answers only when it has begun.
+            Err(error) if error.kind == ErrorKind::Unreachable => Err(error),
+            _ => Err(went_back),
+        }
     }
 
     /// Why both blocks cannot be in one chain, if `other` is not the higher one.

@@ -12,6 +12,7 @@ use super::{
     blocks::is_first_restored,
     completeness::Completeness,
     export::list_exports,
+    heights::{within, without},
     loaded_archive::{LoadedArchive, no_picture},
     objects::{BucketSnapshot, manifests, no_snapshot_at},
     place::BackupPlace,
@@ -112,21 +113,40 @@ impl Sources {
         Ok(sources)
     }
 
-    /// Adds the blocks before the known ones. Only a parent's hash ties them to this chain, so
-    /// there must be no gap in between.
+    /// Adds the blocks before the known ones, and those in their holes. Only a parent's hash ties
+    /// them to this chain, so the source must have the last block of what it fills.
     fn add_past(&mut self, name: &str) -> Result {
-        let earlier = Self::open(&[name.to_owned()], &RecoveryOptions::default(), None)?;
-        let before_blocks = self
+        let mut earlier = Self::open(&[name.to_owned()], &RecoveryOptions::default(), None)?.blocks;
+        let (known, snapshot) = (self.blocks.heights(), self.certified.keys().next_back());
+        let top = self
             .blocks
-            .next_after(Height::GENESIS)
-            .and_then(Height::previous);
-        let last = before_blocks
-            .or(self.certified.keys().next().copied())
+            .last()
+            .max(snapshot.copied())
             .unwrap_or_default();
-        if last == Height::GENESIS || self.blocks.add_up_to(earlier.blocks, last) {
+        let (lacking, mut filled) = (without(&[Height(1)..=top], &known), Vec::new());
+        for hole in &lacking {
+            let last = *hole.end();
+            let hash = match self.blocks.get(last.next())? {
+                Some((child, _)) => Some(child.block.header.parent),
+                None => self.certified.get(&last).map(|(hash, _)| *hash),
+            };
+            if hash.is_some() && hash == earlier.hash_of(last)? {
+                filled.push(hole.clone());
+            }
+        }
+        let shared = within(&known, &earlier.heights());
+        let is_related = match shared.first().map(|range| *range.start()) {
+            Some(height) => self.blocks.hash_of(height)? == earlier.hash_of(height)?,
+            None => top == Height::GENESIS,
+        };
+        if is_related || !filled.is_empty() {
+            self.blocks.add_within(earlier, &filled);
             return Ok(());
         }
-        let message = format!("{name} lacks block {last}, after which the other sources begin");
+        let message = match lacking.last().map(|hole| hole.end()) {
+            Some(last) => format!("{name} lacks block {last}, after which the other sources begin"),
+            None => format!("{name} has no block of this chain's past"),
+        };
         Err(Failure::not_found(message)
             .help("first name a source that has this block, or leave out --past"))
     }

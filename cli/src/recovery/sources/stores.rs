@@ -5,27 +5,29 @@ use crate::{
     recovery::{
         blocks::{BlockSpool, check_alone},
         gaps::BlockGap,
+        heights::{Heights, merged, within, without},
         place::BackupPlace,
-        segments::{self, BlockSegment},
+        segments::{self, BlockSegment, OlderRecord},
         trust::forked,
     },
 };
 use ledger::{
-    block::CommittedBlock, hash::ChainId, light::LightBlock, state::legacy::decode_block,
-    store::LogRemains, units::Height,
+    block::CommittedBlock,
+    hash::{BlockHash, ChainId},
+    light::LightBlock,
+    state::legacy::decode_block,
+    store::LogRemains,
+    units::Height,
 };
 use node::past::{KnownValidators, Past};
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    ops::RangeInclusive,
-};
+use std::{collections::BTreeMap, ops::RangeInclusive};
 
 enum BlockStore {
     Log(ChainId, LogRemains),
     Past(Past),
     Spool(BlockSpool),
-    /// The first heights of all segments, and the one that was read last.
-    Segments(BackupPlace, BTreeSet<Height>, BlockSegment),
+    /// The names of all segments by their first heights, and the one that was read last.
+    Segments(BackupPlace, BTreeMap<Height, String>, BlockSegment),
 }
 
 struct NamedStore {
@@ -43,6 +45,10 @@ pub struct BlockStores {
     pub faults: BTreeMap<String, String>,
     /// What backups have missed. It is no part of their ranges.
     gaps: Vec<BlockGap>,
+    /// The older blocks that backups were still to store.
+    wanted: Heights,
+    /// The heights that earlier restores have undone.
+    pub undone: Heights,
 }
 
 impl BlockStores {
@@ -67,6 +73,7 @@ impl BlockStores {
     }
 
     pub(super) fn add_past(&mut self, name: &str, past: Past) {
+        self.undone.extend_from_slice(past.undone());
         self.validators.extend(
             past.validators()
                 .values()
@@ -91,6 +98,7 @@ impl BlockStores {
         oldest: Height,
         newest: Height,
     ) -> Result {
+        self.add_older(place, oldest)?;
         let firsts = segments::list(place)?;
         let expected = segments::start(place)?.map(|start| start.max(oldest).next());
         let first = expected.into_iter().chain(firsts.first().copied()).min();
@@ -105,7 +113,11 @@ impl BlockStores {
                 .0
                 .saturating_sub(u64::from(tail.damage.is_none())),
         );
-        let store = BlockStore::Segments(place.clone(), firsts, BlockSegment::default());
+        let names = firsts
+            .iter()
+            .map(|at| (*at, segments::object_name(*at)))
+            .collect();
+        let store = BlockStore::Segments(place.clone(), names, BlockSegment::default());
         let mut ranges = Vec::new();
         if let Some(mut first) = first {
             // Retention may have deleted everything before a gap.
@@ -129,34 +141,54 @@ impl BlockStores {
         Ok(())
     }
 
+    fn add_older(&mut self, place: &BackupPlace, oldest: Height) -> Result {
+        // The record is read first, because a running backup writes it last.
+        let record = OlderRecord::read(place)?.unwrap_or_else(|why| {
+            self.faults.insert(place.name(), why);
+            OlderRecord::default()
+        });
+        let listed = segments::list_older(place)?;
+        let kept = [segments::first_kept(place, oldest)?..=Height(u64::MAX)];
+        self.wanted.extend(within(&record.wanted, &kept));
+        self.undone.extend(record.undone);
+        let names = listed
+            .iter()
+            .map(|one| (*one.start(), segments::older_name(one)));
+        let store = BlockStore::Segments(place.clone(), names.collect(), BlockSegment::default());
+        self.stores.push(NamedStore {
+            name: place.name(),
+            ranges: merged(within(&record.stored, &kept).into_iter().chain(listed)),
+            store,
+        });
+        Ok(())
+    }
+
+    /// The heights that a source should have.
+    pub fn heights(&self) -> Heights {
+        merged(self.ranges().cloned())
+    }
+
     /// The gaps of backups that the other sources do not fill.
     pub fn open_gaps(&self) -> Vec<BlockGap> {
-        let is_open = |gap: &BlockGap| {
-            let mut next = gap.from;
-            while let Some(range) = self.ranges().find(|range| range.contains(&next)) {
-                if *range.end() >= gap.to {
-                    return false;
-                }
-                next = range.end().next();
-            }
-            true
-        };
+        let heights = self.heights();
+        let is_open = |gap: &BlockGap| !without(&[gap.from..=gap.to], &heights).is_empty();
         self.gaps.iter().copied().filter(is_open).collect()
     }
 
-    /// Adds the blocks of other sources up to `last`. Returns whether they should have that one.
-    pub(super) fn add_up_to(&mut self, other: Self, last: Height) -> bool {
-        let has_last = other.ranges().any(|range| range.contains(&last));
+    /// The older blocks that a backup was still to store, and that no source has.
+    pub fn still_wanted(&self) -> Heights {
+        merged(without(&self.wanted, &self.heights()))
+    }
+
+    /// Adds the blocks that other sources have at these heights.
+    pub(super) fn add_within(&mut self, other: Self, heights: &[RangeInclusive<Height>]) {
         self.validators.extend(other.validators);
-        self.gaps.extend(other.gaps);
+        self.undone.extend(other.undone);
+        self.wanted.extend(within(&other.wanted, heights));
         for mut store in other.stores {
-            store.ranges.retain_mut(|range| {
-                *range = *range.start()..=last.min(*range.end());
-                !range.is_empty()
-            });
+            store.ranges = within(&store.ranges, heights);
             self.stores.push(store);
         }
-        has_last
     }
 
     fn ranges(&self) -> impl Iterator<Item = &RangeInclusive<Height>> {
@@ -224,6 +256,10 @@ impl BlockStores {
         Ok(found)
     }
 
+    pub(super) fn hash_of(&mut self, height: Height) -> Result<Option<BlockHash>> {
+        Ok(self.get(height)?.map(|(one, _)| one.block.header.hash()))
+    }
+
     pub fn light_block(&mut self, height: Height) -> Result<LightBlock> {
         let found = self.get(height)?.and_then(
             |(
@@ -266,13 +302,13 @@ impl BlockStore {
             }
             Self::Past(past) => past.block(height).map_err(|e| e.to_string()),
             Self::Spool(spool) => spool.get(height)?.ok_or_else(missing),
-            Self::Segments(place, firsts, segment) => {
-                if let Some(first) = firsts
+            Self::Segments(place, names, segment) => {
+                if let Some((first, name)) = names
                     .range(..=height)
                     .next_back()
-                    .filter(|first| **first != segment.first)
+                    .filter(|(first, _)| **first != segment.first)
                 {
-                    *segment = BlockSegment::read(place, *first)?;
+                    *segment = BlockSegment::read_named(place, *first, name)?;
                     validators.append(&mut segment.validators);
                 }
                 segment

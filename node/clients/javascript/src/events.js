@@ -25,7 +25,8 @@ import { readContent } from './transaction.js';
  *   receipts?: import('./programs.js').Receipt[] }} BlockEvent
  */
 /**
- * What happens to one node. Comes only without a filter.
+ * What happens to one node. Comes only without a filter, except for the alarm `blocks_undone`: a restore
+ * has replaced the block before `from`.
  * @typedef {{ event: 'snapshot' | 'sync' | 'alarm' | 'lagged', [field: string]: any }} NodeEvent
  */
 
@@ -57,6 +58,7 @@ export async function* follow(client, options = {}) {
   if (from == null) seen ??= await client.ask((node) => headOf(node));
   let next = Number(from ?? (seen?.height ?? 0) + 1);
   let pruned = 0;
+  let hasOnlyHeight = from != null && after?.height !== next - 1;
   while (!signal?.aborted) {
     const before = next;
     let wentBack;
@@ -73,6 +75,12 @@ export async function* follow(client, options = {}) {
       seen = head;
       for await (const event of events) {
         pruned = 0;
+        if (event.alarm === 'blocks_undone') {
+          if (!hasOnlyHeight) continue;
+          // Most programs pass over the events that are no blocks.
+          console.warn(`tintype: ${event.message}`);
+        }
+        hasOnlyHeight = false;
         if (event.event === 'nothing') {
           // Without the hash, blocks that replace the skipped ones would be missed.
           if (event.height > head.height) seen = await inTime(signal, (ended) => positionAt(node, event.height, ended));

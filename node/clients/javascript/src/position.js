@@ -46,12 +46,13 @@ export function contradicts(seen, head) {
 
 /**
  * Returns the newest block of a node whose chain has `seen`. Otherwise it throws `chain_went_back`,
- * or `behind` if this is not known yet.
+ * or `behind` if this is not known yet. A restored chain has the blocks that it continues.
  * @type {(node: string, seen: Position | undefined, signal?: AbortSignal) => Promise<Position>}
  */
 export async function headAfter(node, seen, signal) {
   const head = await headOf(node, signal);
   if (!seen) return head;
+  if (seen.chain && head.chain !== seen.chain && (await continues(node, seen, signal))) return head;
   if (contradicts(seen, head)) throw wentBack(seen, head);
   if (!seen.hash || head.height === seen.height) return head;
   if (head.height < seen.height) throw behind(node, head.height, seen.height);
@@ -61,6 +62,19 @@ export async function headAfter(node, seen, signal) {
   });
   if (there.hash !== seen.hash) throw wentBack(seen, head);
   return head;
+}
+
+/**
+ * Whether a node has a block that follows `seen`. A restored chain answers only when it has begun.
+ * @type {(node: string, seen: Position, signal?: AbortSignal) => Promise<boolean>}
+ */
+async function continues(node, seen, signal) {
+  const next = await request(node, `/v1/light/${seen.height + 1}`, undefined, signal).catch((error) => {
+    if (!NOT_KEPT.test(error.code) && error.code !== 'future_height') throw error;
+  });
+  if (!next || next.header.parent !== seen.hash) return false;
+  // Only the first block of a restored chain names no certificate of its parent.
+  return next.header.chain === seen.chain || /^0+$/.test(next.header.parent_certificate);
 }
 
 /** @type {(seen: Position, head: Position) => TintypeError} */

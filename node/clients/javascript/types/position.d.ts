@@ -22,7 +22,7 @@ export declare function behind(node: string, height: number, needed: number): Ti
 export declare function contradicts(seen: Position, head: Position): boolean;
 /**
  * Returns the newest block of a node whose chain has `seen`. Otherwise it throws `chain_went_back`,
- * or `behind` if this is not known yet.
+ * or `behind` if this is not known yet. A restored chain has the blocks that it continues.
  * @type {(node: string, seen: Position | undefined, signal?: AbortSignal) => Promise<Position>}
  */
 export declare function headAfter(node: string, seen: Position | undefined, signal: AbortSignal | undefined): Promise<Position>;

@@ -3,7 +3,15 @@ a node."""
 
 from .answers import Account, Block, BlockEvent, Record, Space, Status, TransactionDetail, TransactionStatus
 from .client import Client
-from .errors import Error, InputError, NotVerifiedError, RefusedError, UndecidedError, UnreachableError
+from .errors import (
+    BlocksUndoneWarning,
+    Error,
+    InputError,
+    NotVerifiedError,
+    RefusedError,
+    UndecidedError,
+    UnreachableError,
+)
 from .forms import format_address, format_public_key, parse_address, parse_public_key
 from .genesis import Genesis
 from .history import History
@@ -36,6 +44,7 @@ __all__ = [
     "Approve",
     "Block",
     "BlockEvent",
+    "BlocksUndoneWarning",
     "Call",
     "CallResult",
     "ChangeParameters",

@@ -144,6 +144,11 @@ class BlockEvent:
     receipts: tuple[Receipt, ...] = field(default=(), kw_only=True)
     """What the programs in `details` did, with their events."""
 
+    @property
+    def position(self) -> str:
+        """What to save, and to give to `Client.events` as `after`."""
+        return f"{self.height}:{self.hash}:{self.time}"
+
 
 @dataclass(frozen=True)
 class Block:

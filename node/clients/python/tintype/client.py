@@ -23,7 +23,7 @@ from .answers import (
 from .blocks import LightBlock
 from .codec import U64, Address
 from .errors import Error, InputError, NotVerifiedError, RefusedError, UnreachableError, error_from
-from .events import follow_blocks
+from .events import follow_blocks, mark_after
 from .floor import HeightFloor
 from .genesis import Genesis
 from .history import History
@@ -296,6 +296,7 @@ class Client:
         self,
         *,
         start: int | None = None,
+        after: BlockEvent | str | None = None,
         account: str | None = None,
         space: str | None = None,
         key_prefix: bytes | None = None,
@@ -309,10 +310,14 @@ class Client:
         transactions themselves, which filtered events always have.
 
         The iterator raises `NotVerifiedError` with the code `chain_went_back` if a block that it
-        has passed is not in the chain any more.
+        has passed is not in the chain any more. `after`, an earlier event or its `position`, continues
+        a stream with this check. `start` only warns, with `BlocksUndoneWarning`.
         """
         account, space, key_prefix = _checked_subject(account, space, key_prefix)
         query = {"account": account, "space": space, "key": key_prefix, "details": "true" if details else None}
+        if after is not None:
+            last = mark_after(after, start)
+            return follow_blocks(self.nodes, last.height + 1, query, last)
         if start is not None:
             return follow_blocks(self.nodes, checked(U64, start, "`start`"), query)
         head = self._ask_current(_head_from)

@@ -69,3 +69,7 @@ def error_from(document: object, status: int) -> Error:
     code, message, help = (str(error.get(field, "")) for field in ("code", "message", "help"))
     details = {name: value for name, value in error.items() if name not in ("code", "message", "help")}
     return kind(code, message, help, details)
+
+
+class BlocksUndoneWarning(UserWarning):
+    """A stream of events begins after a height whose block a restore has replaced."""

@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import itertools
 import json
+import re
 import time
+import warnings
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
 from .answers import BlockEvent
-from .errors import Error, NotVerifiedError, UnreachableError
-from .marks import BehindError, BlockMark, read_head, read_mark
+from .errors import BlocksUndoneWarning, Error, InputError, NotVerifiedError, UnreachableError
+from .marks import BehindError, BlockMark, is_continued, read_head, read_mark
 from .node import Node, api_path
 from .proof_checker import read_unproven
 from .receipts import receipt_from
@@ -21,6 +23,17 @@ SILENCE_SECONDS_MAX = 45.0
 # How long to look for a node that continues the stream, and the pause after each of them was asked.
 RECONNECT_SECONDS = 60.0
 RECONNECT_PAUSE_SECONDS = 0.2
+
+
+def mark_after(after: BlockEvent | str, start: int | None) -> BlockMark:
+    """The block of an event or its position. The first node tells its chain."""
+    position = after.position if isinstance(after, BlockEvent) else after
+    found = re.fullmatch(r"([1-9][0-9]{0,19}):([0-9a-f]{64}):([0-9]{1,20})", str(position))
+    if start is not None:
+        raise InputError("malformed", "`start` and `after` both say where to begin", "leave out one of them")
+    if not found:
+        raise InputError("malformed", "`after` is not a position", "give a block event, or its `position`")
+    return BlockMark("", int(found[1]), found[2], int(found[3]))
 
 
 def follow_blocks(
@@ -55,6 +68,7 @@ class _Follower:
         self._next_height = height
         self._query = query
         self._last = last
+        self._has_only_height = last is None
         # The heights of the nodes that were behind. One that rises is worth waiting for.
         self._behind: dict[Node, int] = {}
         # The last error of each node since one of them showed that it is alive.
@@ -74,6 +88,9 @@ class _Follower:
             self.alive_at = time.monotonic()
             if document is None:
                 continue
+            if self._has_only_height and document.get("alarm") == "blocks_undone":
+                warnings.warn(str(document.get("message")), BlocksUndoneWarning, stacklevel=3)
+            self._has_only_height = False
             if document.get("event") == "nothing" and document["height"] >= self._next_height:
                 # This event has no hash, and the skipped blocks can be undone like any others.
                 self._last = read_mark(node, read_head(node), document["height"])
@@ -95,6 +112,8 @@ class _Follower:
         if last is None:
             self._last = read_mark(node, head, max(self._next_height - 1, 0))
             return self._last
+        if not last.chain_id or (last.chain_id != head.chain_id and is_continued(node, last)):
+            last = self._last = replace(last, chain_id=head.chain_id)
         if last.is_undone_by(read_mark(node, head, last.height)):
             raise _went_back(node, last, head)
         if head.height < last.height:

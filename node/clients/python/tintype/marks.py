@@ -67,3 +67,13 @@ def read_mark(node: Node, head: BlockMark, height: int) -> BlockMark:
         if error.code not in ("pruned", "not_found", "not_followed"):
             raise
     return BlockMark(head.chain_id, height, None, None)
+
+
+def is_continued(node: Node, last: BlockMark) -> bool:
+    """Whether the node has a block that follows this one. A restored chain answers only when it has begun."""
+    try:
+        return read_light_block(node, last.height + 1).header.parent == last.block_hash
+    except Error as error:
+        if error.code not in ("pruned", "not_found", "not_followed", "future_height"):
+            raise
+    return False

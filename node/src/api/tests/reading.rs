@@ -389,7 +389,7 @@ fn has_limits(parameter: &serde_json::Value) -> bool {
     is_any_text || has_limit || schema["type"].to_string().contains("boolean")
 }
 
-const PATHS: [&str; 40] = [
+const PATHS: [&str; 41] = [
     "/health",
     "/ready",
     "/caught-up",
@@ -417,6 +417,7 @@ const PATHS: [&str; 40] = [
     "/v1/validators",
     "/v1/parameters",
     "/v1/log/{height}",
+    "/v1/past",
     "/v1/pictures",
     "/v1/pictures/{height}/bodies",
     "/v1/pictures/{height}",

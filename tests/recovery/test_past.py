@@ -1,0 +1,207 @@
+"""The past survives every restore: in backups, and in the events of the command, API and clients."""
+
+import json
+import subprocess
+import warnings
+from urllib.request import Request
+
+from program import HTTP, ROOT, TIMEOUT_SECONDS, eventually, request, stop
+from scene import PAYEE, Backup, Network, Scene, addresses, hurry
+
+import tintype
+
+FOLLOW_JS = """
+import { Client } from '%s/node/clients/javascript/src/index.js';
+const [url, options] = process.argv.slice(1);
+try {
+  for await (const { event, ...rest } of new Client(url).events(JSON.parse(options))) {
+    console.log(JSON.stringify({ kind: event, alarm: rest.alarm, height: rest.height, ids: rest.transaction_ids }));
+  }
+} catch ({ code }) {
+  console.log(JSON.stringify({ error: { code } }));
+}
+"""
+
+
+class Chains(Scene):
+    """The chain of `a` commits three payments, and ends while a fourth one waits. `b` continues it."""
+
+    @classmethod
+    def prepare(cls):
+        net = cls.net = Network(cls.program, {"a": 1}, snapshot_interval=20)
+        net.start("a")
+        cls.payments = net.payments("alice", 4)
+        cls.blocks = [net.get("a", f"blocks/{net.commit('a', tx)}") for tx in cls.payments[:3]]
+        with net.paused("a"):
+            cls.copy("a/ledger", "early/ledger")
+        cls.program.write("early/genesis.json", cls.program.read(net.genesis))
+        cls.program.reach("a", net.height("a") + 2)
+        cls.snapshot = net.take_snapshot("a")
+        net.picture("a", cls.snapshot)
+        cls.program(f"snapshot export {cls.snapshot} archive --dir a")
+        # Without the absent validator, no further block is final.
+        absent = tintype.ChangeValidator(tintype.SecretKey.create().public_key, 5)
+        cls.program.reach("a", net.commit("a", net.sign("a", tintype.Approve(absent))) + 1)
+        net.send("a", cls.payments[3:])
+        net.kill("a")
+        cls.ids = [tx.id for tx in cls.payments]
+        cls.first = cls.continue_in("b", "a")["known_until"] + 1
+
+    @classmethod
+    def continue_in(cls, node, sources, options=None):
+        """Restores into a new node with a key of its own, and starts it."""
+        key = cls.program(f"init --dir {node} {options or addresses(cls.program, [node])[node]}")["public_key"]
+        hurry(cls.program, node)
+        report = cls.program(f"restore {sources} --dir {node} --label {node} --validator {node}={key}")
+        cls.net.running[node] = cls.program.start_node(node)
+        cls.program.reach(node, report["known_until"] + 2)
+        return report
+
+    def back_up(self, node, options=""):
+        backup = Backup(self.program, f"of-{node} --dir {node} {options}")
+        backup.reach("blocks", self.net.height(node))
+        backup.kill()
+        return f"of-{node}"
+
+    def command(self, node, options):
+        process = self.program.spawn(f"events --node {self.program.url(node)} {options}")
+        self.addCleanup(stop, process)
+        return ({"ids": line.get("transactions")} | line for line in map(json.loads, process.stdout))
+
+    def javascript(self, node, **options):
+        words = ["node", "--input-type=module", "-e", FOLLOW_JS % ROOT, self.program.url(node), json.dumps(options)]
+        process = subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
+        self.addCleanup(stop, process)
+        return map(json.loads, process.stdout)
+
+    def python(self, node, **options):
+        try:
+            for event in tintype.Client(self.program.url(node)).events(**options):
+                yield {"kind": "block", "height": event.height, "ids": event.transaction_ids}
+        except tintype.Error as error:
+            yield {"error": {"code": error.code}}
+
+    def api(self, node, query, headers=()):
+        message = Request(f"{self.program.url(node)}/v1/events?{query}", headers=dict(headers))
+        stream = self.enterContext(HTTP.open(message, timeout=TIMEOUT_SECONDS))
+        events = (json.loads(line[5:]) for line in stream if line.startswith(b"data:"))
+        return ({"kind": event["event"], "ids": event.get("transaction_ids")} | event for event in events)
+
+    def up_to(self, events, height):
+        """The heights and the payments that a stream delivers, up to this height."""
+        heights, ids = [], []
+        for event in events:
+            self.assertNotIn("error", event)
+            self.assertNotEqual(event.get("alarm"), "blocks_undone")
+            if event["kind"] == "block":
+                heights.append(event["height"])
+                ids += [id for id in event["ids"] if id in self.ids]
+                if event["height"] >= height:
+                    break
+        return heights, ids
+
+    def test_backups_alone_keep_the_first_chain_through_two_more_restores(self):
+        self.net.snapshot_from("b", self.first + 1)
+        node = "b"
+        for successor, options in (("second", ""), ("third", "--keep 100")):
+            place = self.back_up(node, options)
+            report = self.continue_in(successor, f"{place} --genesis {node}/genesis.json --require-complete")
+            self.addCleanup(self.net.kill, successor)
+            self.assert_has(report, past_blocks=report["known_until"])
+            node = successor
+        for id in self.ids:
+            self.assert_has(self.query(f"tx {id}", node), status="committed")
+        self.assert_has(self.program(f"backup verify {place}"), blocks_from=1, complete=True)
+        min((self.program.folder / place / "older").iterdir()).unlink()
+        self.program(f"backup verify {place}", 4)
+
+    def test_a_hole_is_incomplete_until_a_source_fills_it(self):
+        self.assert_warns_incomplete("restore early archive --dry-run --dir unused")
+        self.assertRegex(" ".join(self.continue_in("holed", "early archive")["gaps"]), rf"\d+ to {self.snapshot},")
+        self.addCleanup(self.net.kill, "holed")
+        place = self.back_up("holed")
+        self.assert_has(self.program(f"backup verify {place}"), blocks_from=1, complete=False)
+        self.assert_fails(f"restore {place} --dry-run --require-complete", 4, "incomplete")
+        report = self.rehearse(f"{place} --past a --require-complete")
+        self.assert_has(report, past_blocks=report["known_until"])
+
+    def test_events_have_the_old_blocks_and_what_the_restore_applied(self):
+        end = self.first + 1
+        for name, events in {
+            "command": lambda: self.command("b", "--from 1"),
+            "api": lambda: self.api("b", "from=1"),
+            "python": lambda: self.python("b", start=1),
+            "javascript": lambda: self.javascript("b", **{"from": 1}),
+        }.items():
+            with self.subTest(name):
+                self.assertEqual(self.up_to(events(), end), (list(range(1, end + 1)), self.ids))
+        heights = [block["height"] for block in self.blocks] + [self.first]
+        self.assertEqual(self.up_to(self.command("b", f"--from 1 --account {PAYEE}"), self.first), (heights, self.ids))
+
+    def test_running_followers_go_on_after_a_restore(self):
+        options = addresses(self.program, ["any"])["any"]
+        self.continue_in("before", "a", options)
+        start = self.net.height("before")
+        streams = [self.command("before", f"--from {start}"), self.javascript("before", **{"from": start})]
+        streams.append(self.python("before", start=start))
+        for events in streams:
+            self.assertEqual(self.up_to(events, start)[0], [start])
+        self.net.stop("before")
+        end = self.continue_in("after", "before", options)["known_until"] + 2
+        self.addCleanup(self.net.kill, "after")
+        for events in streams:
+            self.assertEqual(self.up_to(events, end)[0], list(range(start + 1, end + 1)))
+
+    def test_a_consumer_of_undone_blocks_is_told(self):
+        kept, _, undone = self.blocks
+        self.continue_in("back", f"a --to-height {kept['height']}")
+        self.program.reach("back", undone["height"])
+        # A second restore from a backup forgets nothing of this.
+        self.continue_in("again", self.back_up("back"))
+        self.addCleanup(self.net.kill, "back", "again")
+        start = undone["height"] + 1
+        for node in ("back", "again"):
+            for events in (
+                self.command(node, f"--from {start}"),
+                self.api(node, f"account={PAYEE}", [("Last-Event-ID", str(undone["height"]))]),
+                self.javascript(node, **{"from": start}),
+            ):
+                self.assertEqual(next(events).get("alarm"), "blocks_undone")
+        with self.assertWarnsRegex(tintype.BlocksUndoneWarning, f"undid blocks {kept['height'] + 1} to"):
+            next(self.python("back", start=start))
+
+        new = self.net.get("back", f"blocks/{undone['height']}")
+        far = undone | {"height": 10_000}
+        for block, is_lost in ((kept, False), (new, False), (undone, True), (far, True)):
+            after = {field: block[field] for field in ("height", "hash", "time")}
+            position = "{height}:{hash}:{time}".format_map(after)
+            streams = [self.command("back", f"--after {position}"), self.javascript("back", after=after)]
+            streams.append(self.python("back", after=position))
+            with self.subTest(position), warnings.catch_warnings(action="error", category=UserWarning):
+                if is_lost:
+                    status, text = request(f"{self.program.url('back')}/v1/events?after={position}")
+                    errors = [json.loads(text), *map(next, streams)]
+                    self.assertEqual([status, *{one["error"]["code"] for one in errors}], [409, "chain_went_back"])
+                    continue
+                for events in (*streams, self.api("back", f"after={position}")):
+                    self.assertEqual(self.up_to(events, 0), ([block["height"] + 1], []))
+
+    def test_a_backup_has_metrics_and_a_probe(self):
+        self.continue_in("watched", "a")
+        address = f"127.0.0.1:{self.program.reserve_ports()}"
+        backup = Backup(self.program, f"watched-backup --dir watched --http {address}")
+        self.addCleanup(backup.kill)
+        backup.reach("blocks", self.first + 1)
+
+        def metrics():
+            lines = request(f"http://{address}/metrics")[1].splitlines()
+            return {name: int(value) for name, value in (line.split() for line in lines if line[0] != "#")}
+
+        eventually("the backup is ready", lambda: request(f"http://{address}/ready")[0] == 200)
+        self.assertGreater(metrics()["tintype_backup_height"], self.first)
+        self.assert_has(metrics(), tintype_backup_missing_blocks=0)
+        self.net.kill("watched")
+        eventually("it is not ready", lambda: request(f"http://{address}/ready")[0] == 503)
+        self.assert_has(metrics(), tintype_backup_ready=0)
+        self.assertEqual(request(f"http://{address}/health")[0], 200)
+        self.assert_fails(f"backup other --dir b --http {address}", 1, "port_taken")
