@@ -10,8 +10,8 @@ use crate::{
 };
 pub use client::Options;
 use client::{Client, ErrorKind, Progress, Sender};
-use ledger::hash::TxId;
-use serde_json::Map;
+use ledger::transaction::SignedTransaction;
+use serde_json::json;
 
 /// The name of this work for [`interrupt::set_unfinished`].
 const WORK: &str = "transaction";
@@ -54,9 +54,11 @@ pub fn sender(client: &Client, context: &Context) -> Result<Sender> {
     if expected.is_some() {
         sender = sender.in_turns(Testnet::at(dir).sending_dir());
     }
-    Ok(sender.on_progress(|progress| match progress {
-        Progress::Signed(id) => interrupt::set_unfinished(WORK, unfinished_transaction(&id)),
-        Progress::Settled(_) => interrupt::clear_unfinished(WORK),
+    let sender = sender.on_signed(|signed| interrupt::set_unfinished(WORK, unfinished(signed)));
+    Ok(sender.on_progress(|progress| {
+        if matches!(progress, Progress::Settled(_)) {
+            interrupt::clear_unfinished(WORK);
+        }
     }))
 }
 
@@ -69,11 +71,15 @@ fn stand_ins(client: &Client, nodes: Vec<KnownNode>) -> Vec<KnownNode> {
 }
 
 /// What to report if the command is interrupted while it waits for a transaction.
-fn unfinished_transaction(id: &TxId) -> UnfinishedWork {
+fn unfinished(signed: &SignedTransaction) -> UnfinishedWork {
+    let (id, last_valid) = (signed.id(), signed.transaction.last_valid);
+    let details = json!({"id": id, "status": "unknown", "last_valid": last_valid});
     UnfinishedWork {
-        message: format!("transaction {id} was sent and may still be committed"),
+        message: format!(
+            "transaction {id} was sent and may still be committed until height {last_valid}"
+        ),
         help: format!("check it with `tintype query tx {id}`"),
-        details: Map::from_iter([("id".to_owned(), id.to_string().into())]),
+        details: details.as_object().cloned().unwrap_or_default(),
         ..UnfinishedWork::default()
     }
 }

@@ -20,6 +20,8 @@ pub fn pairs(answer: &TransactionAnswer) -> Vec<(&'static str, String)> {
         TransactionStatusKind::Failed => format!("failed: {}", answer.message),
     };
     let mut pairs = vec![("status", status)];
+    let is_pending = answer.status == TransactionStatusKind::Pending;
+    pairs.extend(is_pending.then(|| ("message", answer.message.clone())));
     pairs.extend(answer.code.clone().map(|code| ("code", code)));
     pairs.extend(answer.id.map(|id| ("id", id.to_string())));
     pairs.extend(answer.height.map(|h| ("height", grouped(h.0))));

@@ -107,6 +107,16 @@ impl Transaction {
         }
     }
 
+    /// Like [`Transaction::sign`], but each salt gives another id. So two equal payments that got
+    /// the same nonce are not taken for one.
+    pub fn sign_salted(self, key: &SecretKey, salt: &[u8; 32]) -> SignedTransaction {
+        let signature = key.sign_salted(Domain::TransactionPayload, &codec::encode(&self), salt);
+        SignedTransaction {
+            transaction: self,
+            signature,
+        }
+    }
+
     /// The validator's report that this transaction contains, if it is one.
     pub fn report(&self) -> Option<&WaitingReport> {
         match self.operations.as_slice() {

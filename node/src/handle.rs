@@ -4,7 +4,7 @@
 //! published.
 
 use crate::past::Past;
-pub use crate::replica::Refusal;
+pub use crate::replica::{DropCause, Refusal};
 pub use api_types::{
     Absence, Backfill, ChartSample, Event, FailedSnapshot, Origin, Outages, Snapshot, Status,
     SyncProgress, Upgrade, VotesIncluded,
@@ -34,8 +34,13 @@ pub enum TransactionStatus {
     /// The transaction is in the mempool, and in no block yet.
     Pending,
     Committed(Inclusion),
-    /// The mempool has refused or dropped the transaction for this reason.
+    /// The mempool has refused the transaction at first sight, or no later block can contain it.
     Dropped(Refusal),
+    /// A node had accepted the transaction, and this one does not have it. Others may.
+    Undecided {
+        why: Refusal,
+        last_valid: Height,
+    },
 }
 
 /// The place of a transaction in the chain.

@@ -1,5 +1,6 @@
 //! A node's answer about a transaction, with the operation that failed.
 
+use ledger::units::Height;
 use serde::{Deserialize, Serialize};
 use std::ops::Deref;
 
@@ -16,6 +17,9 @@ pub struct Explained<T> {
     /// What its programs did, as the node says. [`get_receipt`](crate::get_receipt) proves it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub receipt: Option<api_types::Receipt>,
+    /// The last height at which a pending or unknown transaction can be committed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_valid: Option<Height>,
 }
 
 impl<T> Deref for Explained<T> {

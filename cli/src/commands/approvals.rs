@@ -12,7 +12,7 @@ use crate::{
     table::{fields, grouped},
     transaction_text::pairs,
 };
-use client::{Client, paths};
+use client::{Client, Explained, paths};
 use ledger::{hash::Address, keys::SecretKey, units::Height};
 use serde::Serialize;
 use std::time::{Duration, Instant};
@@ -75,13 +75,13 @@ impl Approving<'_> {
     }
 
     /// Approves with one key.
-    pub fn by(&self, key: &SecretKey) -> Result<WithApproval<TransactionAnswer>> {
+    pub fn by(&self, key: &SecretKey) -> Result<WithApproval<Explained<TransactionAnswer>>> {
         if self.state.approvers(self.change).contains(&key.address()) && self.options.wait.is_some()
         {
             return Err(self.already_approved());
         }
         let sender = sender(self.client, self.context)?;
-        let answer = sender.send(key, &[self.change.operation()], self.options);
+        let answer = sender.send_explained(key, &[self.change.operation()], self.options);
         let answer = answer.map_err(|error| self.explain(error.into()))?;
         self.finish(answer, &[key.address()])
     }
@@ -90,7 +90,7 @@ impl Approving<'_> {
     ///
     /// # Errors
     /// `no_validator_key` if these keys are no quorum, and what the ledger rejects.
-    pub fn by_all(&self) -> Result<WithApproval<TransactionAnswer>> {
+    pub fn by_all(&self) -> Result<WithApproval<Explained<TransactionAnswer>>> {
         let mut result = self.by_local_keys();
         for _ in 1..ATTEMPTS_MAX {
             // The validator set changed after it was requested.
@@ -103,11 +103,11 @@ impl Approving<'_> {
         result
     }
 
-    fn by_local_keys(&self) -> Result<WithApproval<TransactionAnswer>> {
+    fn by_local_keys(&self) -> Result<WithApproval<Explained<TransactionAnswer>>> {
         let (sender, mut last) = (sender(self.client, self.context)?, None);
         let keys = self.local_keys()?;
         for key in &keys {
-            match sender.send(key, &[self.change.operation()], self.options) {
+            match sender.send_explained(key, &[self.change.operation()], self.options) {
                 Ok(answer) => last = Some(answer),
                 Err(error) if error.code == "already_approved" => {}
                 Err(error) => return Err(self.explain(error.into())),
@@ -136,9 +136,9 @@ impl Approving<'_> {
     /// quorum, waits until the change is in force.
     pub fn finish(
         &self,
-        answer: TransactionAnswer,
+        answer: Explained<TransactionAnswer>,
         signers: &[Address],
-    ) -> Result<WithApproval<TransactionAnswer>> {
+    ) -> Result<WithApproval<Explained<TransactionAnswer>>> {
         let expected = Progress::of(self.state, self.change, signers);
         let approval = match answer.height {
             None => Some(expected),
@@ -163,7 +163,7 @@ impl Approving<'_> {
     }
 }
 
-impl WithApproval<TransactionAnswer> {
+impl WithApproval<Explained<TransactionAnswer>> {
     pub fn text(&self) -> String {
         let mut lines = pairs(&self.answer);
         match (&self.approval, self.answer.height) {

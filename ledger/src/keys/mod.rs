@@ -10,8 +10,11 @@ pub use batch::Batch;
 
 use crate::hash::{Address, Domain, Hasher, fixed_bytes};
 use batch::{Equation, point_of};
+use curve25519_dalek::{EdwardsPoint, Scalar};
 use ed25519_dalek::{Signer, SigningKey};
+use sha2::{Digest, Sha512};
 use std::fmt;
+use zeroize::Zeroizing;
 
 /// A public key. It need not be a valid curve point.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
@@ -58,6 +61,25 @@ impl SecretKey {
     pub fn sign(&self, domain: Domain, bytes: &[u8]) -> Signature {
         let message = [&domain_tag(domain), bytes].concat();
         Signature(self.0.sign(&message).to_bytes())
+    }
+
+    /// Like [`SecretKey::sign`], but each salt gives another signature. It follows RFC 8032, except
+    /// that the secret nonce also depends on the salt. The nonce still depends on the key and the
+    /// whole message, so a salt that repeats or can be guessed reveals nothing.
+    pub fn sign_salted(&self, domain: Domain, bytes: &[u8], salt: &[u8; 32]) -> Signature {
+        let scalar_of = |first: &[u8], second: &[u8]| {
+            let hash = Sha512::new().chain_update(first).chain_update(second);
+            let hash = hash.chain_update(domain_tag(domain)).chain_update(bytes);
+            Scalar::from_bytes_mod_order_wide(&hash.finalize().into())
+        };
+        let nonce = Zeroizing::new(scalar_of(self.0.as_bytes(), salt));
+        let commitment = EdwardsPoint::mul_base(&nonce).compress().0;
+        let challenge = scalar_of(&commitment, &self.public_key().0);
+        let response = *nonce + challenge * *Zeroizing::new(self.0.to_scalar());
+        let mut signature = [0; 64];
+        signature[..32].copy_from_slice(&commitment);
+        signature[32..].copy_from_slice(response.as_bytes());
+        Signature(signature)
     }
 }
 

@@ -19,6 +19,18 @@ fn is_valid_everywhere(key: [u8; 32], message: &[u8], signature: [u8; 64]) -> bo
 
 proptest! {
     #[test]
+    fn a_salted_signature_is_valid_and_shares_its_nonce_with_no_other(seed: [u8; 32], bytes: Vec<u8>) {
+        let key = SecretKey::from_seed(seed);
+        let sign = |domain, salt| key.sign_salted(domain, &bytes, &[salt; 32]).0;
+        let signature = sign(Domain::Vote, 0);
+        let message = [&domain_tag(Domain::Vote)[..], &bytes].concat();
+        prop_assert!(is_valid_everywhere(key.public_key().0, &message, signature));
+        for other in [sign(Domain::Vote, 1), sign(Domain::Address, 0), key.sign(Domain::Vote, &bytes).0] {
+            prop_assert_ne!(&signature[..32], &other[..32]);
+        }
+    }
+
+    #[test]
     fn keys_and_signatures_are_those_of_zebra(seed: [u8; 32], bytes: Vec<u8>, flip in 0..1024_usize) {
         let (key, theirs) = (SecretKey::from_seed(seed), zebra::SigningKey::from(seed));
         let message = [b"tintype", &[Domain::Vote as u8][..], &bytes].concat();

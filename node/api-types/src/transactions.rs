@@ -14,12 +14,14 @@ use utoipa::ToSchema;
 pub enum TransactionStatusKind {
     /// In a block, and executed successfully.
     Committed,
-    /// Refused, dropped, or in a block but failed. `code` says why.
+    /// Failed in its block, expired, replaced in a block, or refused at first sight. It takes no
+    /// effect unless it is sent again. `code` says why.
     Failed,
     /// Waiting for a block.
     Pending,
-    /// Possibly in a block that this node does not have, or accepted but not written to disk (`not_stored`). `help` says what to do. Do not
-    /// send a new transaction instead: both could be executed.
+    /// It may be committed, now or later: a node had accepted it and this one has dropped it, or it
+    /// may be in a block that this node lacks. `code` says why. Do not send a new transaction
+    /// instead: both could be executed.
     Unknown,
 }
 
@@ -60,7 +62,7 @@ pub struct TransactionAnswer {
 }
 
 impl TransactionAnswer {
-    /// Whether the transaction is in no block and never will be: it was refused, or dropped from the mempool.
+    /// Whether the transaction is in no block and will be in none unless it is sent again.
     pub fn is_rejected(&self) -> bool {
         self.status == TransactionStatusKind::Failed && self.height.is_none()
     }
@@ -115,6 +117,9 @@ pub struct WithFailedOperation<T> {
     /// What its programs did. An answer to `?wait` has it only if one of them failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub receipt: Option<Receipt>,
+    /// The last height at which a pending or unknown transaction can be committed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_valid: Option<Height>,
 }
 
 impl<T> WithFailedOperation<T> {
@@ -123,6 +128,7 @@ impl<T> WithFailedOperation<T> {
             answer,
             failed_operation,
             receipt: None,
+            last_valid: None,
         }
     }
 }

@@ -24,7 +24,7 @@ const receiptFacts = ({ error, calls, events, fuel, fee }) => [
 /** @type {View} */
 export const transaction = {
   /** It may be in the next block. */
-  isLive: (found) => found?.status === 'pending',
+  isLive: (found) => ['pending', 'unknown'].includes(found?.status),
 
   async load({ route, chain }) {
     /** @type {any} */
@@ -37,15 +37,17 @@ export const transaction = {
 
   show({ chain, names }, found) {
     const { status, code, message, height, operations, sender, receipt } = found;
+    const isOpen = ['pending', 'unknown'].includes(status);
+    const until = found.last_valid ? `. It may still be committed until height ${count(found.last_valid)}` : '';
     const fate = {
       committed: ['Final in block ', height && block(height)],
       failed: height ? ['Without effect in block ', block(height)] : 'In no block',
-      pending: 'Waiting for a block',
-      unknown: 'Nobody here knows what became of it',
+      pending: `Waiting for a block${until}`,
+      unknown: 'Nobody here knows what becomes of it',
     }[/** @type {string} */ (status)];
     return [
       heading(
-        operations ? sentence({ sender, operations, outcome: code ?? 'applied', status }, names) : `Transaction ${found.id.slice(0, 8)}`,
+        operations ? sentence({ sender, operations, outcome: (!isOpen && code) || 'applied', status: isOpen ? 'pending' : status }, names) : `Transaction ${found.id.slice(0, 8)}`,
         [
           h('span', { class: status === 'failed' ? 'bad' : null }, fate),
           found.time && [' · ', time(found.time)],
@@ -59,11 +61,11 @@ export const transaction = {
         card(
           'half',
           'What it does',
-          { committed: 'all of it was applied', pending: 'all of it, or nothing' }[status] ?? 'none of it was applied',
+          isOpen ? 'all of it, or nothing' : `${status === 'committed' ? 'all' : 'none'} of it was applied`,
           h(
             'ol',
             null,
-            operations.map((operation) => h('li', null, describe(operation, names, status === 'pending'))),
+            operations.map((operation) => h('li', null, describe(operation, names, isOpen))),
           ),
         ),
       receipt && card('half', 'Receipt', proof(receipt.verified, chain), facts(receiptFacts(receipt))),

@@ -2,7 +2,7 @@
 //!
 //! Every `match` here is exhaustive, so a new reason does not compile without a code.
 
-use crate::handle::Refusal;
+use crate::handle::{DropCause, Refusal};
 use axum::http::StatusCode;
 use ledger::{
     program::NEEDS_PROTOCOL,
@@ -23,6 +23,9 @@ pub(super) struct ErrorCode {
 const fn code(status: StatusCode, code: &'static str, help: &'static str) -> ErrorCode {
     ErrorCode { status, code, help }
 }
+
+/// The advice for a transaction that a node had accepted, and that this one does not have.
+pub(super) const UNDECIDED: &str = "send this same transaction again when the reason has passed, or cancel it by using its nonce for another one; with a new nonce, both may be executed";
 
 /// The code for a transaction that the node did not accept.
 pub(super) fn refusal(refusal: &Refusal) -> ErrorCode {
@@ -50,6 +53,7 @@ pub(super) fn refusal(refusal: &Refusal) -> ErrorCode {
             "evicted",
             "send the transactions with the earlier nonces, then this same one again; do not replace it with a new one, or both may be executed",
         ),
+        Refusal::DroppedBefore(cause) => code(StatusCode::CONFLICT, dropped(*cause), UNDECIDED),
         Refusal::PoolFull { .. } => code(
             StatusCode::TOO_MANY_REQUESTS,
             "pool_full",
@@ -75,6 +79,17 @@ pub(super) fn refusal(refusal: &Refusal) -> ErrorCode {
             "not_followed",
             "use a node that follows the whole chain",
         ),
+    }
+}
+
+const fn dropped(cause: DropCause) -> &'static str {
+    match cause {
+        DropCause::Evicted => "evicted",
+        DropCause::Unpaid => "insufficient_for_fee",
+        DropCause::NonceTaken => "nonce_taken",
+        DropCause::TooLarge => "too_large",
+        DropCause::OperationCount => "operation_count",
+        DropCause::OutOfBounds => "out_of_bounds",
     }
 }
 

@@ -20,8 +20,8 @@ use ledger::{
 pub(super) struct ApiError {
     status: StatusCode,
     document: Box<ErrorDocument>,
-    /// The released type of the document has no room for this field of its `error`.
-    first_height_searched: Option<Height>,
+    /// The released type of the document has no room for these fields of its `error`.
+    further: Vec<(&'static str, serde_json::Value)>,
 }
 
 pub(super) const FIRST_HEIGHT_SEARCHED: &str = "first_height_searched";
@@ -48,7 +48,7 @@ impl ApiError {
                 error,
                 absence: None,
             }),
-            first_height_searched: None,
+            further: Vec::new(),
         }
     }
 
@@ -90,13 +90,12 @@ impl ApiError {
         Self::new(status, "internal", message, help)
     }
 
-    pub(super) fn with_help(mut self, help: String) -> Self {
-        self.document.error.help = help;
-        self
+    pub(super) fn with_first_height_searched(self, height: Height) -> Self {
+        self.with_field(FIRST_HEIGHT_SEARCHED, &height)
     }
 
-    pub(super) const fn with_first_height_searched(mut self, height: Height) -> Self {
-        self.first_height_searched = Some(height);
+    pub(super) fn with_field(mut self, name: &'static str, value: &impl serde::Serialize) -> Self {
+        self.further.push((name, serde_json::json!(value)));
         self
     }
 
@@ -178,13 +177,14 @@ impl IntoResponse for ApiError {
             self.status,
             StatusCode::SERVICE_UNAVAILABLE | StatusCode::TOO_MANY_REQUESTS
         );
-        let mut response = match self.first_height_searched {
-            None => (self.status, Json(self.document)).into_response(),
-            Some(height) => {
-                let mut document = serde_json::json!(self.document);
-                document["error"][FIRST_HEIGHT_SEARCHED] = height.0.into();
-                (self.status, Json(document)).into_response()
+        let mut response = if self.further.is_empty() {
+            (self.status, Json(self.document)).into_response()
+        } else {
+            let mut document = serde_json::json!(self.document);
+            for (name, value) in self.further {
+                document["error"][name] = value;
             }
+            (self.status, Json(document)).into_response()
         };
         let headers = response.headers_mut();
         if can_retry {

@@ -14,6 +14,7 @@ use ledger::{
     program::receipt::PROGRAM_FAILED,
     state::{Code, FailedOperation, Outcome},
     transaction::{Operation, outcome_message},
+    units::Height,
 };
 use utoipa::openapi::{
     ArrayBuilder, ObjectBuilder, OpenApi, Ref, RefOr, Schema,
@@ -37,6 +38,15 @@ pub(super) fn pending(id: TxId) -> TransactionAnswer {
         elapsed_ms: None,
         content: None,
     }
+}
+
+/// Adds to the answer about a pending or unknown transaction how long it can be committed.
+pub(super) fn until(mut answer: TransactionAnswer, last_valid: Height) -> Answer {
+    let message = &answer.message;
+    answer.message = format!("{message}; it may still be committed until height {last_valid}");
+    let mut answer = Answer::from(answer);
+    answer.last_valid = Some(last_valid);
+    answer
 }
 
 /// The message about an outcome, and the position of the operation that failed. `operations` are
@@ -157,6 +167,11 @@ pub(super) fn describe_added_fields(document: &mut OpenApi) {
                   its start.";
     let searched = "With `not_found` for a transaction: no block from this height on has it. An \
                     earlier one may.";
+    let last_valid = "The last height at which a pending or unknown transaction can be committed.";
+    let text = |description: &str| -> RefOr<Schema> {
+        let field = ObjectBuilder::new().schema_type(Type::String);
+        field.description(Some(description)).into()
+    };
     let number = |description: &str| -> RefOr<Schema> {
         let kind = SchemaType::from_iter([Type::Integer, Type::Null]);
         let field = ObjectBuilder::new().schema_type(kind).minimum(Some(0));
@@ -170,6 +185,18 @@ pub(super) fn describe_added_fields(document: &mut OpenApi) {
         ("TransactionAnswer", "failed_operation", number(failed)),
         ("DryRun", "failed_operation", number(failed)),
         ("ErrorBody", FIRST_HEIGHT_SEARCHED, number(searched)),
+        ("TransactionAnswer", "last_valid", number(last_valid)),
+        ("ErrorBody", "last_valid", number(last_valid)),
+        (
+            "ErrorBody",
+            "id",
+            text("The transaction that may be committed."),
+        ),
+        (
+            "ErrorBody",
+            "status",
+            text("`unknown` if the transaction may be committed."),
+        ),
         ("TransactionAnswer", "receipt", receipt().into()),
         ("DryRun", "receipt", receipt().into()),
         ("BlockEvent", "receipts", receipts.into()),

@@ -4,8 +4,8 @@ use super::{
     Api,
     error::{ApiError, ApiResult},
     extract::{PendingQuery, Query},
-    outcomes::pending,
-    types::{self, TransactionAnswer, TransactionContent},
+    outcomes::{Answer, pending, until},
+    types::{self, TransactionContent},
 };
 use axum::{Json, extract::State};
 use ledger::{
@@ -20,6 +20,13 @@ const SEARCHED_MAX: usize = 1_000;
 const DEFAULT: u64 = 20;
 const LIST_MAX: u64 = 100;
 
+/// [`types::PendingTransactions`], with the fields that its released items have no room for.
+#[derive(serde::Serialize)]
+pub(super) struct Listed {
+    transactions: Vec<Answer>,
+    total: u64,
+}
+
 #[utoipa::path(get, path = types::paths::TRANSACTIONS, tag = "transactions", summary = "List the transactions that wait for a block", params(PendingQuery), responses(
     (status = 200, description = "The newest transactions that this node has and that are in no block yet", body = types::PendingTransactions),
     (status = "4XX", description = "The request is invalid", body = types::ErrorDocument),
@@ -27,7 +34,7 @@ const LIST_MAX: u64 = 100;
 pub(super) async fn list(
     State(api): State<Api>,
     Query(PendingQuery { account, limit }): Query<PendingQuery>,
-) -> ApiResult<types::PendingTransactions> {
+) -> ApiResult<Listed> {
     let limit = limit.unwrap_or(DEFAULT);
     if !(1..=LIST_MAX).contains(&limit) {
         return Err(ApiError::bad_request(
@@ -50,12 +57,13 @@ pub(super) async fn list(
         account.is_none_or(|account| subjects.contains(&Key::Account(account)))
     };
     let newest_first = ids.iter().filter_map(|id| found.get(id));
-    let answer = |signed: &SignedTransaction| TransactionAnswer {
-        content: Some(TransactionContent::from(signed)),
-        ..pending(signed.id())
+    let answer = |signed: &SignedTransaction| {
+        let mut found = until(pending(signed.id()), signed.transaction.last_valid);
+        found.answer.content = Some(TransactionContent::from(signed));
+        found
     };
     let wanted = newest_first.filter(is_wanted).take(limit);
-    Ok(Json(types::PendingTransactions {
+    Ok(Json(Listed {
         transactions: wanted.map(answer).collect(),
         total,
     }))

@@ -8,7 +8,7 @@ use super::{
     codes::{self, ErrorCode},
     error::{ApiError, ApiResult},
     extract::{self, HASH_DIGITS, Path, Query, SubmitQuery, WaitQuery},
-    outcomes::{self, Answer, in_block, pending},
+    outcomes::{self, Answer, in_block, pending, until},
     past, programs,
     slots::Client,
     types::{
@@ -27,6 +27,7 @@ use ledger::{
     program::receipt::PROGRAM_FAILED,
     state::{FailedOperation, Preview},
     transaction::{Operation, TransactionError},
+    units::Height,
 };
 use tokio::time::Instant;
 use utoipa::openapi::{ArrayBuilder, Ref, RefOr, Schema, schema::AnyOfBuilder};
@@ -73,7 +74,7 @@ impl utoipa::PartialSchema for SubmitAnswer {
     params(SubmitQuery),
     responses(
         (status = 200, description = "An array with an answer for each transaction. For a single transaction that was not in an array: its answer. With `dry_run`: what it would do (`DryRun`)", body = SubmitAnswer),
-        (status = "4XX", description = "The single transaction was refused, or the body is invalid", body = types::ErrorDocument),
+        (status = "4XX", description = "The single transaction was refused, or the body is invalid. With `\"status\": \"unknown\"` it may still be committed", body = types::ErrorDocument),
         (status = 503, description = "The node does not follow the chain. Or, with the code `not_stored`, it has the single transaction and cannot write it to its disk: the transaction may still be committed", body = types::ErrorDocument),
     ))]
 pub(super) async fn submit(
@@ -91,25 +92,77 @@ pub(super) async fn submit(
             let mut results = submit_all(&api, &client, vec![*decoded], memory).await;
             let missing = || ApiError::internal("the node gave no answer");
             let answer = results.pop().ok_or_else(missing)?;
-            let answer = answer.map_err(|(_, refusal)| {
-                let error = ApiError::from(&refusal);
-                match help_after_restore(&api, &refusal) {
-                    Some(help) => error.with_help(help),
-                    None => error,
-                }
-            })?;
-            Ok(Json(answer).into_response())
+            Ok(Json(answer.map_err(|refused| refused.error(&api))?).into_response())
         }
         RequestTransactions::Many(decoded) => {
             let results = submit_all(&api, &client, decoded, memory).await;
-            let answers = results.into_iter().map(|result| {
-                result.unwrap_or_else(|(id, refusal)| {
-                    let answer = refused(id, &refusal);
-                    let help = help_after_restore(&api, &refusal).or(answer.help);
-                    TransactionAnswer { help, ..answer }.into()
-                })
-            });
+            let answers = results
+                .into_iter()
+                .map(|result| result.unwrap_or_else(|refused| refused.answer(&api)));
             Ok(Json(answers.collect::<Vec<_>>()).into_response())
+        }
+    }
+}
+
+/// A transaction that this node has refused or dropped.
+struct Refused {
+    /// `None` if the bytes could not be decoded.
+    id: Option<TxId>,
+    why: Refusal,
+    /// Its last valid height, if a node may have it all the same.
+    open_until: Option<Height>,
+}
+
+impl Refused {
+    const fn new(id: Option<TxId>, why: Refusal, open_until: Option<Height>) -> Self {
+        Self {
+            id,
+            why,
+            open_until,
+        }
+    }
+
+    fn answer(&self, api: &Api) -> Answer {
+        let ErrorCode { code, help, .. } = codes::refusal(&self.why);
+        // An answer that it failed would invite the client to send a second one.
+        let (status, help) = match (&self.why, self.open_until) {
+            (Refusal::NonceUsedElsewhere { .. } | Refusal::NotStored(_), _) => {
+                (TransactionStatusKind::Unknown, help)
+            }
+            (_, Some(_)) => (TransactionStatusKind::Unknown, codes::UNDECIDED),
+            (_, None) => (TransactionStatusKind::Failed, help),
+        };
+        let answer = TransactionAnswer {
+            id: self.id,
+            status,
+            code: Some(code.into()),
+            message: self.why.to_string(),
+            help: Some(help_after_restore(api, &self.why).unwrap_or_else(|| help.into())),
+            replaced_by: self.why.nonce_taken_by(),
+            ..pending(TxId::default())
+        };
+        match self.open_until {
+            Some(last_valid) => until(answer, last_valid),
+            None => answer.into(),
+        }
+    }
+
+    /// The same for a single transaction, whose refusal is an error of the request.
+    fn error(&self, api: &Api) -> ApiError {
+        let ErrorCode { status, code, .. } = codes::refusal(&self.why);
+        let answer = self.answer(api).answer;
+        let error = ApiError::new(
+            status,
+            code,
+            answer.message,
+            answer.help.unwrap_or_default(),
+        );
+        match answer.status {
+            TransactionStatusKind::Unknown => error
+                .with_field("id", &self.id)
+                .with_field("status", &answer.status)
+                .with_field("last_valid", &self.open_until),
+            _ => error,
         }
     }
 }
@@ -209,8 +262,7 @@ fn dry_run(
     answer
 }
 
-/// The answer for a transaction, or why it was refused, with its id if it could be decoded.
-type SubmitResult = Result<Answer, (Option<TxId>, Refusal)>;
+type SubmitResult = Result<Answer, Refused>;
 
 /// Submits all transactions that could be decoded. Returns a result for each, in order.
 async fn submit_all(
@@ -220,14 +272,15 @@ async fn submit_all(
     memory: BodyMemory,
 ) -> Vec<SubmitResult> {
     let mut submitted = Vec::with_capacity(transactions.len());
-    let ids: Vec<Result<(TxId, bool), Refusal>> = transactions
+    let ids: Vec<Result<(TxId, Height, bool), Refusal>> = transactions
         .into_iter()
         .map(|decoded| {
             let untrusted = decoded?;
             let signed = untrusted.claim();
             let (id, uses_programs) = (signed.id(), signed.transaction.uses_programs());
+            let last_valid = signed.transaction.last_valid;
             submitted.push(untrusted);
-            Ok((id, uses_programs))
+            Ok((id, last_valid, uses_programs))
         })
         .collect();
     let (task_api, address) = (api.clone(), client.address);
@@ -241,9 +294,11 @@ async fn submit_all(
     let mut statuses = task.await.unwrap_or_default().into_iter();
     ids.into_iter()
         .map(|id| {
-            let (id, uses_programs) = id.map_err(|refusal| (None, refusal))?;
+            let (id, last_valid, uses_programs) =
+                id.map_err(|why| Refused::new(None, why, None))?;
+            let undecided = |why| Err(Refused::new(Some(id), why, Some(last_valid)));
             match statuses.next() {
-                Some(TransactionStatus::Pending) => Ok(pending(id).into()),
+                Some(TransactionStatus::Pending) => Ok(until(pending(id), last_valid)),
                 Some(TransactionStatus::Committed(committed)) => {
                     let failed = outcomes::remembered(api, &committed);
                     let mut found = in_block(id, &committed, failed, &[]);
@@ -253,9 +308,14 @@ async fn submit_all(
                     }
                     Ok(found)
                 }
-                Some(TransactionStatus::Dropped(refusal)) => Err((Some(id), refusal)),
+                Some(
+                    TransactionStatus::Undecided { why, .. }
+                    | TransactionStatus::Dropped(why @ Refusal::NotStored(_)),
+                ) => undecided(why),
+                Some(TransactionStatus::Dropped(why)) => Err(Refused::new(Some(id), why, None)),
+                // The mempool may have got it before.
                 Some(TransactionStatus::Unknown) | None => {
-                    Err((Some(id), Refusal::NotReady("it is stopping".into())))
+                    undecided(Refusal::NotReady("it is stopping".into()))
                 }
             }
         })
@@ -317,7 +377,7 @@ pub(super) async fn lookup(
             let message = format!("no transaction {id} is known here");
             return Err(unknown(&api, &message).await);
         }
-        TransactionStatus::Pending => pending(id).into(),
+        TransactionStatus::Pending => still_pending(&api, &client, id).await,
         TransactionStatus::Committed(committed) => {
             outcomes::look_up(&api, &client, id, &committed).await
         }
@@ -325,18 +385,28 @@ pub(super) async fn lookup(
         TransactionStatus::Dropped(uncertain @ Refusal::NonceUsedElsewhere { .. }) => {
             return Err(unknown(&api, &uncertain.to_string()).await);
         }
-        TransactionStatus::Dropped(refusal) => refused(Some(id), &refusal).into(),
+        TransactionStatus::Dropped(why) => Refused::new(Some(id), why, None).answer(&api),
+        TransactionStatus::Undecided { why, last_valid } => {
+            Refused::new(Some(id), why, Some(last_valid)).answer(&api)
+        }
     };
-    let answer = &mut found.answer;
     if wait.is_some() {
         let waited = started.elapsed().as_millis();
-        answer.elapsed_ms = Some(u64::try_from(waited).unwrap_or(u64::MAX));
-    } else {
-        let _permits = api.limits.begin_request(client.address).await;
-        let pending = api.node.pending_transactions(vec![id]).await;
-        answer.content = pending.first().map(TransactionContent::from);
+        found.answer.elapsed_ms = Some(u64::try_from(waited).unwrap_or(u64::MAX));
+        found.answer.content = None;
     }
     Ok(Json(found))
+}
+
+/// The answer about a pending transaction, with what the mempool has of it.
+async fn still_pending(api: &Api, client: &Client, id: TxId) -> Answer {
+    let _permits = api.limits.begin_request(client.address).await;
+    let Some(signed) = api.node.pending_transactions(vec![id]).await.pop() else {
+        return pending(id).into();
+    };
+    let mut found = until(pending(id), signed.transaction.last_valid);
+    found.answer.content = Some(TransactionContent::from(&signed));
+    found
 }
 
 /// The id that begins with these digits.
@@ -425,24 +495,4 @@ async fn unknown(api: &Api, message: &str) -> ApiError {
         ),
     };
     ApiError::not_found(format!("{message}: {why}"), help).with_first_height_searched(first)
-}
-
-fn refused(id: Option<TxId>, refusal: &Refusal) -> TransactionAnswer {
-    let ErrorCode { code, help, .. } = codes::refusal(refusal);
-    let status = match refusal {
-        // The transaction may be committed. An answer that it failed would invite the client to send a second one.
-        Refusal::NonceUsedElsewhere { .. } | Refusal::NotStored(_) => {
-            TransactionStatusKind::Unknown
-        }
-        _ => TransactionStatusKind::Failed,
-    };
-    TransactionAnswer {
-        id,
-        status,
-        code: Some(code.into()),
-        message: refusal.to_string(),
-        help: Some(help.into()),
-        replaced_by: refusal.nonce_taken_by(),
-        ..pending(TxId::default())
-    }
 }

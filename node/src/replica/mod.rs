@@ -52,7 +52,7 @@ pub use alarm::Alarm;
 pub use consensus::{ConsensusError, Timeouts, TimerId};
 pub use io::{Committed, Config, Effect, FetchTargets, Input, Now, Start, Timer};
 pub use journal::{Journal, JournalError};
-pub use refusal::{Answers, Refusal};
+pub use refusal::{Answers, DropCause, Refusal};
 pub use voting::{NotVoting, VotingStart};
 pub use waiting::{ConsensusStep, WaitingFor};
 

@@ -430,14 +430,15 @@ impl Backend for FullNode {
         &self,
         transactions: Vec<Untrusted<SignedTransaction>>,
     ) -> BoxFuture<'_, Vec<TransactionStatus>> {
-        let ids: Vec<TxId> = transactions.iter().map(|t| t.claim().id()).collect();
+        let claims = transactions.iter().map(Untrusted::claim);
+        let ids: Vec<_> = claims.map(|t| (t.id(), t.transaction.last_valid)).collect();
         Box::pin(async move {
             let answers = self.verify_and_submit(transactions).await;
-            let status = |(id, answer): (&TxId, Result<TxId, Refusal>)| match answer {
+            let status = |((id, last_valid), answer): ((TxId, Height), Result<_, _>)| match answer {
                 Ok(_) => TransactionStatus::Pending,
-                Err(why) => self.transactions.status_of_refused(id, why),
+                Err(why) => self.transactions.status_of_refused(&id, last_valid, why),
             };
-            ids.iter().zip(answers).map(status).collect()
+            ids.into_iter().zip(answers).map(status).collect()
         })
     }
 

@@ -38,7 +38,10 @@ pub use recovery::{
     resync::set_blocks_aside,
     wal::{set_wal_aside, vote_from},
 };
-pub use transactions::{accepted_file::salvage_accepted, pictured::read_pictured};
+pub use transactions::{
+    accepted_file::{salvage_accepted, still_waiting},
+    pictured::read_pictured,
+};
 pub use upgrades::file::decode as decode_approvals;
 
 use crate::config::{Config, NodeDir};

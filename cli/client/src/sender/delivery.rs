@@ -2,26 +2,39 @@
 //!
 //! Once a request may have left, anything but a node's well-formed answer means "may be committed".
 //! The same bytes are then sent again, if possible through another node. From then on a refusal is
-//! final only if it shows that no block can contain the transaction.
+//! final only if it shows that no block can contain the transaction. The same holds once a node has
+//! accepted it.
 
 use super::{
+    Options, account,
     nodes::SenderNodes,
     outcome::{
-        Verdict, is_verdict_on, lost_nonce_race, may_be_committed_elsewhere, possibly_committed,
+        Verdict, is_verdict_on, may_be_committed_elsewhere, may_pass, possibly_committed, reason_of,
     },
+    sign_with_nonce,
     turn::{LastSent, Turn},
 };
 use crate::{Error, ErrorKind, Result, http::PostFailure, paths};
 use api_types::TransactionStatusKind;
-use ledger::{codec, hash::TxId, transaction::SignedTransaction};
+use ledger::{
+    codec,
+    hash::TxId,
+    keys::SecretKey,
+    transaction::{Operation, SignedTransaction},
+    units::{Amount, Nonce},
+};
+use serde_json::json;
 use std::time::{Duration, Instant};
 
 pub(super) const SUBMIT_TIMEOUT: Duration = Duration::from_secs(20);
 /// How long a caller that does not wait for the block goes on after the first failure.
 const RESEND_TIMEOUT: Duration = Duration::from_secs(5);
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(1);
-/// How long the node holds one waiting request, in seconds.
-const WAIT_STEP_S: u64 = 10;
+/// How long another node may take to say whether it has a transaction.
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long the node holds one waiting request, in seconds. In two such steps, gossip brings an
+/// earlier transaction that another node still has.
+const WAIT_STEP_S: u64 = 3;
 /// How much longer than that its answer may take.
 const WAIT_SLACK: Duration = Duration::from_secs(5);
 
@@ -32,6 +45,8 @@ pub(super) struct Delivery<'a> {
     /// Whether to wait for the block.
     waits: bool,
     turn: Option<Turn>,
+    /// The key, if this call has chosen the nonce. Then no earlier call has sent these bytes.
+    key: Option<&'a SecretKey>,
 }
 
 type Attempt = std::result::Result<Verdict, PostFailure>;
@@ -42,6 +57,7 @@ impl<'a> Delivery<'a> {
         signed: &'a SignedTransaction,
         waits: bool,
         turn: Option<Turn>,
+        key: Option<&'a SecretKey>,
     ) -> Self {
         Self {
             nodes,
@@ -49,6 +65,7 @@ impl<'a> Delivery<'a> {
             id: signed.id(),
             waits,
             turn,
+            key,
         }
     }
 
@@ -59,12 +76,19 @@ impl<'a> Delivery<'a> {
         loop {
             attempt += 1;
             let cause = match (self.attempt(), &doubt) {
+                (Ok(verdict), _)
+                    if verdict.status == TransactionStatusKind::Unknown && may_pass(&verdict) =>
+                {
+                    let code = verdict.code.clone().unwrap_or_default();
+                    let error = Error::new(ErrorKind::Unreachable, code, reason_of(&verdict));
+                    doubt.insert(error).clone()
+                }
                 (Ok(verdict), Some(doubt)) if may_be_committed_elsewhere(&verdict) => {
-                    let message = format!("{doubt}; then a node said: {}", verdict.message);
+                    let message = format!("{doubt}; then a node said: {}", reason_of(&verdict));
                     let doubt = doubt.clone();
                     Error { message, ..doubt }
                 }
-                (Ok(verdict), _) => return Ok(verdict),
+                (Ok(verdict), _) => return Ok(self.with_last_valid(verdict)),
                 (Err(PostFailure::Refused(error)), None) => return Err(error),
                 (Err(PostFailure::Unclear(error)), _) => doubt.insert(error).clone(),
                 (Err(PostFailure::NotSent(error) | PostFailure::Refused(error)), _) => error,
@@ -77,12 +101,26 @@ impl<'a> Delivery<'a> {
                     continue;
                 }
             }
-            return Err(match doubt {
-                Some(_) => possibly_committed(cause, &self.id),
+            let last_valid = self.signed.transaction.last_valid;
+            return Err(match (doubt, self.key) {
+                (Some(_), _) => possibly_committed(cause, self.signed),
+                (None, Some(_)) => cause.with_details(&json!({"id": self.id, "status": "failed"})),
                 // An earlier call may have sent the same bytes.
-                None => cause.with_details(&serde_json::json!({"id": self.id})),
+                (None, None) => cause.with_details(
+                    &json!({"id": self.id, "status": "unknown", "last_valid": last_valid}),
+                ),
             });
         }
+    }
+
+    /// Nodes of earlier releases do not name this height. No later block can have a transaction
+    /// whose nonce is used, which `not_found` means.
+    fn with_last_valid(&self, mut verdict: Verdict) -> Verdict {
+        let is_decided = verdict.height.is_some()
+            || verdict.is_rejected()
+            || verdict.code.as_deref() == Some("not_found");
+        verdict.last_valid = (!is_decided).then_some(self.signed.transaction.last_valid);
+        verdict
     }
 
     fn attempt(&mut self) -> Attempt {
@@ -101,7 +139,33 @@ impl<'a> Delivery<'a> {
         }
         match self.waits && is_on_node {
             true => self.wait_for_block(verdict).map_err(PostFailure::Unclear),
-            false => Ok(self.explained(verdict)),
+            false => Ok(self.explained(self.unless_known_elsewhere(verdict))),
+        }
+    }
+
+    /// A node refuses bytes at first sight although an earlier call has given them to another one.
+    fn unless_known_elsewhere(&self, verdict: Verdict) -> Verdict {
+        if self.key.is_some() || !holds_only_here(&verdict) {
+            return verdict;
+        }
+        let (path, asked) = (paths::transaction(&self.id), self.nodes.node());
+        let others = self
+            .nodes
+            .all
+            .iter()
+            .filter(|other| other.url() != asked.url());
+        let known = others.filter_map(|other| {
+            let other = other.clone().with_deadline(self.nodes.deadline);
+            self.checked(other.within(LOOKUP_TIMEOUT).get(&path).ok())
+                .ok()
+        });
+        match known
+            .filter(|found| !found.is_rejected())
+            .max_by_key(|found| found.height)
+        {
+            Some(found) if found.height.is_some() => found,
+            Some(_) => undecided(verdict),
+            None => verdict,
         }
     }
 
@@ -173,7 +237,7 @@ impl<'a> Delivery<'a> {
 
     /// Waits until the transaction is committed or dropped, or the time is over.
     fn wait_for_block(&self, mut verdict: Verdict) -> Result<Verdict> {
-        let mut early_answers = 0;
+        let (mut early_answers, mut gap) = (0, None);
         while self.nodes.has_time() {
             let seconds = self.share().as_secs().clamp(1, WAIT_STEP_S);
             let requested_at = Instant::now();
@@ -182,10 +246,9 @@ impl<'a> Delivery<'a> {
                 Err(_) if !self.nodes.has_time() => break,
                 found => found?,
             };
-            // Other nodes have the transaction by now. Of the reasons to sign it again, only a
-            // nonce that a block has used holds for them, too.
-            if lost_nonce_race(&verdict) && verdict.code.as_deref() != Some("stale_nonce") {
-                return Err(Error::failed("bad_answer", verdict.answer.message));
+            // Other nodes have the transaction by now. Earlier releases call every drop a failure.
+            if holds_only_here(&verdict) {
+                return Ok(undecided(verdict));
             }
             if verdict.status != TransactionStatusKind::Pending {
                 break;
@@ -194,10 +257,48 @@ impl<'a> Delivery<'a> {
             if requested_at.elapsed() < Duration::from_secs(seconds) {
                 early_answers += 1;
                 self.nodes.pause(retry_delay(early_answers));
+            } else if let Some(key) = self.key {
+                gap = self.fill_gap(key, gap);
             }
         }
         Ok(verdict)
     }
+
+    /// If an earlier transaction of the account was dropped, this one waits for its nonce. Returns
+    /// that nonce. If it was missing `before`, too, uses it for a transfer of nothing.
+    fn fill_gap(&self, key: &SecretKey, before: Option<Nonce>) -> Option<Nonce> {
+        let to = key.address();
+        let read_gap = || {
+            let missing = account(self.nodes, &to).ok()?.next_nonce;
+            (missing < self.signed.transaction.nonce).then_some(missing)
+        };
+        let missing = read_gap()?;
+        if before == Some(missing) {
+            let amount = Amount(0);
+            let nothing = [Operation::Transfer { to, amount }];
+            let options = Options {
+                nonce: Some(missing),
+                valid_for: None,
+                wait: None,
+            };
+            let signed = sign_with_nonce(self.nodes, key, &nothing, missing, options).ok()?;
+            // If this is refused or lost, the gap is found again.
+            let _ = Delivery::new(self.nodes, &signed, false, None, None).post();
+            return read_gap();
+        }
+        Some(missing)
+    }
+}
+
+/// Whether a node has rejected a transaction that another node could still get into a block.
+fn holds_only_here(verdict: &Verdict) -> bool {
+    verdict.is_rejected() && !matches!(verdict.code.as_deref(), Some("stale_nonce" | "expired"))
+}
+
+/// A rejection of a transaction that some node has accepted.
+fn undecided(mut verdict: Verdict) -> Verdict {
+    (verdict.answer.status, verdict.answer.help) = (TransactionStatusKind::Unknown, None);
+    verdict
 }
 
 /// A delay that grows with each attempt. Its random part keeps two clients from colliding again and again.

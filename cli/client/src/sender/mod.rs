@@ -5,6 +5,9 @@
 //!
 //! If the node dies or its answer is unclear, the same signed transaction is sent again, see
 //! [`delivery`].
+//!
+//! A node that is behind, or two senders at once, can give two equal payments the same nonce. Their
+//! signatures are salted, so their ids differ: one wins, and the other is signed again.
 
 mod delivery;
 mod nodes;
@@ -35,16 +38,15 @@ const ATTEMPTS_MAX: u32 = 10;
 /// How long a transaction may take from one node to another.
 const SPREAD_TIMEOUT: Duration = Duration::from_secs(1);
 const SPREAD_POLL: Duration = Duration::from_millis(3);
-/// The minimum number of blocks for which a transaction stays valid by default.
-const VALID_BLOCKS_MIN: u64 = 100;
-/// The default validity is extended by a random number of blocks below this one, see [`random_validity`].
-const VALID_BLOCKS_SPREAD: u64 = 16_384;
+/// For how many blocks a transaction stays valid by default. A node that is behind uses some up.
+const VALID_BLOCKS: u64 = 10_000;
 
 #[derive(Clone, Copy, Debug)]
 pub struct Options {
     /// A fixed nonce. The transaction is then never signed again.
     pub nonce: Option<Nonce>,
-    /// For how many blocks the transaction stays valid. By default at least 100, randomised.
+    /// For how many blocks the transaction stays valid. By default 10,000. Only with both
+    /// this and `nonce` do equal operations at one height give the same transaction.
     pub valid_for: Option<u64>,
     /// How long the whole call may take until the transaction is committed, with all retries.
     /// `None` returns as soon as the node has accepted it.
@@ -59,6 +61,7 @@ pub struct Sender {
     current: Cell<usize>,
     chain: ChainId,
     on_progress: Option<fn(Progress)>,
+    on_signed: Option<fn(&SignedTransaction)>,
     /// Where the processes of this user take turns, see [`turn`].
     turns: Option<PathBuf>,
 }
@@ -84,6 +87,7 @@ impl Sender {
             current: Cell::new(0),
             chain: status.chain_id,
             on_progress: None,
+            on_signed: None,
             turns: None,
         })
     }
@@ -124,6 +128,13 @@ impl Sender {
         }
     }
 
+    /// Calls `on_signed` with a transaction before it is sent.
+    #[must_use]
+    pub fn on_signed(self, on_signed: fn(&SignedTransaction)) -> Self {
+        let on_signed = Some(on_signed);
+        Self { on_signed, ..self }
+    }
+
     /// The chain that transactions are signed for.
     pub const fn chain(&self) -> ChainId {
         self.chain
@@ -139,14 +150,25 @@ impl Sender {
     ///
     /// # Errors
     /// [`ErrorKind::Refused`] if the transaction is rejected or fails, [`ErrorKind::Failed`] on a timeout.
-    /// [`ErrorKind::Unreachable`] if no clear answer came. Unless `details["status"]` is `failed`, a
-    /// transaction whose `id` is in the details may still be committed: do not send a new one.
+    /// [`ErrorKind::Unreachable`] if no clear answer came, or the transaction was dropped after a
+    /// node had accepted it. Unless `details["status"]` is `failed`, a transaction whose `id` is in
+    /// the details may still be committed until the height `last_valid`: do not send a new one.
     pub fn send(
         &self,
         key: &SecretKey,
         operations: &[Operation],
         options: Options,
     ) -> Result<TransactionAnswer> {
+        Ok(self.send_explained(key, operations, options)?.answer)
+    }
+
+    /// Like [`Sender::send`], with the last valid height of a pending transaction.
+    pub fn send_explained(
+        &self,
+        key: &SecretKey,
+        operations: &[Operation],
+        options: Options,
+    ) -> Result<Explained<TransactionAnswer>> {
         let (start, nodes) = (Instant::now(), self.nodes(options.wait));
         let mut attempt = 0;
         loop {
@@ -174,7 +196,16 @@ impl Sender {
         signed: &SignedTransaction,
         wait: Option<Duration>,
     ) -> Result<TransactionAnswer> {
-        let verdict = self.submit(&self.nodes(wait), signed, wait.is_some(), None)?;
+        Ok(self.send_signed_explained(signed, wait)?.answer)
+    }
+
+    /// Like [`Sender::send_signed`], with the last valid height of a pending transaction.
+    pub fn send_signed_explained(
+        &self,
+        signed: &SignedTransaction,
+        wait: Option<Duration>,
+    ) -> Result<Explained<TransactionAnswer>> {
+        let verdict = self.submit(&self.nodes(wait), signed, wait.is_some(), None, None)?;
         check_outcome(verdict, wait)
     }
 
@@ -255,7 +286,8 @@ impl Sender {
                 _ => break,
             }
         }
-        self.submit(nodes, &signed?, options.wait.is_some(), turn)
+        let key = options.nonce.is_none().then_some(key);
+        self.submit(nodes, &signed?, options.wait.is_some(), turn, key)
     }
 
     fn submit(
@@ -264,6 +296,7 @@ impl Sender {
         signed: &SignedTransaction,
         waits: bool,
         turn: Option<Turn>,
+        key: Option<&SecretKey>,
     ) -> Result<Verdict> {
         let id = signed.id();
         let size = codec::encode(signed).len();
@@ -274,10 +307,13 @@ impl Sender {
             return Err(Error::new(ErrorKind::Refused, "too_large", message)
                 .help("split it into smaller transactions"));
         }
+        if let Some(on_signed) = self.on_signed {
+            on_signed(signed);
+        }
         self.report(Progress::Signed(id));
-        let verdict = Delivery::new(nodes, signed, waits, turn).run()?;
+        let verdict = Delivery::new(nodes, signed, waits, turn, key).run()?;
         nodes.remember(&verdict);
-        if verdict.status != TransactionStatusKind::Pending {
+        if verdict.height.is_some() || verdict.is_rejected() {
             self.report(Progress::Settled(id));
         }
         Ok(verdict)
@@ -323,17 +359,20 @@ fn sign_with_nonce(
     options: Options,
 ) -> Result<SignedTransaction> {
     let head = nodes.node().get::<api_types::Status>(paths::STATUS)?.height;
+    let valid_for = options.valid_for.unwrap_or(VALID_BLOCKS);
     let transaction = Transaction {
         chain: nodes.chain,
         sender: key.public_key(),
         nonce,
-        last_valid: Height(
-            head.0
-                .saturating_add(options.valid_for.unwrap_or_else(random_validity)),
-        ),
+        last_valid: Height(head.0.saturating_add(valid_for)),
         operations: operations.to_vec(),
     };
-    Ok(transaction.sign(key))
+    if options.nonce.is_some() && options.valid_for.is_some() {
+        return Ok(transaction.sign(key));
+    }
+    let mut salt = [0; 32];
+    rand_core::RngCore::fill_bytes(&mut rand_core::OsRng, &mut salt);
+    Ok(transaction.sign_salted(key, &salt))
 }
 
 fn account(nodes: &SenderNodes<'_>, address: &Address) -> Result<api_types::Account> {
@@ -346,13 +385,6 @@ fn account(nodes: &SenderNodes<'_>, address: &Address) -> Result<api_types::Acco
         }
         account => account,
     }
-}
-
-/// The default validity in blocks, randomised. Two users may send the same operations from one account at the same time and mean two
-/// transactions. Without a random part both would have the same id and count as one.
-fn random_validity() -> u64 {
-    let random = rand_core::RngCore::next_u32(&mut rand_core::OsRng);
-    VALID_BLOCKS_MIN + u64::from(random) % VALID_BLOCKS_SPREAD
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use crate::{Error, ErrorKind, Explained, Result, program_failure};
 use api_types::{TransactionAnswer, TransactionStatusKind};
-use ledger::hash::TxId;
+use ledger::{hash::TxId, transaction::SignedTransaction};
 use serde_json::json;
 use std::time::Duration;
 
@@ -37,16 +37,38 @@ pub(super) fn lost_nonce_race(answer: &TransactionAnswer) -> bool {
     answer.is_rejected() && matches!(code, "stale_nonce" | "nonce_taken" | "future_nonce")
 }
 
+/// Whether the same bytes may be accepted in a moment, or by another node.
+pub(super) fn may_pass(answer: &TransactionAnswer) -> bool {
+    let code = answer.code.as_deref().unwrap_or_default();
+    matches!(
+        code,
+        "evicted" | "nonce_taken" | "future_nonce" | "pool_full" | "sender_full" | "not_ready"
+    )
+}
+
+/// What a node says about a transaction, without the end that every message about it gets.
+pub(super) fn reason_of(answer: &TransactionAnswer) -> &str {
+    let split = answer
+        .message
+        .split_once("; it may still be committed until");
+    split.map_or(&answer.message, |(reason, _)| reason)
+}
+
 /// The error for a transaction whose fate stays unknown because of `cause`.
-pub(super) fn possibly_committed(cause: Error, id: &TxId) -> Error {
+pub(super) fn possibly_committed(cause: Error, signed: &SignedTransaction) -> Error {
     let code = match cause.kind {
         ErrorKind::Unreachable => cause.code,
         _ => "unreachable".into(),
     };
-    let message = format!("{}; transaction {id} may still be committed", cause.message);
+    let (id, last_valid) = (signed.id(), signed.transaction.last_valid);
+    let message = format!(
+        "{}; transaction {id} may still be committed until height {last_valid}",
+        cause.message
+    );
+    let status = TransactionStatusKind::Unknown;
     Error::new(ErrorKind::Unreachable, code, message)
-        .help(look_up_first(id))
-        .with_details(&json!({"id": id, "status": TransactionStatusKind::Unknown}))
+        .help(look_up_first(&id))
+        .with_details(&json!({"id": id, "status": status, "last_valid": last_valid}))
 }
 
 fn look_up_first(id: &TxId) -> String {
@@ -56,24 +78,34 @@ fn look_up_first(id: &TxId) -> String {
 }
 
 /// Converts a transaction that did not succeed to an error.
-pub(super) fn check_outcome(answer: Verdict, wait: Option<Duration>) -> Result<TransactionAnswer> {
+pub(super) fn check_outcome(mut answer: Verdict, wait: Option<Duration>) -> Result<Verdict> {
+    let id = answer.id.unwrap_or_default();
+    let fate = match answer.last_valid {
+        Some(height) => format!("may still be committed until height {height}"),
+        None => "may be committed".to_owned(),
+    };
     match answer.status {
-        TransactionStatusKind::Committed => Ok(answer.answer),
-        TransactionStatusKind::Pending if wait.is_none() => Ok(answer.answer),
+        TransactionStatusKind::Committed => Ok(answer),
+        TransactionStatusKind::Pending if wait.is_none() => Ok(answer),
         TransactionStatusKind::Pending => {
-            let id = answer.id.unwrap_or_default();
-            let message = format!("timed out; transaction {id} is still pending");
+            let message = format!("timed out; transaction {id} is still pending, and {fate}");
             Err(Error::failed("timeout", message)
                 .help(look_up_first(&id) + ", and check that the validators are running")
                 .with_details(&answer))
         }
-        TransactionStatusKind::Failed | TransactionStatusKind::Unknown => {
-            Err(transaction_failure(answer))
+        TransactionStatusKind::Unknown => {
+            let message = format!("transaction {id} {fate}: {}", reason_of(&answer));
+            let code = answer.code.clone().unwrap_or_else(|| "unreachable".into());
+            let help = answer.answer.help.take();
+            Err(Error::new(ErrorKind::Unreachable, code, message)
+                .help(help.unwrap_or_else(|| look_up_first(&id)))
+                .with_details(&answer))
         }
+        TransactionStatusKind::Failed => Err(transaction_failure(answer)),
     }
 }
 
-/// The error for a transaction that was rejected, that failed in its block, or whose outcome the node does not know.
+/// The error for a transaction that was rejected, or that failed in its block.
 fn transaction_failure(mut answer: Verdict) -> Error {
     if let Some(receipt) = &answer.receipt
         && let Some(why) = &receipt.error
@@ -91,12 +123,9 @@ fn transaction_failure(mut answer: Verdict) -> Error {
     }
     let code = answer.code.clone().unwrap_or_else(|| "failed".into());
     let help = answer.answer.help.take().unwrap_or_default();
-    let outcome = match answer.status {
-        TransactionStatusKind::Unknown => {
-            format!("{} may be committed", answer.id.unwrap_or_default())
-        }
-        _ if answer.is_rejected() => "rejected".into(),
-        _ => "failed".into(),
+    let outcome = match answer.is_rejected() {
+        true => "rejected",
+        false => "failed",
     };
     let message = format!("transaction {outcome}: {}", answer.message);
     Error::new(ErrorKind::Refused, code, message)

@@ -155,6 +155,37 @@ fn after_an_unclear_answer_only_a_replacement_allows_signing_again() {
 }
 
 #[test]
+fn a_drop_is_no_failure_although_a_node_of_an_earlier_release_says_so() {
+    let dropped: Reply = |id| ok(&verdict(id, "failed", Some("insufficient_for_fee")));
+    let (client, _) = scripted(&[pending, dropped]);
+    let error = send(&Sender::new(&client).unwrap(), Some(LONG)).unwrap_err();
+    assert_eq!(error.code, "insufficient_for_fee");
+    assert_eq!(error.details["status"], "unknown");
+    assert!(error.message.contains("until height 10009"), "{error}");
+}
+
+#[test]
+fn a_refusal_of_signed_bytes_is_no_failure_if_another_node_has_them() {
+    let (first, _) = scripted(&[|id| refused(id, "insufficient_for_fee")]);
+    let second = node(|target, _| {
+        ok(&verdict(
+            target.rsplit('/').next().unwrap(),
+            "pending",
+            None,
+        ))
+    });
+    let sender = Sender::new(&first).unwrap();
+    let signed = sender.sign(&key(), &[Operation::TakeSnapshot], options(None));
+    let signed = signed.unwrap();
+    let status = |sender: &Sender| sender.send_signed(&signed, None).unwrap_err().details;
+    assert_eq!(status(&sender)["status"], "failed");
+    assert_eq!(
+        status(&sender.or_through(vec![second]))["status"],
+        "unknown"
+    );
+}
+
+#[test]
 fn a_transaction_whose_block_may_be_pruned_is_never_signed_again() {
     let pruned: Reply = |id| ok(&json!([verdict(id, "unknown", Some("not_found"))]));
     let unknown: Reply = |_| page(404, &error("not_found").to_string());
@@ -175,7 +206,8 @@ fn what_stays_unclear_is_an_error_with_the_id() {
     let error = sender.send_signed(&signed, Some(SHORT)).unwrap_err();
     let id = signed.id().to_string();
     assert_eq!(error.kind, ErrorKind::Unreachable);
-    assert_eq!(json!(error.details), json!({"id": id, "status": "unknown"}));
+    let details = json!({"id": id, "status": "unknown", "last_valid": 10_009});
+    assert_eq!(json!(error.details), details);
     assert!(error.message.contains(&id), "{error}");
     assert!(error.help.starts_with("do not send a new"), "{error:?}");
 }

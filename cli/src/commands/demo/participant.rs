@@ -6,21 +6,12 @@ use ledger::{
     transaction::Operation,
     units::{Height, Version},
 };
-use std::{
-    sync::atomic::{AtomicU64, Ordering},
-    time::Duration,
-};
+use std::time::Duration;
 
 /// The space that all records of a demo are in.
 pub const SPACE: &str = "demo";
 /// How long to wait until a transaction is committed.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
-/// For how many blocks a transaction stays valid, at least.
-const VALID_BLOCKS: u64 = 1_000;
-
-/// Lengthens the validity of each transaction, so that no two are equal. A node that is behind shows
-/// an old state and nonce. An old transaction, signed again from these, would count as committed now.
-static SENT: AtomicU64 = AtomicU64::new(0);
 
 pub struct Participant {
     pub name: String,
@@ -44,7 +35,7 @@ impl Participant {
     pub fn send(&self, node: &Client, operations: &[Operation]) -> Result<Height> {
         let options = Options {
             nonce: None,
-            valid_for: Some(VALID_BLOCKS + SENT.fetch_add(1, Ordering::Relaxed)),
+            valid_for: None,
             wait: Some(COMMIT_TIMEOUT),
         };
         let sent = Sender::new(node)?.send(&self.key, operations, options)?;

@@ -167,6 +167,7 @@ struct CheckedTransaction {
     node_message: Option<String>,
     /// No proof covers this either.
     failed_operation: Option<u64>,
+    last_valid: Option<ledger::units::Height>,
     receipt: Option<api::Receipt>,
 }
 
@@ -178,9 +179,9 @@ fn get_transaction(
     id: &str,
 ) -> Result<CheckedTransaction> {
     let answer: Explained<TransactionAnswer> = client.get(&paths::transaction(&id))?;
-    let failed_operation = answer
-        .failed_operation
-        .filter(|_| answer.status == TransactionStatusKind::Failed);
+    let has_failed = answer.status == TransactionStatusKind::Failed;
+    let failed_operation = answer.failed_operation.filter(|_| has_failed);
+    let last_valid = answer.last_valid.filter(|_| answer.height.is_none());
     let answer = TransactionAnswer {
         elapsed_ms: None,
         ..answer.without_help()
@@ -204,6 +205,7 @@ fn get_transaction(
         verified: false,
         node_message: None,
         failed_operation,
+        last_valid,
         receipt: None,
     };
     let answer = &mut found.answer;
@@ -262,6 +264,9 @@ impl CheckedTransaction {
             fields.insert("verified".into(), self.verified.into());
             if let Some(position) = self.failed_operation {
                 fields.insert("failed_operation".into(), position.into());
+            }
+            if let Some(height) = self.last_valid {
+                fields.insert("last_valid".into(), height.0.into());
             }
             if let Some(node_message) = &self.node_message {
                 fields.insert("node_says".into(), json!({"message": node_message}));

@@ -141,7 +141,7 @@ fn sign(approving: &Approving<'_>, keys: &[SecretKey]) -> Result {
         return Err(Failure::new(Exit::Refused, "not_a_validator", message)
             .help("run this command with the --dir or the --key of a validator"));
     }
-    // People carry it to another host, and the usual 100 blocks can pass in seconds.
+    // People carry it to another host, and the usual validity can end in minutes.
     let options = Options {
         valid_for: approving.options.valid_for.or(Some(APPROVAL_BLOCKS)),
         ..approving.options
@@ -173,7 +173,7 @@ pub fn send_signed(
         change,
         options: args.options(),
     };
-    let answer = sender(client, context)?.send_signed(signed, args.options().wait);
+    let answer = sender(client, context)?.send_signed_explained(signed, args.options().wait);
     let answer = answer.map_err(|error| approving.explain(error.into()))?;
     let result = approving.finish(answer, &[signer])?;
     context

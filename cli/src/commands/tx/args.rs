@@ -34,8 +34,8 @@ pub struct SendArgs {
     /// Use this nonce instead of the account's next one, and don't retry with another
     #[arg(long, global = true, value_name = "N")]
     pub nonce: Option<u64>,
-    /// Number of blocks for which the transaction stays valid [default: at least 100, randomised so that identical transactions get
-    /// different ids; for `upgrade` and approvals with --sign-only, 1,000,000]
+    /// Number of blocks for which the transaction stays valid [default: 10,000; for `upgrade`
+    /// and approvals with --sign-only, 1,000,000]
     #[arg(long, global = true, value_name = "BLOCKS")]
     pub valid_for: Option<u64>,
     /// Send nothing, and show what the transaction would do

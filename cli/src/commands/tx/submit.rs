@@ -84,7 +84,7 @@ impl Submission<'_> {
             return Ok(());
         }
         self.show(
-            &sender.send(key, &operations, options)?,
+            &sender.send_explained(key, &operations, options)?,
             &operations,
             &findings,
         )
@@ -110,7 +110,7 @@ impl Submission<'_> {
     /// Shows the outcome of a transaction that was sent, with its receipt if it has one.
     pub(super) fn show(
         &self,
-        answer: &TransactionAnswer,
+        answer: &Explained<TransactionAnswer>,
         operations: &[Operation],
         findings: &Findings,
     ) -> Result {

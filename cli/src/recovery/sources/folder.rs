@@ -16,7 +16,7 @@ use ledger::{
 use node::{
     config::NodeDir,
     past::Past,
-    runtime::{decode_approvals, read_pictured, salvage_accepted},
+    runtime::{decode_approvals, read_pictured, salvage_accepted, still_waiting},
     versions,
 };
 use snapshot::store::Inspector;
@@ -147,9 +147,8 @@ impl Sources {
     fn add_accepted(&mut self, dir: &NodeDir, chain: &ChainId, last: Height) -> Result {
         let (records, is_damaged) =
             salvage_accepted(&read_if_there(&dir.accepted())?.unwrap_or_default());
-        let claims = records
+        let claims = still_waiting(records, last)
             .into_iter()
-            .filter(|(at, _)| *at <= last)
             .map(|(_, claim)| claim);
         let verified = verify_batch(claims.collect(), chain);
         if is_damaged || verified.iter().any(|transaction| transaction.is_err()) {

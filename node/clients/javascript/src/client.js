@@ -37,7 +37,7 @@ import { asExecuted, concerns, isInBlock, readContent, verifyTransactions } from
  * `code`, `message` and `help` say why it failed, and `failed_operation` where, counted from 0.
  * @typedef {Partial<Content> & { id: string, status: 'committed' | 'failed' | 'pending' | 'unknown', code: string | null, message: string,
  *   help?: string, failed_operation?: number | null, height: number | null, index: number | null,
- *   verified: boolean }} TransactionStatus
+ *   last_valid?: number, verified: boolean }} TransactionStatus
  */
 /**
  * @typedef {{ minHeight?: number }} Fresh `minHeight` refuses answers from a state before this

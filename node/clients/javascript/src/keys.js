@@ -1,11 +1,11 @@
 // Ed25519 keys and signatures.
 
 import { hash, signedBytes, subtle, Tag } from './hash.js';
-import { fromBase64, fromBytes, toBytes } from './hex.js';
+import { fromBase64, fromBytes, fromText, toBytes } from './hex.js';
 import { readIdentity, remember } from './identity.js';
 import { malformed } from './input.js';
 import { PKCS8_HEAD, readKeyFile } from './key-file.js';
-import { verify } from './zip215.js';
+import { ORDER, toNumber, verify } from './zip215.js';
 
 /** A key that signs transactions. `Key.create` and `Key.import` return one. */
 export class Key {
@@ -58,6 +58,27 @@ export class Key {
   /** @type {(tag: string, content: string) => Promise<string>} */
   async sign(tag, content) {
     return fromBytes(new Uint8Array(await subtle().sign('Ed25519', this.#key, signedBytes(tag, content))));
+  }
+
+  /**
+   * Like `sign`, but each call gives another signature.
+   *
+   * WebCrypto takes no salt. So it signs the message behind a salt, which gives (R, r + k'a) with a
+   * secret nonce r that belongs to this message and salt alone. Adding (k - k')a makes that a
+   * signature of the message. Neither the first signature nor k' may leave this method: with the
+   * result, they reveal the key a.
+   * @type {(tag: string, content: string) => Promise<string>}
+   */
+  async signSalted(tag, content) {
+    const message = fromBytes(signedBytes(tag, content));
+    const salted = fromText('salt') + fromBytes(crypto.getRandomValues(new Uint8Array(32))) + message;
+    const first = new Uint8Array(await subtle().sign('Ed25519', this.#key, toBytes(salted)));
+    const r = fromBytes(first.subarray(0, 32));
+    const digest = async (/** @type {string} */ hex) => toNumber(new Uint8Array(await subtle().digest('SHA-512', toBytes(hex))));
+    const [k, other, expanded] = await Promise.all([r + this.publicKey + message, r + this.publicKey + salted, this.#seed].map(digest));
+    const secret = (expanded & (2n ** 254n - 8n)) | (2n ** 254n);
+    const s = (toNumber(first.subarray(32)) + ((k + ORDER - (other % ORDER)) % ORDER) * secret) % ORDER;
+    return r + fromBytes(toBytes(s.toString(16).padStart(64, '0')).reverse());
   }
 }
 

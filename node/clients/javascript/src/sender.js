@@ -9,12 +9,15 @@
 //   its last valid height has passed.
 // - `not_found` says that the nonce was used in a block that the node lacks. That block may have the
 //   transaction, so it is never signed again.
+// - Signatures are salted. So equal operations of two programs are two transactions, even with the
+//   same nonce.
 // - Only a block shows what became of a transaction. If the client has a genesis or a block to trust, it verifies that block.
 
 import { invalid, TintypeError } from './error.js';
 import { operation } from './formats.js';
 import { exchange, request } from './http.js';
 import { checkFields, hasAll, isMapped, malformed, typeOf } from './input.js';
+import { Key } from './keys.js';
 import { MixUps } from './mix-ups.js';
 import { checkOperations, inOperation } from './operations.js';
 import { FAILED_OUTCOME, programFailure } from './programs.js';
@@ -26,20 +29,25 @@ import { signTransaction } from './transaction.js';
 /**
  * A transaction without an outcome. `sent` says whether any node may have it, and `node` is the one that has accepted it. `isLate` says
  * that the caller waits no longer, and knows its id. `failure` is the error of one that has failed
- * in a block. `lacking` are the nodes without the block that used its nonce.
+ * in a block. `lacking` are the nodes without the block that used its nonce. `unpaid` counts the
+ * refusals for its fee. `isFiller` says that it only uses a nonce for which later ones wait,
+ * or its caller if `isAwaited`.
  * @typedef {{ operations: Operation[], bare: import('./operations.js').Bare[], resolve: (committed:
  *   Committed) => void, reject: (error:
  *   Error) => void, nonce: number, signed?: import('./transaction.js').Signed, sent: boolean,
  *   node?: string, isLate?: boolean, lacking?: Set<string>,
- *   failure?: TintypeError }} Pending
+ *   failure?: TintypeError, last_valid?: number, unpaid?: number, isFiller?: boolean, isAwaited?: boolean }} Pending
  */
 
 /** The codes of transactions that no node accepts. */
 const INVALID = /^(too_large|operation_count|out_of_bounds|report_not_alone|report_refused|invalid_signature|malformed)$/;
+/** The codes of limits that validators can change. A node may have accepted the transaction before. */
+const OVER_LIMIT = /^(too_large|operation_count|out_of_bounds)$/;
+const UNPAID = 'insufficient_for_fee';
 /** The codes of transactions that the node did not keep, but that may be accepted later. After other codes it may have kept them. */
 const NOT_KEPT = /^(nonce_taken|stale_nonce|future_nonce|expired|unknown_account|wrong_chain|pool_full|sender_full|not_followed|insufficient_for_fee)$/;
 /** The codes of errors that rarely pass. If all nodes have one, the sender tries only for some seconds. */
-const LASTING = /^(unknown_account|wrong_chain|verification_failed|forbidden|insufficient_for_fee)$/;
+const LASTING = /^(unknown_account|wrong_chain|verification_failed|forbidden)$/;
 const LASTING_FAILURES_MAX = 8;
 
 /** Transactions on their way at the same time. Nodes accept 4096 of one account. */
@@ -49,8 +57,8 @@ const REQUEST_DIGITS_MAX = 480_000;
 /** Hex digits of a transaction. Larger ones would not fit into a request. */
 const TRANSACTION_DIGITS_MAX = 2 ** 21;
 /**
- * For how many blocks a transaction is valid, in addition to a random number. Two senders with one key may mean two equal payments, and the
- * random number tells them apart.
+ * For how many blocks a transaction is valid, in addition to a random number. If a key cannot salt
+ * its signatures, only that number tells two equal payments apart.
  */
 const VALID_BLOCKS = 100;
 const TIMEOUT_MS = 60_000;
@@ -87,8 +95,8 @@ export class Sender {
    * other, and take effect in their order.
    *
    * After an error, nothing was applied. An error with the code `timeout` and `details.id` is the
-   * exception: the transaction may still be applied, and the sender goes on with it. It also comes
-   * if all nodes have pruned the block that decided it.
+   * exception: the transaction may still be applied until the height `details.last_valid`. The
+   * sender goes on with it, unless `details.reason` says why the nodes do not have it.
    * @param {GivenOperation | GivenOperation[]} operations
    * @param {{ timeout_ms?: number | string }} [options]
    * @returns {Promise<Committed>}
@@ -122,7 +130,7 @@ export class Sender {
     const { id } = await this.send({ kind: 'call', program, method, arguments: given, amount }, options);
     return this.#client.receipt(id).catch(({ message }) => {
       const help = 'do not send a new one: ask for `client.receipt(id)`';
-      throw new TintypeError('timeout', `transaction ${id} is committed, but its receipt cannot be read: ${message}`, help, { id });
+      throw new TintypeError('timeout', `transaction ${id} is committed, but its receipt cannot be read: ${message}`, help, { id, status: 'committed' });
     });
   }
 
@@ -153,7 +161,8 @@ export class Sender {
     await this.#sign();
     await this.#submit(node);
     const oldest = this.#pending.find((item) => item.node === node);
-    if (!oldest) return;
+    // It may wait for a nonce that is not signed yet.
+    if (!oldest || this.#pending.some((item) => item.isFiller && !item.signed)) return;
     // If it does not get into a block now, the node gets it again, and then says why.
     oldest.node = undefined;
     const answer = await request(node, `/v1/transactions/${oldest.signed?.id}?wait=5`);
@@ -165,6 +174,7 @@ export class Sender {
 
   /** Signs the transactions that no node has, with the lowest free nonces. */
   async #sign() {
+    this.#pending = this.#pending.filter((item) => !item.isFiller || item.signed || item.isAwaited || this.#sentAfter(item).length > 0);
     if (this.#pending.slice(0, WINDOW).every((item) => item.signed)) return;
     const { address } = this.#key;
     // The client reads its own writes, so this nonce is after those of all settled transactions.
@@ -181,11 +191,14 @@ export class Sender {
     const unsigned = this.#pending.filter((item) => checked.has(item));
     const taken = new Set(this.#pending.map((item) => item.signed && item.nonce));
     let { nonce } = account;
+    const key = this.#key;
+    // A program may have its own way to sign, such as a device.
+    const signer = key.sign === Key.prototype.sign ? { publicKey: key.publicKey, sign: key.signSalted.bind(key) } : key;
     const sign = (/** @type {Pending} */ item) => {
       while (taken.has(nonce)) nonce++;
       item.nonce = nonce++;
-      const last_valid = account.height + VALID_BLOCKS + Math.floor(Math.random() * 16384);
-      return signTransaction(this.#key, { chain, nonce: item.nonce, last_valid, operations: item.operations });
+      const last_valid = (item.last_valid = account.height + VALID_BLOCKS + Math.floor(Math.random() * 16384));
+      return signTransaction(signer, { chain, nonce: item.nonce, last_valid, operations: item.operations });
     };
     const count = this.#givenUp;
     const signed = await Promise.all(unsigned.map(sign));
@@ -227,25 +240,55 @@ export class Sender {
     /** @type {any} */
     let refusal;
     batch.forEach((item, index) => {
-      const { status, code, height } = answers[index];
+      const { status, height } = answers[index];
       if (height) heights.add(height);
       else if (status === 'pending') item.node = node;
-      else if (code === 'not_found') {
-        if (!this.#endIfPruned(item, node)) refusal = answers[index];
-      } else if (INVALID.test(code)) {
-        item.reject(errorOf(answers[index], code));
-        this.#drop(item, isNew[index]);
-      } else {
-        refusal = answers[index];
-        // The first two cannot be in any later block either, whichever nodes have them.
-        const isGone = code === 'stale_nonce' || code === 'expired' || (isNew[index] && NOT_KEPT.test(code));
-        // A caller that looks up the id would not find a transaction that was signed again.
-        if (isGone && item.isLate) this.#drop(item, code === 'stale_nonce');
-        else if (isGone) Object.assign(item, { signed: undefined, sent: false });
-      }
+      else if (!this.#refused(item, node, answers[index], isNew[index] && status === 'failed')) refusal = answers[index];
     });
     for (const height of heights) await this.#settle(node, height);
     if (refusal) throw errorOf(refusal, refusal.code);
+  }
+
+  /**
+   * Handles a refusal, and returns whether it has ended the transaction. `isFirst` says that no node
+   * has ever had it.
+   * @type {(item: Pending, node: string, answer: any, isFirst: boolean) => boolean}
+   */
+  #refused(item, node, answer, isFirst) {
+    const { code } = answer;
+    if (code === 'not_found') return this.#endIfPruned(item, node);
+    // A node that is behind may not know of the money yet, so each one gets a turn.
+    item.unpaid = code === UNPAID ? (item.unpaid ?? 0) + 1 : item.unpaid;
+    const isUnpaid = code === UNPAID && Number(item.unpaid) >= this.#client.nodes.length;
+    if (isUnpaid || INVALID.test(code)) {
+      const mayBeHeld = !isFirst && (isUnpaid || OVER_LIMIT.test(code));
+      const why = String(answer.message).split('; it may still be')[0];
+      const { nonce, reject } = item;
+      const [failed, open] = [errorOf(answer, code), undecided(item, why, code)];
+      if (mayBeHeld && !isUnpaid) {
+        // It has failed for certain as soon as a transfer of nothing has used its nonce.
+        Object.assign(item, { isAwaited: true, resolve: () => reject(item.nonce === nonce ? failed : open), reject: () => reject(open) });
+      } else reject(mayBeHeld ? open : failed);
+      // If not even a transfer of nothing can be paid, the nonce stays unused.
+      const stuck = item.isFiller ? this.#sentAfter(item) : [];
+      for (const other of stuck) {
+        other.reject(undecided(other, `it waits for a nonce that the sender cannot pay for: ${why}`, code));
+        this.#remove(other);
+      }
+      this.#drop(item, !!item.isFiller);
+      return true;
+    }
+    // The first two cannot be in any later block either, whichever nodes have them.
+    const isGone = code === 'stale_nonce' || code === 'expired' || (isFirst && NOT_KEPT.test(code));
+    // A caller that looks up the id would not find a transaction that was signed again.
+    if (isGone && (item.isLate || item.isFiller)) this.#drop(item, code === 'stale_nonce');
+    else if (isGone) Object.assign(item, { signed: undefined, sent: false });
+    return false;
+  }
+
+  /** The transactions with later nonces that nodes may have. @type {(item: Pending) => Pending[]} */
+  #sentAfter(item) {
+    return this.#pending.filter((other) => other.sent && other.nonce > item.nonce);
   }
 
   /**
@@ -258,7 +301,8 @@ export class Sender {
     if (!item.isLate && !this.#client.nodes.every((other) => lacking.has(other))) return false;
     const id = item.signed?.id;
     const message = `transaction ${id} may be committed, so do not send a new one: no node has the block that used its nonce`;
-    item.reject(new TintypeError('timeout', message, 'look it up on a node that keeps more blocks, or check its effects', { id }));
+    const details = { id, status: 'unknown', last_valid: item.last_valid, reason: 'not_found' };
+    item.reject(new TintypeError('timeout', message, 'look it up on a node that keeps more blocks, or check its effects', details));
     this.#remove(item);
     return true;
   }
@@ -298,13 +342,14 @@ export class Sender {
 
   /**
    * Drops a transaction that is in no block. Nodes may have later ones, which wait until its nonce is used. So unless `isNonceSettled`, the
-   * nonce is used for a transfer of nothing.
+   * nonce is used for a transfer of nothing, as long as there are such.
    * @type {(item: Pending, isNonceSettled: boolean) => void}
    */
   #drop(item, isNonceSettled) {
+    if (isNonceSettled && item.isAwaited) item.reject(undecided(item, 'its nonce is used'));
     if (isNonceSettled) return this.#remove(item);
     const nothing = { kind: 'transfer', to: this.#key.address, amount: 0 };
-    Object.assign(item, { operations: [nothing], signed: undefined, sent: false, isLate: false });
+    Object.assign(item, { operations: [nothing], signed: undefined, sent: false, isLate: false, isFiller: true, unpaid: 0 });
   }
 
   /** @type {(item: Pending) => void} */
@@ -330,10 +375,20 @@ export class Sender {
     const why = this.#trouble?.message ?? 'no node has answered in time';
     if (!item.sent) return this.#giveUp(item, new TintypeError('timeout', `no node has the transaction: ${why}`, 'check the nodes, and send it again'));
     item.isLate = true;
-    const id = item.signed?.id;
-    const message = `transaction ${id} may still be committed, so do not send a new one: ${why}`;
-    item.reject(new TintypeError('timeout', message, 'look it up later with `client.transaction(id)`', { id }));
+    item.reject(undecided(item, why));
   }
+}
+
+/**
+ * The error for a transaction that may still be committed. Programs know such an error by its code,
+ * so a node's code is its `reason`.
+ * @type {(item: Pending, why: string, reason?: string) => TintypeError}
+ */
+function undecided({ signed, last_valid }, why, reason) {
+  const id = signed?.id;
+  const message = `transaction ${id} may still be committed until height ${last_valid}, so do not send a new one: ${why}`;
+  const details = { id, status: 'unknown', last_valid, ...(reason && { reason }) };
+  return new TintypeError('timeout', message, 'look it up later with `client.transaction(id)`', details);
 }
 
 /** Refuses all but a key, or something that signs like one. @type {(key: any) => void} */
@@ -381,8 +436,7 @@ function isVerdict(answer, id) {
   // A transaction that a node cannot decode has no id.
   if (answer?.id !== id) return answer?.id === null && status === 'failed' && height == null && INVALID.test(code);
   if (height != null) return Number.isInteger(height) && height > 0 && (status === 'committed' || status === 'failed');
-  if (status === 'unknown') return code === 'not_found';
-  return status === 'pending' || (status === 'failed' && typeof code === 'string');
+  return status === 'pending' || ((status === 'failed' || status === 'unknown') && typeof code === 'string');
 }
 
 /** @type {(node: string) => TintypeError} */

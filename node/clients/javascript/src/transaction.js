@@ -11,8 +11,8 @@ import { toHex } from './hex.js';
 
 /**
  * Signs a transaction that can be in a block up to the height `last_valid`.
- * @type {(key: import('./keys.js').Key, content: { chain: string, nonce: number, last_valid: number, operations: Operation[] }) =>
- *   Promise<Signed>}
+ * @type {(key: Pick<import('./keys.js').Key, 'publicKey' | 'sign'>, content: { chain: string, nonce: number, last_valid: number,
+ *   operations: Operation[] }) => Promise<Signed>}
  */
 export async function signTransaction(key, content) {
   const payload = transaction.write({ ...content, public_key: key.publicKey });

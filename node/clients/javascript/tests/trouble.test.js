@@ -94,7 +94,7 @@ test('if it stays unclear, the error names the transaction', async (t) => {
   const sender = client.sender(alice);
   const { code, message, details } = await sender.send(pay(to), { timeout_ms: 54_321 }).catch((thrown) => thrown);
   assert.equal(code, 'timeout');
-  assert.match(message, new RegExp(`${details.id} may still be committed, so do not send a new one: .*502`));
+  assert.match(message, new RegExp(`${details.id} may still be committed until height ${details.last_valid}, so do not send a new one: .*502`));
   await sender.send(pay(to, 10));
   assert.equal((await client.transaction(details.id)).status, 'committed');
   assert.equal((await client.account(to)).balance, 11n);

@@ -67,6 +67,7 @@ export type TransactionStatus = Partial<Content> & {
     failed_operation?: number | null;
     height: number | null;
     index: number | null;
+    last_valid?: number;
     verified: boolean;
 };
 export type Fresh = {

@@ -21,6 +21,16 @@ export declare class Key {
     static import(text: string | Uint8Array): Promise<Key>;
     /** @type {(tag: string, content: string) => Promise<string>} */
     sign(tag: string, content: string): Promise<string>;
+    /**
+     * Like `sign`, but each call gives another signature.
+     *
+     * WebCrypto takes no salt. So it signs the message behind a salt, which gives (R, r + k'a) with a
+     * secret nonce r that belongs to this message and salt alone. Adding (k - k')a makes that a
+     * signature of the message. Neither the first signature nor k' may leave this method: with the
+     * result, they reveal the key a.
+     * @type {(tag: string, content: string) => Promise<string>}
+     */
+    signSalted(tag: string, content: string): Promise<string>;
 }
 /**
  * Whether a signature is valid by ZIP 215, the rule of the chain.

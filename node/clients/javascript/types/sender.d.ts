@@ -20,6 +20,10 @@ export type Pending = {
     isLate?: boolean;
     lacking?: Set<string>;
     failure?: TintypeError;
+    last_valid?: number;
+    unpaid?: number;
+    isFiller?: boolean;
+    isAwaited?: boolean;
 };
 export declare class Sender {
     #private;
@@ -33,8 +37,8 @@ export declare class Sender {
      * other, and take effect in their order.
      *
      * After an error, nothing was applied. An error with the code `timeout` and `details.id` is the
-     * exception: the transaction may still be applied, and the sender goes on with it. It also comes
-     * if all nodes have pruned the block that decided it.
+     * exception: the transaction may still be applied until the height `details.last_valid`. The
+     * sender goes on with it, unless `details.reason` says why the nodes do not have it.
      * @param {GivenOperation | GivenOperation[]} operations
      * @param {{ timeout_ms?: number | string }} [options]
      * @returns {Promise<Committed>}

@@ -7,10 +7,10 @@ export type Signed = {
 /** @typedef {{ id: string, transaction: string }} Signed a signed transaction in hex, and its id */
 /**
  * Signs a transaction that can be in a block up to the height `last_valid`.
- * @type {(key: import('./keys.js').Key, content: { chain: string, nonce: number, last_valid: number, operations: Operation[] }) =>
- *   Promise<Signed>}
+ * @type {(key: Pick<import('./keys.js').Key, 'publicKey' | 'sign'>, content: { chain: string, nonce: number, last_valid: number,
+ *   operations: Operation[] }) => Promise<Signed>}
  */
-export declare function signTransaction(key: import("./keys.js").Key, content: {
+export declare function signTransaction(key: Pick<import("./keys.js").Key, "publicKey" | "sign">, content: {
     chain: string;
     nonce: number;
     last_valid: number;

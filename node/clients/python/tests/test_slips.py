@@ -170,7 +170,7 @@ class SlipsTest(unittest.TestCase):
         sender.stop()
         for error, code in ((raised.exception, "timeout"), (future.exception(), "stopped")):
             self.assertEqual((type(error), error.code, error.id), (UndecidedError, code, signed[0].id))
-            self.assertRegex(str(error), f"{error.id} may be committed.*do not send a new one")
+            self.assertRegex(str(error), f"{error.id} may still be committed until height .*do not send a new one")
         self.sender(self.testnet.client()).resume(signed[0]).result()
         self.assertEqual((len(signed), self.balance()), (1, before + 1))
 

@@ -176,7 +176,7 @@ class TransactionStatus:
 
     id: Hash | None
     status: str
-    """`committed`, `failed`, `pending`, or `unknown`: possibly in a block that the node does not have."""
+    """`committed`, `failed`, `pending`, or `unknown`: it may be committed, now or later."""
     code: str | None
     """Why it failed, or why its status is unknown."""
     message: str
@@ -192,6 +192,8 @@ class TransactionStatus:
     verified: bool
     failed_operation: U32 | None = None
     """The position of the operation that failed, from 0, if the node knows it. Not proven."""
+    last_valid: U64 | None = None
+    """The last height at which a pending or unknown transaction can be committed."""
 
     def __post_init__(self) -> None:
         if self.transaction is not None and self.transaction.id != self.id:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import os
 from weakref import WeakValueDictionary
 
@@ -69,6 +70,21 @@ class SecretKey:
         """Signs `content`. The tag says what it is, so that a signature for one purpose is not valid for another."""
         return self._key.sign(_signed_message(tag, content)).hex()
 
+    def _sign_salted(self, tag: int, content: bytes) -> str:
+        """Like `sign`, but each call gives another signature.
+
+        `cryptography` takes no salt. So it signs the message behind a salt, which gives (R, r + k'a) with a secret
+        nonce r that belongs to this message and salt alone. Adding (k - k')a makes that a signature of the message.
+        Neither the first signature nor k' may leave this function: with the result, they reveal the key a.
+        """
+        message, public_key = _signed_message(tag, content), bytes.fromhex(self.public_key)
+        salted = b"salt" + os.urandom(32) + message
+        first = self._key.sign(salted)
+        k, other = (_number(hashlib.sha512(first[:32] + public_key + one).digest()) for one in (message, salted))
+        secret = _number(hashlib.sha512(self._key.private_bytes_raw()).digest()[:32]) & (2**254 - 8) | 2**254
+        s = (_number(first[32:]) + (k - other) % zip215.ORDER * secret) % zip215.ORDER
+        return (first[:32] + s.to_bytes(32, "little")).hex()
+
     def _parts(self) -> dict[str, str]:
         return {self.address: ADDRESS, self.public_key: PUBLIC_KEY, self.seed: SEED}
 
@@ -107,3 +123,7 @@ def verify_message(public_key: bytes, message: bytes, signature: bytes) -> bool:
 
 def _signed_message(tag: int, content: bytes) -> bytes:
     return b"tintype" + bytes([tag]) + content
+
+
+def _number(encoded: bytes) -> int:
+    return int.from_bytes(encoded, "little")

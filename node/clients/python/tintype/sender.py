@@ -22,6 +22,9 @@ example, the transaction may be committed.
   never leads to a new nonce. If all nodes say so, the outcome stays unknown, and the caller gets an `UndecidedError`.
 - If a transaction is invalid, the later ones still need its nonce to be used: a transfer of nothing to the sender
   itself uses it. The error is raised when that one is in a block, because only then the invalid one can be in none.
+  The same happens if the sender cannot pay its fee, unless nobody else has the later ones: then they move up.
+- A transaction whose id a caller got with a timeout is never signed again, so that the id tells what happened.
+- Signatures are salted. So equal operations of two programs are two transactions, even with the same nonce.
 
 # Why nothing is lost
 Undecided transactions are sent again until a block decides them. The thread ends only then, and a Python program waits
@@ -43,7 +46,7 @@ import time
 from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from itertools import islice
+from itertools import islice, zip_longest
 
 from .answers import TransactionStatus
 from .client import Client
@@ -61,8 +64,8 @@ from .transactions import Operation, Transaction, Transfer, checked_operations
 
 Future = concurrent.futures.Future[TransactionStatus]
 
-# A transaction stays valid for this many blocks, and for a random number of further ones. Without the random part, two
-# programs that send the same operations at the same time could sign the same bytes, which count as one transaction.
+# A transaction stays valid for this many blocks, and for a random number of further ones. If a key
+# has its own way to sign, and so no salt, only that number tells two equal payments apart.
 VALID_BLOCKS_MIN = 100
 VALID_BLOCKS_SPREAD = 16_384
 UNDECIDED_MAX = 2000
@@ -81,7 +84,7 @@ GAP_SECONDS = 10.0
 # A transaction with one of these errors can be in no block, whatever the state is.
 INVALID = {"malformed", "invalid_signature", "operation_count", "out_of_bounds", "too_large", "report_not_alone"}
 
-# The sender gives up when all nodes in turn say this. Its transactions can be resumed once it has the money.
+# The sender gives up a transaction when all nodes in turn say this. It can be resumed once there is the money.
 UNPAID = "insufficient_for_fee"
 
 
@@ -98,15 +101,21 @@ class _Submission:
     """Why the operations are invalid. Then the last version does nothing but use the nonce."""
     bare: dict[Bare, str] = field(default_factory=dict)
     """The hex that the chain has not been asked about, with its names for errors."""
+    may_be_held: bool = False
+    """Whether a node may have a version."""
+    is_named: bool = False
+    """Whether a caller has got its id with an error."""
 
     def undecided(self, code: str, reason: str, help: str) -> UndecidedError:
         """The error for a caller who stops waiting, with the id to look up."""
-        ids = [version.id for version in list(self.versions) if version.operations == self.operations]
-        if not ids:
-            return UndecidedError(
-                code, f"the transaction is not signed yet, and may still be committed: {reason}", help
-            )
-        return UndecidedError(code, f"transaction {ids[-1]} may be committed: {reason}", help, {"id": ids[-1]})
+        versions = [version for version in list(self.versions) if version.operations == self.operations]
+        if not versions:
+            message = f"the transaction is not signed yet, and may still be committed: {reason}"
+            return UndecidedError(code, message, help, {"status": "unknown"})
+        self.is_named, last = True, versions[-1]
+        fate = "may be committed" if code == "not_found" else f"may still be committed until height {last.last_valid}"
+        details = {"id": last.id, "status": "unknown", "last_valid": last.last_valid}
+        return UndecidedError(code, f"transaction {last.id} {fate}: {reason}", help, details)
 
 
 class Sender:
@@ -169,7 +178,7 @@ class Sender:
         except Error as error:
             message = f"transaction {status.id} is committed, but its receipt cannot be read: {error.message}"
             help = "do not send a new one: ask for `client.receipt(id)`"
-            raise UndecidedError(error.code, message, help, {"id": status.id}) from error
+            raise UndecidedError(error.code, message, help, {"id": status.id, "status": "committed"}) from error
 
     def submit(self, *operations: Operation) -> Future:
         """Like `send`, but returns at once. The future can be cancelled until the transaction is signed.
@@ -185,7 +194,7 @@ class Sender:
         if transaction.public_key != self._key.public_key:
             # If it expired, this sender would sign its operations with the wrong key.
             raise InputError("malformed", "another key has signed this transaction", "use a sender with that key")
-        return self._enqueue(_Submission(transaction.operations, versions=[transaction])).future
+        return self._enqueue(_Submission(transaction.operations, versions=[transaction], may_be_held=True)).future
 
     def stop(self) -> None:
         """Gives up what is undecided: its futures raise an error with the code `stopped`. It may still get into a
@@ -229,8 +238,6 @@ class Sender:
                 except Error as error:
                     if not is_started and not isinstance(error, UnreachableError):
                         raise  # For example, there is no such account. Nothing was sent.
-                    if error.code == UNPAID and self._unpaid_turns % len(self._client.nodes) == 0:
-                        raise
                     self._problem = error
                     self._turn += 1
                     time.sleep(PAUSE_SECONDS)
@@ -294,7 +301,8 @@ class Sender:
         """Adds a version with this nonce."""
         operations = submission.operations if submission.error is None else (Transfer(self._key.address, 0),)
         last_valid = self._height + VALID_BLOCKS_MIN + secrets.randbelow(VALID_BLOCKS_SPREAD)
-        transaction = Transaction._sign_checked(self._key, self._chain, nonce, last_valid, operations)
+        can_salt = isinstance(self._key, SecretKey) and getattr(self._key.sign, "__func__", None) is SecretKey.sign
+        transaction = Transaction._sign_checked(self._key, self._chain, nonce, last_valid, operations, can_salt)
         if self._on_signed is not None:
             self._on_signed(transaction)
         submission.versions.append(transaction)
@@ -306,8 +314,11 @@ class Sender:
         if not self._undecided:
             return  # All were cancelled.
         node = self._client.nodes[self._turn % len(self._client.nodes)]
-        statuses = submit(node, [submission.versions[-1] for submission in self._undecided])
+        statuses = self._submit_undecided(node)
         self._unpaid_turns = self._unpaid_turns + 1 if statuses[0].code == UNPAID else 0
+        if self._unpaid_turns >= len(self._client.nodes):
+            self._unpaid_turns = 0
+            return self._give_up_unpaid(statuses)
         if self._unpaid_turns:
             raise RefusedError(UNPAID, statuses[0].message, statuses[0].help or "")
         self._fill_gap(statuses[0])
@@ -325,6 +336,40 @@ class Sender:
         if not has_progress:
             raise Error("no_progress", f"{node.url} made no progress")
 
+    def _submit_undecided(self, node: Node) -> list[TransactionStatus]:
+        """Sends the last versions, and notes which of them a node may have now."""
+        held_before = [submission.may_be_held for submission in self._undecided]
+        for submission in self._undecided:
+            submission.may_be_held = True
+        statuses = submit(node, [submission.versions[-1] for submission in self._undecided])
+        for submission, was_held, status in zip_longest(self._undecided, held_before, statuses):
+            if status is None or (status.status == "failed" and status.height is None):
+                submission.may_be_held = was_held
+        return statuses
+
+    def _give_up_unpaid(self, statuses: list[TransactionStatus]) -> None:
+        """The first transaction cannot pay its fee. The later ones must not wait for its nonce."""
+        first, *later = self._undecided
+        nonce, reason = first.versions[-1].nonce, statuses[0].message.partition("; it may still be")[0]
+        refusal = RefusedError(UNPAID, reason, "transfer something to the sender first")
+        # Whoever has stored a later one could send it, besides the one that has moved up.
+        can_move_up = self._on_signed is None and not any(one.may_be_held or one.is_named for one in later)
+        if later and not can_move_up and first.error is None:
+            first.error = refusal
+            return self._sign(first, nonce)
+        self._next_nonce, moved = nonce, []
+        for submission, status in zip_longest(self._undecided, statuses):
+            if submission.may_be_held:
+                help = "do not send a new one: look this one up, or resume it when the sender has the money"
+                submission.future.set_exception(submission.undecided(UNPAID, reason, help))
+            elif can_move_up and submission.error is None and (status is None or status.code != UNPAID):
+                submission.versions.clear()
+                moved.append(submission)
+            else:
+                submission.future.set_exception(submission.error or refusal)
+        with self._lock:
+            self._new.extendleft(reversed(moved))
+
     def _apply(self, node: Node, submission: _Submission, status: TransactionStatus) -> bool:
         """Does what a node's answer demands. Returns whether the transaction waits on this node."""
         if status.height is not None:
@@ -335,6 +380,8 @@ class Sender:
             self._replace(submission)
         elif status.code == "expired":
             self._read_account()
+            if submission.is_named and submission.error is None:
+                submission.error = RefusedError("expired", status.message, status.help or "")
             self._sign(submission, submission.versions[-1].nonce)
         elif status.code in INVALID and submission.error is None:
             details = {"id": submission.versions[-1].id, "failed_operation": status.failed_operation}
@@ -372,6 +419,7 @@ class Sender:
         """A node says that the nonce is used. If it is certain that no version used it, a new nonce is needed."""
         is_certain, answered = False, 0
         own = {version.id for version in submission.versions}
+        submission.may_be_held = True
         for node in self._client.nodes:
             try:
                 statuses = submit(node, submission.versions)
@@ -392,11 +440,13 @@ class Sender:
             return
         if not is_certain or 2 * answered < len(self._client.nodes):
             return
-        if submission.error is not None:
-            submission.future.set_exception(submission.error)
+        if submission.error is not None or submission.is_named:
+            replaced = RefusedError("stale_nonce", "another transaction has used its nonce", "send it again")
+            submission.future.set_exception(submission.error or replaced)
             return
         self._read_account()
         submission.versions.clear()
+        submission.may_be_held = False
         with self._lock:
             self._new.appendleft(submission)
 

@@ -183,14 +183,15 @@ class Transaction:
         key, chain = checked_secret_key(key), checked(Hash, chain, "the chain id")
         nonce, last_valid = checked(U64, nonce, "the nonce"), checked(U64, last_valid, "`last_valid`")
         operations = checked_operations(operations, partial(role_for, key), key)
-        return cls._sign_checked(key, chain, nonce, last_valid, operations)
+        return cls._sign_checked(key, chain, nonce, last_valid, operations, is_salted=False)
 
     @classmethod
     def _sign_checked(
-        cls, key: SecretKey, chain: str, nonce: int, last_valid: int, operations: tuple[Operation, ...]
+        cls, key: SecretKey, chain: str, nonce: int, last_valid: int, operations: tuple[Operation, ...], is_salted: bool
     ) -> Transaction:
         unsigned = cls(chain, key.public_key, nonce, last_valid, operations, "00" * SIGNATURE_BYTES)
-        return replace(unsigned, signature=key.sign(SIGNED_TAG, unsigned._signed_content))
+        sign = key._sign_salted if is_salted else key.sign
+        return replace(unsigned, signature=sign(SIGNED_TAG, unsigned._signed_content))
 
     @classmethod
     def decode(cls, encoded: bytes, *, protocol: int = PROTOCOL_VERSION) -> Transaction:

@@ -40,14 +40,8 @@ impl Replica {
         new: &mut Vec<VerifiedTransaction>,
     ) -> Result<TxId, Refusal> {
         let id = transaction.id();
-        match self.mempool.add(transaction.clone(), source, &self.state) {
-            Ok(true) => new.push(transaction),
-            Ok(false) => {}
-            Err(why) => {
-                // The client may have disconnected, and ask for the status later.
-                self.mempool.report_dropped(&transaction, why.clone());
-                return Err(why);
-            }
+        if self.mempool.add(transaction.clone(), source, &self.state)? {
+            new.push(transaction);
         }
         Ok(id)
     }

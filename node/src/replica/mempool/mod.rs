@@ -9,8 +9,8 @@
 //!
 //! Validators' reports of waiting transactions have a place of their own.
 //!
-//! Every transaction that enters or leaves the pool other than by a block is reported ([`Mempool::take_changes`]). This includes
-//! transactions that were refused because another one has used their nonce.
+//! Every transaction that enters or leaves the pool other than by a block is reported ([`Mempool::take_changes`]). So is every
+//! refused one: its client may ask later.
 
 mod filling;
 mod fuel;
@@ -69,7 +69,27 @@ pub enum MempoolChange {
         /// The sender. `None` if it has no account: such transactions cost nothing to create.
         sender: Option<Address>,
         why: Refusal,
+        /// `None` if a client's transaction was refused. Otherwise a node had accepted it.
+        accepted: Option<Validity>,
     },
+}
+
+/// A block can contain a transaction until its nonce is used, or its last valid height is over.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Validity {
+    pub sender: Address,
+    pub nonce: Nonce,
+    pub last_valid: Height,
+}
+
+impl From<&VerifiedTransaction> for Validity {
+    fn from(transaction: &VerifiedTransaction) -> Self {
+        Self {
+            sender: transaction.sender(),
+            nonce: transaction.nonce,
+            last_valid: transaction.last_valid,
+        }
+    }
 }
 
 #[derive(Debug, Default)]
@@ -153,6 +173,28 @@ impl Mempool {
         source: Source,
         head: &State,
     ) -> Result<bool, Refusal> {
+        let added = self.admit(transaction.clone(), source, head);
+        match (&added, source) {
+            // Gossip often comes after the block that has the transaction.
+            (Ok(_), _)
+            | (
+                Err(Refusal::Inadmissible(Inadmissible::StaleNonce { .. })),
+                Source::Gossip { .. },
+            ) => {}
+            (Err(why), _) => {
+                let was_accepted = source != Source::Client && transaction.uses_nonce();
+                self.report_absent(&transaction, why.clone(), was_accepted);
+            }
+        }
+        added
+    }
+
+    fn admit(
+        &mut self,
+        transaction: VerifiedTransaction,
+        source: Source,
+        head: &State,
+    ) -> Result<bool, Refusal> {
         if self.by_id.contains_key(&transaction.id()) {
             self.merge_source(&transaction.sender(), transaction.nonce, source);
             return Ok(false);
@@ -165,7 +207,7 @@ impl Mempool {
         let account = head.entry::<Account>(&sender).map_err(Inadmissible::from)?;
         // Check the nonce first. The transaction may be in a block, and no other error must invite the client to sign it again.
         if let Some(account) = account.filter(|account| nonce < account.nonce) {
-            return Err(self.stale_nonce(&transaction, account.nonce, source));
+            return Err(self.stale_nonce(&transaction, account.nonce));
         }
         head.check_limits(&transaction)?;
         let account = account.ok_or(Inadmissible::UnknownSender(sender))?;
@@ -174,12 +216,14 @@ impl Mempool {
         if last_valid < height {
             return Err(Inadmissible::Expired { last_valid, height }.into());
         }
-        head.check_fee(&transaction, account.balance)?;
+        // Without the restart, its fee would have been checked again only when its turn comes.
+        if nonce == account.nonce || !matches!(source, Source::Restored { .. }) {
+            head.check_fee(&transaction, account.balance)?;
+        }
         let next = self.next_nonce(&sender, account.nonce);
         let queue = self.senders.get(&sender);
         if let Some(pending) = queue.and_then(|q| q.pending.get(&nonce)) {
             let by = pending.transaction.id();
-            self.nonces.add_competing(sender, nonce, transaction.id());
             return Err(Refusal::NonceTaken { nonce, next, by });
         }
         let ahead_max = match source {
@@ -208,12 +252,7 @@ impl Mempool {
     }
 
     /// The refusal for a used nonce. Names the transaction that used it, if it is known.
-    fn stale_nonce(
-        &mut self,
-        transaction: &VerifiedTransaction,
-        expected: Nonce,
-        source: Source,
-    ) -> Refusal {
+    fn stale_nonce(&self, transaction: &VerifiedTransaction, expected: Nonce) -> Refusal {
         let (sender, nonce) = (transaction.sender(), transaction.nonce);
         let by = self.nonces.used_by(sender, nonce);
         let Some(by) = by.filter(|by| *by != transaction.id()) else {
@@ -221,21 +260,26 @@ impl Mempool {
             return Inadmissible::StaleNonce { found, expected }.into();
         };
         let next = expected;
-        let refusal = Refusal::NonceUsed { nonce, by, next };
-        if !source.is_own() {
-            // Another node has told the client that this transaction is pending.
-            self.report_dropped(transaction, refusal.clone());
-        }
-        refusal
+        Refusal::NonceUsed { nonce, by, next }
     }
 
-    /// Reports that a transaction is not pending here.
-    pub fn report_dropped(&mut self, transaction: &VerifiedTransaction, why: Refusal) {
+    /// Reports that a transaction has left the pool.
+    fn report_dropped(&mut self, transaction: &VerifiedTransaction, why: Refusal) {
+        self.report_absent(transaction, why, true);
+    }
+
+    fn report_absent(
+        &mut self,
+        transaction: &VerifiedTransaction,
+        why: Refusal,
+        was_accepted: bool,
+    ) {
         let has_no_account = matches!(why, Refusal::Inadmissible(Inadmissible::UnknownSender(_)));
         self.changes.push(MempoolChange::Dropped {
             id: transaction.id(),
             sender: (!has_no_account).then(|| transaction.sender()),
             why,
+            accepted: was_accepted.then(|| transaction.into()),
         });
     }
 
@@ -370,17 +414,7 @@ impl Mempool {
             let (id, sender, nonce) = (transaction.id(), transaction.sender(), transaction.nonce);
             touched.insert(sender);
             ids.insert(id, ());
-            for competitor in self.nonces.record_used(sender, nonce, id) {
-                self.changes.push(MempoolChange::Dropped {
-                    id: competitor,
-                    sender: Some(sender),
-                    why: Refusal::NonceUsed {
-                        nonce,
-                        by: id,
-                        next: nonce.next(),
-                    },
-                });
-            }
+            self.nonces.record_used(sender, nonce, id);
         }
         for sender in touched {
             let expected = head.account(&sender).map(|a| a.nonce).unwrap_or_default();

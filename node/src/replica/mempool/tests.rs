@@ -370,20 +370,17 @@ fn every_node_reports_which_transaction_used_the_nonce_of_another() {
     has_the_loser
         .add(loser.clone(), Source::Client, &head)
         .unwrap();
+    has_the_loser.remove_committed(&block, &committed);
+    assert_eq!(dropped(&mut has_the_loser), lost);
+
     let mut has_the_winner = mempool(Limits::default());
     has_the_winner
         .add(winner.clone(), Source::Client, &head)
         .unwrap();
-    for _ in 0..2 {
-        // Nodes gossip it again every two seconds.
-        let refused = has_the_winner.add(loser.clone(), GOSSIP, &head);
-        assert_eq!(refused.unwrap_err().nonce_taken_by(), Some(winner.id()));
-    }
-    assert_eq!(dropped(&mut has_the_winner), [], "either may still win");
-    for pool in [&mut has_the_loser, &mut has_the_winner] {
-        pool.remove_committed(&block, &committed);
-        assert_eq!(dropped(pool), lost);
-    }
+    let refused = has_the_winner.add(loser.clone(), GOSSIP, &head);
+    let refused = refused.unwrap_err();
+    assert!(!refused.is_final(), "either may still win");
+    assert_eq!(dropped(&mut has_the_winner), [(loser.id(), refused)]);
 
     let mut informed_late = mempool(Limits::default());
     informed_late.remove_committed(&block, &committed);

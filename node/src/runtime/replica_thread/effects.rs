@@ -171,7 +171,7 @@ impl EffectHandler {
         self.owners.pictured.record_block(committed);
         self.record_vote_inclusion(committed);
         let ids: Vec<TxId> = executed.outcomes.iter().map(|(id, _)| *id).collect();
-        for wait in transactions.record_committed(ids.iter()) {
+        for wait in transactions.record_block(height, &block.transactions) {
             instruments.finality.observe(wait.as_secs_f64());
         }
         let reports = block.transactions.iter().filter(|t| t.is_made_by_node());

@@ -6,13 +6,14 @@
 
 pub mod accepted_file;
 mod dropped;
+mod filed;
 pub mod pictured;
 mod restore;
 mod waiters;
 
 use crate::{
     digest_map::DigestMap,
-    handle::{Refusal, TransactionStatus},
+    handle::{DropCause, Refusal, TransactionStatus},
     replica::mempool::MempoolChange,
     runtime::{
         chain_view::index::TransactionIndex,
@@ -21,7 +22,8 @@ use crate::{
     },
 };
 use accepted_file::{Accepted, AcceptedFile, SYNC_AFTER, StoredRecords};
-use dropped::DroppedTransactions;
+use dropped::{Dropped, DroppedTransactions};
+use filed::FiledTransactions;
 use ledger::{
     hash::TxId, state::Inadmissible, store::StoreError, transaction::VerifiedTransaction,
     units::Height,
@@ -58,15 +60,18 @@ struct TrackedTransactions {
     pending: DigestMap<TxId, Instant>,
     /// How long those waited that were committed since this was last read, in total, and their number.
     waited: (Duration, u32),
-    /// The pending transactions that are in the file.
-    accepted: DigestMap<TxId, Accepted>,
-    /// Whether the file may also have transactions that were dropped.
+    filed: FiledTransactions,
+    /// Whether the file may also have transactions that were dropped for good.
     has_dropped_in_file: bool,
     dropped: DroppedTransactions,
     /// The lowest height at which a restored transaction with a used nonce was accepted.
     restored_since: Option<Height>,
     /// The file's records at the start, until they are restored.
     stored: StoredRecords,
+    /// Whether the file may have transactions whose status is not known yet.
+    is_restoring: bool,
+    /// The height of the last block.
+    height: Height,
 }
 
 impl TransactionTracker {
@@ -83,6 +88,7 @@ impl TransactionTracker {
         let (file, stored) = AcceptedFile::open(path)?;
         let (written, to_sync) = sync_channel(1);
         let tracked = TrackedTransactions {
+            is_restoring: !stored.is_empty(),
             stored,
             ..TrackedTransactions::default()
         };
@@ -119,40 +125,57 @@ impl TransactionTracker {
                         tracked.pending.insert(id, now);
                         tracked.dropped.forget(&id);
                     }
-                    MempoolChange::Dropped { id, sender, why } => {
-                        tracked.has_dropped_in_file |= tracked.accepted.contains_key(&id);
-                        tracked.remove(&id);
-                        let why = self.explain(why, Height::GENESIS);
-                        tracked.dropped.add(id, sender, why, now);
+                    MempoolChange::Dropped {
+                        id,
+                        sender,
+                        why,
+                        accepted,
+                    } => {
+                        tracked.pending.remove(&id);
+                        tracked.dropped.add(Dropped {
+                            id,
+                            sender,
+                            why: self.explain(why, Height::GENESIS),
+                            accepted,
+                            at: now,
+                        });
+                        tracked.file_drop(&id);
                         ended.push(id);
                     }
                 }
+            }
+            // The replica's thread must not wait for the file.
+            if !ended.is_empty() && tracked.filed.has_unwritten() {
+                let _ = self.written.try_send(());
             }
         }
         self.waiters.wake(&ended);
     }
 
-    /// Records that transactions are in a block. Call this after the index has them. Returns how
-    /// long those have waited that were pending.
-    pub fn record_committed<'a>(
-        &self,
-        ids: impl Iterator<Item = &'a TxId> + Clone,
-    ) -> Vec<Duration> {
+    /// Records the transactions of a block. Call this after the index has them. Returns how long
+    /// those have waited that were pending.
+    pub fn record_block(&self, height: Height, block: &[VerifiedTransaction]) -> Vec<Duration> {
+        let ids: Vec<TxId> = block.iter().map(VerifiedTransaction::id).collect();
         let mut waits = Vec::new();
-        {
-            let (mut tracked, now) = (lock(&self.tracked), Instant::now());
-            for id in ids.clone() {
-                // An old reason would show again once the block is pruned.
-                tracked.dropped.forget(id);
-                if let Some(since) = tracked.remove(id) {
-                    let wait = now.saturating_duration_since(since);
-                    tracked.waited.0 += wait;
-                    tracked.waited.1 += 1;
-                    waits.push(wait);
-                }
+        let (mut tracked, now) = (lock(&self.tracked), Instant::now());
+        tracked.height = height;
+        for id in &ids {
+            // An old reason would show again once the block is pruned.
+            tracked.dropped.forget(id);
+            tracked.filed.remove(id);
+            if let Some(since) = tracked.pending.remove(id) {
+                let wait = now.saturating_duration_since(since);
+                tracked.waited.0 += wait;
+                tracked.waited.1 += 1;
+                waits.push(wait);
             }
         }
-        self.waiters.wake(ids);
+        let excluded = tracked.dropped.decide(height, block, now);
+        for id in &excluded {
+            tracked.file_drop(id);
+        }
+        drop(tracked);
+        self.waiters.wake(ids.iter().chain(&excluded));
         waits
     }
 
@@ -189,8 +212,8 @@ impl TransactionTracker {
 
     fn uncommitted_status(&self, id: &TxId) -> TransactionStatus {
         let tracked = lock(&self.tracked);
-        match tracked.dropped.reason(id) {
-            Some(why) => TransactionStatus::Dropped(why.clone()),
+        match tracked.dropped.status(id) {
+            Some(status) => status,
             None if tracked.pending.contains_key(id) => TransactionStatus::Pending,
             None => TransactionStatus::Unknown,
         }
@@ -206,11 +229,12 @@ impl TransactionTracker {
             let status = self.status(&id);
             let is_open = match &status {
                 TransactionStatus::Unknown | TransactionStatus::Pending => true,
-                // Other nodes may still have the transaction, and a block may include it.
-                TransactionStatus::Dropped(why) => {
-                    matches!(why, Refusal::Evicted | Refusal::NonceTaken { .. })
+                // Other nodes may have it. Gossip may also be refused by a node that is behind.
+                TransactionStatus::Undecided { why, .. } => {
+                    !DropCause::from(why).holds_everywhere()
+                        || !lock(&self.tracked).filed.contains(&id)
                 }
-                TransactionStatus::Committed(_) => false,
+                TransactionStatus::Dropped(_) | TransactionStatus::Committed(_) => false,
             };
             if !is_open {
                 return status;
@@ -221,9 +245,15 @@ impl TransactionTracker {
         }
     }
 
-    /// The status of a transaction that the mempool has refused. A client that got no answer sends its transaction again. Then its nonce
-    /// is used by the transaction itself, which is pending or committed.
-    pub fn status_of_refused(&self, id: &TxId, why: Refusal) -> TransactionStatus {
+    /// The status of a transaction that was refused. A client that got no answer sends its
+    /// transaction again, so the refusal is a failure only if nothing else is known.
+    pub fn status_of_refused(
+        &self,
+        id: &TxId,
+        last_valid: Height,
+        why: Refusal,
+    ) -> TransactionStatus {
+        let is_restoring = lock(&self.tracked).is_restoring;
         let is_nonce_used = matches!(
             why,
             Refusal::NonceTaken { .. }
@@ -231,10 +261,13 @@ impl TransactionTracker {
                 | Refusal::Inadmissible(Inadmissible::StaleNonce { .. })
         );
         match self.status(id) {
-            status @ (TransactionStatus::Pending | TransactionStatus::Committed(_))
-                if is_nonce_used =>
-            {
-                status
+            status @ TransactionStatus::Committed(_) => status,
+            TransactionStatus::Pending if is_nonce_used => TransactionStatus::Pending,
+            TransactionStatus::Pending | TransactionStatus::Undecided { .. } if !why.is_final() => {
+                TransactionStatus::Undecided { why, last_valid }
+            }
+            _ if is_restoring && matches!(why, Refusal::NotReady(_)) => {
+                TransactionStatus::Undecided { why, last_valid }
             }
             _ => TransactionStatus::Dropped(self.explain(why, Height::GENESIS)),
         }
@@ -275,15 +308,23 @@ impl TransactionTracker {
         Ok(())
     }
 
-    /// Replaces the file with one that has only pending transactions.
+    /// Replaces the file with one that has only pending and undecided transactions.
     fn rewrite(&self, file: &mut AcceptedFile) -> Result<(), StoreError> {
-        let waiting: Vec<Accepted> = {
+        let records = {
             let mut tracked = lock(&self.tracked);
             tracked.has_dropped_in_file = false;
-            tracked.accepted.values().cloned().collect()
+            tracked.filed.take_all()
         };
-        *file = AcceptedFile::create(&self.path, &waiting)?;
+        *file = AcceptedFile::create(&self.path, &records)?;
         Ok(())
+    }
+
+    /// Appends the drops that the file lacks. After a failure the file gets rewritten.
+    fn append_drops(&self, file: &mut AcceptedFile) {
+        let drops = lock(&self.tracked).filed.take_unwritten();
+        if !file.has_failed() {
+            let _ = file.append(&drops);
+        }
     }
 
     /// Makes the file durable. Clients can submit more transactions meanwhile.
@@ -293,6 +334,7 @@ impl TransactionTracker {
             let Some(file) = file.as_mut() else {
                 return Ok(());
             };
+            self.append_drops(file);
             file.share()
         };
         let synced = shared.and_then(|file| file.sync_data());
@@ -316,9 +358,10 @@ impl TransactionTracker {
         let Some(mut file) = lock(&self.file).take() else {
             return;
         };
+        self.append_drops(&mut file);
         let stays = {
             let tracked = lock(&self.tracked);
-            tracked.has_dropped_in_file || !tracked.stored.is_empty()
+            tracked.has_dropped_in_file || tracked.is_restoring
         };
         let is_rewritten = !stays && self.rewrite(&mut file).is_ok();
         let synced = || file.share().and_then(|file| file.sync_data());
@@ -329,28 +372,35 @@ impl TransactionTracker {
 }
 
 impl TrackedTransactions {
-    /// A transaction is no longer pending. Returns since when it was.
-    fn remove(&mut self, id: &TxId) -> Option<Instant> {
-        self.accepted.remove(id);
-        self.pending.remove(id)
+    /// Brings the file's entry of a dropped transaction up to date. A final reason needs no record:
+    /// the state shows it.
+    fn file_drop(&mut self, id: &TxId) {
+        match self.dropped.undecided(id) {
+            Some(why) => self.filed.mark_dropped(id, (self.height, why.into())),
+            None => {
+                self.has_dropped_in_file |= self.filed.contains(id);
+                self.filed.remove(id);
+            }
+        }
     }
 
-    /// Records which of these transactions belong into the file, and returns those that are not in it yet. Some may be in a block by now.
+    /// Records which of these transactions belong into the file, and returns the records that it
+    /// lacks. Some transactions may be in a block or dropped by now.
     fn mark_for_file(
         &mut self,
         height: Height,
         accepted_transactions: &[VerifiedTransaction],
     ) -> Vec<Accepted> {
-        let mut new = Vec::new();
         for transaction in accepted_transactions {
             let id = transaction.id();
-            if self.pending.contains_key(&id) && !self.accepted.contains_key(&id) {
-                let accepted = (height, transaction.clone());
-                self.accepted.insert(id, accepted.clone());
-                new.push(accepted);
+            if self.pending.contains_key(&id) {
+                self.filed.accept(height, transaction);
+            } else if self.dropped.undecided(&id).is_some() {
+                self.filed.accept(height, transaction);
+                self.file_drop(&id);
             }
         }
-        new
+        self.filed.take_unwritten()
     }
 }
 

@@ -16,6 +16,19 @@ use tempfile::TempDir;
 const CHAIN: ChainId = ChainId([3; 32]);
 
 fn transfer(nonce: u64) -> VerifiedTransaction {
+    transfer_of(nonce, 1)
+}
+
+fn evicted(transaction: &VerifiedTransaction) -> MempoolChange {
+    MempoolChange::Dropped {
+        id: transaction.id(),
+        sender: None,
+        why: Refusal::Evicted,
+        accepted: Some(transaction.into()),
+    }
+}
+
+fn transfer_of(nonce: u64, amount: u64) -> VerifiedTransaction {
     let key = SecretKey::from_seed([1; 32]);
     let signed = Transaction {
         chain: CHAIN,
@@ -24,7 +37,7 @@ fn transfer(nonce: u64) -> VerifiedTransaction {
         last_valid: Height(100),
         operations: vec![Operation::Transfer {
             to: Address([2; 32]),
-            amount: Amount(1),
+            amount: Amount(amount),
         }],
     }
     .sign(&key);
@@ -90,14 +103,12 @@ fn a_rewritten_file_has_no_settled_transactions_and_lacks_none_after_a_failure()
     let (tracker, _) = TransactionTracker::open(&path, index, &Default::default()).unwrap();
     let [a, b, c] = [transfer(0), transfer(1), transfer(2)];
     accept(&tracker, &[a.clone(), b.clone()]);
-    tracker.record_committed([a.id()].iter());
+    tracker.record_block(Height(8), &[a]);
     assert!(tracker.take_latency().is_some(), "it was committed");
     assert_eq!(tracker.take_latency(), None);
     lock(&tracker.file).as_mut().unwrap().set_failed();
     accept(&tracker, std::slice::from_ref(&c));
-    let mut left = found(&path);
-    left.sort_by_key(|(_, id)| *id != b.id());
-    assert_eq!(left, [(Height(7), b.id()), (Height(7), c.id())]);
+    assert_eq!(found(&path), [(Height(7), b.id()), (Height(7), c.id())]);
 
     tracker.close();
     assert!(tracker.store(Height(8), &[transfer(3)]).is_err());
@@ -108,7 +119,7 @@ fn a_closed_file_has_what_the_next_run_needs() {
     let (folder, index) = folder_with_blocks(&Chain::new(1), 1);
     let path = folder.path().join("accepted");
     let transactions = [transfer(0), transfer(1)];
-    let [committed, pending] = transactions.each_ref().map(VerifiedTransaction::id);
+    let pending = transactions[1].id();
     let run = |end: &dyn Fn(&TransactionTracker)| {
         let (tracker, _) =
             TransactionTracker::open(&path, index.clone(), &Default::default()).unwrap();
@@ -118,21 +129,65 @@ fn a_closed_file_has_what_the_next_run_needs() {
     };
     let accept_both = |tracker: &TransactionTracker| {
         accept(tracker, &transactions);
-        tracker.record_committed([committed].iter());
+        tracker.record_block(Height(8), &transactions[..1]);
     };
     assert_eq!(run(&accept_both), 1);
     assert_eq!(found(&path), [(Height(7), pending)]);
     assert_eq!(run(&|_| {}), 1, "this run has not restored them yet");
     let drop_one = |tracker: &TransactionTracker| {
         accept_both(tracker);
-        let why = Refusal::Evicted;
-        let (id, sender) = (pending, None);
-        tracker.apply(
-            vec![MempoolChange::Dropped { id, sender, why }],
-            Instant::now(),
-        );
+        tracker.apply(vec![evicted(&transactions[1])], Instant::now());
+        tracker.record_block(Height(100), &[]);
     };
-    assert_eq!(run(&drop_one), 3, "the next run says why it was dropped");
+    assert_eq!(run(&drop_one), 4, "the next run says why it was dropped");
+}
+
+#[test]
+fn the_file_has_the_drops_and_the_order_of_acceptance_also_after_a_rewrite() {
+    let (folder, index) = folder_with_blocks(&Chain::new(1), 1);
+    let path = folder.path().join("accepted");
+    let (tracker, _) = TransactionTracker::open(&path, index, &Default::default()).unwrap();
+    let all: Vec<_> = (0..20).rev().map(transfer).collect();
+    accept(&tracker, &all);
+    tracker.record_block(Height(8), &[]);
+    tracker.apply(all[..2].iter().map(evicted).collect(), Instant::now());
+    accept(&tracker, &all[..1]);
+    let waiting = |last| {
+        let records = accepted_file::salvage_accepted(&std::fs::read(&path).unwrap()).0;
+        let waiting = accepted_file::still_waiting(records, Height(last));
+        Vec::from_iter(waiting.iter().map(|(_, t)| t.claim().id()))
+    };
+    let expected = all[2..].iter().chain(&all[..1]);
+    let expected: Vec<_> = expected.map(VerifiedTransaction::id).collect();
+    assert_eq!(waiting(u64::MAX), expected);
+    tracker.close();
+    assert_eq!(found(&path).len(), all.len() + 1, "it was rewritten");
+    assert_eq!(waiting(u64::MAX), expected);
+    assert_eq!(waiting(7)[0], all[1].id(), "it was dropped later");
+}
+
+#[test]
+fn a_dropped_transaction_is_undecided_until_a_block_uses_its_nonce() {
+    let (folder, index) = folder_with_blocks(&Chain::new(1), 1);
+    let path = folder.path().join("accepted");
+    let (tracker, _) = TransactionTracker::open(&path, index, &Default::default()).unwrap();
+    let (loser, winner) = (transfer(0), transfer_of(0, 2));
+    let (id, last_valid) = (loser.id(), loser.last_valid);
+    let why = Refusal::NotReady("it is stopping".into());
+    let refused = || tracker.status_of_refused(&id, last_valid, why.clone());
+    assert_eq!(refused(), TransactionStatus::Dropped(why.clone()));
+    let undecided = TransactionStatus::Undecided {
+        why: why.clone(),
+        last_valid,
+    };
+    accept(&tracker, std::slice::from_ref(&loser));
+    assert_eq!(refused(), undecided);
+    tracker.apply(vec![evicted(&loser)], Instant::now());
+    assert_eq!(refused(), undecided);
+    let (nonce, by, next) = (Nonce(0), winner.id(), Nonce(1));
+    tracker.record_block(Height(8), &[winner]);
+    let lost = Refusal::NonceUsed { nonce, by, next };
+    assert_eq!(tracker.status(&id), TransactionStatus::Dropped(lost));
 }
 
 /// A node that starts over waits for this thread before it opens the index again.
@@ -155,11 +210,7 @@ fn the_last_change_of_a_transaction_counts() {
         TransactionTracker::open(&folder.path().join("accepted"), index, &Default::default())
             .unwrap();
     let id = transfer(0).id();
-    let dropped = || MempoolChange::Dropped {
-        id,
-        sender: None,
-        why: Refusal::Evicted,
-    };
+    let dropped = || evicted(&transfer(0));
     let apply = |changes| tracker.apply(changes, Instant::now());
     assert_eq!(tracker.status(&id), TransactionStatus::Unknown);
     apply(vec![MempoolChange::Added(id)]);
@@ -167,7 +218,10 @@ fn the_last_change_of_a_transaction_counts() {
     apply(vec![dropped()]);
     assert_eq!(
         tracker.status(&id),
-        TransactionStatus::Dropped(Refusal::Evicted)
+        TransactionStatus::Undecided {
+            why: Refusal::Evicted,
+            last_valid: Height(100)
+        }
     );
     apply(vec![dropped(), MempoolChange::Added(id)]);
     assert_eq!(
@@ -177,7 +231,7 @@ fn the_last_change_of_a_transaction_counts() {
     );
     // The index lacks the block, as it does after pruning.
     apply(vec![dropped()]);
-    tracker.record_committed([id].iter());
+    tracker.record_block(Height(8), &[transfer(0)]);
     assert_eq!(tracker.status(&id), TransactionStatus::Unknown);
 }
 
@@ -198,12 +252,12 @@ fn a_transaction_that_was_sent_again_has_its_first_status() {
         let (tracker, _) =
             TransactionTracker::open(&folder.path().join("accepted"), index, &Default::default())
                 .unwrap();
-        let again = tracker.status_of_refused(&committed, stale());
+        let again = tracker.status_of_refused(&committed, Height(9), stale());
         assert!(
             matches!(again, TransactionStatus::Committed(_)),
             "{again:?}"
         );
-        let other = tracker.status_of_refused(&TxId([9; 32]), stale());
+        let other = tracker.status_of_refused(&TxId([9; 32]), Height(9), stale());
         assert_eq!(other, TransactionStatus::Dropped(expected));
     }
 }
