@@ -64,10 +64,9 @@ spec:
   replicas: 4
   # In order, the second pod would wait for a first one that cannot become ready alone.
   podManagementPolicy: Parallel
-  updateStrategy:
-    type: RollingUpdate
-    rollingUpdate: {partition: 0}
-  minReadySeconds: 10
+  # A rolling update of parallel pods deletes one while another is down, and ignores the disruption
+  # budget. The script restart-pods obeys it.
+  updateStrategy: {type: OnDelete}
   selector:
     matchLabels: {app.kubernetes.io/name: tintype}
   template:
@@ -135,7 +134,7 @@ spec:
             httpGet: {path: /health, port: http}
             timeoutSeconds: 10
             failureThreshold: 6
-          # /ready would stop a rolling update for good if the chain lacks a quorum.
+          # /ready would stop a rolling restart for good if the chain lacks a quorum.
           readinessProbe:
             httpGet: {path: /caught-up, port: http}
             periodSeconds: 5

@@ -54,3 +54,59 @@ def begin_chain(pods: list[Pod]) -> None:
         assert pod.host.stop(process) == 0
     for pod in pods:
         pod.start()
+
+
+class Cluster:
+    """When Kubernetes creates and deletes the pods of a manifest, without any process.
+
+    It follows `updateStatefulSet` of the StatefulSet controller without the feature gate
+    MaxUnavailableStatefulSet, and the API server's rules for an eviction.
+    """
+
+    def __init__(self, manifest: str) -> None:
+        found = {item["kind"]: item.get("spec") for item in yaml.safe_load_all(manifest)}
+        self.spec, self.budget = found["StatefulSet"], found["PodDisruptionBudget"]
+        self.ordinals = range(self.spec["replicas"])
+        self.revision = 1
+        # The revision of each pod that exists.
+        self.pods: dict[int, int] = {}
+        self.ready: set[int] = set()
+        # Pods whose host is down, and pods that stay down until they are created again.
+        self.cut_off: set[int] = set()
+        self.stuck: set[int] = set()
+        self.deleted: list[int] = []
+        self.down_max = 0
+
+    def tick(self) -> None:
+        """The probes run, and then the controller. A node needs a peer to be ready."""
+        running = self.pods.keys() - self.cut_off - self.stuck
+        self.ready = running if len(running) > 1 else set()
+        for ordinal in self.ordinals:
+            self.pods.setdefault(ordinal, self.revision)
+            if ordinal not in self.ready and self.spec.get("podManagementPolicy") != "Parallel":
+                return
+        if self.spec["updateStrategy"]["type"] == "OnDelete":
+            return
+        for ordinal in reversed(self.ordinals):
+            if self.pods[ordinal] != self.revision:
+                self._delete(ordinal)
+            # It waits only for the pods that it has updated, not for those with lower ordinals.
+            if ordinal not in self.ready:
+                return
+
+    def down(self) -> int:
+        return len(self.ordinals) - len(self.ready)
+
+    def evict(self, ordinal: int) -> bool:
+        is_free = ordinal not in self.ready and self.budget.get("unhealthyPodEvictionPolicy") == "AlwaysAllow"
+        is_allowed = is_free or self.down() + (ordinal in self.ready) <= self.budget["maxUnavailable"]
+        if is_allowed:
+            self._delete(ordinal)
+        return bool(is_allowed)
+
+    def _delete(self, ordinal: int) -> None:
+        del self.pods[ordinal]
+        self.ready.discard(ordinal)
+        self.stuck.discard(ordinal)
+        self.deleted.append(ordinal)
+        self.down_max = max(self.down_max, self.down())

@@ -1,6 +1,7 @@
 """Validates the files for Docker and Kubernetes, and runs chains with their start commands."""
 
 import json
+import re
 import shutil
 import subprocess
 import sys
@@ -12,7 +13,7 @@ import yaml
 from hosts import network
 from program import eventually
 from services import DEPLOY, Image, Pod, await_backup, await_block, compose_service, empty_bucket
-from stateful_set import MANIFEST, await_probe, begin_chain, stateful_set
+from stateful_set import MANIFEST, Cluster, await_probe, begin_chain, stateful_set
 
 
 def validate(module: str, *args: Any) -> None:
@@ -67,3 +68,70 @@ class Kubernetes(unittest.TestCase):
         pod.start()
         await_probe(pod, "readinessProbe")
         self.assertIn("the write-ahead log is missing", (pod.host.folder / "node.log").read_text())
+
+
+class RollingRestart(unittest.TestCase):
+    # The test answers for kubectl, and time passes in its cluster while the script sleeps.
+    SHELL = """
+        exec 3<&0 4>&1 >&2
+        ask() { echo "$*" >&4; read -r status answer <&3; echo "$answer"; return "$status"; }
+        kubectl() { ask "$@"; }
+        sleep() { ask sleep; }
+        . "$0"
+    """
+    TICKS = 12
+
+    def setUp(self) -> None:
+        self.cluster = Cluster(MANIFEST.read_text())
+        self.pass_time()
+
+    def pass_time(self) -> None:
+        for _ in range(self.TICKS):
+            self.cluster.tick()
+
+    def answer(self, line: str) -> str:
+        cluster = self.cluster
+        if line.startswith("get pods"):
+            return "0 " + " ".join(f"chain/pods/tintype-{ordinal}" for ordinal in cluster.pods)
+        if found := re.match(r"create --raw /api/v1/namespaces/chain/pods/tintype-(\d)/eviction", line):
+            return "0" if cluster.evict(int(found[1])) else "1 it would violate the pod's disruption budget"
+        if line.startswith("wait poddisruptionbudget/tintype"):
+            cluster.cut_off.clear()
+            self.pass_time()
+            return str(cluster.down())
+        self.assertEqual(line, "sleep")
+        cluster.tick()
+        return "0"
+
+    def restart_pods(self) -> None:
+        """A host that is down comes back after a while."""
+        words = ["sh", "-c", self.SHELL, DEPLOY / "restart-pods"]
+        pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.DEVNULL}
+        with subprocess.Popen(words, text=True, **pipes) as script:
+            for count, line in enumerate(script.stdout):
+                self.assertLess(count, 100, "the script does not end")
+                if count == 2 * self.TICKS:
+                    self.cluster.cut_off.clear()
+                print(self.answer(line.strip()), file=script.stdin, flush=True)
+        self.assertEqual(script.returncode, 0)
+
+    def test_all_pods_become_ready_at_the_first_start(self) -> None:
+        self.assertEqual(self.cluster.down(), 0)
+
+    def test_a_new_template_takes_no_second_validator_down(self) -> None:
+        self.cluster.cut_off.add(0)
+        self.cluster.revision += 1
+        self.pass_time()
+        self.assertLessEqual(self.cluster.down_max, 1)
+
+    def test_the_script_restarts_each_pod_once_and_takes_no_second_one_down(self) -> None:
+        for trouble, ordinal in [("cut_off", None), *((kind, n) for kind in ("cut_off", "stuck") for n in range(4))]:
+            with self.subTest(trouble, pod=ordinal):
+                self.setUp()
+                cluster = self.cluster
+                getattr(cluster, trouble).update({ordinal} - {None})
+                cluster.revision += 1
+                cluster.tick()
+                self.restart_pods()
+                self.assertEqual((sorted(cluster.deleted), cluster.down_max), ([0, 1, 2, 3], 1))
+                self.assertEqual(set(cluster.pods.values()), {cluster.revision})
