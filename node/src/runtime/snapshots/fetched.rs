@@ -5,7 +5,7 @@ use ::snapshot::{
     chunk::{ChunkId, VerifiedChunk},
     manifest::{LoadedSnapshot, Manifest, UntrustedManifest},
     scope::Scope,
-    store::{ChunkWriter, PartialSnapshot, StoreError},
+    store::{ChunkWriter, PartialSnapshot, Pin, StoreError},
 };
 use ledger::state::tree::Part;
 use std::{collections::BTreeSet, sync::Arc};
@@ -24,6 +24,11 @@ impl SnapshotService {
     /// Records which snapshot a sync is fetching, so that a restart can resume.
     pub fn set_sync_target(&self, manifest: &Manifest) -> Result<(), StoreError> {
         self.store.set_sync_target(manifest)
+    }
+
+    /// Protects the chunks of a snapshot from removal while it is fetched.
+    pub fn pin(&self, manifest: &Manifest) -> Pin {
+        self.store.pin(manifest.chunk_ids())
     }
 
     pub fn clear_sync_target(&self) -> Result<(), StoreError> {

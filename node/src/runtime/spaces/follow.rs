@@ -158,9 +158,14 @@ fn store_and_publish(
     fetched: FetchedSnapshot,
     events: &broadcast::Sender<Event>,
 ) -> Result<(), NodeError> {
-    let FetchedSnapshot { snapshot, bytes } = fetched;
+    let FetchedSnapshot {
+        snapshot,
+        bytes,
+        pin,
+    } = fetched;
     let manifest = Arc::clone(&snapshot.manifest);
     context.snapshots.put_partial(&manifest, &spaces.scope)?;
+    drop(pin);
     spaces.add(snapshot)?;
     report_missing(context, spaces);
     let view = spaces.view(None).ok();

@@ -134,7 +134,11 @@ pub fn store_snapshot(
     context: &SyncContext,
     fetched: FetchedSnapshot,
 ) -> Result<(State, CertifiedHeader), NodeError> {
-    let FetchedSnapshot { snapshot, bytes } = fetched;
+    let FetchedSnapshot {
+        snapshot,
+        bytes,
+        pin,
+    } = fetched;
     let LoadedSnapshot { manifest, tree } = &snapshot;
     let state = State::after(manifest.header(), tree.clone())
         .map_err(|e| NodeError::Sync(e.to_string()))?;
@@ -144,5 +148,6 @@ pub fn store_snapshot(
         context.chain.kept_headers.keep(&manifest.light_block())?;
     }
     context.snapshots.add_fetched(snapshot, bytes)?;
+    drop(pin);
     Ok((state, certified))
 }

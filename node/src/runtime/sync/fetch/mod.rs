@@ -8,7 +8,7 @@ use ::snapshot::{
     chunk::ChunkId,
     manifest::{LoadedSnapshot, ManifestId},
     scope::Scope,
-    store::{ChunkToWrite, ChunkWriter, StoreError},
+    store::{ChunkToWrite, ChunkWriter, Pin, StoreError},
     sync::{
         ChunkSource, Config, Input, Joiner, Offer, Output, Progress, ProvenFault, StoredChunk,
         SyncFailure,
@@ -46,6 +46,8 @@ pub struct FetchRequest {
 pub struct FetchedSnapshot {
     pub snapshot: LoadedSnapshot,
     pub bytes: u64,
+    /// Keeps the chunks until a stored manifest does.
+    pub pin: Option<Pin>,
 }
 
 /// Fetches the newest trusted snapshot. Returns `None` if none can be fetched, or the node was told to stop.
@@ -84,6 +86,8 @@ struct SnapshotFetcher {
     known_peers: BTreeSet<Peer>,
     /// Whether to record the target, so that a restart can resume.
     keeps_target: bool,
+    /// The node removes unneeded chunks every second, and those of an unrecorded target look so.
+    pin: Option<Pin>,
     /// The snapshot that is being fetched, and when that began.
     target: ManifestId,
     fetching: Instant,
@@ -142,6 +146,7 @@ impl SnapshotFetcher {
             known_peers: BTreeSet::new(),
             target: ManifestId::default(),
             keeps_target,
+            pin: None,
             fetching: Instant::now(),
             context,
         })
@@ -233,6 +238,7 @@ impl SnapshotFetcher {
                     chunks = manifest.chunks().len(), bytes = manifest.totals().bytes,
                     "fetching the chunks of a snapshot"
                 );
+                self.pin = Some(self.context.snapshots.pin(&manifest));
                 if self.keeps_target {
                     self.context.snapshots.set_sync_target(&manifest)?;
                 }
@@ -321,6 +327,10 @@ impl SnapshotFetcher {
             entries = snapshot.tree.totals().entries, verified_ms, fetch_ms = self.fetching.elapsed().as_millis(),
             "fetched and verified the snapshot"
         );
-        Ok(FetchedSnapshot { snapshot, bytes })
+        Ok(FetchedSnapshot {
+            snapshot,
+            bytes,
+            pin: self.pin,
+        })
     }
 }
