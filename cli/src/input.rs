@@ -1,7 +1,7 @@
 //! Reads the files that a command line names. `-` is standard input everywhere.
 
 use crate::failure::{Exit, Failure, Result};
-use node::config::{decode_text, is_stdin, open_input, parse_key, read_bytes};
+use node::config::{decode_text, is_stdin, keys_in, open_input, read_bytes};
 use std::{
     fs::File,
     io::{self, Read, Seek},
@@ -22,7 +22,7 @@ pub fn bytes(path: &Path, bytes_max: u64) -> Result<Vec<u8>> {
 /// The text of a file in UTF-8 or UTF-16. A key file is refused, because a parser would quote it.
 pub fn text(path: &Path, bytes_max: u64) -> Result<String> {
     let content = bytes(path, bytes_max)?;
-    if parse_key(&content).is_ok() {
+    if !keys_in(&content).is_empty() {
         let message = format!("{} looks like a secret key", name(path));
         return Err(Failure::usage(message).help("check the order of the arguments"));
     }

@@ -60,6 +60,8 @@ pub enum KeyFormatError {
     Algorithm,
     #[error("it is damaged, or its secret does not belong to its public key")]
     Damaged,
+    #[error("it has several secret keys: keep one of them in the file")]
+    Several,
 }
 
 impl ConfigError {

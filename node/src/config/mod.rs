@@ -21,7 +21,7 @@ mod volumes;
 pub use dir::{NodeDir, read_genesis};
 pub use error::{ConfigError, KeyFormatError};
 pub use files::{TEXT_BYTES_MAX, decode_text, is_stdin, open_input, read_bytes};
-pub use key_formats::parse_key;
+pub use key_formats::{keys_in, parse_key};
 pub use keys::{import_key, random_key, read_key, write_key};
 use ledger::{light::Checkpoint, picture::PICTURES_MAX, transaction::SPACE_NAME_BYTES_MAX};
 use origin::is_host;

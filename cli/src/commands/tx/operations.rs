@@ -17,7 +17,7 @@ use ledger::{
     transaction::{Operation, TRANSACTION_BYTES_MAX},
     units::{Amount, Version},
 };
-use node::config::parse_key;
+use node::config::keys_in;
 
 /// The operations to send. `None` for changes that several validators must approve.
 pub fn of(typed: &mut TypedIdentities<'_>, args: &TxArgs) -> Result<Option<Vec<Operation>>> {
@@ -39,7 +39,7 @@ pub fn refuse_secrets(operations: &[Operation], signer: &SecretKey, names: &Name
         Operation::Transfer { to, .. } if to.0 == signer.seed() => vec![signer.clone()],
         Operation::Put { key, value, .. } => [key, value]
             .into_iter()
-            .flat_map(|bytes| parse_key(bytes))
+            .flat_map(|bytes| keys_in(bytes))
             .collect(),
         _ => Vec::new(),
     });

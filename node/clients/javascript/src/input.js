@@ -81,7 +81,7 @@ export const checkOptions = (options, names) =>
  */
 export function whole(what, value, bits = 64) {
   if (typeof value === 'string') {
-    if (!/^(\+?\d+(_\d+)*|[1-9]\d{0,2}(,\d{3})+|0x[\da-f]+|0o[0-7]+|0b[01]+)$/i.test(value.trim())) {
+    if (!/^(\+?\d+(_\d+)*|\+?[1-9]\d{0,2}(,\d{3})+|0x[\da-f]+|0o[0-7]+|0b[01]+)$/i.test(value.trim())) {
       throw malformed(`${what} is a text that is not a whole number`, 'write it as 1000, 1_000 or 1,000; there are no fractions');
     }
   } else if (typeof value === 'number') {

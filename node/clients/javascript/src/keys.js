@@ -3,9 +3,17 @@
 import { hash, signedBytes, subtle, Tag } from './hash.js';
 import { fromBase64, fromBytes, fromText, toBytes } from './hex.js';
 import { readIdentity, remember } from './identity.js';
-import { malformed } from './input.js';
-import { PKCS8_HEAD, readKeyFile } from './key-file.js';
+import { damaged, PKCS8_HEAD, readKeyFile } from './key-file.js';
 import { ORDER, toNumber, verify } from './zip215.js';
+
+/** @type {(prefix: 'tt' | 'ttpub', named: unknown, wanted: string) => boolean} */
+function isAbsentOr(prefix, named, wanted) {
+  try {
+    return named == null || readIdentity(prefix, named, 'it') === wanted;
+  } catch {
+    return false;
+  }
+}
 
 /** A key that signs transactions. `Key.create` and `Key.import` return one. */
 export class Key {
@@ -48,10 +56,7 @@ export class Key {
     const { x = '' } = await subtle().exportKey('jwk', key);
     const publicKey = fromBase64(x.replace(/-/g, '+').replace(/_/g, '/'));
     const address = await hash(Tag.address, publicKey);
-    const isOther =
-      readIdentity('tt', named.address ?? address, 'address') !== address ||
-      readIdentity('ttpub', named.public_key ?? publicKey, 'public_key') !== publicKey;
-    if (isOther) throw malformed('the seed does not belong to the address and public key beside it', 'export the key again');
+    if (!isAbsentOr('tt', named.address, address) || !isAbsentOr('ttpub', named.public_key, publicKey)) throw damaged();
     return new Key(key, seed, publicKey, address);
   }
 

@@ -5,6 +5,8 @@ import { amount, hash as id, list, normalize, option, struct, text, u32, u64 } f
 import { invalid, TintypeError } from './error.js';
 import { certificate, header, lightBlock, MIGRATED_PROTOCOL, parameters, validators } from './formats.js';
 import { hash, signedBytes, Tag } from './hash.js';
+import { readIdentity } from './identity.js';
+import { whole } from './input.js';
 import { isValidSignature } from './keys.js';
 
 /** @template C @typedef {import('./codec.js').Value<C>} Value */
@@ -66,9 +68,20 @@ function checkPastProtocol(header) {
   if (header.protocol_version !== MIGRATED_PROTOCOL) checkProtocol(header);
 }
 
-/** Trusts a genesis: the parsed file. @type {(genesis: any) => Promise<Trusted>} */
-export async function trustGenesis(genesis) {
-  checkProtocol(genesis);
+/** Nodes also read a genesis with the forms that people type. @type {(value: any, name?: string) => any} */
+function inPlainForms(value, name = '') {
+  if (Array.isArray(value)) return value.map((item) => inPlainForms(item));
+  if (value && typeof value === 'object') return Object.fromEntries(Object.entries(value).map(([key, v]) => [key, inPlainForms(v, key)]));
+  if (typeof value !== 'string') return value;
+  if (['balance', 'power', 'time', 'height'].includes(name)) return whole(name, value);
+  if (!['address', 'impersonator', 'public_key'].includes(name) || /^[0-9a-f]{64}$/.test(value)) return value;
+  return readIdentity(name === 'public_key' ? 'ttpub' : 'tt', value, name);
+}
+
+/** Trusts a genesis: the parsed file. @type {(file: any) => Promise<Trusted>} */
+export async function trustGenesis(file) {
+  checkProtocol(file);
+  const genesis = inPlainForms(file);
   // Fields that the genesis does not have are left out.
   const parts = [genesisHead.write(genesis)];
   if (genesis.generated) parts.push(generated.write(genesis.generated));
@@ -82,7 +95,7 @@ export async function trustGenesis(genesis) {
   const chain = await hash(Tag.genesis, parts.join(''));
   return {
     hash: '0'.repeat(64),
-    header: { chain, height: 0, time: genesis.time, validators: named, next_validators: named },
+    header: { chain, height: 0, time: Number(genesis.time), validators: named, next_validators: named },
     validators: set,
     ...(genesis.continues && {
       baseHeight: Number(genesis.continues.height) + 1,

@@ -28,17 +28,6 @@ async function refuses(call, message, secret = alice.seed) {
   return error;
 }
 
-/** A key in the format of `ssh-keygen` (PROTOCOL.key of OpenSSH). */
-function openSshFile({ seed, publicKey }) {
-  const sized = (hex) => (hex.length / 2).toString(16).padStart(8, '0') + hex;
-  const text = (value) => Buffer.from(value).toString('hex');
-  const open = sized(text('ssh-ed25519')) + sized(publicKey);
-  const secret = `${'07'.repeat(8)}${open}${sized(seed + publicKey)}${sized('')}0102030405`;
-  const all = `${text('openssh-key-v1\0')}${sized(text('none')).repeat(2)}${sized('')}00000001${sized(open)}${sized(secret)}`;
-  const lines = Buffer.from(all, 'hex').toString('base64').replace(/.{70}/g, '$&\n');
-  return `-----BEGIN OPENSSH PRIVATE KEY-----\n${lines}\n-----END OPENSSH PRIVATE KEY-----\n`;
-}
-
 test('bech32m follows BIP 350', async () => {
   assert.equal(bech32m('a', []), 'a1lqfn3a');
   const descending = Array.from({ length: 32 }, (_, index) => 31 - index);
@@ -139,10 +128,9 @@ test('keys are imported as people save them, and no error shows one', async () =
   const { privateKey } = generateKeyPairSync('ed25519');
   const imported = await Key.import(privateKey.export({ type: 'pkcs8', format: 'pem' }));
   assert.equal(Buffer.from(imported.publicKey, 'hex').toString('base64url'), privateKey.export({ format: 'jwk' }).x);
-  assert.equal((await Key.import(openSshFile(alice))).address, alice.address);
 
   for (const content of [alice.seed.slice(1), `${alice.seed}0`, json.slice(0, -2), `{${alice.seed}}`, pem('x25519'), '{}']) {
-    await refuses(() => Key.import(content), /not a secret key/);
+    await refuses(() => Key.import(content), /not a secret key|damaged|not an Ed25519 key/);
   }
   await refuses(() => Key.import(exported), /is a text, not an object/);
   await refuses(() => Key.import(bob.publicKey), /is a public key/);

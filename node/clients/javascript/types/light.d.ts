@@ -17,8 +17,8 @@ export type Trusted = {
 };
 /** @type {(header: Header) => Promise<string>} */
 export declare const headerHash: (header: Header) => Promise<string>;
-/** Trusts a genesis: the parsed file. @type {(genesis: any) => Promise<Trusted>} */
-export declare function trustGenesis(genesis: any): Promise<Trusted>;
+/** Trusts a genesis: the parsed file. @type {(file: any) => Promise<Trusted>} */
+export declare function trustGenesis(file: any): Promise<Trusted>;
 /** Trusts the block with this hash. @type {(trustedHash: string, block: LightBlock) => Promise<Trusted>} */
 export declare function trustBlock(trustedHash: string, block: {
     header: {

@@ -75,10 +75,9 @@ class FilesTest(SecrecyTest):
             ],
             "damaged": [pem(ED25519)[:-40], ssh[:120] + ssh[160:]],
             "several": [pem(ED25519) + ssh],
-            "not a key": [KEY.seed[:-1], KEY.seed + "g"],
+            "not a key": [KEY.seed[:-1], KEY.seed + "g", KEY.seed.encode() + b"\xff"],
             "not valid JSON": [f'{{"seed": "{KEY.seed}"'],
             "not 64 hex digits": [json.dumps({"seed": KEY.seed[:-1]})],
-            "not text": [KEY.seed.encode() + b"\xff"],
             "empty": [""],
         }
         for cause, contents in wrong.items():

@@ -1,8 +1,8 @@
-"""Addresses and public keys as people read and type them.
+"""Addresses, public keys and numbers as people read and type them.
 
-Both are 32 bytes, so their hex forms cannot be told apart, and a mistyped digit gives another valid
-one. Their bech32m forms (BIP 350) have a prefix and a checksum. No error repeats the text, which
-may be a secret that was pasted by mistake.
+The first two are 32 bytes, so their hex forms cannot be told apart, and a mistyped digit gives
+another valid one. Their bech32m forms (BIP 350) have a prefix and a checksum. No error repeats the
+text, which may be a secret that was pasted by mistake.
 """
 
 from __future__ import annotations
@@ -19,6 +19,7 @@ BECH32_CHARS_MIN = 40
 
 _MEANINGS = {ADDRESS_PREFIX: "an address", PUBLIC_KEY_PREFIX: "a public key"}
 _HEX = re.compile("[0-9a-f]{64}")
+_NUMBER = re.compile(r"\+?([0-9]+(_[0-9]+)*|[1-9][0-9]{0,2}(,[0-9]{3})+)")
 _ALPHABET = "qpzry9x8gf2tvdw0s3jn54khce6mua7l"
 _GENERATORS = (0x3B6A57B2, 0x26508E6D, 0x1EA119FA, 0x3D4233DD, 0x2A1462B3)
 _BECH32M_CONSTANT = 0x2BC830A3
@@ -46,6 +47,13 @@ def format_public_key(public_key: str) -> str:
     return _encode(PUBLIC_KEY_PREFIX, int(parse_public_key(public_key), 16))
 
 
+def parse_number(text: str) -> int:
+    """Reads a whole number such as `1000`, `1_000` or `1,000`. Raises `ValueError`."""
+    if not _NUMBER.fullmatch(text.strip()) or (number := int(text.replace(",", ""))) >> 64:
+        raise ValueError("expected a whole number from 0 to 2^64 - 1, such as 1000, 1_000 or 1,000")
+    return number
+
+
 def plain_hex(text: str) -> str:
     """Removes the white space, upper case and `0x` that other tools write."""
     return text.strip().lower().removeprefix("0x")
@@ -65,7 +73,7 @@ def parse(text: object, prefix: str, name: str) -> str:
         raise InputError("malformed", f"{name} must be {wanted} as str, not {type(text).__name__}", help)
     if digits := hex_of_32_bytes(text):
         return digits
-    text = text.strip().lower()
+    typed, text = text.strip(), text.strip().lower()
     found, _, data = text.partition("1")
     if found not in _MEANINGS or len(text) < BECH32_CHARS_MIN:
         raise InputError("malformed", f"{name} is neither 64 hex digits, nor begins with {prefix}1", help)
@@ -74,8 +82,9 @@ def parse(text: object, prefix: str, name: str) -> str:
         number = number << 5 | max(_ALPHABET.find(character), 0)
     number >>= _PADDING_BITS
     # Encoding again checks the alphabet, the length, the padding and the checksum at once.
-    if _encode(found, number) != text:
-        message = f"the checksum of {name} is wrong: a character is mistyped or missing"
+    encoded = _encode(found, number)
+    if typed not in (encoded, encoded.upper()):
+        message = f"the checksum of {name} is wrong: a character is mistyped, missing, or in another case"
         raise InputError("malformed", message, "copy it again")
     if found != prefix:
         raise InputError("malformed", f"{name} is {_MEANINGS[found]}, not {wanted}", help)

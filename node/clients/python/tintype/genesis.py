@@ -24,6 +24,7 @@ from .entries import (
 )
 from .errors import Error, InputError
 from .files import decode_text, read_file
+from .forms import parse_number
 from .keys import ADDRESS, PUBLIC_KEY, address_of
 from .transactions import Parameters
 from .tree import Entry, fold, summary_of
@@ -97,6 +98,14 @@ class _Additions:
     continues: Predecessor | None
 
 
+def _with_numbers(fields: dict[str, object]) -> dict[str, object]:
+    """Nodes also read these numbers of a genesis from strings."""
+    for name in ("balance", "power", "time", "height"):
+        if isinstance(text := fields.get(name), str):
+            fields[name] = parse_number(text)
+    return fields
+
+
 class Genesis:
     """A genesis file. Get it from a source that you trust."""
 
@@ -115,7 +124,7 @@ class Genesis:
             raise ValueError(f"expected its text, not {type(content).__name__}; `Genesis.load` reads a file")
         if (text := decode_text(content)) is None:
             raise ValueError("it is not text")
-        document = json.loads(text)
+        document = json.loads(text, object_hook=_with_numbers)
         if not isinstance(document, dict):
             raise ValueError("it is not a JSON object")
         # The genesis of another version may have other fields.

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import os
+from contextlib import suppress
 from weakref import WeakValueDictionary
 
 from cryptography.exceptions import InvalidSignature
@@ -13,8 +14,8 @@ from . import zip215
 from .codec import tagged_hash
 from .errors import InputError
 from .files import read_file
-from .forms import format_address, format_public_key, parse_public_key
-from .key_formats import KEY_ERROR, KEY_FILE_BYTES_MAX, read_seed
+from .forms import format_address, format_public_key, parse_address, parse_public_key
+from .key_formats import KEY_ERROR, KEY_FILE_BYTES_MAX, damaged, read_key_file
 
 ADDRESS_TAG = 0x11
 
@@ -34,7 +35,7 @@ class SecretKey:
         if not isinstance(seed, str):
             message = f"the seed must be str, not {type(seed).__name__}"
             raise InputError(KEY_ERROR, message, "give 64 hex digits, or use `SecretKey.load` for a file")
-        self._key = Ed25519PrivateKey.from_private_bytes(read_seed(seed, "the text"))
+        self._key = _read(seed, "the text")
         self.public_key: str = self._key.public_key().public_bytes_raw().hex()
         self.address: str = address_of(self.public_key)
         for digits in (self.address, self.public_key, self.seed):
@@ -49,7 +50,7 @@ class SecretKey:
     def load(cls, path: str | os.PathLike[str]) -> SecretKey:
         """Reads a key file, such as `testnet/keys/alice`, the document of `tintype keys export
         --json`, or an Ed25519 key of OpenSSL or ssh-keygen. Raises `OSError` or `InputError`."""
-        return cls(read_seed(read_file(path, KEY_FILE_BYTES_MAX, KEY_ERROR), str(path)).hex())
+        return cls(_read(read_file(path, KEY_FILE_BYTES_MAX, KEY_ERROR), str(path)).private_bytes_raw().hex())
 
     @property
     def address_bech32(self) -> str:
@@ -90,6 +91,20 @@ class SecretKey:
 
     def __repr__(self) -> str:
         return f"SecretKey(of {self.address})"
+
+
+def _read(content: str | bytes, name: str) -> Ed25519PrivateKey:
+    file = read_key_file(content, name)
+    # Either looks like a seed, and anybody could sign with it.
+    if (role := role_in_this_program(file.seed.hex())) in (ADDRESS, PUBLIC_KEY):
+        raise InputError(KEY_ERROR, f"{name} is {role}, not a secret key", "give the secret key that belongs to it")
+    key = Ed25519PrivateKey.from_private_bytes(file.seed)
+    public_key = key.public_key().public_bytes_raw().hex()
+    parts = ((file.public_key, parse_public_key, public_key), (file.address, parse_address, address_of(public_key)))
+    with suppress(InputError):
+        if all(named is None or (isinstance(named, str) and parse(named) == own) for named, parse, own in parts):
+            return key
+    raise damaged(name)
 
 
 def role_in_this_program(digits: str) -> str | None:

@@ -1,97 +1,175 @@
 //! Reads a secret key as this program, OpenSSL or ssh-keygen wrote it. No error has any part of it.
+//!
+//! `docs/vectors/forms.json` has the verdicts that all readers share.
 
 use super::{error::KeyFormatError, files::decode_text};
+use base64::{
+    Engine, alphabet,
+    engine::{GeneralPurpose, general_purpose::NO_PAD},
+};
 use ledger::{keys::SecretKey, text::Identity};
-use pkcs8::{ObjectIdentifier, PrivateKeyInfo, SecretDocument};
+use pkcs8::der::{Decode, Tagged, asn1::AnyRef};
 use serde_json::Value;
+use std::str::FromStr;
 
-/// Ed25519, by RFC 8410.
-const ED25519: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.3.101.112");
-/// In PKCS #8 the seed is an octet string of 32 bytes.
-const SEED_HEAD: [u8; 2] = [4, 32];
+/// The object identifier of Ed25519 in DER, by RFC 8410.
+const ED25519: [u8; 5] = [6, 3, 43, 101, 112];
+const PEM_BEGIN: &str = "-----BEGIN ";
+const BASE64: GeneralPurpose = GeneralPurpose::new(
+    &alphabet::STANDARD,
+    NO_PAD.with_decode_allow_trailing_bits(true),
+);
+/// How the public forms of this program and of OpenSSH begin.
+const PUBLIC_STARTS: [&str; 6] = [
+    "tt1",
+    "ttpub1",
+    "ssh-",
+    "ecdsa-",
+    "sk-",
+    "---- begin ssh2 public",
+];
+
+const INTEGER: u8 = 0x02;
+const BIT_STRING: u8 = 0x03;
+const OCTET_STRING: u8 = 0x04;
+const SEQUENCE: u8 = 0x30;
+const ATTRIBUTES: u8 = 0xa0;
+const PUBLIC_KEY: u8 = 0x81;
+/// Older versions of the library ring wrap the public key once more.
+const WRAPPED_PUBLIC_KEY: u8 = 0xa1;
 
 type Parsed = Result<SecretKey, KeyFormatError>;
 
 /// Reads a seed in hex, the document of `keys export --json`, PKCS #8 as PEM or DER, or OpenSSH's format.
 pub fn parse_key(bytes: &[u8]) -> Parsed {
-    if let Ok(info) = PrivateKeyInfo::try_from(bytes) {
-        return from_pkcs8(&info);
+    if let Some(parsed) = from_der(bytes) {
+        return parsed;
     }
-    let text = decode_text(bytes.to_vec()).map_err(|_| KeyFormatError::Unknown)?;
-    match text.trim() {
+    let text = text_of(bytes);
+    match text.trim_start_matches('\u{feff}').trim() {
         text if text.starts_with('{') => from_document(text),
-        text if text.contains("-----BEGIN ") => from_pem(text),
-        text if text.starts_with("ssh-") => Err(KeyFormatError::Public),
+        text if text.contains(PEM_BEGIN) => from_pem(text),
         text => from_hex(text),
     }
 }
 
+/// The secret keys that publishing these bytes would give away. A PEM file can have several.
+pub fn keys_in(bytes: &[u8]) -> Vec<SecretKey> {
+    match parse_key(bytes) {
+        Err(KeyFormatError::Several) => pem_blocks(&text_of(bytes))
+            .flat_map(|(label, body)| from_pem_block(label, body))
+            .collect(),
+        parsed => parsed.into_iter().collect(),
+    }
+}
+
+/// The words around a key may be in any encoding.
+fn text_of(bytes: &[u8]) -> String {
+    decode_text(bytes.to_vec()).unwrap_or_else(|_| String::from_utf8_lossy(bytes).into_owned())
+}
+
 fn from_hex(text: &str) -> Parsed {
-    match Identity::parse(text) {
-        Ok(Identity::Bare(seed)) => Ok(SecretKey::from_seed(seed)),
-        Ok(_) => Err(KeyFormatError::Public),
-        Err(_) => Err(KeyFormatError::Unknown),
+    if let Ok(Identity::Bare(seed)) = Identity::parse(text) {
+        return Ok(SecretKey::from_seed(seed));
+    }
+    let text = text.to_ascii_lowercase();
+    match PUBLIC_STARTS.iter().any(|start| text.starts_with(start)) {
+        true => Err(KeyFormatError::Public),
+        false => Err(KeyFormatError::Unknown),
     }
 }
 
 fn from_document(text: &str) -> Parsed {
+    fn is_absent_or<T: FromStr + PartialEq>(field: Option<&Value>, wanted: &T) -> bool {
+        field.is_none_or(|field| {
+            let named = field.as_str().and_then(|text| text.parse::<T>().ok());
+            named.as_ref() == Some(wanted)
+        })
+    }
+
     let document: Value = serde_json::from_str(text).map_err(|_| KeyFormatError::Damaged)?;
-    let field = |name| document.get(name).and_then(Value::as_str);
-    match (field("seed"), field("public_key")) {
-        (Some(seed), None) => from_hex(seed),
-        (Some(seed), Some(public_key)) => from_hex(seed).and_then(|key| {
-            let matches = public_key.parse() == Ok(key.public_key());
-            matches.then_some(key).ok_or(KeyFormatError::Damaged)
-        }),
-        (None, Some(_)) => Err(KeyFormatError::Public),
-        (None, None) => Err(KeyFormatError::Unknown),
+    let field = |name| document.get(name).filter(|value| !value.is_null());
+    let key = match (field("seed"), field("public_key")) {
+        (Some(Value::String(seed)), _) => from_hex(seed)?,
+        (None, Some(_)) => return Err(KeyFormatError::Public),
+        _ => return Err(KeyFormatError::Unknown),
+    };
+    let matches = is_absent_or(field("public_key"), &key.public_key())
+        && is_absent_or(field("address"), &key.address());
+    matches.then_some(key).ok_or(KeyFormatError::Damaged)
+}
+
+/// The label and the body of each block. A body ends at its first dash, which base64 does not have.
+fn pem_blocks(text: &str) -> impl Iterator<Item = (&str, &str)> {
+    text.split(PEM_BEGIN).skip(1).filter_map(|block| {
+        let (label, rest) = block.split_once("-----")?;
+        Some((label, rest.split('-').next()?))
+    })
+}
+
+/// Reads the one secret key among the blocks. Certificates and descriptions may surround it.
+fn from_pem(text: &str) -> Parsed {
+    let mut secret = pem_blocks(text).filter(|(label, _)| label.ends_with("PRIVATE KEY"));
+    let is_public = |label: &str| label.ends_with("PUBLIC KEY") || label.ends_with("CERTIFICATE");
+    match (secret.next(), secret.next()) {
+        (Some((label, body)), None) => from_pem_block(label, body),
+        (Some(_), Some(_)) => Err(KeyFormatError::Several),
+        _ if pem_blocks(text).any(|(label, _)| is_public(label)) => Err(KeyFormatError::Public),
+        _ => Err(KeyFormatError::Unknown),
     }
 }
 
-fn from_pem(text: &str) -> Parsed {
-    // Pasting adds spaces and empty lines, and `openssl -text` adds a description.
-    let mut lines = text
-        .split(['\r', '\n'])
-        .map(str::trim)
-        .filter(|line| !line.is_empty());
-    let begin = lines.find(|line| line.starts_with("-----BEGIN "));
-    let label = begin
-        .unwrap_or_default()
-        .trim_matches('-')
-        .trim_start_matches("BEGIN ");
-    let body: Vec<&str> = lines
-        .take_while(|line| !line.starts_with("-----"))
-        .collect();
-    let pem = format!(
-        "-----BEGIN {label}-----\n{}\n-----END {label}-----\n",
-        body.join("\n")
-    );
+fn from_pem_block(label: &str, body: &str) -> Parsed {
+    // Tools wrap at 64, 70 or 76 columns or not at all, and pasting adds spaces.
+    let digits: String = body.split_whitespace().collect();
+    let bytes = BASE64.decode(digits.trim_end_matches('='));
+    let bytes = bytes.map_err(|_| KeyFormatError::Damaged);
     match label {
-        "PRIVATE KEY" => {
-            let (_, der) = SecretDocument::from_pem(&pem).map_err(|_| KeyFormatError::Damaged)?;
-            from_pkcs8(&der.decode_msg().map_err(|_| KeyFormatError::Damaged)?)
-        }
-        "OPENSSH PRIVATE KEY" => from_openssh(&pem),
+        "PRIVATE KEY" => from_der(&bytes?).unwrap_or(Err(KeyFormatError::Damaged)),
+        "OPENSSH PRIVATE KEY" => from_openssh(&bytes?),
         "ENCRYPTED PRIVATE KEY" => Err(KeyFormatError::Encrypted),
-        "PUBLIC KEY" | "CERTIFICATE" => Err(KeyFormatError::Public),
         _ => Err(KeyFormatError::Algorithm),
     }
 }
 
-fn from_pkcs8(info: &PrivateKeyInfo<'_>) -> Parsed {
-    if info.algorithm.oid != ED25519 {
-        return Err(KeyFormatError::Algorithm);
-    }
-    let seed = info
-        .private_key
-        .strip_prefix(&SEED_HEAD)
-        .unwrap_or_default();
-    let seed = seed.try_into().map_err(|_| KeyFormatError::Damaged)?;
-    with_public_key(seed, info.public_key)
+/// Reads PKCS #8 of version 1 or 2 (RFC 5958). `None` if the bytes are no key in DER.
+fn from_der(bytes: &[u8]) -> Option<Parsed> {
+    let values = Vec::<AnyRef<'_>>::from_der(bytes).ok()?;
+    let fields = values.iter().map(|any| (any.tag().octet(), any.value()));
+    Some(match fields.collect::<Vec<_>>().as_slice() {
+        [(SEQUENCE, _), (BIT_STRING, _)] => Err(KeyFormatError::Public),
+        [(SEQUENCE, _), (OCTET_STRING, _)] => Err(KeyFormatError::Encrypted),
+        [
+            (INTEGER, version),
+            (SEQUENCE, algorithm),
+            (OCTET_STRING, secret),
+            rest @ ..,
+        ] => match algorithm.starts_with(&ED25519) {
+            true => from_pkcs8(version, secret, rest),
+            false => Err(KeyFormatError::Algorithm),
+        },
+        _ => return None,
+    })
 }
 
-fn from_openssh(pem: &str) -> Parsed {
-    let key = ssh_key::PrivateKey::from_openssh(pem).map_err(|error| match error {
+fn from_pkcs8(version: &[u8], secret: &[u8], rest: &[(u8, &[u8])]) -> Parsed {
+    let ([0 | 1], [OCTET_STRING, 32, seed @ ..]) = (version, secret) else {
+        return Err(KeyFormatError::Damaged);
+    };
+    let seed = seed.try_into().map_err(|_| KeyFormatError::Damaged)?;
+    let ([(ATTRIBUTES, _), rest @ ..] | rest) = rest;
+    match rest {
+        [] => Ok(SecretKey::from_seed(seed)),
+        [
+            (PUBLIC_KEY, [0, public_key @ ..])
+            | (WRAPPED_PUBLIC_KEY, [BIT_STRING, 33, 0, public_key @ ..]),
+        ] => with_public_key(seed, public_key),
+        _ => Err(KeyFormatError::Damaged),
+    }
+}
+
+fn from_openssh(bytes: &[u8]) -> Parsed {
+    let key = ssh_key::PrivateKey::from_bytes(bytes).map_err(|error| match error {
         ssh_key::Error::AlgorithmUnknown | ssh_key::Error::AlgorithmUnsupported { .. } => {
             KeyFormatError::Algorithm
         }
@@ -101,12 +179,12 @@ fn from_openssh(pem: &str) -> Parsed {
         return Err(KeyFormatError::Encrypted);
     }
     let pair = key.key_data().ed25519().ok_or(KeyFormatError::Algorithm)?;
-    with_public_key(pair.private.to_bytes(), Some(&pair.public.0))
+    with_public_key(pair.private.to_bytes(), &pair.public.0)
 }
 
-fn with_public_key(seed: [u8; 32], public_key: Option<&[u8]>) -> Parsed {
+fn with_public_key(seed: [u8; 32], public_key: &[u8]) -> Parsed {
     let key = SecretKey::from_seed(seed);
-    let matches = public_key.is_none_or(|bytes| bytes == key.public_key().0);
+    let matches = public_key == key.public_key().0;
     matches.then_some(key).ok_or(KeyFormatError::Damaged)
 }
 
