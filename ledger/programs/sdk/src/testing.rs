@@ -3,6 +3,7 @@
 //! It compiles the package to WebAssembly once, and executes signed transactions with the code that
 //! nodes run, with the same limits and fuel. Each transaction gets a block, one second after the last.
 //! Unlike a new testnet, it takes no deposits, so balances change only by what is paid.
+//! Its JSON values keep every digit, so compare a `u128` with `json!(number)`.
 //!
 //! ```no_run
 //! use tintype_sdk::{json, testing::Chain};
@@ -264,4 +265,18 @@ fn build() -> Vec<u8> {
         panic!("{why}");
     }
     code
+}
+
+#[cfg(test)]
+mod tests {
+    use super::value;
+    use crate::json;
+
+    #[test]
+    fn no_integer_is_rounded() {
+        assert_ne!(value("18446744073709551617"), value("18446744073709551616"));
+        let extremes = value(&format!("[{}, {}]", u128::MAX, i128::MIN));
+        assert_eq!(extremes, json!([u128::MAX, i128::MIN]));
+        assert_eq!(value("7"), 7);
+    }
 }
