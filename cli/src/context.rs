@@ -7,7 +7,8 @@ use crate::{
     output::Output,
     testnet::{Member, Testnet},
 };
-use client::Client;
+use client::{Client, from_any_node};
+use ledger::units::Height;
 use node::config::NodeDir;
 use std::path::{Path, PathBuf};
 
@@ -61,6 +62,34 @@ impl Context {
         all.retain(|other| other.url() != best.url());
         all.insert(0, best);
         Ok(all)
+    }
+
+    /// Runs a command that only reads with the first node that has the data, see
+    /// [`Selection::readers`] and [`from_any_node`]. It must print after its last request.
+    pub fn read(&self, show: impl FnMut(&Client) -> Result) -> Result {
+        self.read_from(None, show)
+    }
+
+    /// Like [`Self::read`], but only from nodes that have reached `min_height`.
+    pub fn read_from(
+        &self,
+        min_height: Option<Height>,
+        show: impl FnMut(&Client) -> Result,
+    ) -> Result {
+        let selection = self.selection()?;
+        if let Some(height) = min_height {
+            selection.wait_for(height)?;
+        }
+        let nodes = selection.readers()?;
+        from_any_node(nodes.map(|node| node.with_min_height(min_height)), show)?;
+        self.out.check_written()
+    }
+
+    /// The nodes that may have what `client` lacks. They are probed when the first one is needed.
+    pub fn others(&self, client: &Client) -> impl Iterator<Item = Client> {
+        let all = std::iter::once_with(|| self.selection()?.readers());
+        let all = all.flatten().flatten();
+        all.filter(|other| other.url() != client.url())
     }
 
     /// The node with this name or URL.

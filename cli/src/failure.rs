@@ -148,6 +148,16 @@ impl From<client::Error> for Failure {
     }
 }
 
+impl client::ReadFailure for Failure {
+    fn code(&self) -> &str {
+        &self.code
+    }
+
+    fn details(&self) -> &Map<String, Value> {
+        &self.details
+    }
+}
+
 impl From<StoreError> for Failure {
     fn from(error: StoreError) -> Self {
         match &error {

@@ -5,7 +5,7 @@ use crate::{failure::Failure, secrets::without_passwords, table::visible};
 use serde::Serialize;
 use std::{
     io::{self, IsTerminal, Write},
-    sync::{Mutex, MutexGuard, PoisonError, TryLockError},
+    sync::{Mutex, MutexGuard, OnceLock, PoisonError, TryLockError},
     time::{Duration, Instant},
 };
 
@@ -15,6 +15,9 @@ const PRINT_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Whether a result, or a part of one, was printed. The lock is held while printing.
 static PRINTED: Mutex<bool> = Mutex::new(false);
+
+/// Why a result was not written although somebody wanted it, as on a full disk.
+static WRITE_ERROR: OnceLock<io::Error> = OnceLock::new();
 
 #[derive(Clone, Copy, Debug)]
 pub struct Output {
@@ -89,6 +92,19 @@ impl Output {
     /// Whether the reader of standard output has gone away. Endless output should stop then.
     pub fn is_stdout_closed(self) -> bool {
         node::platform::is_reader_gone(&io::stdout())
+    }
+
+    /// # Errors
+    /// `io` if a result could not be written, although standard output has a reader.
+    pub fn check_written(self) -> Result<(), Failure> {
+        WRITE_ERROR.get().map_or(Ok(()), |error| {
+            let message = format!("cannot write the result to standard output: {error}");
+            if self.json {
+                // The document of this failure goes the same way.
+                self.note(&format!("error: {message}"));
+            }
+            Err(Failure::failed("io", message))
+        })
     }
 
     /// Prints a message on standard error.
@@ -172,5 +188,9 @@ fn to_stdout(text: &str) {
 }
 
 fn writeln_to_stdout(text: &str) {
-    let _ = writeln!(io::stdout().lock(), "{text}");
+    if let Err(error) = writeln!(io::stdout().lock(), "{text}")
+        && error.kind() != io::ErrorKind::BrokenPipe
+    {
+        WRITE_ERROR.get_or_init(|| error);
+    }
 }

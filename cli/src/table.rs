@@ -2,6 +2,9 @@
 
 use std::borrow::Cow;
 
+/// A longer cell does not widen its column, or one large value would be padded into every row.
+const COLUMN_CHARACTERS_MAX: usize = 256;
+
 /// Escapes every character that would move the cursor, end the line, or change the direction of text. So a record's value cannot imitate
 /// the output of this program.
 pub fn visible(text: &str) -> Cow<'_, str> {
@@ -24,7 +27,7 @@ pub fn visible(text: &str) -> Cow<'_, str> {
     Cow::Owned(shown)
 }
 
-/// Formats rows under headers. Each column is as wide as its widest cell.
+/// Formats rows under headers. Each column is as wide as its widest cell, and no cell is cut.
 pub fn table(headers: &[&str], rows: &[Vec<String>]) -> String {
     let headers: Vec<String> = headers.iter().map(|&h| h.to_owned()).collect();
     let rows: Vec<Vec<String>> = rows
@@ -34,7 +37,10 @@ pub fn table(headers: &[&str], rows: &[Vec<String>]) -> String {
     let mut widths = vec![0; headers.len()];
     for row in std::iter::once(&headers).chain(&rows) {
         for (width, cell) in widths.iter_mut().zip(row) {
-            *width = (*width).max(cell.chars().count());
+            let length = cell.chars().count();
+            if length <= COLUMN_CHARACTERS_MAX {
+                *width = length.max(*width);
+            }
         }
     }
     let mut text = String::new();

@@ -37,17 +37,23 @@ pub fn pairs(answer: &TransactionAnswer) -> Vec<(&'static str, String)> {
 
 /// What the programs of a transaction did, as names and values.
 pub fn receipt_pairs(receipt: &Receipt) -> Vec<(&'static str, String)> {
-    let results = receipt.calls.iter().map(|call| call.result.to_string());
+    let results = receipt.results_json();
     let mut pairs: Vec<_> = results.map(|result| ("result", result)).collect();
-    pairs.extend(event_pairs(&receipt.events));
+    pairs.extend(event_pairs(&receipt.events, |at| receipt.event_json(at)));
     pairs.push(("fuel", grouped(receipt.fuel)));
     pairs.extend((receipt.fee.0 > 0).then(|| ("fee", grouped(receipt.fee.0))));
     pairs
 }
 
-pub fn event_pairs(events: &[ProgramEvent]) -> impl Iterator<Item = (&'static str, String)> {
-    let text = |event: &ProgramEvent| format!("{} {} {}", event.program, event.name, event.data);
-    events.iter().map(move |event| ("event", text(event)))
+/// `data` gives the JSON text of the event at an index.
+pub fn event_pairs(
+    events: &[ProgramEvent],
+    data: impl Fn(usize) -> String,
+) -> impl Iterator<Item = (&'static str, String)> {
+    events.iter().enumerate().map(move |(at, event)| {
+        let text = format!("{} {} {}", event.program, event.name, data(at));
+        ("event", text)
+    })
 }
 
 /// The JSON document of a transaction, with the fields of its receipt.
@@ -55,6 +61,9 @@ pub fn with_receipt(mut document: Value, receipt: Option<&Receipt>) -> Value {
     if let Some(receipt) = receipt.map(|receipt| json!(receipt)) {
         for name in ["result", "fuel", "fee", "events", "calls"] {
             document[name] = receipt[name].clone();
+        }
+        if let Some(exact) = receipt.get("exact") {
+            document["exact"] = exact.clone();
         }
         // Only the document of a failed command has a field `error`.
         document["program_error"] = receipt["error"].clone();

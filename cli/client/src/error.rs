@@ -71,6 +71,9 @@ impl Error {
         let mut error = self.with_details(&document["error"]);
         let is_known = |name: &str| matches!(name, "code" | "message" | "help");
         error.details.retain(|name, _| !is_known(name));
+        if document["error"]["first_height_searched"].as_u64() > Some(1) {
+            error.details.insert("complete".into(), false.into());
+        }
         error
     }
 }

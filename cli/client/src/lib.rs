@@ -4,12 +4,14 @@
 //! and verifies the new balance.
 
 mod answer;
+mod any_node;
 mod entries;
 mod error;
 mod explained;
 mod follower;
 mod history;
 mod http;
+mod joined_history;
 mod key_range;
 mod node_address;
 mod not_connected;
@@ -22,6 +24,7 @@ mod resolver;
 mod sender;
 
 pub use answer::{Answer, code_text, is_in_block, matches_header, message_for, outcome_of};
+pub use any_node::{ReadFailure, from_any_node};
 pub use api_types as api;
 pub use entries::get_entries;
 pub use error::{Error, ErrorKind, Result};
@@ -32,6 +35,7 @@ pub use http::{
     BAD_CERTIFICATE_CODE, CATCH_UP_TIMEOUT, CaFile, Client, Lookup, Readiness, SeenBlock,
     WENT_BACK_CODE,
 };
+pub use joined_history::{JoinedHistory, MissingHeights, get_joined_history};
 pub use key_range::{RecordsInOrder, get_range};
 pub use node_address::is_node_address;
 pub use paths::query;
@@ -40,7 +44,9 @@ pub use pictures::{
     get_picture_reports, get_picture_transactions, get_pictures, open_until, pictures_with,
     waiting_by_prefix,
 };
-pub use programs::{PROGRAM_FAILED_CODE, get_program, get_receipt, program_failure, query_program};
+pub use programs::{
+    PROGRAM_FAILED_CODE, get_program, get_program_at, get_receipt, program_failure, query_program,
+};
 pub use proof_checker::{ProofChecker, light_block, light_block_or_later};
 pub use records::{SpaceRecords, get_records};
 pub use sender::{Options, Progress, Sender};

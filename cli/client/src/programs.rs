@@ -5,6 +5,7 @@ use api_types::{Block, ProgramError, QueryResult, Receipt, Record, TransactionAn
 use ledger::{
     hash::{Address, TxId},
     program::{Program, receipt},
+    units::Height,
 };
 
 /// The code of an error that a program has caused. Its details have the `kind` and the `fuel`.
@@ -72,8 +73,22 @@ pub(crate) fn receipt_in(
 /// # Errors
 /// `not_found` if there is no such program.
 pub fn get_program(checker: &ProofChecker<'_>, name: &str) -> Result<(Program, bool)> {
+    let (program, _, verified) = get_program_at(checker, name, None)?;
+    Ok((program, verified))
+}
+
+/// Like [`get_program`], at this height or else the latest one. Also returns that height.
+///
+/// # Errors
+/// `not_found` if there is no such program.
+pub fn get_program_at(
+    checker: &ProofChecker<'_>,
+    name: &str,
+    height: Option<Height>,
+) -> Result<(Program, Height, bool)> {
     let record = Program::record_name(name);
-    let path = paths::record(&record.0, "program") + "?proof=true";
+    let path =
+        paths::record(&record.0, "program") + &paths::query(height.map(|h| h.0), &["proof=true"]);
     let found = checker.get_verified::<Record>(&path, &record);
     let (found, verified) = found.map_err(|error| match &*error.code {
         "not_found" => Error {
@@ -84,7 +99,7 @@ pub fn get_program(checker: &ProofChecker<'_>, name: &str) -> Result<(Program, b
     })?;
     let program = serde_json::from_str(found.record.value.as_deref().unwrap_or_default());
     let program = program.map_err(|why| checker.invalid_answer(&why.to_string()))?;
-    Ok((program, verified))
+    Ok((program, found.state_proof.height, verified))
 }
 
 /// Has the node run a method on its latest state, without changing anything. The result is the node's

@@ -147,7 +147,7 @@ fn block_text(block: &BlockEvent, receipts: &[Receipt], names: &Names) -> String
         );
         text.push_str(&line);
         let its = receipts.iter().filter(|receipt| receipt.id == detail.id);
-        for (label, event) in its.flat_map(|receipt| event_pairs(&receipt.events)) {
+        for (label, event) in its.flat_map(|r| event_pairs(&r.events, move |at| r.event_json(at))) {
             text.push_str(&format!("\n    {label} {}", visible(&event)));
         }
     }

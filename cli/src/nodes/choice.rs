@@ -6,7 +6,7 @@ use crate::{
     testnet::Testnet,
 };
 use client::{Client, Readiness};
-use ledger::hash::ChainId;
+use ledger::{hash::ChainId, units::Height};
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::{
@@ -18,7 +18,7 @@ use std::{
 
 /// How long a remote may take before the next one is asked, too. A host that is down sends no
 /// refusal, and must not cost each command a whole timeout.
-const HEAD_START: Duration = Duration::from_millis(300);
+pub(super) const HEAD_START: Duration = Duration::from_millis(300);
 
 /// The URLs that did not answer their last probe. A backup chooses its nodes every few seconds, and
 /// would fall behind if it waited for a dead host each time.
@@ -26,10 +26,11 @@ static SILENT: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
 
 /// What a node says of itself.
 #[derive(Clone, Debug)]
-struct NodeProbe {
-    client: Client,
-    chain: ChainId,
-    readiness: Readiness,
+pub(super) struct NodeProbe {
+    pub client: Client,
+    pub chain: ChainId,
+    pub readiness: Readiness,
+    pub height: Height,
 }
 
 impl NodeProbe {
@@ -40,12 +41,17 @@ impl NodeProbe {
             client,
             chain: status.chain_id,
             readiness: Readiness::of(&status),
+            height: status.height,
         })
     }
 }
 
 /// Nobody waits for the thread once other nodes have been chosen.
-fn start_probe(index: usize, node: &KnownNode, answer: &Sender<(usize, Result<NodeProbe>)>) {
+pub(super) fn start_probe(
+    index: usize,
+    node: &KnownNode,
+    answer: &Sender<(usize, Result<NodeProbe>)>,
+) {
     let (node, answer) = (node.clone(), answer.clone());
     std::thread::spawn(move || {
         let probe = NodeProbe::of(&node);
@@ -179,7 +185,7 @@ impl Selection {
     }
 
     /// The nodes that answer and run the right chain: at least one.
-    fn of_one_chain<'a>(
+    pub(super) fn of_one_chain<'a>(
         &self,
         own: Option<ChainId>,
         probes: &'a [Result<NodeProbe>],

@@ -1,14 +1,15 @@
 //! The nodes that a command asks: those whose folders are here, the remotes, and those of `--node`.
 //!
 //! `--dir` can be a testnet, the folder of one node, or a folder that has only `remotes.json`.
-//! [`Selection`] resolves names in it, `choice` picks among the nodes, and [`status`] and [`roots`]
-//! compare them.
+//! [`Selection`] resolves names in it, `choice` picks among the nodes, `readers` orders them for a
+//! read, and [`status`] and [`roots`] compare them.
 //!
 //! # Trust
 //! Only the client of a node whose folder is here has that node's API token, and it sends to the
 //! address in the folder's `run.json`. No URL that a user types or stores gets the token.
 
 mod choice;
+mod readers;
 pub mod roots;
 pub mod status;
 #[cfg(test)]

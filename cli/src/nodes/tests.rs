@@ -57,6 +57,23 @@ fn a_synced_node_is_preferred() {
 }
 
 #[test]
+fn a_read_begins_with_a_newer_node_only_if_the_first_stays_behind() {
+    let at =
+        |name: &'static str, height| node(name, move |_| Some(status(name, height, true, &[])));
+    let order = |clients: &[&Client]| -> Vec<String> {
+        let readers = select(&with_remotes(clients), &[]).unwrap().readers();
+        readers.unwrap().map(|c| c.name().to_owned()).collect()
+    };
+    let (stuck, paris, rome) = (at("stuck", 5), at("paris", 9), at("rome", 9));
+    let (stranger, silent) = (of_other_chain("lima"), node("bern", |_| None));
+    assert_eq!(
+        order(&[&stranger, &silent, &stuck, &paris]),
+        ["paris", "stuck"]
+    );
+    assert_eq!(order(&[&rome, &paris]), ["rome", "paris"]);
+}
+
+#[test]
 fn a_node_of_another_chain_is_never_chosen() {
     let (stranger, rome) = (of_other_chain("lima"), client("rome", false, &[]));
     let silent = node("bern", |_| None);

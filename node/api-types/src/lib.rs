@@ -30,7 +30,7 @@ pub use operations::{History, Operation, RecordKey, TransactionContent, Transact
 pub use past::{HeightRange, PastHeights};
 pub use pictures::{NodePart, Picture, PictureList, PictureTransactions};
 pub use programs::{
-    BlockWithReceipts, CallResult, ProgramError, ProgramEvent, QueryResult, Receipt,
+    BlockWithReceipts, CallResult, ExactJson, ProgramError, ProgramEvent, QueryResult, Receipt,
 };
 pub use snapshots::{FailedSnapshot, Snapshot, SnapshotDetail, SnapshotList, Snapshots};
 pub use state_entries::{EntryChange, decode_entry, entry_name};

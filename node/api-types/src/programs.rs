@@ -6,9 +6,15 @@ use ledger::{
     program::receipt,
     units::{Amount, Height},
 };
-use serde::{Deserialize, Serialize, de::IgnoredAny};
+use serde::{
+    Deserialize, Serialize,
+    de::{DeserializeOwned, IgnoredAny},
+};
 use serde_json::Value;
 use utoipa::ToSchema;
+
+/// serde_json reads 127 levels of nesting, and an answer puts up to five around a program's JSON.
+const DEPTH_MAX: usize = 120;
 
 /// What the programs in a transaction did.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -32,7 +38,73 @@ pub struct Receipt {
     /// Id of the transaction at the end of the block that has this receipt, and proves it. Null in a dry run.
     #[schema(value_type = Option<String>)]
     pub page: Option<TxId>,
+    /// Present only if a result or an event is not shown as the program wrote it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub exact: Option<ExactJson>,
 }
+
+/// The program's own JSON text for the results and events that are shown in another form. An
+/// integer beyond 64 bits is shown as a string of its digits, and JSON that is nested more than 120
+/// levels deep as its text. Null stands for one that is shown as it is.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct ExactJson {
+    /// One for each call.
+    pub results: Vec<Option<String>>,
+    /// One for each event.
+    pub events: Vec<Option<String>>,
+}
+
+impl ExactJson {
+    fn of(receipt: &receipt::Receipt) -> Option<Self> {
+        let own = |text: &str| readable(text).map(|_| text.to_owned());
+        let calls = receipt.calls.iter();
+        let results = calls.clone().map(|call| own(call.result.as_ref()?));
+        let events = calls.flat_map(|call| &call.events);
+        let exact = Self {
+            results: results.collect(),
+            events: events.map(|event| own(&event.data)).collect(),
+        };
+        let is_needed = exact
+            .results
+            .iter()
+            .chain(&exact.events)
+            .any(Option::is_some);
+        is_needed.then_some(exact)
+    }
+}
+
+/// A [`Value`] holds no integer beyond 64 bits, so both answers with results have these methods.
+macro_rules! exact_readers {
+    ($($answer:ty),*) => {$(
+        impl $answer {
+            /// The JSON text of `result`, in which every integer is a number.
+            pub fn result_json(&self) -> String {
+                let exact = self.exact.as_ref().and_then(|e| e.results.last()?.clone());
+                exact.unwrap_or_else(|| self.result.to_string())
+            }
+
+            /// Like [`Self::result_json`], for the data of an event. `null` if there is none.
+            pub fn event_json(&self, index: usize) -> String {
+                let exact = self.exact.as_ref().and_then(|e| e.events.get(index)?.clone());
+                let shown = self.events.get(index).map_or(&Value::Null, |event| &event.data);
+                exact.unwrap_or_else(|| shown.to_string())
+            }
+
+            /// Reads `result` as a type, which may have `u128` and `i128` in it.
+            pub fn result_as<T: DeserializeOwned>(&self) -> serde_json::Result<T> {
+                serde_json::from_str(&self.result_json())
+            }
+
+            /// Like [`Self::result_as`], for the data of an event.
+            pub fn event_as<T: DeserializeOwned>(&self, index: usize) -> serde_json::Result<T> {
+                serde_json::from_str(&self.event_json(index))
+            }
+        }
+    )*};
+}
+
+exact_readers!(Receipt, QueryResult);
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[non_exhaustive]
@@ -97,13 +169,30 @@ impl Receipt {
             calls,
             error: receipt.error.as_ref().map(error),
             page,
+            exact: ExactJson::of(receipt),
         }
+    }
+
+    /// Like [`Self::result_json`], for the result of each call.
+    pub fn results_json(&self) -> impl Iterator<Item = String> {
+        self.calls.iter().enumerate().map(|(index, call)| {
+            let exact = self.exact.as_ref();
+            let exact = exact.and_then(|exact| exact.results.get(index)?.clone());
+            exact.unwrap_or_else(|| call.result.to_string())
+        })
     }
 }
 
-/// A text stays a text if it is not JSON. An integer beyond 64 bits becomes a string of its digits,
-/// because a [`Value`] would round it.
+/// A text stays a text if it is not JSON.
 fn json_or_text(text: &str) -> Value {
+    let json = readable(text);
+    serde_json::from_str(json.as_deref().unwrap_or(text)).unwrap_or_else(|_| text.into())
+}
+
+/// Rewrites JSON that a [`Value`] would round, or that is too deep for one. `None` for other texts.
+fn readable(text: &str) -> Option<String> {
+    serde_json::from_str::<IgnoredAny>(text).ok()?;
+    let mut depth = 0_usize;
     let (mut exact, mut rest) = (String::with_capacity(text.len()), text);
     while let Some(first) = rest.chars().next() {
         let is_in_number = |c: char| c.is_ascii_digit() || "+-.eE".contains(c);
@@ -113,6 +202,12 @@ fn json_or_text(text: &str) -> Value {
             other => other.len_utf8(),
         };
         let (token, after) = rest.split_at(length);
+        match token {
+            "[" | "{" if depth == DEPTH_MAX => return Some(Value::from(text).to_string()),
+            "[" | "{" => depth += 1,
+            "]" | "}" => depth = depth.saturating_sub(1),
+            _ => {}
+        }
         let digits = token.strip_prefix('-').unwrap_or(token);
         let is_integer = !digits.is_empty() && digits.bytes().all(|b| b.is_ascii_digit());
         match is_integer && token.parse::<u64>().is_err() && token.parse::<i64>().is_err() {
@@ -121,7 +216,7 @@ fn json_or_text(text: &str) -> Value {
         }
         rest = after;
     }
-    serde_json::from_str(&exact).unwrap_or_else(|_| text.into())
+    (exact != text).then_some(exact)
 }
 
 /// The bytes of the JSON string with which a text begins, or else of the whole text.
@@ -147,6 +242,9 @@ pub struct QueryResult {
     pub state_root: StateRoot,
     /// Why the method failed; null if it did not.
     pub error: Option<ProgramError>,
+    /// Present only if the result or an event is not shown as the program wrote it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub exact: Option<ExactJson>,
 }
 
 impl QueryResult {
@@ -159,6 +257,7 @@ impl QueryResult {
             height,
             state_root,
             error: shown.error,
+            exact: shown.exact,
         }
     }
 }
@@ -191,5 +290,27 @@ mod tests {
         for text in ["hello", "\"open", "-", ""] {
             assert_eq!(json_or_text(text), text);
         }
+    }
+
+    #[test]
+    fn integers_of_128_bits_are_read_from_an_answer() {
+        let text = json!(format!(r#"[{}, {}, "{0}"]"#, u128::MAX, i128::MIN));
+        let events = json!([{"name": "a", "data": "1"}, {"name": "b", "data": text}]);
+        let call =
+            json!({"program": "p", "result": text, "events": events, "paid": [], "written": []});
+        let receipt = json!({"index": 0, "fuel": 1, "fee": 0, "calls": [call], "error": null});
+        let receipt = serde_json::from_value(receipt).unwrap();
+        let sent = json!(QueryResult::new(&receipt, Height(1), StateRoot::default()));
+        let answer: QueryResult = serde_json::from_value(sent).unwrap();
+        let expected = (u128::MAX, i128::MIN, u128::MAX.to_string());
+        assert_eq!(
+            answer.result_as::<(u128, i128, String)>().unwrap(),
+            expected
+        );
+        assert_eq!(
+            answer.event_as::<(u128, i128, String)>(1).unwrap(),
+            expected
+        );
+        assert_eq!(answer.event_as::<u128>(0).unwrap(), 1);
     }
 }

@@ -28,7 +28,7 @@ export const asSentence = (message) =>
 export const short = (hash) => /^(tt(pub)?1)?.{0,8}/.exec(hash)?.[0] ?? '';
 
 /** A longer text ends with three dots. @type {(text: string, length: number) => string} */
-export const shortened = (text, length) => (text.length > length ? `${text.slice(0, length).trimEnd()}…` : text);
+export const shortened = (text, length) => (text.length > length ? `${text.slice(0, length).replace(/[\ud800-\udbff]$/, '').trimEnd()}…` : text);
 
 /** "a", "a and b", "a, b and c". @type {<T>(items: T[], word?: string) => (T | string)[]} */
 export const listed = (items, word = 'and') =>

@@ -1,11 +1,11 @@
 // The transactions that concerned an account, a space or a record. More of them are loaded on demand.
 //
-// They come from the history of one node. No proof shows whether the list is complete, so it never counts as verified.
+// They come from the histories of the nodes. No proof shows whether the list is complete, so it never counts as verified.
 
 import { h } from '../lib/element.js';
 import { link } from '../lib/routes.js';
-import { count } from '../lib/text.js';
-import { card, empty, isCutOff, transactions } from './parts.js';
+import { count, listed } from '../lib/text.js';
+import { card, empty, transactions } from './parts.js';
 
 const LENGTH = 25;
 /** The most that a node returns at once. */
@@ -33,7 +33,7 @@ export const history = {
         // The list is also loaded after each block. So another load may have added these in the meantime.
         if (local.past.next === next) {
           const all = [...local.past.transactions, ...older.transactions];
-          local.past = { ...local.past, transactions: all, next: older.next, from_height: older.from_height };
+          local.past = { ...local.past, transactions: all, next: older.next, from_height: older.from_height, missing: withOlder(local.past.missing, older.missing) };
         }
       }
       local.wantsOlder = false;
@@ -45,26 +45,31 @@ export const history = {
   },
 
   /** @type {(context: Context, past: any, title: string) => Content} */
-  show({ chain, names, local, reload, route }, { error, transactions: found, next, from_height, to_height }, title) {
+  show({ names, local, reload, route }, { error, transactions: found, next, missing, from_height, to_height }, title) {
     if (!found) return card('list', title, null, empty(`The node cannot say this: ${error.message}.`));
     const more = () => {
       local.wantsOlder = true;
       reload();
     };
     const last = route.at === undefined ? to_height : Math.min(route.at, to_height);
-    const isCut = !next && isCutOff(from_height, chain);
+    const isCut = missing.length > 0;
+    const gaps = listed(missing.map(({ from, to }) => `${count(from)} to ${count(to)}`)).join('');
+    const begins = from_height > 1 ? `begins at block ${count(from_height)}` : 'is incomplete';
     const note = [`up to block ${count(last)} · `, h('a', { href: link('verification') }, 'as a node tells it')];
     return card(
       'list',
       title,
       note,
       found.length > 0 ? transactions(found, names) : !isCut && empty('There is none.'),
-      isCut && h('p', { class: 'caption' }, `This history begins at block ${count(from_height)}. The node does not keep older transactions.`),
+      isCut && h('p', { class: 'caption' }, `This history ${begins}. No node that was asked has searched the blocks ${gaps}.`),
       next && h('button', { onclick: more }, 'Show older ones'),
       error && h('p', { class: 'problem' }, `The node did not answer this: ${error.message}.`),
     );
   },
 };
+
+/** Nodes may have pruned more since the newer page. @type {(known: Past['missing'], older: Past['missing']) => Past['missing']} */
+const withOlder = (known, older) => [...older, ...known.filter(({ to }) => to > (older.at(-1)?.to ?? 0))];
 
 /** Adds the newest transactions to those that are known. @type {(known: Past | undefined, newest: Past) => Past} */
 function update(known, newest) {

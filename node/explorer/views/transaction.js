@@ -1,5 +1,6 @@
 // A transaction: what it does, and what became of it.
 
+import { stringifyExactly } from '../../clients/javascript/src/http.js';
 import { programAction } from '../../clients/javascript/src/programs.js';
 import { h } from '../lib/element.js';
 import { text } from '../lib/routes.js';
@@ -10,7 +11,7 @@ import { block, card, facts, hash, heading, proof, time } from './parts.js';
 const JSON_LENGTH_MAX = 2000;
 
 /** @type {(value: unknown) => Content} */
-const json = (value) => h('code', null, foreign(shortened(JSON.stringify(value, (_, one) => (typeof one === 'bigint' ? `${one}` : one)), JSON_LENGTH_MAX)));
+const json = (value) => h('code', null, foreign(shortened(stringifyExactly(value), JSON_LENGTH_MAX)));
 
 /** @type {(receipt: import('../../clients/javascript/src/programs.js').Receipt) => [string, Content][]} */
 const receiptFacts = ({ error, calls, events, fuel, fee }) => [

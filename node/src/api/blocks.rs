@@ -7,7 +7,7 @@ use super::{
     past,
     types::{self, TransactionContent, TransactionDetail},
 };
-use crate::handle::{BlockName, ReadError, light_block_or_later};
+use crate::handle::{Backend, BlockName, ReadError, light_block_or_later};
 use axum::{Json, extract::State};
 use ledger::{block::CommittedBlock, state::legacy::transaction_id, units::Height};
 
@@ -23,7 +23,8 @@ pub(super) async fn block(
     Query(DetailsQuery { details }): Query<DetailsQuery>,
 ) -> ApiResult<types::Block> {
     api.read(move |node| {
-        let committed = named(&name, |name| past::block(node, name))?;
+        let committed = named(&name, |name| past::block(node, name));
+        let committed = committed.map_err(|error| with_searched_blocks(node, &name, error))?;
         let details = details.then(|| all_details(&committed).collect());
         let CommittedBlock {
             block,
@@ -51,6 +52,23 @@ pub(super) async fn block(
         }))
     })
     .await
+}
+
+/// A node that does not know a hash may lack its block.
+fn with_searched_blocks(node: &dyn Backend, name: &str, error: ApiError) -> ApiError {
+    if !error.is_not_found() || extract::hex_prefix(name).is_err() {
+        return error;
+    }
+    let status = node.status();
+    let own = status.earliest_block.unwrap_or(status.height.next());
+    let past = node.past().and_then(|past| past.ranges().last());
+    let past = past.filter(|past| own <= past.end().next());
+    match past.map_or(own, |past| *past.start()) {
+        first @ Height(0 | 1) => error.with_first_height_searched(first),
+        first => error.with_first_height_searched(first).with_help(format!(
+            "only the blocks from height {first} on were searched; check the hash, or ask a node that has earlier ones"
+        )),
+    }
 }
 
 /// Describes all transactions of a block, in order.

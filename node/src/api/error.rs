@@ -90,6 +90,15 @@ impl ApiError {
         Self::new(status, "internal", message, help)
     }
 
+    pub(super) fn is_not_found(&self) -> bool {
+        self.document.error.code == "not_found"
+    }
+
+    pub(super) fn with_help(mut self, help: String) -> Self {
+        self.document.error.help = help;
+        self
+    }
+
     pub(super) fn with_first_height_searched(self, height: Height) -> Self {
         self.with_field(FIRST_HEIGHT_SEARCHED, &height)
     }

@@ -17,6 +17,9 @@ use ledger::state::entries::Key;
 const TRANSACTIONS_DEFAULT: u64 = 20;
 /// Most transactions on a page. Each may need a block to be read.
 const TRANSACTIONS_MAX: u64 = 100;
+/// A page ends once its transactions have this many hex digits. The JSON of a transaction can be
+/// five times as long as its digits, and clients read at most 64 MiB.
+const PAGE_DIGITS_MAX: usize = 8 << 20;
 
 #[utoipa::path(get, path = types::paths::ACCOUNT_HISTORY, tag = "transactions", summary = "Show what an account sent and received",
     params(("address" = String, Path, description = "The address, as for the account itself", pattern = "^((0[xX])?[0-9a-fA-F]{8,64}|[tT]{2}1[0-9a-zA-Z]{58})$"), HistoryQuery),
@@ -86,9 +89,16 @@ async fn history(api: &Api, subject: Key, page: HistoryQuery) -> ApiResult<types
                 limit,
             )?;
         }
+        let transactions = details(node, &page.positions)?;
+        let is_cut = |last: &Position| page.positions.last() != Some(last);
+        let last = transactions.last().map(|last| Position {
+            height: last.height,
+            index: last.index,
+        });
+        let next = last.filter(is_cut).or(page.next);
         Ok(Json(types::History {
-            transactions: details(node, &page.positions)?,
-            next: page.next.map(|at| format!("{}-{}", at.height, at.index)),
+            transactions,
+            next: next.map(|at| format!("{}-{}", at.height, at.index)),
             from_height: page.from,
             to_height: page.to,
         }))
@@ -110,15 +120,22 @@ fn parse_position(text: &str) -> Result<Position, ApiError> {
     })
 }
 
-/// Reads the transactions at these positions. Neighbours from one block need a single read.
+/// Reads the transactions at these positions, as far as they fit on a page. Neighbours from one
+/// block need a single read.
 fn details(node: &dyn Backend, positions: &[Position]) -> Result<Vec<TransactionDetail>, ApiError> {
-    let mut details = Vec::with_capacity(positions.len());
+    let (mut details, mut digits) = (Vec::with_capacity(positions.len()), 0);
     for of_block in positions.chunk_by(|a, b| a.height == b.height) {
         let Some(first) = of_block.first() else {
             continue;
         };
         let block = past::block(node, &BlockName::Height(first.height))?;
-        details.extend(of_block.iter().filter_map(|at| detail(&block, at.index)));
+        for detail in of_block.iter().filter_map(|at| detail(&block, at.index)) {
+            digits += detail.content.transaction.len();
+            details.push(detail);
+            if digits >= PAGE_DIGITS_MAX {
+                return Ok(details);
+            }
+        }
     }
     Ok(details)
 }

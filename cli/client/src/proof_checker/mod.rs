@@ -109,6 +109,17 @@ impl<'a> ProofChecker<'a> {
         }
     }
 
+    /// A checker with the same trust, for the answers of another node.
+    pub(crate) fn asking<'b>(&self, client: &'b Client) -> ProofChecker<'b> {
+        ProofChecker {
+            genesis: self.genesis.clone(),
+            trusted_block: self.trusted_block,
+            client: Some(client),
+            height: self.height,
+            allow_unverified: self.allow_unverified,
+        }
+    }
+
     /// Accepts only answers at `height`.
     #[must_use]
     pub fn at_height(self, height: Height) -> Self {

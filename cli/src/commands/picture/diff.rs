@@ -21,6 +21,8 @@ struct Changes {
     waiting: Vec<TxId>,
     /// The nodes without a report at one of the heights.
     missing: BTreeSet<String>,
+    /// Whether all nodes have reported at both heights.
+    complete: bool,
     verified: bool,
 }
 
@@ -69,6 +71,7 @@ pub(super) fn run(
         unknown,
         waiting,
         missing,
+        complete: before.complete && after.complete,
         verified,
     };
     context.out.result(&changes, || changes.text());

@@ -10,15 +10,16 @@ use crate::{
     table::{grouped, table},
 };
 use client::{
-    Client, ErrorKind, ProofChecker, get_listed_picture, get_pictures, open_until,
+    Client, ErrorKind, ProofChecker, from_any_node, get_listed_picture, get_pictures, open_until,
     waiting_by_prefix,
 };
 use ledger::units::Height;
 use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
 use serde::Serialize;
 use serde_json::json;
+use std::sync::OnceLock;
 
-/// A picture in the list. The numbers are `None` if the node no longer has the blocks with the reports.
+/// A picture in the list. The numbers are `None` if no node has the blocks with the reports.
 #[derive(Debug, Serialize)]
 struct ListedPicture {
     height: Height,
@@ -36,21 +37,38 @@ pub(super) fn run(context: &Context, client: &Client, checker: &ProofChecker<'_>
     let mut heights: Vec<Height> = list.pictures.heights().collect();
     heights.reverse();
     let names = Names::of(&context.dir);
-    let read = |height: &Height| match get_listed_picture(checker, client, &list, *height) {
-        Ok(picture) => Ok(ListedPicture {
-            waiting: Some((picture.waiting.len() + waiting_by_prefix(&picture)?.len()) as u64),
-            open_until: open_until(&list, &picture),
-            ..ListedPicture::new(*height, Some(&picture), &names)
-        }),
-        Err(error) if error.kind == ErrorKind::NotVerified => Err(error),
-        Err(_) => Ok(ListedPicture::new(*height, None, &names)),
+    let others = OnceLock::new();
+    let read = |height: &Height| {
+        let others = std::iter::once_with(|| {
+            let others: &Vec<Client> = others.get_or_init(|| context.others(client).collect());
+            others.clone()
+        });
+        let nodes = std::iter::once(client.clone()).chain(others.flatten());
+        match from_any_node(nodes, |node| {
+            get_listed_picture(checker, node, &list, *height)
+        }) {
+            Ok(picture) => Ok(ListedPicture {
+                waiting: Some((picture.waiting.len() + waiting_by_prefix(&picture)?.len()) as u64),
+                open_until: open_until(&list, &picture),
+                ..ListedPicture::new(*height, Some(&picture), &names)
+            }),
+            Err(error) if error.kind == ErrorKind::NotVerified => Err(error),
+            Err(_) => Ok(ListedPicture::new(*height, None, &names)),
+        }
     };
     let pictures: Vec<ListedPicture> =
         with_parallel_requests(|| heights.par_iter().map(read).collect::<client::Result<_>>())??;
-    let document = json!({"pictures": pictures, "verified": verified});
+    let is_complete = pictures.iter().all(|picture| picture.waiting.is_some());
+    let document = json!({"pictures": pictures, "verified": verified, "complete": is_complete});
     context.out.result(&document, || {
         let rows: Vec<Vec<String>> = pictures.iter().map(ListedPicture::row).collect();
-        table(&["HEIGHT", "WAITING", "MISSING-NODES"], &rows)
+        let lacks = match is_complete {
+            true => "",
+            false => {
+                "\nThe list is incomplete: no node that was asked has the pictures with `?`.\n"
+            }
+        };
+        table(&["HEIGHT", "WAITING", "MISSING-NODES"], &rows) + lacks
     });
     Ok(())
 }

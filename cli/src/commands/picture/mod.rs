@@ -97,18 +97,7 @@ pub fn run(context: &Context, command: &PictureCommand) -> Result {
     {
         return check::run(context, file, trust, *completeness);
     }
-    let client = context.client()?;
-    let failure = match run_on_node(context, command, &client) {
-        Err(failure) if failure.code == "pruned" => failure,
-        result => return result,
-    };
-    // This node no longer has the blocks with the reports. Another one may have them.
-    let others = context.clients()?.into_iter();
-    let mut others = others.filter(|other| other.name() != client.name());
-    match others.any(|other| run_on_node(context, command, &other).is_ok()) {
-        true => Ok(()),
-        false => Err(failure),
-    }
+    context.read(|client| run_on_node(context, command, client))
 }
 
 fn run_on_node(context: &Context, command: &PictureCommand, client: &Client) -> Result {

@@ -2,7 +2,6 @@
 
 use crate::{
     api,
-    commands::query::client_at,
     context::Context,
     failure::Result,
     names::Names,
@@ -10,7 +9,7 @@ use crate::{
     table::{fields, grouped},
     transaction_text::event_pairs,
 };
-use client::{ProofChecker, get_program, paths, query_program};
+use client::{Client, ProofChecker, get_program_at, paths, query_program};
 use ledger::{
     program::{Program, address_of, vm::Compiled},
     units::Height,
@@ -26,18 +25,24 @@ pub(super) fn query(
 ) -> Result {
     let caller = caller.map(|name| Names::of(&context.dir).address(name));
     let caller = caller.transpose()?;
-    let client = match min_height {
-        Some(height) => client_at(context, Height(height))?,
-        None => context.client()?,
-    };
-    let answer = query_program(&client, method, arguments, caller)?;
-    let document = json!({
+    context.read_from(min_height.map(Height), |client| {
+        let answer = query_program(client, method, arguments, caller)?;
+        print_result(context, client, &answer);
+        Ok(())
+    })
+}
+
+fn print_result(context: &Context, client: &Client, answer: &api::QueryResult) {
+    let mut document = json!({
         "result": answer.result, "fuel": answer.fuel, "events": answer.events,
         "height": answer.height, "state_root": answer.state_root, "verified": false,
     });
+    if let Some(exact) = &answer.exact {
+        document["exact"] = json!(exact);
+    }
     context.out.result(&document, || {
-        let mut pairs = vec![("result", answer.result.to_string())];
-        pairs.extend(event_pairs(&answer.events));
+        let mut pairs = vec![("result", answer.result_json())];
+        pairs.extend(event_pairs(&answer.events, |at| answer.event_json(at)));
         pairs.extend([
             ("fuel", grouped(answer.fuel)),
             ("height", grouped(answer.height.0)),
@@ -48,23 +53,27 @@ pub(super) fn query(
         ]);
         fields(&pairs)
     });
-    Ok(())
 }
 
 pub(super) fn show(context: &Context, name: &str) -> Result {
-    let client = context.client()?;
-    let checker = proof_checker(&context.dir, &client)?;
-    let (program, is_proven) = get_program(&checker, name)?;
+    context.read(|client| show_from(context, client, name))
+}
+
+fn show_from(context: &Context, client: &Client, name: &str) -> Result {
+    let checker = proof_checker(&context.dir, client)?;
+    let (program, height, is_proven) = get_program_at(&checker, name, None)?;
+    let checker = checker.at_height(height);
+    let at_height = paths::query(Some(height.0), &["proof=true"]);
     let address = address_of(name);
-    let path = paths::account(&address) + "?proof=true";
+    let path = paths::account(&address) + &at_height;
     let (account, has_proof) = checker.get_verified::<api::Account>(&path, &address)?;
     let (balance, verified) = (account.account.balance, is_proven && has_proof);
-    let compiled = get_code(&checker, name, &program)?;
+    let compiled = get_code(&checker, name, &program, &at_height)?;
     let methods = compiled.methods();
     let document = json!({
         "name": name, "address": address, "owner": program.owner, "balance": balance,
         "code_hash": program.code_hash, "code_bytes": program.code_bytes, "methods": methods,
-        "verified": verified,
+        "height": height, "verified": verified,
     });
     context.out.result(&document, || {
         let owner = program.owner.map(|a| Names::of(&context.dir).show(&a));
@@ -82,21 +91,27 @@ pub(super) fn show(context: &Context, name: &str) -> Result {
                 format!("{} bytes", grouped(program.code_bytes as u64)),
             ),
             ("SHA-256", program.code_hash.to_string()),
+            ("height", grouped(height.0)),
             ("verified", verification_text(&checker, verified)),
         ])
     });
     Ok(())
 }
 
-fn get_code(checker: &ProofChecker<'_>, name: &str, program: &Program) -> Result<Compiled> {
+fn get_code(
+    checker: &ProofChecker<'_>,
+    name: &str,
+    program: &Program,
+    at_height: &str,
+) -> Result<Compiled> {
     let mut code = Vec::new();
     for record in program.code_records(name) {
-        let path = paths::record(&record.0, &String::from_utf8_lossy(&record.1)) + "?proof=true";
+        let path = paths::record(&record.0, &String::from_utf8_lossy(&record.1)) + at_height;
         let (part, _) = checker.get_verified::<api::Record>(&path, &record)?;
         code.extend(hex::decode(part.record.value_hex).unwrap_or_default());
     }
     let is_same = Program::new(Default::default(), &code).code_hash == program.code_hash;
     let compiled = is_same.then(|| Compiled::new(&code).ok()).flatten();
-    let why = "the code does not match its hash, perhaps because it has just been replaced";
+    let why = "the code does not match its hash";
     compiled.ok_or_else(|| checker.invalid_answer(why).into())
 }

@@ -1,6 +1,6 @@
 //! `tintype query block` and `tintype query tx`: committed blocks and transactions, verified with the certified block header.
 
-use super::{QueryArgs, history::summary, name_or_prefix};
+use super::{Node, history::summary, name_or_prefix};
 use crate::{
     api::{self, TransactionAnswer, TransactionStatusKind},
     context::Context,
@@ -17,10 +17,10 @@ use client::{
 };
 use serde_json::{Value, json};
 
-pub(super) fn show_block(context: &Context, name: &str, args: &QueryArgs) -> Result {
-    let client = args.client(context)?;
-    let checker = args.checker(context, &client)?;
-    let block: api::Block = get_detailed_block(context, &client, name)?;
+const LACKS_CONTENT: &str = "no: the node has not sent the operations";
+
+pub(super) fn show_block(context: &Context, (checker, client): Node<'_>, name: &str) -> Result {
+    let block: api::Block = get_detailed_block(context, client, name)?;
     let verified = checker.verify_block(&block, name)?;
     // An older node sends none.
     let details = block.transactions_detail.as_deref();
@@ -38,16 +38,19 @@ pub(super) fn show_block(context: &Context, name: &str, args: &QueryArgs) -> Res
     let names = Names::of(&context.dir);
     let proposer = names.show(&block.proposer);
     context.out.result(&document(&block, verified), || {
-        let mut text = fields(&[
+        let mut pairs = vec![
             ("height", grouped(block.height.0)),
             ("hash", block.hash.to_string()),
             ("parent", block.parent.to_string()),
             ("time", block.time.to_string()),
             ("proposer", proposer),
             ("state root", block.state_root.to_string()),
-            ("verified", verification_text(&checker, verified)),
+            ("verified", verification_text(checker, verified)),
             ("transactions", grouped(block.transactions.len() as u64)),
-        ]);
+        ];
+        let lacks_details = block.transactions_detail.is_none();
+        pairs.extend(lacks_details.then(|| ("complete", LACKS_CONTENT.into())));
+        let mut text = fields(&pairs);
         let row = |detail: &api::TransactionDetail| {
             vec![
                 detail.id.to_string(),
@@ -105,34 +108,16 @@ fn document(block: &api::Block, verified: bool) -> Value {
         "transactions_detail": block.transactions_detail,
         "certificate": block.certificate,
         "verified": verified,
+        "complete": block.transactions_detail.is_some(),
     })
 }
 
-/// Shows a transaction. Only the node that received it may know a transaction that was never in a block, so the other nodes are asked, too.
-pub(super) fn show_transaction(context: &Context, id: &str, args: &QueryArgs) -> Result {
-    let first = args.client(context)?;
-    let Err(failure) = show_transaction_from(context, &first, id, args) else {
-        return Ok(());
-    };
-    if failure.code == "not_found" {
-        let others = context.clients()?.into_iter();
-        for other in others.filter(|other| other.url() != first.url()) {
-            let other = other.with_min_height(first.min_height());
-            if show_transaction_from(context, &other, id, args).is_ok() {
-                return Ok(());
-            }
-        }
-    }
-    Err(failure)
-}
-
-fn show_transaction_from(context: &Context, client: &Client, id: &str, args: &QueryArgs) -> Result {
-    let checker = args.checker(context, client)?;
-    let mut found = get_transaction(&checker, client, id)?;
-    found.add_receipt(&checker, client)?;
+pub(super) fn show_transaction(context: &Context, (checker, client): Node<'_>, id: &str) -> Result {
+    let mut found = get_transaction(checker, client, id)?;
+    found.add_receipt(checker, client)?;
     let answer = &found.answer;
     let pictures = match &answer.id {
-        Some(id) => pictures_with(&checker, client, id, answer.height)?,
+        Some(id) => pictures_with(checker, client, id, answer.height)?,
         None => Vec::new(),
     };
     let mut document = found.document();
@@ -153,7 +138,8 @@ fn show_transaction_from(context: &Context, client: &Client, id: &str, args: &Qu
             let heights: Vec<String> = pictures.iter().map(ToString::to_string).collect();
             pairs.push(("waited at", heights.join(", ")));
         }
-        pairs.push(("verified", found.verdict(&checker)));
+        pairs.push(("verified", found.verdict(checker)));
+        pairs.extend((!found.is_complete()).then(|| ("complete", LACKS_CONTENT.into())));
         fields(&pairs)
     });
     Ok(())
@@ -258,10 +244,16 @@ impl CheckedTransaction {
         Ok(())
     }
 
+    /// Whether it has what its block says of it.
+    fn is_complete(&self) -> bool {
+        self.answer.height.is_none() || self.answer.content.is_some()
+    }
+
     fn document(&self) -> Value {
         let mut document = with_receipt(json!(self.answer), self.receipt.as_ref());
         if let Some(fields) = document.as_object_mut() {
             fields.insert("verified".into(), self.verified.into());
+            fields.insert("complete".into(), self.is_complete().into());
             if let Some(position) = self.failed_operation {
                 fields.insert("failed_operation".into(), position.into());
             }

@@ -1,6 +1,6 @@
 //! `tintype query changes`: lists changes of validators and parameters that need more approvals.
 
-use super::QueryArgs;
+use super::{Node, QueryArgs};
 use crate::{
     commands::changes::{Change, ChangeState, OpenChange, Progress, differences},
     context::Context,
@@ -40,10 +40,12 @@ enum ProposedChange {
 }
 
 /// Lists the open changes at one height.
-pub(super) fn list_changes(context: &Context, args: &QueryArgs) -> Result {
-    let client = args.client(context)?;
-    let checker = args.checker(context, &client)?;
-    let state = ChangeState::checked(context, &client, &checker, args.height)?;
+pub(super) fn list_changes(
+    context: &Context,
+    (checker, client): Node<'_>,
+    args: &QueryArgs,
+) -> Result {
+    let state = ChangeState::checked(context, client, checker, args.height)?;
     let open: Vec<_> = state.open.iter().map(|open| listed(open, &state)).collect();
     let document = json!({
         "height": state.proof.height,

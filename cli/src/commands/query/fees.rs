@@ -1,6 +1,6 @@
 //! `tintype query fees`: shows the prices of bytes and fuel.
 
-use super::QueryArgs;
+use super::{Node, QueryArgs};
 use crate::{
     commands::changes::ChangeState,
     context::Context,
@@ -9,10 +9,12 @@ use crate::{
 };
 use serde_json::json;
 
-pub(super) fn show_fees(context: &Context, args: &QueryArgs) -> Result {
-    let client = args.client(context)?;
-    let checker = args.checker(context, &client)?;
-    let state = ChangeState::checked(context, &client, &checker, args.height)?;
+pub(super) fn show_fees(
+    context: &Context,
+    (checker, client): Node<'_>,
+    args: &QueryArgs,
+) -> Result {
+    let state = ChangeState::checked(context, client, checker, args.height)?;
     let fees = state.fees;
     let collector = Some(fees.collector).filter(|address| *address != Default::default());
     let document = json!({

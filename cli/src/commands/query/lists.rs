@@ -1,6 +1,6 @@
 //! `tintype query accounts` and `tintype query spaces`: complete lists, proven with the state.
 
-use super::QueryArgs;
+use super::{Node, QueryArgs};
 use crate::{
     api::{self, ListedAccount, ListedSpace, SpaceSummary},
     context::Context,
@@ -9,7 +9,7 @@ use crate::{
     proofs::verification_text,
     table::{grouped, or_dash, table},
 };
-use client::{Client, get_entries, paths, query};
+use client::{get_entries, paths, query};
 use ledger::{
     hash::Address,
     state::{
@@ -20,13 +20,8 @@ use ledger::{
 };
 use serde_json::{Value, json};
 
-pub(super) fn list_accounts(context: &Context, args: &QueryArgs) -> Result {
-    let list = get_list::<Account>(
-        context,
-        args,
-        &args.client(context)?,
-        Key::accounts_subtree(),
-    )?;
+pub(super) fn list_accounts(context: &Context, node: Node<'_>, args: &QueryArgs) -> Result {
+    let list = get_list::<Account>(node, args, Key::accounts_subtree())?;
     let names = Names::of(&context.dir);
     let account = |(key, account): (Key, Account)| match key {
         Key::Account(address) => {
@@ -55,9 +50,12 @@ pub(super) fn list_accounts(context: &Context, args: &QueryArgs) -> Result {
     Ok(())
 }
 
-pub(super) fn list_spaces(context: &Context, args: &QueryArgs) -> Result {
-    let client = args.client(context)?;
-    let list = get_list::<Space>(context, args, &client, Key::spaces_subtree())?;
+pub(super) fn list_spaces(
+    context: &Context,
+    (checker, client): Node<'_>,
+    args: &QueryArgs,
+) -> Result {
+    let list = get_list::<Space>((checker, client), args, Key::spaces_subtree())?;
     let mut spaces = Vec::new();
     for (key, space) in list.entries {
         let Key::Space(name) = key else {
@@ -121,23 +119,21 @@ impl ListState {
 
 /// Lists all entries of a kind at one height.
 fn get_list<E: Entry>(
-    context: &Context,
+    (checker, client): Node<'_>,
     args: &QueryArgs,
-    client: &Client,
     subtree: Prefix,
 ) -> Result<List<E>> {
-    let checker = args.checker(context, client)?;
     // The answer about the parameters determines the height and the verified state root.
     let path = paths::PARAMETERS.to_owned() + &query(args.height, &["proof=true"]);
     let (answer, verified) = checker.get_verified::<api::ChainParameters>(&path, &())?;
     let state_proof = answer.state_proof;
     Ok(List {
-        entries: get_entries(&checker, client, &state_proof, subtree)?,
+        entries: get_entries(checker, client, &state_proof, subtree)?,
         state: ListState {
             height: state_proof.height,
             state_root: state_proof.state_root,
             verified,
-            verdict: verification_text(&checker, verified),
+            verdict: verification_text(checker, verified),
         },
     })
 }

@@ -5,13 +5,11 @@ mod changes;
 mod fees;
 mod history;
 mod lists;
-mod min_height;
 mod space;
 mod typed;
 mod upgrade;
 
 pub use history::summary;
-pub use min_height::client_at;
 
 use crate::{
     api,
@@ -26,6 +24,9 @@ use clap::{Args, Subcommand};
 use client::{Client, ProofChecker, paths, query};
 use ledger::{hash::Address, light::Checkpoint, units::Height};
 use serde_json::{Value, json};
+
+/// The node that a query asks, and the checker for its answers.
+type Node<'a> = (&'a ProofChecker<'a>, &'a Client);
 
 /// `tintype query ...`
 #[derive(Debug, Args)]
@@ -50,18 +51,23 @@ pub struct QueryArgs {
 }
 
 impl QueryArgs {
-    /// The node to ask.
-    fn client(&self, context: &Context) -> Result<Client> {
-        match self.min_height {
-            Some(height) => client_at(context, Height(height)),
-            None => context.client(),
-        }
+    /// Runs `show` with the first node that has the data, and with the checker for its answers.
+    fn read(
+        &self,
+        context: &Context,
+        mut show: impl FnMut(&Client, &ProofChecker<'_>) -> Result,
+    ) -> Result {
+        context.read_from(self.min_height.map(Height), |client| {
+            show(client, &self.checker(context, client)?)
+        })
     }
 
     /// The checker for answers to this query.
     fn checker<'a>(&self, context: &Context, client: &'a Client) -> Result<ProofChecker<'a>> {
         let checker = trusting_checker(&context.dir, client, self.trust)?;
-        Ok(checker.allow_unverified(self.unverified))
+        let checker = checker.allow_unverified(self.unverified);
+        let height = self.height.map(Height).into_iter();
+        Ok(height.fold(checker, ProofChecker::at_height))
     }
 
     /// Adds the proof to the document if `--proof` is given.
@@ -155,31 +161,59 @@ pub fn run(context: &Context, args: &QueryArgs) -> Result {
     {
         Names::of(&context.dir).refuse_secret(&key)?;
     }
+    show(context, args)
+}
+
+fn show(context: &Context, args: &QueryArgs) -> Result {
     match &args.command {
-        QueryCommand::Account { account } => show_account(context, account, args),
-        QueryCommand::Accounts => lists::list_accounts(context, args),
-        QueryCommand::History(history) => history::show_history(context, args, history),
-        QueryCommand::Spaces => lists::list_spaces(context, args),
-        QueryCommand::Record { space, key } => show_record(context, space, key, args),
-        QueryCommand::Space(space) => space::run(context, space, args),
-        QueryCommand::Fees => fees::show_fees(context, args),
-        QueryCommand::Tx { id } => block::show_transaction(context, &typed::hash_digits(id), args),
-        QueryCommand::Block { block } => {
-            block::show_block(context, &typed::block_name(block)?, args)
+        QueryCommand::Account { account } => {
+            let address = Names::of(&context.dir).address(account)?;
+            args.read(context, |_, checker| {
+                show_account(context, checker, address, args)
+            })
         }
-        QueryCommand::Validators => show_validators(context, args),
+        QueryCommand::Accounts => args.read(context, |client, checker| {
+            lists::list_accounts(context, (checker, client), args)
+        }),
+        QueryCommand::History(history) => history::run(context, args, history),
+        QueryCommand::Spaces => args.read(context, |client, checker| {
+            lists::list_spaces(context, (checker, client), args)
+        }),
+        QueryCommand::Record { space, key } => args.read(context, |_, checker| {
+            show_record(context, checker, space, key, args)
+        }),
+        QueryCommand::Space(space) => space::run(context, space, args),
+        QueryCommand::Fees => args.read(context, |client, checker| {
+            fees::show_fees(context, (checker, client), args)
+        }),
+        QueryCommand::Tx { id } => args.read(context, |client, checker| {
+            block::show_transaction(context, (checker, client), &typed::hash_digits(id))
+        }),
+        QueryCommand::Block { block } => {
+            let name = typed::block_name(block)?;
+            args.read(context, |client, checker| {
+                block::show_block(context, (checker, client), &name)
+            })
+        }
+        QueryCommand::Validators => args.read(context, |client, checker| {
+            show_validators(context, (checker, client), args)
+        }),
         QueryCommand::Upgrade => upgrade::show_upgrade(context, args),
-        QueryCommand::Changes => changes::list_changes(context, args),
+        QueryCommand::Changes => args.read(context, |client, checker| {
+            changes::list_changes(context, (checker, client), args)
+        }),
     }
 }
 
-fn show_account(context: &Context, text: &str, args: &QueryArgs) -> Result {
+fn show_account(
+    context: &Context,
+    checker: &ProofChecker<'_>,
+    address: Address,
+    args: &QueryArgs,
+) -> Result {
     let names = Names::of(&context.dir);
-    let address = names.address(text)?;
-    let client = args.client(context)?;
     let path = query(args.height, &["proof=true"]);
     let path = paths::account(&address) + &path;
-    let checker = args.checker(context, &client)?;
     let (answer, verified) = checker.get_verified::<api::Account>(&path, &address)?;
     let name = names.name_of(&address);
     let mut document = account_document(&answer, name.as_deref(), &address, verified);
@@ -198,7 +232,7 @@ fn show_account(context: &Context, text: &str, args: &QueryArgs) -> Result {
             ("deposit", grouped(account.deposit.0)),
             ("height", grouped(state_proof.height.0)),
             ("state root", state_proof.state_root.to_string()),
-            ("verified", verification_text(&checker, verified)),
+            ("verified", verification_text(checker, verified)),
         ])
     });
     Ok(())
@@ -230,11 +264,15 @@ fn account_document(
     })
 }
 
-fn show_record(context: &Context, space: &str, key: &str, args: &QueryArgs) -> Result {
-    let client = args.client(context)?;
+fn show_record(
+    context: &Context,
+    checker: &ProofChecker<'_>,
+    space: &str,
+    key: &str,
+    args: &QueryArgs,
+) -> Result {
     let query = query(args.height, &["proof=true"]);
     let path = paths::record(space, key) + &query;
-    let checker = args.checker(context, &client)?;
     let name = (space.to_owned(), key.as_bytes().to_vec());
     let (answer, verified) = checker.get_verified::<api::Record>(&path, &name)?;
     let api::Record {
@@ -270,20 +308,18 @@ fn show_record(context: &Context, space: &str, key: &str, args: &QueryArgs) -> R
             ("deposit", grouped(record.deposit.0)),
             ("height", grouped(state_proof.height.0)),
             ("state root", state_proof.state_root.to_string()),
-            ("verified", verification_text(&checker, verified)),
+            ("verified", verification_text(checker, verified)),
         ])
     });
     Ok(())
 }
 
-fn show_validators(context: &Context, args: &QueryArgs) -> Result {
-    let client = args.client(context)?;
+fn show_validators(context: &Context, (checker, client): Node<'_>, args: &QueryArgs) -> Result {
     let path = paths::VALIDATORS.to_owned() + &query(args.height, &["proof=true"]);
-    let checker = args.checker(context, &client)?;
     let (answer, verified) = checker.get_verified::<api::Validators>(&path, &())?;
     let height = answer.state_proof.height;
     let names = Names::of(&context.dir)
-        .with_validators(validator_names(context, &client, &checker, &answer)?);
+        .with_validators(validator_names(context, client, checker, &answer)?);
     let list = with_names(answer.validators, &names);
     let mut document = json!({
         "height": height,
@@ -305,7 +341,7 @@ fn show_validators(context: &Context, args: &QueryArgs) -> Result {
         let rows: Vec<Vec<String>> = list.iter().map(row).collect();
         format!(
             "height {height}, verified: {}\n{}",
-            verification_text(&checker, verified),
+            verification_text(checker, verified),
             table(&["NAME", "ADDRESS", "POWER", "PUBLIC-KEY"], &rows)
         )
     });

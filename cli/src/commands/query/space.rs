@@ -1,6 +1,6 @@
 //! `tintype query space`: shows a space, or lists its records.
 
-use super::QueryArgs;
+use super::{Node, QueryArgs};
 use crate::{
     api,
     context::Context,
@@ -11,7 +11,7 @@ use crate::{
     table::{fields, grouped, table},
 };
 use clap::Args;
-use client::{Client, ProofChecker, SpaceRecords, get_range, get_records, paths, query};
+use client::{ProofChecker, SpaceRecords, get_range, get_records, paths, query};
 use ledger::{hash::Address, state::key_order::KeyRange, units::Height};
 use serde_json::json;
 
@@ -80,15 +80,25 @@ impl SpaceArgs {
 
 pub(super) fn run(context: &Context, space: &SpaceArgs, args: &QueryArgs) -> Result {
     match space.lists_records() {
-        true => list_records(context, space, args),
-        false => show_space(context, &space.space, args),
+        true => {
+            let range = space.range()?;
+            args.read(context, |client, checker| {
+                list_records(context, (checker, client), (space, &range), args)
+            })
+        }
+        false => args.read(context, |_, checker| {
+            show_space(context, checker, &space.space, args)
+        }),
     }
 }
 
-fn show_space(context: &Context, name: &str, args: &QueryArgs) -> Result {
-    let client = args.client(context)?;
-    let checker = args.checker(context, &client)?;
-    let (space, verified) = get_space(&checker, name, args.height)?;
+fn show_space(
+    context: &Context,
+    checker: &ProofChecker<'_>,
+    name: &str,
+    args: &QueryArgs,
+) -> Result {
+    let (space, verified) = get_space(checker, name, args.height)?;
     let summary = &space.summary;
     // The proof of the space does not cover its records, see `--all`.
     let mut document = json!({
@@ -119,7 +129,7 @@ fn show_space(context: &Context, name: &str, args: &QueryArgs) -> Result {
             ("deposit", grouped(space.deposit.0)),
             ("height", grouped(space.state_proof.height.0)),
             ("state root", space.state_proof.state_root.to_string()),
-            ("verified", verification_text(&checker, verified)),
+            ("verified", verification_text(checker, verified)),
         ])
     });
     Ok(())
@@ -137,7 +147,7 @@ fn get_space(
 
 /// The first records of a range, and the key after them.
 fn get_list(
-    (checker, client): (&ProofChecker<'_>, &Client),
+    (checker, client): Node<'_>,
     space: &SpaceArgs,
     range: &KeyRange,
     height: Option<Height>,
@@ -170,18 +180,21 @@ fn get_list(
 }
 
 /// Lists records of a space at one height.
-fn list_records(context: &Context, space: &SpaceArgs, args: &QueryArgs) -> Result {
-    let (name, range) = (space.space.as_str(), space.range()?);
-    let client = args.client(context)?;
-    let checker = args.checker(context, &client)?;
-    let (list, next) = get_list((&checker, &client), space, &range, args.height.map(Height))?;
+fn list_records(
+    context: &Context,
+    (checker, client): Node<'_>,
+    (space, range): (&SpaceArgs, &KeyRange),
+    args: &QueryArgs,
+) -> Result {
+    let name = space.space.as_str();
+    let (list, next) = get_list((checker, client), space, range, args.height.map(Height))?;
     let SpaceRecords {
         records,
         state_proof,
         verified,
     } = list;
     let (next_hex, is_complete) = (next.as_ref().map(hex::encode), verified && space.all);
-    let rest = next.clone().map(|next| range.continued_at(next));
+    let rest = next.clone().map(|next| range.clone().continued_at(next));
     let next = next.map(|key| String::from_utf8_lossy(&key).into_owned());
     let document = json!({
         "space": name,
@@ -201,14 +214,17 @@ fn list_records(context: &Context, space: &SpaceArgs, args: &QueryArgs) -> Resul
         };
         let more = rest.map(|rest| {
             let options = options_for(&rest, space.hex);
-            format!("\nThere are more. Give these keys to continue: {options}\n")
+            let height = state_proof.height;
+            format!(
+                "\nThere are more. Give these options to continue: --height={height} {options}\n"
+            )
         });
         let summary = fields(&[
             ("space", name.to_owned()),
             ("records", grouped(records.len() as u64)),
             ("height", grouped(state_proof.height.0)),
             ("state root", state_proof.state_root.to_string()),
-            ("verified", verification_text(&checker, verified)),
+            ("verified", verification_text(checker, verified)),
             ("complete", complete.into()),
         ]);
         summary + &record_table(&records) + &more.unwrap_or_default()

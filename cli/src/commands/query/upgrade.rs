@@ -23,17 +23,15 @@ pub fn show_upgrade(context: &Context, args: &QueryArgs) -> Result {
         .help("remove --height"));
     }
     let (mut client, mut upgrade) = best_informed(context)?;
-    if Some(upgrade.height.0) < args.min_height {
-        let chosen = args.client(context)?;
-        let nodes = vec![chosen.url().to_owned()];
-        (client, upgrade) = (
-            chosen,
-            best_informed(&Context {
-                nodes,
-                ..context.clone()
-            })?
-            .1,
-        );
+    if let Some(height) = args.min_height.filter(|height| upgrade.height.0 < *height) {
+        let selection = context.selection()?;
+        selection.wait_for(Height(height))?;
+        client = selection.readers()?.next().unwrap_or(client);
+        let nodes = vec![client.url().to_owned()];
+        (_, upgrade) = best_informed(&Context {
+            nodes,
+            ..context.clone()
+        })?;
     }
     let client = client.with_min_height(args.min_height.map(Height));
     let checker = args.checker(context, &client)?;

@@ -1,19 +1,18 @@
 //! `snapshot export`: copies a node's snapshot to a file or an object store, with the picture of its height.
 
-use super::{completeness::CompletenessArgs, trust::TrustArgs};
+use super::{completeness::CompletenessArgs, source::open_on_any_node, trust::TrustArgs};
 use crate::{
     context::Context,
     failure::{Failure, Result},
     recovery::{
         backup::{Backup, BackupProgress},
         export::{Destination, Exporter},
-        node_snapshot::{NodeSnapshot, SnapshotHeight},
+        node_snapshot::SnapshotHeight,
         place::BackupPlace,
         report::{Report, VALID},
     },
 };
 use clap::Args;
-use ledger::light::HeaderPath;
 
 /// `tintype snapshot export`
 #[derive(Debug, Args)]
@@ -74,8 +73,8 @@ pub fn run(context: &Context, args: &ExportArgs) -> Result {
         };
         return backup.follow_snapshots(args.height);
     }
-    let nodes = context.clients_best_first()?;
-    let height = args.height.resolve(&nodes[0])?;
+    let mut snapshot = open_on_any_node(context, args.height, &trust)?;
+    let height = snapshot.manifest.height();
     if place.height().is_some_and(|named| named != height) {
         let url = place.name_at(height);
         let message = format!(
@@ -83,12 +82,7 @@ pub fn run(context: &Context, args: &ExportArgs) -> Result {
         );
         return Err(Failure::usage(message).help("remove the height from the URL"));
     }
-    if let Some(report) = exporter.export(&mut NodeSnapshot::open(
-        nodes,
-        height,
-        &trust,
-        &HeaderPath::new(),
-    )?)? {
+    if let Some(report) = exporter.export(&mut snapshot)? {
         print(context, &report);
     }
     Ok(())

@@ -136,9 +136,10 @@ pub fn run(context: &Context, command: &SnapshotCommand) -> Result {
             Some(from) => take_on_all_nodes(context, from),
             None => take_with_default_key(context).unwrap_or_else(|| run_on_node(context, command)),
         },
-        SnapshotCommand::List | SnapshotCommand::Show { .. } | SnapshotCommand::Take { .. } => {
-            run_on_node(context, command)
+        SnapshotCommand::Show { height, trust } => {
+            context.read(|client| show(context, client, *height, trust))
         }
+        SnapshotCommand::List | SnapshotCommand::Take { .. } => run_on_node(context, command),
     }
 }
 
@@ -175,35 +176,32 @@ fn take_on_all_nodes(context: &Context, from: &str) -> Result {
     Ok(())
 }
 
-/// Runs the commands that only need a node.
-fn run_on_node(context: &Context, command: &SnapshotCommand) -> Result {
-    let client = match command {
-        SnapshotCommand::List => context.only_client("snapshot list")?,
-        SnapshotCommand::Take { .. } => context.only_client("snapshot take --local")?,
-        _ => context.client()?,
+fn show(context: &Context, client: &Client, height: SnapshotHeight, trust: &TrustArgs) -> Result {
+    let height = match height {
+        SnapshotHeight::At(height) => height,
+        SnapshotHeight::Latest => {
+            let list: api::Snapshots = client.get(paths::SNAPSHOTS)?;
+            let newest = list.snapshots.first().map(|snapshot| snapshot.height);
+            newest.ok_or_else(|| no_snapshot(client))?
+        }
     };
+    let answer: api::SnapshotDetail = client.get(&paths::snapshot(&height))?;
+    let trust = trust.given()?.or_else(|| trust.resolve(context).ok());
+    let report = CheckedSnapshot::of(trust, client, &answer)?;
+    context.out.result(&report, || report.text());
+    Ok(())
+}
+
+/// Runs the commands that are about one node.
+fn run_on_node(context: &Context, command: &SnapshotCommand) -> Result {
+    let client = context.only_client(match command {
+        SnapshotCommand::List => "snapshot list",
+        _ => "snapshot take --local",
+    })?;
     match command {
         SnapshotCommand::List => {
             let list: api::Snapshots = client.get(paths::SNAPSHOTS)?;
             context.out.result(&list, || list_text(&list));
-        }
-        SnapshotCommand::Show { height, trust } => {
-            let newest = || {
-                let list: api::Snapshots = client.get(paths::SNAPSHOTS)?;
-                let newest = list.snapshots.first().map(|snapshot| snapshot.height);
-                newest.ok_or_else(|| no_snapshot(&client))
-            };
-            let height = match height {
-                SnapshotHeight::Latest => newest()?,
-                SnapshotHeight::At(height) => *height,
-            };
-            let answer: api::SnapshotDetail = client.get(&paths::snapshot(&height))?;
-            let report = CheckedSnapshot::of(
-                trust.given()?.or_else(|| trust.resolve(context).ok()),
-                &client,
-                &answer,
-            )?;
-            context.out.result(&report, || report.text());
         }
         SnapshotCommand::Take {
             local, token_file, ..

@@ -4,12 +4,13 @@ use crate::{
     context::Context,
     failure::{Failure, Result},
     recovery::{
-        node_snapshot::NodeSnapshot,
+        node_snapshot::{NodeSnapshot, SnapshotHeight},
         objects::BucketSnapshot,
         stored::StoredSnapshot,
         trust::{Trust, archive_failure},
     },
 };
+use client::from_any_node;
 use ledger::{light::HeaderPath, state::tree::Part, units::Height};
 use snapshot::{
     archive::ArchiveFile, chunk::VerifiedChunk, compare::ChunkSource, manifest::Manifest,
@@ -24,15 +25,10 @@ pub enum SnapshotSource {
 }
 
 impl SnapshotSource {
-    /// Opens a height on the current node, a file or an S3 URL.
+    /// Opens a height on a node, a file or an S3 URL.
     pub fn open(context: &Context, text: &str, trust: &Trust) -> Result<Self> {
         if let Ok(height) = ledger::text::parse_number(text) {
-            let snapshot = NodeSnapshot::open(
-                context.clients_best_first()?,
-                Height(height),
-                trust,
-                &HeaderPath::new(),
-            )?;
+            let snapshot = open_on_any_node(context, SnapshotHeight::At(Height(height)), trust)?;
             return Ok(Self::Node(snapshot));
         }
         Ok(match StoredSnapshot::open(text, trust)? {
@@ -51,6 +47,20 @@ impl SnapshotSource {
             Self::Bucket(objects) => &objects.manifest,
         }
     }
+}
+
+/// Opens a snapshot on the first node that has it.
+pub fn open_on_any_node(
+    context: &Context,
+    height: SnapshotHeight,
+    trust: &Trust,
+) -> Result<NodeSnapshot> {
+    from_any_node(context.selection()?.readers()?, |client| {
+        let mut nodes = context.clients()?;
+        nodes.retain(|other| other.url() != client.url());
+        nodes.insert(0, client.clone());
+        NodeSnapshot::open(nodes, height.resolve(client)?, trust, &HeaderPath::new())
+    })
 }
 
 impl ChunkSource for SnapshotSource {

@@ -187,7 +187,8 @@ pub(super) fn wait_until_synced(
     limit: Duration,
 ) -> Result {
     let bar = progress_bar(out);
-    let deadline = Instant::now() + limit;
+    // The largest --timeout would overflow the clock.
+    let deadline = Instant::now() + limit.min(Duration::from_secs(u32::MAX.into()));
     let name = &member.name;
     let mut problems = Vec::new();
     while Instant::now() < deadline {

@@ -1,19 +1,21 @@
 // Reads the chain from several nodes, and verifies the answers.
 
+import { mostTelling } from './choice.js';
 import { invalid, TintypeError } from './error.js';
 import { follow } from './events.js';
 import { Freshness } from './freshness.js';
 import { hasCryptography } from './hash.js';
 import { toHex } from './hex.js';
-import { escape, parseJson, query, request } from './http.js';
+import { joinPages } from './history.js';
+import { escape, genesisIn, query, request } from './http.js';
 import { readIdentity } from './identity.js';
 import { asRequest, checkOptions, isMapped, nodeUrl, unicode } from './input.js';
 import { rangeQuery, readRange } from './key-range.js';
 import { headerHash, LightClient, trustBlock, trustGenesis } from './light.js';
 import { addressOrPrefix, digitsOf, historyOf, isPrefix, pathOf } from './paths.js';
 import { entryByPlace, recordsByPlace } from './places.js';
-import { contradicts } from './position.js';
-import { concernsByProgram, methodName, programAction, programAddress, programFailure, programName, queryArguments, receiptIn } from './programs.js';
+import { contradicts, headOf } from './position.js';
+import { concernsByProgram, methodName, programAction, programAddress, programFailure, programName, queryArguments, receiptIn, withExactJson } from './programs.js';
 import { checkKey, Sender } from './sender.js';
 import { provenEntry, provenPage } from './state.js';
 import { asExecuted, concerns, isInBlock, readContent, verifyTransactions } from './transaction.js';
@@ -53,7 +55,7 @@ const BLOCKS_MAX = 4;
 /** The paths that answer from the newest state, unless they name a height. */
 const STATE_PATH = /^\/v1\/(accounts|spaces|validators|parameters)\b(?!.*[?&]height=)/;
 
-/** Reads one chain. If a node does not answer, or answers wrongly, the next one is asked. */
+/** Reads one chain. If a node does not answer, lacks the data, or answers wrongly, the next one is asked. */
 export class Client {
   #trust;
   /** @type {Promise<LightClient> | undefined} */
@@ -100,13 +102,7 @@ export class Client {
         this.nodes = [...this.nodes.filter((other) => other !== node), node];
       }
     }
-    const failure =
-      failures.find(({ code }) => code !== 'unreachable' && code !== 'behind') ??
-      failures.find(({ code }) => code === 'behind') ??
-      failures[0] ??
-      new TintypeError('unreachable', 'the client has no node', 'give it the URL of a node');
-    failure.details.codes = failures.map(({ code }) => code);
-    throw failure;
+    throw mostTelling(failures);
   }
 
   /**
@@ -270,7 +266,7 @@ export class Client {
     });
     const { error, ...answer } = await this.#askFresh(options, (node) => request(node, path));
     if (error) throw programFailure({ error, fuel: answer.fuel }, { height: answer.height });
-    return { ...answer, verified: false };
+    return { ...withExactJson(answer), verified: false };
   }
 
   /**
@@ -360,11 +356,11 @@ export class Client {
   /**
    * The transactions of an account, a space or a record, newest first. `before` is `next` of the page before. Each one is verified with its
    * block, unless `verify` is false. That none is missing is the word of the node. `past` adds the chains that this one continues.
+   * What one node lacks comes from the others.
    * @param {{ account: string } | { space: string, key?: string | Uint8Array }} of
    * @param {Fresh & { before?: string | null, limit?: number, verify?: boolean, past?: boolean }}
    *   [page]
-   * @returns {Promise<{ transactions: (TransactionDetail & { verified: boolean })[], next: string | null, from_height: number,
-   *   to_height: number }>}
+   * @returns {Promise<import('./history.js').HistoryPage>}
    */
   async history(of, page = {}) {
     if (isMapped(arguments)) page = {};
@@ -375,8 +371,9 @@ export class Client {
     const { subject, read } = historyOf(of);
     // What is before the trusted block cannot be verified.
     const start = verify && this.#canVerify() ? (await this.#startLight()).start.header.height : Infinity;
-    return this.#askFresh({ minHeight }, async (node) => {
-      const answer = await read(node, { before, limit, past: past || null });
+    /** @type {Parameters<typeof joinPages>[3]} */
+    const readFrom = async (node, position, signal) => {
+      const answer = await read(node, { before: position, limit, past: past || null }, signal);
       const transactions = [];
       for (let one of await Promise.all(answer.transactions.map(readContent))) {
         const verified = !start || one.height >= start;
@@ -389,6 +386,11 @@ export class Client {
         transactions.push({ ...one, verified });
       }
       return { ...answer, transactions };
+    };
+    return this.#askFresh({ minHeight }, async (node) => {
+      // The index of a history can lag behind the node's blocks.
+      const head = before ? 0 : (await headOf(node)).height;
+      return joinPages(await readFrom(node, before), { before, limit, head }, this.nodes.filter((other) => other !== node), readFrom);
     });
   }
 
@@ -500,17 +502,6 @@ export class Client {
       return { [list]: entries.map((entry, index) => ({ ...answer[list][index], ...entry })), next_after, ...source(header) };
     });
   }
-}
-
-/** @type {(text: string) => any} */
-function genesisIn(text) {
-  try {
-    const genesis = parseJson(text);
-    if (genesis.protocol_version) return genesis;
-  } catch {
-    // The parser's error quotes the text, which may be a key file.
-  }
-  throw new TintypeError('bad_request', 'trust is neither a genesis nor HEIGHT:HASH', 'give the text of genesis.json, not its path');
 }
 
 /** @type {(answer: any) => any} */

@@ -4,6 +4,7 @@ import { escape, open, parseJson, query } from './http.js';
 import { readIdentity } from './identity.js';
 import { asRequest, checkOptions, malformed, spaceName } from './input.js';
 import { headAfter, headOf, positionAt } from './position.js';
+import { withExactJson } from './programs.js';
 import { readContent } from './transaction.js';
 
 /**
@@ -93,6 +94,7 @@ export async function* follow(client, options = {}) {
           if (height > head.height) seen = { chain: head.chain, height, hash, time };
           next = height + 1;
           event.details &&= await Promise.all(event.details.map(readContent));
+          event.receipts &&= event.receipts.map(withExactJson);
         }
         yield event;
       }

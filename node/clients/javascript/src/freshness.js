@@ -2,6 +2,7 @@
 //
 // The client compares the heights itself, so this needs nothing from the nodes.
 
+import { CURRENT_MS, newestNode } from './choice.js';
 import { behind, contradicts, headOf } from './position.js';
 
 /** @typedef {import('./position.js').Position} Position */
@@ -21,9 +22,13 @@ const ABSENT = /^(not_found|future_height)$/;
 export class Freshness {
   /** The newest block with a transaction of this client. @type {Position | undefined} */
   written;
+  /** The node that was last found to be current, and until when that holds. */
+  #current = { node: '', until: 0 };
+  /** @type {Promise<void> | undefined} */
+  #choosing;
 
   /**
-   * @param {Pick<import('./client.js').Client, 'ask'>} client
+   * @param {Pick<import('./client.js').Client, 'ask' | 'nodes'>} client
    * @param {(node: string, head: Position, written: Position) => Promise<boolean>} confirm whether
    *   to believe that the chain went back
    */
@@ -37,12 +42,23 @@ export class Freshness {
     if (!this.written || block.height > this.written.height || block.time > this.written.time) this.written = block;
   }
 
+  /** Puts a node first that is not behind the others. */
+  async #choose() {
+    const node = await newestNode(this.client.nodes);
+    // The list may have been replaced meanwhile.
+    this.client.nodes = [...this.client.nodes].sort((a, b) => Number(b === node) - Number(a === node));
+    this.#current = { node, until: Date.now() + CURRENT_MS };
+    this.#choosing = undefined;
+  }
+
   /**
    * Like `ask` of the client, but only a node that is new enough counts.
    * @type {<T>(wanted: Wanted, attempt: (node: string) => Promise<T>) => Promise<T>}
    */
   async ask(wanted, attempt) {
     const written = this.written;
+    const { nodes } = this.client;
+    if (nodes.length > 1 && (nodes[0] !== this.#current.node || Date.now() > this.#current.until)) await (this.#choosing ??= this.#choose());
     const deadline = Date.now() + WAIT_MS;
     for (let pause_ms = PAUSE_MIN_MS; ; pause_ms = Math.min(2 * pause_ms, PAUSE_MAX_MS)) {
       try {

@@ -9,6 +9,9 @@ const TIMEOUT_MS = 10_000;
 /** A text or a number in JSON. */
 const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|[-\d][\d.eE+-]*/g;
 
+/** Stands for a large integer. It is random, so that no JSON of a program can have it. */
+const DIGITS = `digits${Math.random().toString(36).slice(2)}`;
+
 /**
  * Parses the JSON of a node, or a genesis file. Amounts become bigints, because they can be larger than the numbers of JavaScript.
  * Other integers become bigints only if they are that large.
@@ -21,13 +24,28 @@ export const parseJson = (text) => parseExactly(text, /^(amount|balance|seed)$/)
  * @type {(text: string, amounts?: RegExp) => any}
  */
 export function parseExactly(text, amounts) {
-  const wrap = (/** @type {string} */ token) => (/^-?\d{16,}$/.test(token) ? `{"$digits":"${token}"}` : token);
+  const wrap = (/** @type {string} */ token) => (/^-?\d{16,}$/.test(token) ? `{"${DIGITS}":"${token}"}` : token);
   const wrapped = /(^|[:,[])\s*-?\d{16}/.test(text) ? text.replace(TOKEN, wrap) : text;
   return JSON.parse(wrapped, (name, value) => {
+    const read = value?.[DIGITS] ? exact(value[DIGITS]) : value;
     // Programs choose the names and types in their own JSON.
-    const read = /^-?\d{16,}$/.test(value?.$digits) ? exact(value.$digits) : value;
     return amounts?.test(name) && Number.isInteger(read) ? BigInt(read) : read;
   });
+}
+
+/** Writes JSON in which bigints are numbers. @type {(value: unknown) => string} */
+export const stringifyExactly = (value) =>
+  JSON.stringify(value, (_, one) => (typeof one === 'bigint' ? DIGITS + one : one)).replace(new RegExp(`"${DIGITS}(-?\\d+)"`, 'g'), '$1');
+
+/** @type {(text: string) => any} */
+export function genesisIn(text) {
+  try {
+    const genesis = parseJson(text);
+    if (genesis.protocol_version) return genesis;
+  } catch {
+    // The parser's error quotes the text, which may be a key file.
+  }
+  throw new TintypeError('bad_request', 'trust is neither a genesis nor HEIGHT:HASH', 'give the text of genesis.json, not its path');
 }
 
 /** The error for a node that does not answer. @type {(node: string, cause: any) => TintypeError} */
@@ -79,7 +97,8 @@ export async function open(node, path, options) {
   }
   const { code = 'bad_answer', message = `${node} answered with HTTP status ${response.status}`, help } = document?.error ?? {};
   const { first_height_searched } = document?.error ?? {};
-  const details = document?.absence ? { absence: document.absence } : first_height_searched && { first_height_searched };
+  const searched = first_height_searched > 1 ? { first_height_searched, complete: false } : { first_height_searched };
+  const details = document?.absence ? { absence: document.absence } : first_height_searched && searched;
   throw new TintypeError(code, message, help, details || undefined);
 }
 

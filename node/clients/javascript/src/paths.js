@@ -2,6 +2,7 @@
 
 import { TintypeError } from './error.js';
 import { plainHex } from './hex.js';
+import { TRANSACTIONS } from './history.js';
 import { escape, fitsPath, query, request } from './http.js';
 import { readIdentity } from './identity.js';
 import { asRequest, checkOptions, malformed, unicode } from './input.js';
@@ -9,8 +10,7 @@ import { concerns } from './transaction.js';
 
 /** @typedef {{ before?: string | null, limit?: number, past?: boolean | null }} HistoryQuery */
 
-/** As in the nodes: the transactions on a page by default, and at most. */
-const TRANSACTIONS = 20;
+/** As in the nodes: the most transactions on a page. */
 const TRANSACTIONS_MAX = 100;
 /** Pages of a space's history that are searched for one page of a key's. */
 const SEARCHED_PAGES_MAX = 10;
@@ -42,8 +42,8 @@ export const pathOf = (space, key) =>
 
 /**
  * Checks the subject of a history, and says how to read a page of it.
- * @type {(of: any) => { subject: object, read: (node: string, page: HistoryQuery) => Promise<any>
- *   }}
+ * @type {(of: any) => { subject: object, read: (node: string, page: HistoryQuery,
+ *   signal?: AbortSignal) => Promise<any> }}
  */
 export function historyOf(of) {
   const { account, space, key, owner } = of ?? {};
@@ -54,28 +54,28 @@ export function historyOf(of) {
   }
   const subject = space === undefined ? { account: asRequest(() => readIdentity('tt', account, 'account')) } : { space, key };
   const path = space === undefined ? `/v1/accounts/${subject.account}` : pathOf(space, key);
-  if (path) return { subject, read: (node, page) => request(node, `${path}/transactions${query(page)}`) };
+  if (path) return { subject, read: (node, page, signal) => request(node, `${path}/transactions${query(page)}`, undefined, signal) };
   const outer = pathOf(space);
   if (!outer) throw new TintypeError('bad_request', 'no URL can name the history of this space', 'follow its events, or use `tintype query history`');
-  return { subject, read: (node, page) => searchHistory(node, outer, subject, page) };
+  return { subject, read: (node, page, signal) => searchHistory(node, outer, subject, page, signal) };
 }
 
 /**
  * Finds the history of a record in that of its space. A page may be short although `next` is set.
- * @type {(node: string, path: string, subject: object, page: HistoryQuery) => Promise<any>}
+ * @type {(node: string, path: string, subject: object, page: HistoryQuery, signal?: AbortSignal) => Promise<any>}
  */
-async function searchHistory(node, path, subject, { before, limit, past }) {
+async function searchHistory(node, path, subject, { before, limit, past }, signal) {
   const wanted = Number(limit ?? TRANSACTIONS);
   const found = [];
   let first;
   for (let pages = 1; ; pages++) {
-    const page = await request(node, `${path}/transactions${query({ before, limit: TRANSACTIONS_MAX, past })}`);
+    const page = await request(node, `${path}/transactions${query({ before, limit: TRANSACTIONS_MAX, past })}`, undefined, signal);
     first ??= page;
     found.push(...page.transactions.filter((/** @type {any} */ one) => concerns(one, subject)));
     before = page.next;
     if (before && found.length < wanted && pages < SEARCHED_PAGES_MAX) continue;
     const transactions = found.slice(0, wanted);
     const last = transactions.at(-1);
-    return { ...first, transactions, next: last && found.length > wanted ? `${last.height}-${last.index}` : before };
+    return { ...first, from_height: page.from_height, transactions, next: last && found.length > wanted ? `${last.height}-${last.index}` : before };
   }
 }

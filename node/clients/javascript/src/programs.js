@@ -3,7 +3,7 @@
 import { invalid, TintypeError } from './error.js';
 import { hash, Tag } from './hash.js';
 import { fromText, toHex } from './hex.js';
-import { parseExactly } from './http.js';
+import { parseExactly, parseJson } from './http.js';
 import { checkFields, malformed, unicode, whole } from './input.js';
 
 /** @typedef {{ program: string, name: string, data: any }} ProgramEvent */
@@ -87,13 +87,28 @@ export function callOf(operation) {
 /** Whether a transaction is a page with the receipts of its block. @type {(transaction: any) => boolean} */
 export const isPage = ({ operations: [first] }) => first?.kind === 'put' && first.space === '' && first.key === 'receipts';
 
-/** @type {(text: string | null) => any} */
-function jsonOrText(text) {
+/** @type {(text: string | null, parse?: (text: string) => any) => any} */
+function jsonOrText(text, parse = parseExactly) {
   try {
-    return text === null ? null : parseExactly(text);
+    return text === null ? null : parse(text);
   } catch {
     return text;
   }
+}
+
+/**
+ * A receipt or the answer to a query. A node shows an integer beyond 64 bits as a string, and then
+ * adds the program's own text.
+ * @type {(shown: any) => any}
+ */
+export function withExactJson({ exact, ...shown }) {
+  if (!exact) return shown;
+  /** @type {(text: string | null | undefined, value: any) => any} */
+  const read = (text, value) => (text == null ? value : jsonOrText(text, parseJson));
+  shown.result = read(exact.results.at(-1), shown.result);
+  for (const [at, event] of shown.events.entries()) event.data = read(exact.events[at], event.data);
+  for (const [at, call] of shown.calls?.entries() ?? []) call.result = read(exact.results[at], call.result);
+  return shown;
 }
 
 /** The receipt of a transaction, in a page of the block with these ids. @type {(page: any, ids: string[], id: string) => Receipt} */

@@ -82,7 +82,7 @@ export type PageOptions = AtHeight & {
     limit?: number;
 };
 export type Receipt = import('./programs.js').Receipt;
-/** Reads one chain. If a node does not answer, or answers wrongly, the next one is asked. */
+/** Reads one chain. If a node does not answer, lacks the data, or answers wrongly, the next one is asked. */
 export declare class Client {
     #private;
     nodes: string[];
@@ -215,11 +215,11 @@ export declare class Client {
     /**
      * The transactions of an account, a space or a record, newest first. `before` is `next` of the page before. Each one is verified with its
      * block, unless `verify` is false. That none is missing is the word of the node. `past` adds the chains that this one continues.
+     * What one node lacks comes from the others.
      * @param {{ account: string } | { space: string, key?: string | Uint8Array }} of
      * @param {Fresh & { before?: string | null, limit?: number, verify?: boolean, past?: boolean }}
      *   [page]
-     * @returns {Promise<{ transactions: (TransactionDetail & { verified: boolean })[], next: string | null, from_height: number,
-     *   to_height: number }>}
+     * @returns {Promise<import('./history.js').HistoryPage>}
      */
     history(of: {
         account: string;
@@ -231,14 +231,7 @@ export declare class Client {
         limit?: number;
         verify?: boolean;
         past?: boolean;
-    }): Promise<{
-        transactions: (TransactionDetail & {
-            verified: boolean;
-        })[];
-        next: string | null;
-        from_height: number;
-        to_height: number;
-    }>;
+    }): Promise<import('./history.js').HistoryPage>;
     /**
      * Follows the events of the chain.
      * @param {import('./events.js').EventOptions} [options]

@@ -4,16 +4,17 @@ export type Wanted = {
     heightOf: (answer: any) => number | null;
 };
 export declare class Freshness {
-    client: Pick<import("./client.js").Client, "ask">;
+    #private;
+    client: Pick<import("./client.js").Client, "ask" | "nodes">;
     confirm: (node: string, head: Position, written: Position) => Promise<boolean>;
     /** The newest block with a transaction of this client. @type {Position | undefined} */
     written: Position | undefined;
     /**
-     * @param {Pick<import('./client.js').Client, 'ask'>} client
+     * @param {Pick<import('./client.js').Client, 'ask' | 'nodes'>} client
      * @param {(node: string, head: Position, written: Position) => Promise<boolean>} confirm whether
      *   to believe that the chain went back
      */
-    constructor(client: Pick<import('./client.js').Client, 'ask'>, confirm: (node: string, head: Position, written: Position) => Promise<boolean>);
+    constructor(client: Pick<import('./client.js').Client, 'ask' | 'nodes'>, confirm: (node: string, head: Position, written: Position) => Promise<boolean>);
     /** @type {(block: Position) => void} */
     wrote(block: import("./position.js").Position): void;
     /**

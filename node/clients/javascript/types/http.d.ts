@@ -10,6 +10,10 @@ export declare const parseJson: (text: string) => any;
  * @type {(text: string, amounts?: RegExp) => any}
  */
 export declare function parseExactly(text: string, amounts: RegExp | undefined): any;
+/** Writes JSON in which bigints are numbers. @type {(value: unknown) => string} */
+export declare const stringifyExactly: (value: unknown) => string;
+/** @type {(text: string) => any} */
+export declare function genesisIn(text: string): any;
 /** The error for a node that does not answer. @type {(node: string, cause: any) => TintypeError} */
 export declare function unreachable(node: string, cause: any): TintypeError;
 /** Requests a path. The response is successful. @type {(node: string, path: string, options?: RequestInit) => Promise<Response>} */

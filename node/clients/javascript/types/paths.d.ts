@@ -16,10 +16,10 @@ export declare const digitsOf: (what: string, text: string, pattern: RegExp) => 
 export declare const pathOf: (space: string, key?: string | Uint8Array) => string | null;
 /**
  * Checks the subject of a history, and says how to read a page of it.
- * @type {(of: any) => { subject: object, read: (node: string, page: HistoryQuery) => Promise<any>
- *   }}
+ * @type {(of: any) => { subject: object, read: (node: string, page: HistoryQuery,
+ *   signal?: AbortSignal) => Promise<any> }}
  */
 export declare function historyOf(of: any): {
     subject: object;
-    read: (node: string, page: HistoryQuery) => Promise<any>;
+    read: (node: string, page: HistoryQuery, signal?: AbortSignal) => Promise<any>;
 };

@@ -63,6 +63,12 @@ export declare function callOf(operation: any): {
 } | null;
 /** Whether a transaction is a page with the receipts of its block. @type {(transaction: any) => boolean} */
 export declare const isPage: (transaction: any) => boolean;
+/**
+ * A receipt or the answer to a query. A node shows an integer beyond 64 bits as a string, and then
+ * adds the program's own text.
+ * @type {(shown: any) => any}
+ */
+export declare function withExactJson({ exact, ...shown }: any): any;
 /** The receipt of a transaction, in a page of the block with these ids. @type {(page: any, ids: string[], id: string) => Receipt} */
 export declare function receiptIn(page: any, ids: string[], id: string): Receipt;
 /**

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+import time
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from functools import lru_cache, partial
@@ -21,17 +22,18 @@ from .answers import (
     TransactionStatus,
 )
 from .blocks import LightBlock
+from .choice import CURRENT_SECONDS, newest_node, weight
 from .codec import U64, Address
-from .errors import Error, InputError, NotVerifiedError, RefusedError, UnreachableError, error_from
+from .errors import Error, InputError, NotVerifiedError, RefusedError, error_from
 from .events import follow_blocks, mark_after
 from .floor import HeightFloor
 from .genesis import Genesis
-from .history import History
+from .history import FURTHER_NODE_SECONDS, History, join_pages
 from .inputs import checked, checked_hash, checked_height, checked_key
 from .key_range import KeyRange, RecordRange
 from .light import Checkpoint
 from .marks import BehindError, BlockMark, read_head, read_light_block
-from .node import Node, api_path
+from .node import REQUEST_SECONDS, Node, api_path
 from .programs import checked_method, checked_name, program_address, query_arguments, target_of
 from .proof_checker import HASH_DIGITS_MIN, Document, Page, ProofChecker, read_unproven
 from .receipts import Program, QueryResult, Receipt, query_result, reading, receipt_in
@@ -51,8 +53,9 @@ ADDRESS_START = re.compile("[0-9a-fA-F]{8,32}")
 class Client:
     """Reads accounts, spaces, records, blocks and transactions. Many threads can share it.
 
-    If a node does not answer, or its answer cannot be verified, the next one is asked, and later requests begin with
-    that one. Answers about the latest state never go back in time, also when another node gives them.
+    If a node does not answer, lacks the data, or its answer cannot be verified, the next one is asked. Later requests
+    begin with that one, unless it is behind the others.
+    Answers about the latest state never go back in time, also when another node gives them.
     They include what was sent through this client, and have at least the height `min_height`. If no
     node gets there in time, the error is `behind`.
 
@@ -69,6 +72,8 @@ class Client:
         self._min_height = checked_height(min_height, "min_height") or 0
         self._floor = HeightFloor(self.checker)
         self._first = 0
+        # The node that was last found to be current, and until when that holds.
+        self._current = (0, 0.0)
         self._last_block: Block | None = None
 
     def status(self) -> Status:
@@ -247,7 +252,7 @@ class Client:
     ) -> History:
         """The transactions of an account, or those that changed a space or one of its records, newest first.
 
-        `from_height` and `to_height` of the result say in which blocks its nodes have looked. Each
+        What one node lacks comes from the others, and `complete` says whether any blocks are `missing`. Each
         transaction is verified with its block. Only those before a `Checkpoint` cannot be, and have
         `verified=False`. That no transaction is missing is the word of a node. `past` adds the
         chains that this one continues.
@@ -277,16 +282,21 @@ class Client:
                 )
             return detail
 
-        def read_page(before: str | None) -> HistoryPage:
+        def read_from(node: Node, before: str | None, floor: int = 0, seconds: float = REQUEST_SECONDS) -> HistoryPage:
             path = api_path(*of, "transactions", before=before, limit=PAGE_TRANSACTIONS, past="true" if past else None)
+            page = read_unproven(HistoryPage, node.get(path, seconds))
+            if page.to_height < floor:
+                raise BehindError.at(node, page.to_height, floor)
+            # Neighbours in a history are often in one block.
+            block_at = lru_cache(maxsize=1)(self.block)
+            return replace(page, transactions=tuple(verify(detail, block_at) for detail in page.transactions))
 
+        def read_page(before: str | None) -> HistoryPage:
             def read(node: Node, floor: int) -> HistoryPage:
-                page = read_unproven(HistoryPage, node.get(path))
-                if page.to_height < floor:
-                    raise BehindError.at(node, page.to_height, floor)
-                # Neighbours in a history are often in one block.
-                block_at = lru_cache(maxsize=1)(self.block)
-                return replace(page, transactions=tuple(verify(detail, block_at) for detail in page.transactions))
+                # The index of a history can lag behind the node's blocks.
+                head = read_head(node).height if before is None else 0
+                first, others = read_from(node, before, floor), [one for one in self.nodes if one is not node]
+                return join_pages(first, before, head, others, partial(read_from, seconds=FURTHER_NODE_SECONDS))
 
             return self._ask_current(read, min_height)
 
@@ -326,7 +336,8 @@ class Client:
     def ask(self, request: Callable[[Node], T]) -> T:
         """Returns the answer of the first node that has one."""
         problem: Error | None = None
-        for turn in range(self._first, self._first + len(self.nodes)):
+        first = self._first
+        for turn in range(first, first + len(self.nodes)):
             # Requests that are made to verify the answer begin with this node, too.
             self._first = turn % len(self.nodes)
             node = self.nodes[self._first]
@@ -336,9 +347,10 @@ class Client:
                 if "verified" in error.details:
                     raise  # This is an answer: there is no such entry.
                 error.details["node"] = node.url
-                if problem is None or _weight(error) > _weight(problem):
+                if problem is None or weight(error) > weight(problem):
                     problem = error
         assert problem is not None
+        self._first = first
         raise problem
 
     def advance_to(self, height: int) -> None:
@@ -347,6 +359,10 @@ class Client:
 
     def _ask_current(self, request: Callable[[Node, int], T], min_height: int | None = None) -> T:
         lowest = max(self._min_height, checked_height(min_height, "min_height") or 0)
+        current, until = self._current
+        if len(self.nodes) > 1 and (current != self._first or time.monotonic() > until):
+            self._first = newest_node(self.nodes, self._first % len(self.nodes))
+            self._current = (self._first, time.monotonic() + CURRENT_SECONDS)
         return self._floor.wait_for(self.ask, request, lowest)
 
     def _list(
@@ -434,11 +450,6 @@ def _check_reached(node: Node, floor: int) -> None:
     """Comes before a request whose answer may be `pending` or `not_found`, which have no height."""
     if floor > 0:
         _head_from(node, floor)
-
-
-def _weight(error: Error) -> int:
-    """How much an error tells the caller. Of several nodes' errors, the heaviest is raised."""
-    return 1 if isinstance(error, BehindError) else 0 if isinstance(error, UnreachableError) else 2
 
 
 def _checked_subject(

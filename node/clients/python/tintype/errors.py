@@ -68,6 +68,9 @@ def error_from(document: object, status: int) -> Error:
     kind = UnreachableError if status == 503 else Error if status >= 500 else RefusedError
     code, message, help = (str(error.get(field, "")) for field in ("code", "message", "help"))
     details = {name: value for name, value in error.items() if name not in ("code", "message", "help")}
+    searched = details.get("first_height_searched")
+    if isinstance(searched, int) and searched > 1:
+        details["complete"] = False
     return kind(code, message, help, details)
 
 

@@ -1,15 +1,32 @@
-"""The transactions of an account, a space or a record, page by page."""
+"""The transactions of an account, a space or a record, page by page.
+
+A node's page has the newest transactions of the heights that it has searched. So the pages of several
+nodes together are whole down to the highest position at which one of them was cut.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
 
 from .answers import HistoryPage, TransactionDetail
+from .errors import Error, NotVerifiedError
+from .node import Node
+
+Heights = tuple[int, int]
+Position = tuple[int, int]
+
+# A further node may be paused, and the caller has an answer without it.
+FURTHER_NODE_SECONDS = 3.0
 
 
 class History(Iterator[TransactionDetail]):
-    """Transactions, newest first. They are complete only for the blocks from `from_height` to `to_height`: a node that
-    has joined lately lacks earlier ones."""
+    """Transactions, newest first.
+
+    `missing` has the first and last height of each run of blocks that no node has searched. It grows
+    if nodes fail or prune between two pages. From `from_height` to `to_height`, all were searched.
+    """
 
     def __init__(self, read_page: Callable[[str | None], HistoryPage]) -> None:
         """`read_page` gets `next` of the page before."""
@@ -18,6 +35,12 @@ class History(Iterator[TransactionDetail]):
         self._transactions = iter(self._page.transactions)
         self.from_height = self._page.from_height
         self.to_height = self._page.to_height
+        self.missing = _missing_of(self._page)
+
+    @property
+    def complete(self) -> bool:
+        """Whether nodes have searched all blocks. That they have left nothing out is their word."""
+        return not self.missing
 
     def __next__(self) -> TransactionDetail:
         while True:
@@ -27,5 +50,87 @@ class History(Iterator[TransactionDetail]):
                 raise StopIteration
             self._page = self._read_page(self._page.next)
             self._transactions = iter(self._page.transactions)
-            # Another node may have given this page.
-            self.from_height = max(self.from_height, self._page.from_height)
+            # Other nodes may have given this page.
+            if lacking := _missing_of(self._page):
+                self.from_height = max(self.from_height, lacking[-1][1] + 1)
+                self.missing = _merged([*self.missing, *lacking])
+
+
+@dataclass(frozen=True)
+class JoinedPage(HistoryPage):
+    """A page from as many nodes as it took."""
+
+    missing: tuple[Heights, ...]
+
+
+def join_pages(
+    first: HistoryPage,
+    before: str | None,
+    head: int,
+    others: Sequence[Node],
+    read: Callable[[Node, str | None], HistoryPage],
+) -> JoinedPage:
+    """Asks `others` for the blocks that the page `first` lacks, below the position `before`, or
+    else up to the height `head`. `read` gets a node and a position."""
+    top = head
+    if before is not None:
+        height, index = _position(before)
+        top = height if index else height - 1
+    pages, covered = [first], [(first.from_height, first.to_height)]
+
+    def gaps() -> list[Heights]:
+        # The first page speaks for the whole history, and a later one only for itself.
+        cut = _cut(pages) if before else None
+        return _uncovered(covered, cut[0] if cut else 1, top)
+
+    for node in others:
+        if not (missing := gaps()):
+            break
+        end = missing[-1][1]
+        with suppress(Error):
+            page = read(node, f"{end + 1}-0" if end < top else before)
+            _cut([page])  # A page with a false position is left out.
+            pages.append(page)
+            covered.append((page.from_height, min(page.to_height, end) if end < top else page.to_height))
+    missing, cut = gaps(), _cut(pages)
+    found = {(one.height, one.index): one for page in pages for one in page.transactions}
+    return JoinedPage(
+        tuple(found[at] for at in sorted(found, reverse=True) if cut is None or at >= cut),
+        f"{cut[0]}-{cut[1]}" if cut else None,
+        max((last + 1 for _, last in missing if last < top), default=min(start for start, _ in covered)),
+        max(last for _, last in covered),
+        tuple(missing),
+    )
+
+
+def _missing_of(page: HistoryPage) -> tuple[Heights, ...]:
+    return page.missing if isinstance(page, JoinedPage) else tuple(_uncovered([], 1, page.from_height - 1))
+
+
+def _position(text: str) -> Position:
+    height, _, index = text.partition("-")
+    if not (height.isdecimal() and index.isdecimal()):
+        raise NotVerifiedError("verification_failed", "the answer names no position in a history", "ask another node")
+    return int(height), int(index)
+
+
+def _cut(pages: Sequence[HistoryPage]) -> Position | None:
+    return max((_position(page.next) for page in pages if page.next is not None), default=None)
+
+
+def _uncovered(covered: Sequence[Heights], low: int, top: int) -> list[Heights]:
+    missing = []
+    for first, last in (*_merged(covered), (top + 1, top + 1)):
+        if low < min(first, top + 1):
+            missing.append((low, min(first - 1, top)))
+        low = max(low, last + 1)
+    return missing
+
+
+def _merged(runs: Sequence[Heights]) -> tuple[Heights, ...]:
+    merged: list[Heights] = []
+    for first, last in sorted(run for run in runs if run[0] <= run[1]):
+        if merged and first <= merged[-1][1] + 1:
+            first, last = merged[-1][0], max(last, merged.pop()[1])
+        merged.append((first, last))
+    return tuple(merged)

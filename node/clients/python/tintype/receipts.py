@@ -132,9 +132,10 @@ def receipt_in(page: Transaction, ids: Sequence[str], id: str, height: int, veri
 def receipt_from(document: Mapping[str, Any], height: int, verified: bool = False) -> Receipt:
     """A receipt as the HTTP API shows it."""
     with reading():
+        results = _exact(document, "results", [call["result"] for call in document["calls"]])
         calls = tuple(
-            CallResult(call["program"], call["result"], tuple(call["paid"]), tuple(call["written"]))
-            for call in document["calls"]
+            CallResult(call["program"], result, tuple(call["paid"]), tuple(call["written"]))
+            for call, result in zip(document["calls"], results, strict=True)
         )
         id, fuel, fee = document["id"], document["fuel"], document["fee"]
         return Receipt(id, height, fuel, fee, calls, _events(document), _error(document), verified)
@@ -144,11 +145,20 @@ def query_result(document: Mapping[str, Any]) -> QueryResult | RefusedError:
     with reading():
         if error := _error(document):
             return error.refusal(document["fuel"], {"height": int(document["height"]), "verified": False})
-        return QueryResult(document["result"], document["fuel"], _events(document), int(document["height"]))
+        (result,) = _exact(document, "results", [document["result"]])
+        return QueryResult(result, document["fuel"], _events(document), int(document["height"]))
 
 
 def _events(document: Mapping[str, Any]) -> tuple[ProgramEvent, ...]:
-    return tuple(ProgramEvent(event["program"], event["name"], event["data"]) for event in document["events"])
+    events = document["events"]
+    data = _exact(document, "events", [event["data"] for event in events])
+    return tuple(ProgramEvent(event["program"], event["name"], one) for event, one in zip(events, data, strict=True))
+
+
+def _exact(document: Mapping[str, Any], name: str, shown: list[Any]) -> list[Any]:
+    """A node shows an integer beyond 64 bits as a string, and then adds the program's own text."""
+    texts = document["exact"][name] if document.get("exact") else [None] * len(shown)
+    return [one if text is None else _json_or_text(text) for one, text in zip(shown, texts, strict=True)]
 
 
 def _error(document: Mapping[str, Any]) -> ProgramError | None:

@@ -1,24 +1,20 @@
 //! `tintype query history`: the transactions of an account, a space or a record, newest first.
 
-use super::{QueryArgs, name_or_prefix};
+use super::{Node, QueryArgs, name_or_prefix};
 use crate::{
     api::{self, History, TransactionDetail},
     context::Context,
     failure::{Failure, Result},
     names::Names,
-    operation_text::approved_protocol,
     operation_text::describe,
     proofs::verification_text,
     table::{fields, grouped, short, table},
 };
 use clap::Args;
-use client::{Client, ProofChecker, get_history, paths};
+use client::{MissingHeights, ProofChecker, get_joined_history, paths};
 use ledger::{
-    hash::Address,
-    outcome::Code,
-    program::receipt::PROGRAM_FAILED,
-    state::entries::Key,
-    units::{Height, Nonce},
+    hash::Address, outcome::Code, program::receipt::PROGRAM_FAILED, state::entries::Key,
+    units::Nonce,
 };
 use serde_json::json;
 
@@ -41,62 +37,70 @@ pub struct HistoryArgs {
     pub before: Option<String>,
 }
 
-pub(super) fn show_history(context: &Context, args: &QueryArgs, what: &HistoryArgs) -> Result {
-    let names = Names::of(&context.dir);
-    let account = what.account.as_deref().map(|name| names.address(name));
-    let account = account.transpose()?;
-    let (path, subject) = match (&account, &what.space, &what.key) {
-        (Some(address), ..) => (paths::account_history(address), Key::Account(*address)),
-        (None, Some(space), Some(key)) => (
-            paths::record_history(space, key),
-            Key::Record {
-                space: space.clone(),
-                key: key.clone().into_bytes(),
-            },
-        ),
-        (None, Some(space), None) => (paths::space_history(space), Key::Space(space.clone())),
+pub(super) fn run(context: &Context, args: &QueryArgs, what: &HistoryArgs) -> Result {
+    let subject = match (&what.account, what.space.clone(), &what.key) {
+        (Some(name), ..) => Key::Account(Names::of(&context.dir).address(name)?),
+        (None, Some(space), Some(key)) => Key::Record {
+            space,
+            key: key.clone().into_bytes(),
+        },
+        (None, Some(space), None) => Key::Space(space),
         (None, None, _) => return Err(Failure::usage("name an account or a space")),
     };
-    let client = args.client(context)?;
-    let checker = args.checker(context, &client)?;
-    // Asked first, so that the history has at least the transactions that the account had made.
-    let nonce = match &account {
-        Some(address) if what.before.is_none() => Some(get_nonce(&checker, address)?),
+    args.read(context, |client, checker| {
+        show_history(context, (checker, client), &subject, what)
+    })
+}
+
+fn show_history(
+    context: &Context,
+    (checker, client): Node<'_>,
+    subject: &Key,
+    what: &HistoryArgs,
+) -> Result {
+    let account = match subject {
+        Key::Account(address) => Some(address),
         _ => None,
     };
-    let mut query = format!("?limit={}", what.limit);
-    if let Some(before) = &what.before {
-        query.push_str(&format!("&before={before}"));
-    }
-    let (history, verified) = get_with_past(&checker, &client, &subject, &(path + &query))?;
-    let transactions = &history.transactions;
-    let is_complete = account.and_then(|address| has_all_sent(&history, &address, nonce));
+    let before = what.before.as_deref();
+    // Asked first, so that the history has at least the transactions that the account had made.
+    let nonce = account.filter(|_| before.is_none());
+    let nonce = nonce
+        .map(|address| get_nonce(checker, address))
+        .transpose()?;
+    let limit = usize::try_from(what.limit).unwrap_or(usize::MAX);
+    let others = context.others(client);
+    let joined = get_joined_history((checker, client), others, subject, before, limit)?;
+    let (history, missing) = (&joined.page, joined.missing.as_slice());
+    let has_sent = account.and_then(|address| has_all_sent(history, address, nonce));
+    // Nonces say nothing of the blocks that were not searched.
+    let has_sent = has_sent.filter(|has_all| !has_all || missing.is_empty());
     let document = json!({
-        "transactions": transactions,
+        "transactions": history.transactions,
         "next": history.next,
         "from_height": history.from_height,
         "to_height": history.to_height,
-        "verified": verified,
-        "sent_complete": is_complete,
+        "verified": joined.verified,
+        "complete": missing.is_empty() && has_sent != Some(false),
+        "missing": missing,
+        "sent_complete": has_sent,
     });
     context.out.result(&document, || {
-        let rows: Vec<Vec<String>> = transactions.iter().map(|t| row(t, &names)).collect();
-        let complete = match is_complete {
-            Some(true) => "yes for sent transactions (proven); received ones are not proven",
-            Some(false) => "no: some transactions that the account sent are missing",
-            None => "not proven: the node may have left out transactions before and after those that are shown",
-        };
+        let names = Names::of(&context.dir);
+        let transactions = history.transactions.iter();
+        let rows: Vec<Vec<String>> = transactions.map(|t| row(t, &names)).collect();
         let summary = fields(&[
             (
                 "heights",
                 format!("{} to {}", history.from_height, history.to_height),
             ),
-            ("verified", verification_text(&checker, verified)),
-            ("complete", complete.into()),
+            ("verified", verification_text(checker, joined.verified)),
+            ("complete", completeness_text(missing, has_sent)),
         ]);
-        let list = match rows.as_slice() {
-            [] => "no transactions\n".to_owned(),
-            rows => table(&["HEIGHT", "ID", "SENDER", "WHAT"], rows),
+        let list = match (rows.as_slice(), missing) {
+            ([], []) => "no transactions\n".to_owned(),
+            ([], _) => "none in the blocks that were searched\n".to_owned(),
+            (rows, _) => table(&["HEIGHT", "ID", "SENDER", "WHAT"], rows),
         };
         let next = history.next.as_ref();
         let next = next.map(|next| format!("\nThere are more: add --before {next}\n"));
@@ -105,16 +109,19 @@ pub(super) fn show_history(context: &Context, args: &QueryArgs, what: &HistoryAr
     Ok(())
 }
 
-fn get_with_past(
-    checker: &ProofChecker<'_>,
-    client: &Client,
-    subject: &Key,
-    path: &str,
-) -> client::Result<(History, bool)> {
-    match get_history(checker, client, subject, &format!("{path}&past=true")) {
-        // An older node does not know the parameter.
-        Err(error) if error.code == "bad_request" => get_history(checker, client, subject, path),
-        answer => answer,
+fn completeness_text(missing: &[MissingHeights], has_all_sent: Option<bool>) -> String {
+    let text = |gap: &MissingHeights| format!("{} to {}", gap.from, gap.to);
+    let gaps: Vec<String> = missing.iter().map(text).collect();
+    match has_all_sent {
+        _ if !gaps.is_empty() => format!(
+            "no: no node that was asked has searched the blocks {}",
+            gaps.join(", ")
+        ),
+        Some(true) => "yes for sent transactions (proven); received ones are not proven".into(),
+        Some(false) => "no: some transactions that the account sent are missing".into(),
+        None => {
+            "not proven: all blocks were searched, but a node may have left transactions out".into()
+        }
     }
 }
 
@@ -129,18 +136,12 @@ fn get_nonce(checker: &ProofChecker<'_>, address: &Address) -> Result<Nonce> {
 fn has_all_sent(history: &History, address: &Address, nonce: Option<Nonce>) -> Option<bool> {
     let transactions = history.transactions.iter();
     let sent = transactions.filter(|t| t.content.sender == *address);
-    // Reports of waiting transactions and approvals of upgrades use no nonce.
-    let uses_no_nonce = |t: &&TransactionDetail| {
-        let mut operations = t.content.operations.iter();
-        operations.any(|o| {
-            matches!(o, api::Operation::ReportWaiting { .. }) || approved_protocol(o).is_some()
-        })
+    let uses_nonce = |t: &&TransactionDetail| {
+        let signed = t.content.signed();
+        signed.is_none_or(|signed| signed.transaction.uses_nonce())
     };
-    let nonces: Vec<u64> = sent
-        .filter(|t| !uses_no_nonce(t))
-        .map(|t| t.content.nonce.0)
-        .collect();
-    let goes_to_the_start = history.next.is_none() && history.from_height <= Height(1);
+    let nonces: Vec<u64> = sent.filter(uses_nonce).map(|t| t.content.nonce.0).collect();
+    let goes_to_the_start = history.next.is_none();
     let lacks_oldest = goes_to_the_start && nonces.last().is_some_and(|oldest| *oldest > 0);
     if lacks_oldest || !nonces.is_sorted_by(|newer, older| *newer == older + 1) {
         return Some(false);

@@ -1,0 +1,175 @@
+//! Joins the histories of nodes that have different blocks, and says which blocks none of them has.
+//!
+//! A node's page has the newest transactions of the heights that it has searched. So the pages of
+//! several nodes together are whole down to the highest position at which one of them was cut.
+
+use crate::{Client, Error, ProofChecker, Result, get_history, paths};
+use api_types::{History, Status, TransactionDetail};
+use ledger::{state::entries::Key, units::Height};
+use percent_encoding::{NON_ALPHANUMERIC, percent_encode};
+use serde::Serialize;
+use std::cmp::Reverse;
+
+/// The heights from `from` to `to`, both included.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct MissingHeights {
+    pub from: Height,
+    pub to: Height,
+}
+
+/// A page of a history, from as many nodes as it took.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct JoinedHistory {
+    pub page: History,
+    /// The blocks that no node has searched, lowest first. This covers the following pages, too.
+    pub missing: Vec<MissingHeights>,
+    /// Whether each transaction is proven to be in its block.
+    pub verified: bool,
+}
+
+/// Requests up to `limit` transactions of an account, a space or a record, with those of the chains
+/// that this one continues. `before` is `next` of the page before. `others` are asked only for the
+/// blocks that `client` lacks. That a node has left nothing out of its blocks is its word.
+///
+/// # Errors
+/// Those of [`get_history`] for `client`. What another node fails to add stays `missing`.
+pub fn get_joined_history(
+    (checker, client): (&ProofChecker<'_>, &Client),
+    others: impl IntoIterator<Item = Client>,
+    subject: &Key,
+    before: Option<&str>,
+    limit: usize,
+) -> Result<JoinedHistory> {
+    let top = match before.and_then(position) {
+        Some((height, index)) => Height(height.0.saturating_sub(u64::from(index == 0))),
+        // The index of a history can lag behind the node's blocks.
+        None => client.get::<Status>(paths::STATUS)?.height,
+    };
+    let (first, mut verified) = get_page((checker, client), subject, before, limit)?;
+    let mut pages = vec![first];
+    let mut others = others.into_iter().filter(|o| o.url() != client.url());
+    let mut missing = missing_from(&pages, top);
+    while let Some(gap) = missing.last().copied()
+        && let Some(other) = others.next()
+    {
+        let below = (gap.to < top).then(|| format!("{}-0", gap.to.next()));
+        let node = (&checker.asking(&other), &other);
+        let Ok((mut page, is_proven)) = get_page(node, subject, below.as_deref().or(before), limit)
+        else {
+            continue;
+        };
+        if below.is_some() {
+            page.to_height = page.to_height.min(gap.to);
+        }
+        verified &= is_proven;
+        pages.push(page);
+        missing = missing_from(&pages, top);
+    }
+    let mut page = join(pages, limit);
+    if let Some(gap) = missing.iter().rfind(|gap| gap.to < top) {
+        page.from_height = gap.to.next();
+    }
+    Ok(JoinedHistory {
+        page,
+        missing,
+        verified,
+    })
+}
+
+fn get_page(
+    (checker, client): (&ProofChecker<'_>, &Client),
+    subject: &Key,
+    before: Option<&str>,
+    limit: usize,
+) -> Result<(History, bool)> {
+    let mut path = match subject {
+        Key::Account(address) => paths::account_history(address),
+        Key::Space(space) => paths::space_history(space),
+        Key::Record { space, key } => {
+            let key = percent_encode(key, NON_ALPHANUMERIC);
+            format!("{}/{key}/transactions", paths::records(space))
+        }
+        _ => {
+            let message = "only accounts, spaces and records have a history";
+            return Err(Error::failed("bad_request", message));
+        }
+    };
+    path += &format!("?limit={limit}");
+    path.extend(before.map(|before| format!("&before={}", paths::encoded(before))));
+    match get_history(checker, client, subject, &format!("{path}&past=true")) {
+        // An older node does not know the parameter.
+        Err(error) if error.code == "bad_request" => get_history(checker, client, subject, &path),
+        answer => answer,
+    }
+}
+
+fn position(text: &str) -> Option<(Height, u32)> {
+    let (height, index) = text.split_once('-')?;
+    Some((height.parse().ok()?, index.parse().ok()?))
+}
+
+/// The heights from 1 to `top` that none of the pages covers.
+fn missing_from(pages: &[History], top: Height) -> Vec<MissingHeights> {
+    let mut covered: Vec<_> = pages.iter().map(|p| (p.from_height, p.to_height)).collect();
+    covered.retain(|(from, to)| from <= to && *from <= top);
+    covered.sort_unstable();
+    let (mut missing, mut from) = (Vec::new(), Height(1));
+    for (first, last) in covered {
+        let to = first.previous().filter(|to| from <= *to);
+        missing.extend(to.map(|to| MissingHeights { from, to }));
+        from = from.max(last.next());
+    }
+    missing.extend((from <= top).then_some(MissingHeights { from, to: top }));
+    missing
+}
+
+fn join(pages: Vec<History>, limit: usize) -> History {
+    let at = |detail: &TransactionDetail| (detail.height, detail.index);
+    let cut = pages.iter().filter_map(|p| position(p.next.as_ref()?));
+    let mut cut = cut.max();
+    let from_height = pages.iter().map(|page| page.from_height).min();
+    let to_height = pages.iter().map(|page| page.to_height).max();
+    let all = pages.into_iter().flat_map(|page| page.transactions);
+    let mut transactions: Vec<_> = all.filter(|one| Some(at(one)) >= cut).collect();
+    transactions.sort_by_key(|one| Reverse(at(one)));
+    transactions.dedup_by_key(|one| at(one));
+    if transactions.len() > limit {
+        transactions.truncate(limit);
+        cut = transactions.last().map(at);
+    }
+    History {
+        transactions,
+        next: cut.map(|(height, index)| format!("{height}-{index}")),
+        from_height: from_height.unwrap_or_default(),
+        to_height: to_height.unwrap_or_default(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_heights_that_no_page_covers_are_missing() {
+        let missing = |covered: &[(u64, u64)], top| -> Vec<(u64, u64)> {
+            let page = |&(from, to): &(u64, u64)| History {
+                transactions: Vec::new(),
+                next: None,
+                from_height: Height(from),
+                to_height: Height(to),
+            };
+            let pages: Vec<_> = covered.iter().map(page).collect();
+            let missing = missing_from(&pages, Height(top));
+            missing.iter().map(|gap| (gap.from.0, gap.to.0)).collect()
+        };
+        assert_eq!(missing(&[(41, 99), (0, 40)], 90), []);
+        assert_eq!(
+            missing(&[(50, 80), (5, 40)], 90),
+            [(1, 4), (41, 49), (81, 90)]
+        );
+        assert_eq!(missing(&[(50, 99)], 20), [(1, 20)]);
+        assert_eq!(missing(&[(0, 0), (9, 8)], u64::MAX), [(1, u64::MAX)]);
+    }
+}

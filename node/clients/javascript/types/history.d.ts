@@ -1,0 +1,37 @@
+export type Heights = {
+    from: number;
+    to: number;
+};
+export type HistoryPage = {
+    transactions: (import('./client.js').TransactionDetail & {
+        verified: boolean;
+    })[];
+    next: string | null;
+    from_height: number;
+    to_height: number;
+    complete: boolean;
+    missing: Heights[];
+};
+/** @typedef {{ from: number, to: number }} Heights both belong to them */
+/**
+ * `missing` are the blocks that no node has searched, also for the following pages. `complete`
+ * says that there are none.
+ * @typedef {{ transactions: (import('./client.js').TransactionDetail & { verified: boolean })[], next: string | null,
+ *   from_height: number, to_height: number, complete: boolean, missing: Heights[] }} HistoryPage
+ */
+/** As in the nodes: the transactions on a page by default. */
+export declare const TRANSACTIONS = 20;
+/**
+ * Asks `others` for the blocks that the page `first` lacks, below the position `before`, or else up
+ * to the height `head`.
+ * @param {any} first
+ * @param {{ before?: string | null, limit?: number, head: number }} wanted
+ * @param {string[]} others
+ * @param {(node: string, before?: string | null, signal?: AbortSignal) => Promise<any>} read
+ * @returns {Promise<HistoryPage>}
+ */
+export declare function joinPages(first: any, { before, limit, head }: {
+    before?: string | null;
+    limit?: number;
+    head: number;
+}, others: string[], read: (node: string, before?: string | null, signal?: AbortSignal) => Promise<any>): Promise<HistoryPage>;
