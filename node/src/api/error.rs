@@ -11,6 +11,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use ledger::{
+    program::vm::OutOfMemory,
     state::{ViewError, tree::NotStored},
     units::Height,
 };
@@ -148,6 +149,13 @@ impl From<ReadError> for ApiError {
             ReadError::Failed(_) => return Self::internal(message),
         };
         Self::new(status, code, message, help)
+    }
+}
+
+impl From<OutOfMemory> for ApiError {
+    fn from(why: OutOfMemory) -> Self {
+        let help = "try again in a moment, or use another node";
+        Self::busy(format!("on this node, {why}")).with_help(help.into())
     }
 }
 

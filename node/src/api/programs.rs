@@ -10,7 +10,7 @@ use axum::{Json, extract::State, http::Uri};
 use ledger::{
     block::CommittedBlock,
     hash::Address,
-    program::{Action, receipt::BlockReceipts},
+    program::{Action, receipt::BlockReceipts, vm::trial},
     units::Amount,
 };
 use serde::Deserialize;
@@ -53,7 +53,8 @@ pub(super) async fn query(
     api.read(move |node| {
         let (state, time) = node.state_for_programs()?;
         let caller = caller.unwrap_or_default();
-        let receipt = state.query((&program, &method), arguments.as_bytes(), caller, time);
+        let receipt =
+            trial(|| state.query((&program, &method), arguments.as_bytes(), caller, time))?;
         drop(turn);
         let receipt = receipt.map_err(|error| ApiError::internal(error.to_string()))?;
         Ok(Json(QueryResult::new(

@@ -24,7 +24,7 @@ use axum::{
 use ledger::{
     block::CommittedBlock,
     hash::TxId,
-    program::receipt::PROGRAM_FAILED,
+    program::{receipt::PROGRAM_FAILED, vm::trial},
     state::{FailedOperation, Preview},
     transaction::{Operation, TransactionError},
     units::Height,
@@ -196,14 +196,18 @@ async fn preview(
     };
     let transaction = decoded.map_err(|why| ApiError::from(&Refusal::Invalid(why)))?;
     let id = transaction.claim().id();
-    let operations = transaction.claim().transaction.operations.clone();
     let _permits = api.limits.begin_request(client.address).await;
     let turn = match transaction.claim().transaction.uses_programs() {
         true => programs::take_turn(api).await,
         false => None,
     };
+    // Only now, since the limit on bodies does not count a copy.
+    let operations = transaction.claim().transaction.operations.clone();
     let preview = api
-        .read(move |node| Ok((node.preview(transaction), turn).0))
+        .read(move |node| match turn {
+            Some(_turn) => Ok(trial(|| node.preview(transaction))?),
+            None => Ok(node.preview(transaction)),
+        })
         .await?;
     let answer = match preview {
         Ok(preview) => dry_run(id, &preview, &operations),

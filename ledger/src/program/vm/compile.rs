@@ -1,33 +1,23 @@
-//! Checks and compiles a module, and keeps the most recently used ones.
+//! Checks and compiles a module.
 
-use super::{Call, Usage, host};
-use crate::{
-    hash::Hash,
-    program::{
-        is_method_name,
-        limits::{
-            CALL_DEPTH_MAX, CODE_BYTES_MAX, MEMORY_BYTES_MAX, STACK_BYTES_MAX, TABLE_ELEMENTS_MAX,
-            fuel,
-        },
+use super::{Call, Usage, host, shortage::guarded};
+use crate::program::{
+    is_method_name,
+    limits::{
+        CALL_DEPTH_MAX, CODE_BYTES_MAX, MEMORY_BYTES_MAX, STACK_BYTES_MAX, TABLE_ELEMENTS_MAX, fuel,
     },
 };
-use hashlink::LruCache;
-use std::{
-    fmt,
-    sync::{Arc, LazyLock, Mutex, PoisonError},
-};
+use std::fmt;
 use wasmi::{
     CompilationMode, Config, CustomFuelCosts, EnforcedLimits, Engine, ExternType, Module,
     OperatorCost,
 };
 use wasmparser::{Parser, Payload};
 
-/// Compiled modules that a process keeps. The largest takes a few MiB.
-const CACHED_MAX: usize = 64;
 const PAGE_BYTES: u64 = 64 << 10;
-
-static CACHE: LazyLock<Mutex<LruCache<Hash, Arc<Compiled>>>> =
-    LazyLock::new(|| Mutex::new(LruCache::new(CACHED_MAX)));
+/// A module with one function, whose only instruction drops a value that is not there.
+const INVALID_FUNCTION: &[u8] =
+    b"\0asm\x01\0\0\0\x01\x04\x01\x60\0\0\x03\x02\x01\0\x0a\x05\x01\x03\0\x1a\x0b";
 
 /// A valid module, ready to run.
 pub struct Compiled {
@@ -64,7 +54,8 @@ impl InvalidCode {
 }
 
 impl Compiled {
-    /// Checks code as a deployment does.
+    /// Checks code as a deployment does. Ends the process if memory is short, except in a
+    /// [`trial`](super::trial).
     pub fn new(code: &[u8]) -> Result<Self, InvalidCode> {
         if code.len() > CODE_BYTES_MAX {
             let bytes = code.len();
@@ -74,40 +65,23 @@ impl Compiled {
         let size = ModuleSize::of(code).map_err(InvalidCode::from_engine)?;
         size.check()?;
         let engine = Engine::new(&config());
-        let module = Module::new(&engine, code).map_err(InvalidCode::from_engine)?;
+        let module = guarded(|| Module::new(&engine, code)).map_err(InvalidCode::from_engine)?;
+        // An engine keeps the compiler's buffers for the next function: 17 MiB after nested loops.
+        // It lets go of them only when a function fails to compile.
+        let _ = guarded(|| Module::new(&engine, INVALID_FUNCTION));
         if !matches!(module.get_export(host::MEMORY), Some(ExternType::Memory(_))) {
             return Err(InvalidCode::new("the module does not export its `memory`"));
         }
         // Finds imports that do not exist, and segments that do not fit. No code runs.
         let mut store = host::Host::store(&engine, Call::default(), None, Usage::default());
         store.set_fuel(u64::MAX).map_err(InvalidCode::from_engine)?;
-        host::instantiate(&mut store, &module).map_err(InvalidCode::from_engine)?;
+        let instance = host::run(&mut store, |store| host::instantiate(store, &module));
+        instance.map_err(InvalidCode::from_engine)?;
         Ok(Self {
             size,
             engine,
             module,
         })
-    }
-
-    /// The compiled form of the code with this hash. `code` is called only if it is not kept.
-    pub(crate) fn cached<E>(
-        hash: Hash,
-        code: impl FnOnce() -> Result<Vec<u8>, E>,
-    ) -> Result<Result<Arc<Self>, InvalidCode>, E> {
-        let cache = || CACHE.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(known) = cache().get(&hash) {
-            return Ok(Ok(Arc::clone(known)));
-        }
-        let compiled = Self::new(&code()?).map(Arc::new);
-        if let Ok(compiled) = &compiled {
-            cache().insert(hash, Arc::clone(compiled));
-        }
-        Ok(compiled)
-    }
-
-    /// Empties the cache, as a restart does. No result depends on this.
-    pub fn forget_all() {
-        CACHE.lock().unwrap_or_else(PoisonError::into_inner).clear();
     }
 
     /// What [`Self::new`] costs for this code, also if it fails.
@@ -163,7 +137,8 @@ fn config() -> Config {
         .enforced_limits(EnforcedLimits::strict())
         .set_max_recursion_depth(CALL_DEPTH_MAX)
         .set_max_stack_height(STACK_BYTES_MAX)
-        .set_max_cached_stacks(1)
+        // Each cached module would keep the deepest stack that it ever had.
+        .set_max_cached_stacks(0)
         .allow_start_fn(false)
         .ignore_custom_sections(true)
         .wasm_multi_value(false)

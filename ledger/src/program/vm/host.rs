@@ -4,24 +4,23 @@
 //! A function that returns bytes of unknown length keeps them, and returns the length. The program
 //! then makes room, and gets them with `take`. A function that fails ends the call.
 
-use super::{Call, Ledger, Stop, Usage, out_of_fuel};
+use super::{
+    Call, Ledger, Stop, Usage, out_of_fuel,
+    shortage::{Limiter, guarded},
+};
 use crate::{
     hash::Address,
     program::{
         METHOD_RULE, address_of, is_method_name,
         limits::{
-            EVENTS_MAX, MEMORY_BYTES_MAX, MESSAGE_BYTES_MAX, OUTPUT_BYTES_MAX, TABLE_ELEMENTS_MAX,
-            WRITES_MAX, WRITTEN_BYTES_MAX, fuel,
+            EVENTS_MAX, MESSAGE_BYTES_MAX, OUTPUT_BYTES_MAX, WRITES_MAX, WRITTEN_BYTES_MAX, fuel,
         },
         receipt::{CallReceipt, ProgramErrorKind as Kind, ProgramEvent},
     },
     transaction::SPACE_NAME_BYTES_MAX,
     units::Amount,
 };
-use wasmi::{
-    AsContextMut, Caller, Engine, Error, Extern, Func, Instance, Memory, Module, Store,
-    StoreLimits, StoreLimitsBuilder,
-};
+use wasmi::{AsContextMut, Caller, Engine, Error, Extern, Func, Instance, Memory, Module, Store};
 
 pub(super) const MEMORY: &str = "memory";
 pub(super) const OUTSIDE_OF_MEMORY: &str =
@@ -37,7 +36,7 @@ pub(super) struct Host<'a> {
     call: Call<'a>,
     /// `None` while a module is only checked.
     ledger: Option<&'a mut dyn Ledger>,
-    limits: StoreLimits,
+    limiter: Limiter,
     memory: Option<Memory>,
     /// What `take` copies.
     kept: Vec<u8>,
@@ -53,24 +52,29 @@ impl<'a> Host<'a> {
         ledger: Option<&'a mut (dyn Ledger + 'l)>,
         usage: Usage,
     ) -> Store<Self> {
-        let limits = StoreLimitsBuilder::new()
-            .memory_size(MEMORY_BYTES_MAX)
-            .table_elements(TABLE_ELEMENTS_MAX)
-            .tables(1)
-            .trap_on_grow_failure(true);
         let host = Self {
             call,
             ledger: ledger.map(|ledger| ledger as &mut dyn Ledger),
-            limits: limits.build(),
+            limiter: Limiter::new(),
             memory: None,
             kept: Vec::new(),
             usage,
             receipt: CallReceipt::default(),
         };
         let mut store = Store::new(engine, host);
-        store.limiter(|host| &mut host.limits);
+        store.limiter(|host| &mut host.limiter);
         store
     }
+}
+
+/// Instantiates or calls a module. Returns only if the host had memory for all of it.
+pub(super) fn run<'a, T>(
+    store: &mut Store<Host<'a>>,
+    work: impl FnOnce(&mut Store<Host<'a>>) -> Result<T>,
+) -> Result<T> {
+    let ended = guarded(|| work(store));
+    store.data().limiter.check_host();
+    ended
 }
 
 pub(super) fn begin_receipt(store: &mut Store<Host<'_>>) -> Result {

@@ -6,14 +6,18 @@
 //! # Determinism
 //! - A module is compiled whole before it runs, so its fuel does not depend on earlier calls.
 //! - Floats have canonical NaNs.
+//! - A failed allocation is no result: see `shortage`.
 //! - No text of `wasmi` gets into a receipt.
 //! - Which modules are valid, and where the stack ends, depend on the engine. So its version is
 //!   pinned, and `ledger/tests/ledger/programs/vectors.rs` notices a change.
 
+mod cache;
 mod compile;
 mod host;
+mod shortage;
 
 pub use compile::{Compiled, InvalidCode};
+pub use shortage::{OutOfMemory, trial};
 
 use super::{
     limits::{CALL_DEPTH_MAX, MEMORY_BYTES_MAX, STACK_BYTES_MAX, TRANSACTION_FUEL_MAX},
@@ -104,14 +108,14 @@ impl Compiled {
         }
         usage.burn(self.instance_fuel())?;
         let mut store = Host::store(&self.engine, call, Some(ledger), *usage);
-        let mut run = || {
+        let ended = host::run(&mut store, |store| {
             store.set_fuel(TRANSACTION_FUEL_MAX - usage.fuel)?;
-            host::begin_receipt(&mut store)?;
-            let instance = host::instantiate(&mut store, &self.module)?;
-            let method = instance.get_typed_func::<(), ()>(&store, call.method)?;
-            method.call(&mut store, ())
-        };
-        let ended = run().map_err(|error| explain(&error));
+            host::begin_receipt(store)?;
+            let instance = host::instantiate(store, &self.module)?;
+            let method = instance.get_typed_func::<(), ()>(&*store, call.method)?;
+            method.call(store, ())
+        });
+        let ended = ended.map_err(|error| explain(&error));
         let left = match &ended {
             Err(Stop::Failed(error)) if error.kind == Kind::OutOfFuel => 0,
             _ => store.get_fuel().unwrap_or(0),

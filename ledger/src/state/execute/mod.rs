@@ -8,6 +8,8 @@
 //!
 //! Both depend only on the parent state, and the time and bytes of the block. Nothing here panics, overflows or reads a clock. The sum of
 //! all balances and deposits never changes.
+//!
+//! A host that has no memory for a program gets no result: see [`crate::program::vm::trial`].
 
 mod attempt;
 mod block;
