@@ -63,10 +63,11 @@ fn the_search_has_every_size_and_combines_its_faults() {
             world.joining > 0,
             world.twin,
             world.malicious > 0,
+            world.programs,
         ]
     };
-    let faults: Vec<[bool; 12]> = worlds.iter().map(faults).collect();
-    for (a, b) in (0..12).flat_map(|a| (0..a).map(move |b| (a, b))) {
+    let faults: Vec<[bool; 13]> = worlds.iter().map(faults).collect();
+    for (a, b) in (0..13).flat_map(|a| (0..a).map(move |b| (a, b))) {
         let has = |pair| faults.iter().any(|world| (world[a], world[b]) == pair);
         let pairs = [(true, true), (true, false), (false, true)];
         assert!(pairs.into_iter().all(has), "faults {a} and {b}");
@@ -106,6 +107,22 @@ fn a_network_without_faults_commits_transactions() {
     let report = run(World::calm(1), 30).unwrap_or_else(|v| panic!("{v}"));
     assert!(report.height >= 30, "{report:?}");
     assert!(report.transactions >= 20, "{report:?}");
+}
+
+#[test]
+fn clients_deploy_and_call_programs_and_pay_fees_while_nodes_crash() {
+    let worlds = (0..8).map(|seed| World {
+        programs: true,
+        malicious: usize::from(seed % 4 == 0),
+        crash_every: Some(600),
+        ..World::rough(90_000 + seed)
+    });
+    let reports = run_all(worlds, 20);
+    for report in &reports {
+        let counts = [report.calls, report.program_failures, report.program_fees];
+        assert!(counts.iter().all(|count| *count > 0), "{report:?}");
+    }
+    assert!(reports.iter().any(|report| report.unaffordable > 0));
 }
 
 #[test]

@@ -6,6 +6,7 @@ use ledger::{
     block::{CertifiedHeader, Header, UnverifiedBlock},
     certificate::{Certificate, CommitSignature},
     envelope::{Envelope, EnvelopeId},
+    fees::{Fees, PRICE_MAX},
     genesis::Parameters,
     hash::{
         Address, BlockHash, CertificateHash, ChainId, StateRoot, TransactionIdsHash,
@@ -13,6 +14,7 @@ use ledger::{
     },
     keys::{PublicKey, Signature},
     picture::{TxIdPrefix, WaitingReport},
+    program::Action,
     state::entries::Key,
     transaction::{Operation, Proposal, SignedTransaction, Transaction},
     units::{Amount, Height, Nonce, Power, Round, TimestampMs, Version},
@@ -110,7 +112,40 @@ pub fn operation() -> impl Strategy<Value = Operation> {
         hash().prop_map(|account| Operation::ActAs {
             account: Address(account),
         }),
+        program_operation(text(), text(), bytes(60)),
+        fees().prop_map(|fees| fees.operation()),
     ]
+}
+
+pub fn fees() -> impl Strategy<Value = Fees> {
+    let price = || prop_oneof![number(), PRICE_MAX..PRICE_MAX + 2].prop_map(Amount);
+    (price(), price(), hash()).prop_map(|(per_kib, per_million_fuel, collector)| Fees {
+        per_kib,
+        per_million_fuel,
+        collector: Address(collector),
+    })
+}
+
+/// Deploys, calls or renounces a program.
+pub fn program_operation(
+    program: impl Strategy<Value = String>,
+    method: impl Strategy<Value = String>,
+    code: impl Strategy<Value = Vec<u8>>,
+) -> impl Strategy<Value = Operation> {
+    let amount = prop_oneof![4 => 0u64..20, 1 => number()].prop_map(Amount);
+    let parts = (0..12, program, code, method, amount, bytes(40));
+    parts.prop_map(|(kind, program, code, method, amount, arguments)| {
+        let action = match kind {
+            0 => Action::Renounce,
+            1..=3 => Action::Deploy { code: &code },
+            _ => Action::Call {
+                method: &method,
+                amount,
+                arguments: &arguments,
+            },
+        };
+        action.operation(&program)
+    })
 }
 
 fn report() -> impl Strategy<Value = WaitingReport> {

@@ -9,6 +9,7 @@
 //! is private to `node::api` and tested there. The transactions inside it are tested here.
 
 pub mod mutate;
+mod programs;
 mod samples;
 
 use crate::chain::CHAIN;
@@ -36,6 +37,7 @@ use node::{
     replica::message::{Message, WalRecord},
 };
 use p2p::{Multiaddr, Request, Response};
+use programs::program;
 use samples::Samples;
 use serde::{Serialize, de::DeserializeOwned};
 use snapshot::{
@@ -100,6 +102,7 @@ decoders! {
     submitted_list, 5, vec![encode(&vec![encode(&SAMPLES.transactions[0]); 3])];
     log_segment, 100, SAMPLES.log_segment();
     wal_file, 300, SAMPLES.wal_file();
+    program, 30, programs::seeds();
 }
 
 /// The decoder with this name, which a fuzz target finds while it is compiled. It then links no

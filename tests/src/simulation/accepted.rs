@@ -7,6 +7,7 @@ use super::{Simulation, Violation};
 use ledger::{
     block::UnverifiedBlock,
     hash::{Address, TxId},
+    state::State,
     transaction::VerifiedTransaction,
     units::{Height, Nonce},
 };
@@ -19,6 +20,8 @@ struct Duty {
     transaction: VerifiedTransaction,
     /// Whether it was accepted before the faults ended. The run does not wait for later ones.
     is_awaited: bool,
+    /// Whether its sender could not pay for it after some block.
+    was_unaffordable: bool,
 }
 
 /// The transactions that honest nodes have accepted and must still hold.
@@ -36,6 +39,7 @@ impl Accepted {
             node,
             transaction,
             is_awaited,
+            was_unaffordable: false,
         }));
     }
 
@@ -61,12 +65,35 @@ impl Accepted {
         self.duties.retain(|duty| duty.node != node);
     }
 
-    /// Whether an awaited transaction could be in the next block. One after a gap could not.
-    pub(super) fn has_due(&self) -> bool {
+    /// The number of transactions that cannot be paid for in this state, for the first time.
+    pub(super) fn count_unaffordable(&mut self, state: &State) -> u64 {
+        let mut count = 0;
+        for duty in self.duties.iter_mut().filter(|duty| !duty.was_unaffordable) {
+            duty.was_unaffordable = !is_affordable(&duty.transaction, state);
+            count += u64::from(duty.was_unaffordable);
+        }
+        count
+    }
+
+    /// Whether an awaited transaction could be in the next block. One after a gap could not, nor
+    /// one whose sender lacks the fee.
+    pub(super) fn has_due(&self, state: &State) -> bool {
         let next = |sender| self.nonces.get(&sender).copied().unwrap_or_default();
         let mut awaited = self.duties.iter().filter(|duty| duty.is_awaited);
-        awaited.any(|Duty { transaction, .. }| transaction.nonce == next(transaction.sender()))
+        awaited.any(|Duty { transaction, .. }| {
+            transaction.nonce == next(transaction.sender()) && is_affordable(transaction, state)
+        })
     }
+}
+
+fn is_affordable(transaction: &VerifiedTransaction, state: &State) -> bool {
+    let balance = || {
+        state
+            .account(&transaction.sender())
+            .unwrap_or_default()
+            .balance
+    };
+    state.fees().are_zero() || state.check_fee(transaction, balance()).is_ok()
 }
 
 impl Simulation {

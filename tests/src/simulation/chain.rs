@@ -57,6 +57,7 @@ impl Simulation {
         if header.protocol_version > self.origin.state.protocol_version() {
             self.report.upgraded_at.get_or_insert(header.height);
         }
+        self.count_receipts(block);
         self.accepted.record_block(block);
         self.chain.insert(header.height, committed);
     }
@@ -74,6 +75,8 @@ impl Simulation {
             let what = format!("state root {root:.8} after height {height}, not {certified:.8}");
             return Err(self.unexpected(node, what));
         }
+        self.check_supply(node, &committed.executed.state)?;
+        self.report.unaffordable += self.accepted.count_unaffordable(&committed.executed.state);
         let before = std::mem::replace(&mut self.nodes[node].acknowledged, height);
         match before < height && height <= self.nodes[node].disk.height() {
             true => Ok(()),
@@ -148,5 +151,8 @@ impl Simulation {
 }
 
 fn is_of_client(transaction: &Transaction) -> bool {
-    transaction.uses_nonce() && !matches!(transaction.operations[..], [Operation::Approve { .. }])
+    let is_approval = |operation: &Operation| {
+        matches!(operation, Operation::Approve { .. }) || operation.approved_fees().is_some()
+    };
+    transaction.uses_nonce() && !transaction.operations.iter().any(is_approval)
 }

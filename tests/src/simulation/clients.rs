@@ -4,6 +4,7 @@ use super::{Event, Node, Simulation, Violation};
 use ledger::{
     hash::Address,
     keys::SecretKey,
+    state::State,
     transaction::{Operation, Proposal, SignedTransaction, Transaction, VerifiedTransaction},
     units::{Amount, Height, Nonce, Power},
     untrusted::Untrusted,
@@ -25,10 +26,12 @@ impl Simulation {
             return Ok(());
         }
         let node = self.random.index(self.nodes.len());
+        let (sender, instead) = self.choose_program_use(node).unzip();
+        let sender = sender.unwrap_or_else(|| self.client.clone());
         let Some(replica) = &self.nodes[node].replica else {
             return Ok(());
         };
-        let next = replica.next_nonce(&self.client.address());
+        let next = replica.next_nonce(&sender.address());
         let next = next.map_err(|error| self.unexpected(node, error.to_string()))?;
         let last_valid = match self.world.payments_conflict {
             true => (replica.state().height()).after(1 + self.random.below(VALID_BLOCKS_MAX)),
@@ -36,8 +39,8 @@ impl Simulation {
         };
         let to = Address([u8::try_from(next.0 % 251).unwrap_or(0); 32]);
         let amount = Amount(1);
-        let transfer = Operation::Transfer { to, amount };
-        let transaction = self.signed(&self.client, next, last_valid, transfer);
+        let operation = instead.unwrap_or(Operation::Transfer { to, amount });
+        let transaction = self.signed(&sender, next, last_valid, operation);
         self.submit(node, transaction)
     }
 
@@ -58,6 +61,17 @@ impl Simulation {
                 power: Power(u64::from(joins)),
             },
         };
+        let candidate = self.nodes[candidate].address;
+        let is_member = |state: &State| state.validators().after_next.get(&candidate).is_some();
+        self.let_validators_approve(&operation, |state| is_member(state) != joins)
+    }
+
+    /// Lets each running validator send an approval, unless its last transaction still waits.
+    pub(super) fn let_validators_approve(
+        &mut self,
+        operation: &Operation,
+        is_needed: impl Fn(&State) -> bool,
+    ) -> Result<(), Violation> {
         for node in 0..self.nodes.len() {
             let Node { key, address, .. } = &self.nodes[node];
             let Some(replica) = &self.nodes[node].replica else {
@@ -66,13 +80,8 @@ impl Simulation {
             let (state, sets) = (replica.state(), replica.state().validators());
             let nonce = replica.next_nonce(address);
             let nonce = nonce.map_err(|error| self.unexpected(node, error.to_string()))?;
-            let is_done = sets
-                .after_next
-                .get(&self.nodes[candidate].address)
-                .is_some()
-                == joins;
             let is_pending = nonce > state.account(address).unwrap_or_default().nonce;
-            if is_done || is_pending || sets.next.get(address).is_none() {
+            if !is_needed(state) || is_pending || sets.next.get(address).is_none() {
                 continue;
             }
             let transaction = self.signed(key, nonce, Height(u64::MAX), operation.clone());

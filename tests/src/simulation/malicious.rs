@@ -193,13 +193,14 @@ impl Simulation {
         let transactions_max = if self.random.chance(50) { 10 } else { 0 };
         let now = self.now(node).unix;
         let replica = self.nodes[node].replica.as_ref()?;
-        let mut execution = Execution::new(replica.state());
-        replica.mempool().fill(&mut execution, transactions_max);
-        let executed = execution.finish();
-        let sets = executed.state.validators();
         let parent = replica.head();
         let certificate = parent.map(|parent| &parent.certificate);
         let earliest = parent.map_or(0, |parent| parent.header.time.0 + 1);
+        let time = TimestampMs(now.0.max(earliest) + ahead_ms);
+        let mut execution = Execution::new(replica.state()).at(time);
+        replica.mempool().fill(&mut execution, transactions_max);
+        let executed = execution.finish();
+        let sets = executed.state.validators();
         let header = Header {
             protocol_version: replica.state().protocol_version(),
             chain: self.origin.chain,
@@ -207,7 +208,7 @@ impl Simulation {
             round,
             parent: certificate.map(|c| c.block).unwrap_or_default(),
             parent_certificate: certificate.map(Certificate::hash).unwrap_or_default(),
-            time: TimestampMs(now.0.max(earliest) + ahead_ms),
+            time,
             proposer: self.nodes[node].address,
             transaction_ids: executed.transaction_ids(),
             transactions_root: executed.transactions_root(),

@@ -6,7 +6,7 @@
 //! - The world: `world` has the settings, `swarm` chooses them from a seed, `search` runs many.
 //! - A node: `effects` drives its replica, beside `disk`, `clocks`, `fetching` and `pruning`. All
 //!   that it sends goes through `network`, and its votes through `routing` before.
-//! - What happens to it: `clients`, `upgrades`, `partitions`, `crashes` and `malicious`.
+//! - What happens to it: `clients`, `programs`, `upgrades`, `partitions`, `crashes`, `malicious`.
 //! - The checks: `chain`, `accepted`, `pictures` and `recovery`.
 
 mod accepted;
@@ -22,6 +22,7 @@ mod network;
 mod origin;
 mod partitions;
 mod pictures;
+mod programs;
 mod pruning;
 mod random;
 mod recovery;
@@ -98,6 +99,7 @@ enum Event {
     Restart(usize),
     SendPayment,
     SendApprovals,
+    ApproveFees,
     ApproveUpgrade,
     Misbehave,
     ChangeLinks,
@@ -242,6 +244,7 @@ impl Simulation {
         for event in [
             Event::SendPayment,
             Event::SendApprovals,
+            Event::ApproveFees,
             Event::ApproveUpgrade,
             Event::Misbehave,
             Event::ChangeLinks,
@@ -310,6 +313,7 @@ impl Simulation {
             Event::Restart(node) => self.restart(node)?,
             Event::SendPayment => self.send_payment()?,
             Event::SendApprovals => self.send_approvals()?,
+            Event::ApproveFees => self.approve_fees()?,
             Event::ApproveUpgrade => self.approve_upgrade()?,
             Event::Misbehave => self.misbehave_again(),
             Event::ChangeLinks => self.change_links_again()?,

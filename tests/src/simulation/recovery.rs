@@ -151,7 +151,7 @@ impl Simulation {
             Some("a node does not catch up")
         } else if honest().flatten().any(|r| r.why_not_voting().is_some()) {
             Some("a validator does not vote")
-        } else if self.accepted.has_due() {
+        } else if honest().flatten().any(|r| self.accepted.has_due(r.state())) {
             Some("an accepted transaction gets into no block")
         } else {
             None

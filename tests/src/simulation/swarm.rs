@@ -57,6 +57,7 @@ impl World {
         // A height takes more disk operations the more validators vote.
         world.crash_every = world.crash_every.map(|n| n * nodes as u64);
         world.choose_faulty_validators(random);
+        world.programs = random.chance(30);
         world
     }
 

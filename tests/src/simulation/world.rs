@@ -43,6 +43,8 @@ pub struct World {
     pub payments_conflict: bool,
     /// Transactions that the client sends per simulated second.
     pub transactions_per_second: u64,
+    /// Whether most of them deploy or call a program, and the validators approve changing fees.
+    pub programs: bool,
     /// Percentage of proposals of which a peer sends a forged copy before the real one.
     pub forged_percent: u64,
     /// Number of peers that announce the newest head but never answer requests.
@@ -109,6 +111,7 @@ impl World {
             mempool: Limits::default(),
             payments_conflict: false,
             transactions_per_second: 20,
+            programs: false,
             forged_percent: 0,
             silent_peers: 0,
             twin: false,
@@ -182,6 +185,13 @@ pub struct Report {
     pub wipes: u64,
     /// Number of committed transactions of clients, without validators' reports and approvals.
     pub transactions: u64,
+    /// Committed calls of programs that succeeded.
+    pub calls: u64,
+    /// Committed transactions whose program failed, and those with a program that paid a fee.
+    pub program_failures: u64,
+    pub program_fees: u64,
+    /// Accepted transactions that their sender could not pay for after some block.
+    pub unaffordable: u64,
     /// The first block of the newest protocol, if the chain has switched.
     pub upgraded_at: Option<Height>,
     /// Crashes of nodes between the first approval and the block after the switch.
@@ -219,12 +229,16 @@ pub struct Report {
 
 impl Report {
     /// What a search adds up, to show that its worlds did have their faults.
-    pub fn counts(&self) -> [(&'static str, u64); 17] {
+    pub fn counts(&self) -> [(&'static str, u64); 21] {
         [
             ("worlds", 1),
             ("steps", self.steps),
             ("blocks", self.height),
             ("accepted transactions", self.accepted),
+            ("calls of programs", self.calls),
+            ("failures of programs", self.program_failures),
+            ("fees for programs", self.program_fees),
+            ("unaffordable transactions", self.unaffordable),
             ("partitions", self.partitions),
             ("one-way partitions", self.one_way_partitions),
             ("slow links", self.slow_links),

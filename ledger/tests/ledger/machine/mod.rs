@@ -1,189 +1,32 @@
 //! Tests of the invariants of the state machine under random sequences of transactions, most of which fail for one reason or
 //! another:
 //! - Money is neither created nor lost.
-//! - A failed transaction changes nothing but a nonce.
+//! - A failed transaction changes nothing but a nonce, and pays its fee.
 //! - An inadmissible transaction changes nothing at all.
 //! - A record version is never used twice.
 //! - The number of entries that an account stores is correct.
 //! - A block always has the same result.
 
-use crate::{
-    arbitrary,
-    samples::{CHAIN, genesis, key},
-};
+mod steps;
+
+use crate::samples::{header, key};
 use ledger::{
     block::{Block, Header},
     codec,
-    genesis::{Genesis, GenesisAccount, Parameters},
+    genesis::Parameters,
     hash::{Address, StateRoot, TransactionIdsHash, TransactionsRoot, ValidatorSetHash},
+    program::{Program, limits::TRANSACTION_FUEL_MAX, vm::Compiled},
     state::{
         Code, Execution, Inadmissible, InvalidBlock, State,
         entries::{Account, Key, Record, Space},
         tree::Tree,
     },
-    transaction::{Operation, Proposal, Transaction, VerifiedTransaction},
-    units::{Amount, Height, Nonce, Power, Version},
-    untrusted::Untrusted,
+    transaction::{Operation, VerifiedTransaction},
+    units::{Height, Nonce},
 };
-use proptest::{collection::vec, option, prelude::*, strategy::ValueTree, test_runner::TestRunner};
+use proptest::{collection::vec, prelude::*, strategy::ValueTree, test_runner::TestRunner};
 use std::collections::{BTreeMap, BTreeSet};
-
-/// The senders: four validators, two other accounts with money, and one that does not exist at first.
-const ACTORS: u8 = 7;
-const SPACES: [&str; 2] = ["notes", "lamps"];
-
-/// A chain with low limits: few entries and few operations.
-fn small_genesis() -> Genesis {
-    let account = |n: u8, balance| GenesisAccount {
-        name: format!("account{n}"),
-        address: key(n).address(),
-        balance: Amount(balance),
-    };
-    Genesis {
-        parameters: Parameters {
-            entries_per_account_max: 2,
-            operations_max: 4,
-            entry_deposit: Amount(3),
-            ..Parameters::default()
-        },
-        accounts: vec![account(5, 100), account(6, u64::MAX - 200), account(1, 50)],
-        ..genesis()
-    }
-}
-
-#[derive(Clone, Debug)]
-struct Step {
-    actor: u8,
-    /// The difference from the correct nonce.
-    nonce_off: i8,
-    expired: bool,
-    operations: Vec<Operation>,
-    /// Whether this is the last transaction of its block.
-    last: bool,
-}
-
-fn actor() -> impl Strategy<Value = Address> {
-    (1..=ACTORS).prop_map(|n| key(n).address())
-}
-
-fn proposal() -> impl Strategy<Value = Proposal> {
-    let validator = (1u8..=ACTORS, 0u64..4).prop_map(|(n, power)| Proposal::Validator {
-        public_key: key(n).public_key(),
-        power: Power(power),
-    });
-    let parameters = prop_oneof![
-        Just(Parameters {
-            operations_max: 3,
-            entry_deposit: Amount(40),
-            ..small_genesis().parameters
-        }),
-        Just(Parameters {
-            entries_per_account_max: 2,
-            ..small_genesis().parameters
-        }),
-        Just(Parameters {
-            key_bytes_max: 0,
-            ..Parameters::default()
-        }),
-    ];
-    // Few different proposals, because otherwise none would get enough approvals.
-    prop_oneof![
-        4 => Just(Proposal::Validator { public_key: key(5).public_key(), power: Power(2) }),
-        2 => Just(Proposal::Validator { public_key: key(1).public_key(), power: Power(0) }),
-        2 => parameters.prop_map(Proposal::Parameters),
-        1 => validator,
-    ]
-}
-
-fn operation() -> impl Strategy<Value = Operation> {
-    let space = || prop::sample::select(&SPACES[..]).prop_map(str::to_owned);
-    let record = || prop::sample::select(&[b"a", b"b", b"c"][..]).prop_map(|k| k.to_vec());
-    let expected = || option::weighted(0.3, (0u64..6).prop_map(Version));
-    let amount = prop_oneof![0u64..120, Just(u64::MAX), any::<u64>()].prop_map(Amount);
-    prop_oneof![
-        3 => (actor(), amount).prop_map(|(to, amount)| Operation::Transfer { to, amount }),
-        2 => (space(), vec(actor(), 0..3))
-            .prop_map(|(space, writers)| Operation::CreateSpace { space, writers }),
-        1 => (space(), vec(actor(), 0..3))
-            .prop_map(|(space, writers)| Operation::SetWriters { space, writers }),
-        5 => (space(), record(), arbitrary::bytes(5), expected()).prop_map(
-            |(space, key, value, expected)| Operation::Put { space, key, value, expected }),
-        3 => (space(), record(), expected())
-            .prop_map(|(space, key, expected)| Operation::Delete { space, key, expected }),
-        4 => proposal().prop_map(|proposal| Operation::Approve { proposal }),
-    ]
-}
-
-/// Mostly one or two, so that not every transaction fails because of one bad operation.
-fn operations() -> impl Strategy<Value = Vec<Operation>> {
-    prop_oneof![8 => vec(operation(), 1..3), 1 => vec(operation(), 0..6)]
-}
-
-/// A history: somebody creates a space, sometimes the validators approve a change, and then anything happens.
-fn steps(len_max: usize) -> impl Strategy<Value = Vec<Step>> {
-    let step_of = |actor, operation| Step {
-        actor,
-        nonce_off: 0,
-        expired: false,
-        operations: vec![operation],
-        last: true,
-    };
-    let space = Operation::CreateSpace {
-        space: SPACES[0].to_owned(),
-        writers: vec![key(1).address(), key(6).address()],
-    };
-    let change = option::weighted(0.3, proposal());
-    (change, vec(step(), 1..len_max)).prop_map(move |(change, steps)| {
-        let approve = |proposal| (1..=4).map(move |n| step_of(n, approval(&proposal)));
-        let first = std::iter::once(step_of(5, space.clone()));
-        let first = first.chain(change.into_iter().flat_map(approve));
-        first.chain(steps).collect()
-    })
-}
-
-fn approval(proposal: &Proposal) -> Operation {
-    Operation::Approve {
-        proposal: proposal.clone(),
-    }
-}
-
-fn step() -> impl Strategy<Value = Step> {
-    let off = prop_oneof![12 => Just(0i8), 1 => -1i8..3];
-    let expired = prop::bool::weighted(0.05);
-    (
-        1..=ACTORS,
-        off,
-        expired,
-        operations(),
-        prop::bool::weighted(0.3),
-    )
-        .prop_map(|(actor, nonce_off, expired, operations, last)| Step {
-            actor,
-            nonce_off,
-            expired,
-            operations,
-            last,
-        })
-}
-
-/// The transaction of a step. `nonce` is the correct one.
-fn signed(step: &Step, nonce: Nonce, height: Height) -> VerifiedTransaction {
-    let key = key(step.actor);
-    let last_valid = if step.expired {
-        Height(height.0 - 1)
-    } else {
-        height
-    };
-    let transaction = Transaction {
-        chain: CHAIN,
-        sender: key.public_key(),
-        nonce: Nonce(nonce.0.saturating_add_signed(step.nonce_off.into())),
-        last_valid,
-        operations: step.operations.clone(),
-    };
-    let claim = Untrusted::new(transaction.sign(&key));
-    claim.verify(&CHAIN).expect("well signed")
-}
+use steps::{PROGRAMS, Step, first_state, history, signed, step, steps};
 
 fn entries(tree: &Tree) -> BTreeMap<Key, Vec<u8>> {
     let read = |bytes: &[u8]| codec::decode(bytes, 1 << 16).expect("a key of the state");
@@ -215,10 +58,36 @@ fn supply(state: &State) -> u128 {
     entries(state.tree()).into_iter().map(money).sum()
 }
 
+/// The spaces of the fees and of the code of programs have no entry, no owner and no versions.
+fn is_unlisted(key: &Key) -> bool {
+    matches!(key, Key::Record { space, .. } if space.is_empty() || space.starts_with("program/"))
+}
+
+/// Checks that each program has the code that its description names, and no further parts.
+fn has_whole_programs(state: &State, all: &BTreeMap<Key, Vec<u8>>) -> Result<(), TestCaseError> {
+    for name in PROGRAMS {
+        let (own, description) = Program::record_name(name);
+        let is_own = |key: &&Key| matches!(key, Key::Record { space, .. } if *space == own);
+        let mut records = 0;
+        if let Some(record) = state.record(&own, &description) {
+            let program: Program = serde_json::from_slice(&record.value)?;
+            let part = |(space, key): (String, Vec<u8>)| Some(state.record(&space, &key)?.value);
+            let parts: Vec<_> = program.code_records(name).filter_map(part).collect();
+            let found = Program::new(Address::default(), &parts.concat());
+            prop_assert_eq!(found.code_hash, program.code_hash);
+            records = 1 + parts.len();
+        }
+        prop_assert_eq!(all.keys().filter(is_own).count(), records);
+    }
+    Ok(())
+}
+
 /// Checks the invariants of a single state.
 fn is_sound(state: &State) -> Result<(), TestCaseError> {
     let mut owned: BTreeMap<Address, u64> = BTreeMap::new();
-    let all = entries(state.tree());
+    let mut all = entries(state.tree());
+    has_whole_programs(state, &all)?;
+    all.retain(|key, _| !is_unlisted(key));
     for key in all.keys() {
         let space = match key {
             Key::Space(space) | Key::Record { space, .. } => state.space(space),
@@ -283,7 +152,8 @@ struct Versions(BTreeMap<(String, u64), (Vec<u8>, Vec<u8>)>);
 impl Versions {
     fn see(&mut self, state: &State) -> Result<(), TestCaseError> {
         let mut here = BTreeSet::new();
-        for (key, value) in entries(state.tree()) {
+        let all = entries(state.tree()).into_iter();
+        for (key, value) in all.filter(|(key, _)| !is_unlisted(key)) {
             let Key::Record { space, key } = key else {
                 continue;
             };
@@ -309,13 +179,57 @@ fn violation(why: impl ToString) -> TestCaseError {
     TestCaseError::fail(why.to_string())
 }
 
-/// The block with these transactions, and the header that matches its execution.
-fn block_of(parent: &State, transactions: Vec<VerifiedTransaction>) -> Block {
-    let mut header = Header {
-        height: parent.height().next(),
-        ..crate::samples::header()
+/// Starts the block after `parent`, at the time that `block_of` gives it.
+fn begin(parent: &State) -> Execution<'_> {
+    Execution::new(parent).at(header().time)
+}
+
+/// What a transaction in the block after `parent` costs if it uses this fuel, by the manual.
+fn fee(parent: &State, transaction: &VerifiedTransaction, fuel: u64) -> u64 {
+    let governs = |operation: &Operation| {
+        matches!(operation, Operation::Approve { .. }) || operation.approved_fees().is_some()
     };
-    let mut execution = Execution::new(parent);
+    let is_validator = parent
+        .next_validators()
+        .get(&transaction.sender())
+        .is_some();
+    if is_validator && transaction.operations.iter().all(governs) {
+        return 0;
+    }
+    let fees = parent.fees();
+    (transaction.encoded_bytes() * fees.per_kib.0).div_ceil(1024)
+        + (fuel * fees.per_million_fuel.0).div_ceil(1_000_000)
+}
+
+/// The entries of `before` after a failed transaction: its nonce is used, and its fee is paid.
+fn after_failure(
+    before: &State,
+    [sender, collector]: [Address; 2],
+    fee: u64,
+) -> BTreeMap<Key, Vec<u8>> {
+    let mut all = entries(before.tree());
+    let mut change = |address, change: &dyn Fn(&mut Account)| {
+        let value = all.get_mut(&Key::Account(address)).expect("an account");
+        let mut account = entry(value);
+        change(&mut account);
+        *value = codec::encode(&account);
+    };
+    change(sender, &|account| account.nonce = account.nonce.next());
+    if fee > 0 {
+        change(sender, &|account| account.balance.0 -= fee);
+        change(collector, &|account| account.balance.0 += fee);
+    }
+    all
+}
+
+/// The block with these transactions and their receipts, and the header that matches its execution.
+fn block_of(parent: &State, mut transactions: Vec<VerifiedTransaction>) -> Block {
+    let mut header = Header {
+        protocol_version: parent.protocol_version(),
+        height: parent.height().next(),
+        ..header()
+    };
+    let mut execution = begin(parent);
     for transaction in &transactions {
         execution.apply(transaction).expect("admissible before");
     }
@@ -326,6 +240,7 @@ fn block_of(parent: &State, transactions: Vec<VerifiedTransaction>) -> Block {
     header.state_root = executed.state.root();
     header.validators = sets.current.hash();
     header.next_validators = sets.next.hash();
+    transactions.extend(executed.pages);
     Block {
         header,
         transactions,
@@ -341,8 +256,8 @@ fn sequences_reach_every_outcome() {
     let (mut outcomes, mut refusals) = (BTreeMap::new(), BTreeMap::new());
     let mut adopted = 0;
     for _ in 0..300 {
-        let steps = steps(40).new_tree(&mut runner).unwrap().current();
-        let first = State::genesis(&small_genesis()).unwrap();
+        let steps = steps(40, false).new_tree(&mut runner).unwrap().current();
+        let first = first_state(false);
         let mut state = first.clone();
         for step in &steps {
             let account = state.account(&key(step.actor).address());
@@ -375,12 +290,47 @@ fn sequences_reach_every_outcome() {
     println!("{counts}");
 }
 
+/// The same for programs and fees: every error, every effect, and failures that cost a fee.
+#[test]
+fn sequences_reach_every_result_of_programs_and_fees() {
+    let mut runner = TestRunner::deterministic();
+    let mut seen: BTreeMap<String, u32> = BTreeMap::new();
+    let mut count = |what: &str, is_so| *seen.entry(what.into()).or_default() += u32::from(is_so);
+    for _ in 0..150 {
+        let mut state = first_state(true);
+        for step in steps(40, true).new_tree(&mut runner).unwrap().current() {
+            let account = state.account(&key(step.actor).address());
+            let nonce = account.unwrap_or_default().nonce;
+            let mut execution = begin(&state);
+            let verdict = execution.apply(&signed(&step, nonce, state.height().next()));
+            count(
+                "unaffordable",
+                matches!(verdict, Err(Inadmissible::Fee { .. })),
+            );
+            let executed = execution.finish();
+            for receipt in &executed.receipts {
+                let kind = receipt.error.as_ref().map(|error| error.kind);
+                count(&format!("{kind:?}"), true);
+                count("paid for a failure", kind.is_some() && receipt.fee.0 > 0);
+                for call in &receipt.calls {
+                    count("paid out", !call.paid.is_empty());
+                    count("wrote", !call.written.is_empty());
+                }
+            }
+            state = executed.state;
+        }
+    }
+    // Seven errors, their absence, and the four that are named above.
+    assert_eq!(seen.len(), 12, "{seen:?}");
+    assert!(seen.values().all(|count| *count >= 10), "{seen:?}");
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(150))]
 
     #[test]
-    fn the_invariants_hold_under_any_sequence(steps in steps(40)) {
-        let mut parent = State::genesis(&small_genesis()).map_err(violation)?;
+    fn the_invariants_hold_under_any_sequence((has_programs, steps) in history(40)) {
+        let mut parent = first_state(has_programs);
         let money = supply(&parent);
         let mut versions = Versions::default();
         let mut taken = Vec::new();
@@ -392,11 +342,13 @@ proptest! {
             let account = before.account(&address);
             let nonce = account.map_or(Nonce(0), |a| a.nonce);
             let transaction = signed(step, nonce, before.height());
-            let mut execution = Execution::new(&parent);
+            let mut execution = begin(&parent);
             for transaction in &taken {
                 execution.apply(transaction).map_err(violation)?;
             }
             let verdict = execution.apply(&transaction);
+            let is_full = !execution.has_room_for_programs();
+            let receipt = execution.last_receipt().filter(|_| transaction.uses_programs()).cloned();
             let after = execution.finish().state;
             versions.see(&after)?;
             is_sound(&after)?;
@@ -412,25 +364,30 @@ proptest! {
                         Inadmissible::StaleNonce { .. } => step.nonce_off < 0,
                         Inadmissible::FutureNonce { .. } => step.nonce_off > 0,
                         Inadmissible::Expired { .. } => step.expired,
-                        Inadmissible::Report(_) | Inadmissible::Unreadable(_) | Inadmissible::Fee { .. } => false,
+                        Inadmissible::Fee { .. } => {
+                            let fuel = TRANSACTION_FUEL_MAX * u64::from(transaction.uses_programs());
+                            account.is_some_and(|a| a.balance.0 < fee(&parent, &transaction, fuel))
+                        }
+                        Inadmissible::Report(_) | Inadmissible::Unreadable(_) => false,
                     };
                     prop_assert!(expected, "{}: {:?}", why, step);
                 }
                 Ok(outcome) => {
+                    let fee = fee(&parent, &transaction, receipt.as_ref().map_or(0, |r| r.fuel));
+                    prop_assert!(receipt.as_ref().is_none_or(|r| r.fee.0 == fee), "{:?}", receipt);
                     taken.push(transaction);
-                    let (was, is) = (entries(before.tree()), entries(after.tree()));
                     let account = account.ok_or_else(|| violation("nobody's transaction was taken"))?;
                     let counted = after.account(&address).ok_or_else(|| violation("the account went"))?;
                     prop_assert_eq!(counted.nonce, account.nonce.next());
                     if outcome.code != Code::Applied {
-                        let mut expected = was;
-                        let nonce_only = Account { nonce: account.nonce.next(), ..account };
-                        expected.insert(Key::Account(address), codec::encode(&nonce_only));
-                        prop_assert!(is == expected, "{:?} changed more than the nonce", outcome);
+                        let expected = after_failure(&before, [address, parent.fees().collector], fee);
+                        let is_right = entries(after.tree()) == expected;
+                        prop_assert!(is_right, "{:?} changed more than the nonce and the fee", outcome);
+                        prop_assert!(receipt.is_none_or(|r| r.calls.is_empty()));
                     }
                 }
             }
-            if step.last {
+            if step.last || is_full {
                 let block = block_of(&parent, std::mem::take(&mut taken));
                 parent = Execution::run(&parent, &block).map_err(violation)?.state;
             }
@@ -440,16 +397,26 @@ proptest! {
     /// Executes the block again, from a parent that was rebuilt from its entries, with inadmissible transactions tried in
     /// between. The root is the same, and any other header is refused.
     #[test]
-    fn a_block_has_one_result(steps in steps(20), expired_steps in vec(step(), 5)) {
-        let parent = State::genesis(&small_genesis()).map_err(violation)?;
+    fn a_block_has_one_result((has_programs, steps) in history(20), expired_steps in vec(step(true), 5)) {
+        // Fees apply from the block after their approval.
+        let mut parent = first_state(has_programs);
+        let (earlier, steps) = steps.split_at(if has_programs { steps.len().min(6) } else { 0 });
+        for step in earlier {
+            let nonce = parent.account(&key(step.actor).address()).unwrap_or_default().nonce;
+            let mut execution = begin(&parent);
+            let _ = execution.apply(&signed(step, nonce, parent.height().next()));
+            parent = execution.finish().state;
+        }
         let height = parent.height().next();
         let mut taken = Vec::new();
         let mut nonces: BTreeMap<u8, u64> = BTreeMap::new();
-        let mut interrupted = Execution::new(&parent);
+        let mut interrupted = begin(&parent);
         for (n, step) in steps.iter().enumerate() {
-            let nonce = nonces.entry(step.actor).or_default();
+            let account = parent.account(&key(step.actor).address()).unwrap_or_default();
+            let nonce = nonces.entry(step.actor).or_insert(account.nonce.0);
             let transaction = signed(step, Nonce(*nonce), height);
-            if interrupted.apply(&transaction).is_ok() {
+            let has_room = interrupted.has_room_for_programs() || !transaction.uses_programs();
+            if has_room && interrupted.apply(&transaction).is_ok() {
                 *nonce += 1;
                 taken.push(transaction);
             }
@@ -462,8 +429,15 @@ proptest! {
         prop_assert_eq!(interrupted.transactions_root(), block.header.transactions_root);
         let tree = Tree::build(parent.tree().iter()).map_err(violation)?;
         let rebuilt = State::from_parts(parent.protocol_version(), parent.height(), tree).map_err(violation)?;
+        Compiled::forget_all();
         let run = Execution::run(&rebuilt, &block).map_err(violation)?;
         prop_assert_eq!(run.outcomes, interrupted.outcomes);
+        prop_assert_eq!(run.receipts, interrupted.receipts);
+        if !run.pages.is_empty() {
+            let mut block = block.clone();
+            block.transactions.pop();
+            prop_assert_eq!(Execution::run(&parent, &block).err(), Some(InvalidBlock::Receipts));
+        }
 
         let lies: [fn(&mut Header); 6] = [
             |header| header.state_root = StateRoot([1; 32]),
@@ -471,7 +445,7 @@ proptest! {
             |header| header.transactions_root = TransactionsRoot([1; 32]),
             |header| header.validators = ValidatorSetHash([1; 32]),
             |header| header.next_validators = ValidatorSetHash([1; 32]),
-            |header| header.height = Height(7),
+            |header| header.height = Height(70),
         ];
         for lie in lies {
             let mut block = block.clone();
