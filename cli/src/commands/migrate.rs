@@ -8,8 +8,12 @@ use crate::{
     context::Context,
     failure::{Failure, Result},
     recovery::{
-        RecoveryOptions, replay::recover, restore_report::RestoreReport, workspace::Workspace,
+        RecoveryOptions,
+        replay::recover,
+        restore_report::{REPORT_FILE, RestoreReport},
+        workspace::Workspace,
     },
+    table::counted,
     testnet::{ORIGINALS, create::Migration},
 };
 use clap::Args;
@@ -45,10 +49,14 @@ pub fn run(context: &Context, args: &MigrateArgs) -> Result {
     if let Some(path) = migration.earlier_report()? {
         let read = std::fs::read(&path).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?));
         let report: Value = read.map_err(|error| Failure::io("cannot read", &path, &error))?;
-        let text = format!(
+        let mut text = format!(
             "An earlier run has made the chain {} from height {}.",
             report["chain_id"], report["known_until"]
         );
+        if let Some(count) = report["undone"]["count"].as_u64() {
+            let undone = counted(count, "committed transaction");
+            text += &format!(" It has undone {undone}: see `undone` in {REPORT_FILE}.");
+        }
         if !args.dry_run {
             migration.finish()?;
         }

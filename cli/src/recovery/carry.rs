@@ -1,6 +1,9 @@
 //! Tells the waiting transactions that blocks have decided from those that a restore carries.
 
-use super::waiting_outcome::{WaitingOutcome, apply_waiting};
+use super::{
+    sources::Sources,
+    waiting_outcome::{KnownOrders, WaitingOutcome, apply_in_order},
+};
 use ledger::{
     block::CommittedBlock,
     hash::TxId,
@@ -21,18 +24,19 @@ pub struct Undecided {
     /// Reported even if a block has them.
     pictured: BTreeSet<TxId>,
     decided: Vec<WaitingOutcome>,
+    orders: KnownOrders,
 }
 
 impl Undecided {
-    pub fn new(
-        waiting: impl Iterator<Item = VerifiedTransaction>,
-        pictured: BTreeSet<TxId>,
-    ) -> Self {
+    /// Moves the waiting transactions out of the sources.
+    pub fn take_from(sources: &mut Sources) -> Self {
         let mut all = Self {
-            pictured,
+            pictured: std::mem::take(&mut sources.pictured),
+            orders: std::mem::take(&mut sources.orders),
             ..Self::default()
         };
-        for transaction in waiting {
+        for (id, transaction) in std::mem::take(&mut sources.waiting) {
+            sources.completeness.found(&id);
             all.by_nonce
                 .entry((transaction.signed().transaction.sender, transaction.nonce))
                 .or_default()
@@ -102,8 +106,8 @@ impl Undecided {
                 kept.insert(id, waiting);
             }
         }
-        let (after, applied) =
-            apply_waiting((state, time), &Vec::from_iter(kept.values().cloned()));
+        let waiting = Vec::from_iter(kept.values().cloned());
+        let (after, applied) = apply_in_order((state, time), &waiting, &self.orders);
         let carried = applied
             .iter()
             .filter_map(|w| kept.remove(&w.id).zip(w.executed))

@@ -165,7 +165,7 @@ fn last_deciding_block(
 }
 
 /// At least one verified block after `parent`.
-fn next_blocks(
+pub(super) fn next_blocks(
     node: &Client,
     parent: &Header,
     validators: &mut KnownValidators,

@@ -42,6 +42,7 @@ mod older_blocks;
 mod older_node;
 pub mod place;
 pub mod rehearsal;
+pub mod replaced;
 pub mod replay;
 pub mod report;
 pub mod restore_report;
@@ -53,6 +54,7 @@ pub mod stored;
 pub mod successor;
 pub mod supplement;
 pub mod trust;
+pub mod undone;
 pub mod waiting_outcome;
 pub mod workspace;
 

@@ -22,7 +22,7 @@
 use super::{
     node_snapshot::NodeSnapshot,
     place::BackupPlace,
-    supplement::Supplement,
+    supplement::{Supplement, check_headers},
     trust::{
         Trust, check_same_chain, invalid_picture, invalid_snapshot, manifest_failure,
         newer_snapshot,
@@ -133,8 +133,10 @@ impl BucketSnapshot {
         )?;
         // Damage here must not cost the state. `supplement` then finds no such part.
         let decode = |bytes: Vec<u8>| {
-            frames::read(&mut &bytes[..])
-                .unwrap_or_else(|_| (HeaderPath::new(), vec![Hash::default()]))
+            let mut rest = &bytes[..];
+            let index = frames::read_untrusted(&mut rest).ok();
+            let whole = index.filter(|_| rest.is_empty());
+            whole.unwrap_or_else(|| (HeaderPath::new(), vec![Hash::default()]))
         };
         let (headers, parts) = index.map(decode).unwrap_or_default();
         let manifest = trust.verify(&name, claimed, &headers)?;
@@ -268,6 +270,7 @@ impl BucketSnapshot {
             invalid_picture(&format!("the picture in {}", self.name), why)
         };
         if self.parts.is_empty() {
+            check_headers(&self.name, &self.headers)?;
             let Some(bytes) = self
                 .bucket
                 .get_one(format!("{PICTURES}/{name}"), ENCODED_BYTES_MAX)?
@@ -290,7 +293,12 @@ impl BucketSnapshot {
                     .ok_or_else(|| invalid(&"a part of it is missing or damaged"))?
                     .into();
             }
-            frames::read(&mut rest).map_err(|e| invalid(&e))
+            match frames::read_untrusted(&mut rest).map_err(|e| invalid(&e))? {
+                Section::End if !rest.is_empty() || parts.len() > 0 => {
+                    Err(invalid(&"it has data after its last section"))
+                }
+                section => Ok(section),
+            }
         })
     }
 

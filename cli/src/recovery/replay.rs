@@ -13,6 +13,7 @@ use super::{
     heights::merged,
     sources::Sources,
     trust::{Trust, forked, invalid_snapshot},
+    undone::Undone,
     waiting_outcome::WaitingOutcome,
     workspace::Workspace,
 };
@@ -48,6 +49,7 @@ pub struct Recovery {
     pub supply: u128,
     pub(super) carried: CarriedTransactions,
     pub outcomes: Vec<WaitingOutcome>,
+    pub undone: Undone,
     pub(super) validators: KnownValidators,
     pub upgrade_approvals: ApprovalPool,
     pub trust: Trust,
@@ -72,14 +74,7 @@ pub fn recover(
         .filter(|genesis| genesis.chain == tip.last.chain_id);
     let local = local.map(Box::new).map(Trust::Genesis);
     let trust = options.trust.clone().or(local).unwrap_or(Trust::SelfSigned);
-    sources
-        .waiting
-        .keys()
-        .for_each(|id| sources.completeness.found(id));
-    let undecided = Undecided::new(
-        std::mem::take(&mut sources.waiting).into_values(),
-        std::mem::take(&mut sources.pictured),
-    );
+    let undecided = Undecided::take_from(&mut sources);
     let mut walk = BlockWalk {
         sources,
         workspace,
@@ -107,6 +102,7 @@ pub fn recover(
     sources.warnings.extend(undecided.forget_used(&state));
     let (state, carried, outcomes) =
         undecided.carry((&state, TimestampMs(tip.time.0 + 1)), options.drops_waiting);
+    let undone = sources.undone_after(tip.last.height, &carried)?;
     sources
         .warnings
         .extend(std::mem::take(&mut sources.blocks.faults).into_values());
@@ -120,6 +116,7 @@ pub fn recover(
         supply,
         carried,
         outcomes,
+        undone,
         validators: sources.blocks.validators,
         upgrade_approvals: sources.upgrade_approvals,
         trust,
@@ -239,6 +236,7 @@ impl BlockWalk<'_> {
             blocks,
             completeness,
             reached,
+            left_out,
             ..
         } = &mut self.sources;
         completeness.missed = blocks.open_gaps();
@@ -253,7 +251,8 @@ impl BlockWalk<'_> {
                     one.end()
                 )
             }));
-        let replaced = last.next()..=blocks.last().unwrap_or_default().max(*reached);
+        let stored = blocks.last().max(left_out.blocks.last());
+        let replaced = last.next()..=stored.unwrap_or_default().max(*reached);
         let undone = merged(blocks.undone.iter().cloned().chain([replaced]));
         match self.workspace.as_deref() {
             Some(Workspace { dir, past, .. }) if !undone.is_empty() => past

@@ -3,6 +3,7 @@
 use super::{
     replay::Recovery,
     trust::{Trust, invalid_snapshot},
+    undone::Undone,
     waiting_outcome::{WaitingOutcome, failures_text, outcomes_text},
 };
 use crate::{
@@ -47,7 +48,10 @@ pub struct RestoreReport {
     pub public_keys: Vec<PublicKey>,
     complete: bool,
     gaps: Vec<String>,
-    warnings: Vec<String>,
+    pub(crate) warnings: Vec<String>,
+    undone: Undone,
+    /// The folders that were marked, because the new chain has their keys.
+    pub(super) replaced: Vec<String>,
     /// The waiting transactions that were executed, including those that failed.
     carried: u64,
     /// The executed ones that failed. They have changed nothing but the sender's nonce.
@@ -64,7 +68,7 @@ pub struct RestoreReport {
     lapsed_approvals: Vec<LapsedApproval>,
     /// Whether a genesis or a trusted block verified the sources.
     trusted: bool,
-    /// Nothing is known of what happened after this height.
+    /// The new chain has nothing of the old chain's blocks after this height.
     known_until: Height,
 }
 
@@ -121,6 +125,8 @@ impl RestoreReport {
             complete: gaps.is_empty(),
             gaps,
             warnings: recovery.warnings.clone(),
+            undone: recovery.undone.clone(),
+            replaced: Vec::new(),
             carried,
             failed: count("failed"),
             dropped: (outcomes.len() + completeness.unknown.len()) as u64 - carried,
@@ -164,6 +170,7 @@ impl RestoreReport {
             ("applied", counted(self.carried - self.failed, "waiting transaction")),
             ("failed", grouped(self.failed)),
             ("dropped", unless_damaged(grouped(self.dropped))),
+            ("undone", self.undone.summary()),
             ("complete", if self.complete { "yes" } else { "no" }.into()),
             ("known by id only", grouped(self.unknown.len() as u64)),
             ("missing reports", unless_damaged(names(&self.missing))),
@@ -176,6 +183,10 @@ impl RestoreReport {
             Some(_) => failures_text(&self.transactions),
             None => outcomes_text(&self.transactions),
         };
+        text += &self.undone.lines();
+        for folder in &self.replaced {
+            text += &format!("marked as replaced, so its node stays stopped: {folder}\n");
+        }
         for LapsedApproval { validator, change } in &self.lapsed_approvals {
             let by = validator.map_or_else(|| "a quorum".into(), |validator| names(&[validator]));
             text += &format!("the approval by {by} lapses: {change}\n");
@@ -185,7 +196,7 @@ impl RestoreReport {
         }
         text += &format!(
             "\nNothing is known of blocks after height {}, or of transactions that the sources never saw.\n",
-            self.known_until
+            self.known_until.after(self.undone.blocks)
         );
         let uncertified = self
             .transactions

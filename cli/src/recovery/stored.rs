@@ -9,7 +9,7 @@ use super::{
 use crate::failure::Result;
 use ledger::light::HeaderPath;
 use snapshot::{
-    archive::{Archive, UnverifiedArchive, VerifiedBytes},
+    archive::{Archive, Section, UnverifiedArchive, VerifiedBytes},
     manifest::Manifest,
 };
 use std::{fs::File, path::Path};
@@ -74,11 +74,16 @@ impl StoredSnapshot {
         match self {
             Self::File(name, archive, headers) => {
                 let manifest = archive.manifest().clone();
-                Supplement::read(name, &manifest, headers, || {
+                let has_picture_alone = archive.has_picture_alone();
+                let mut next = || {
                     archive
                         .next_section()
                         .map_err(|e| archive_failure(name, &e))
-                })
+                };
+                if has_picture_alone && let Section::Picture(record) = next()? {
+                    return Supplement::new(name, &manifest, headers, *record).map(Some);
+                }
+                Supplement::read(name, &manifest, headers, next)
             }
             Self::Bucket(objects) => objects.supplement(),
         }

@@ -5,12 +5,15 @@ use super::{
     blocks::{BlockSpool, check_after},
     trust::invalid_picture,
 };
-use crate::failure::Result;
+use crate::failure::{Failure, Result};
 use ledger::{
+    block::{CommittedBlock, Header},
     hash::{ChainId, TxId},
-    light::{HeaderPath, PictureRecord, TrustedHeader, VerifiedPicture},
+    light::{HeaderPath, PictureRecord, TrustedHeader, VerifiedPicture, verify_alone},
     transaction::{SignedTransaction, verify_batch},
+    units::Height,
     untrusted::Untrusted,
+    validators::ValidatorSet,
 };
 use node::past::KnownValidators;
 use snapshot::{archive::Section, manifest::Manifest};
@@ -20,6 +23,7 @@ use std::collections::BTreeSet;
 const PICTURED_BYTES_MAX: u64 = 4 << 30;
 /// How many signatures are verified together.
 const BATCH_TRANSACTIONS: usize = 256;
+const OUT_OF_ORDER: &str = "its sections are out of order";
 
 /// Everything in it is verified against the snapshot.
 #[derive(Debug)]
@@ -49,6 +53,18 @@ impl Supplement {
             .clone()
             .verify_along(&trusted, headers)
             .map_err(|e| invalid_picture(&name, &e))?;
+        // A node can send more pages than the picture lists, since it is asked for them later.
+        let mut pages = BTreeSet::new();
+        let is_page = |signed: &SignedTransaction| {
+            let report = signed.transaction.report();
+            report.is_some_and(|page| page.height == manifest.height()) && pages.insert(signed.id())
+        };
+        if !record.reports.iter().all(is_page) {
+            return Err(invalid_picture(
+                &name,
+                &"it has a report twice, or something else among them",
+            ));
+        }
         record.transactions.clear();
         Ok(Self {
             name,
@@ -68,33 +84,31 @@ impl Supplement {
         headers: &HeaderPath,
         mut next: impl FnMut() -> Result<Section>,
     ) -> Result<Option<Self>> {
-        let out_of_order = || invalid_picture(name, &"its sections are out of order");
-        let mut read = match next()? {
+        check_headers(name, headers)?;
+        let record = match next()? {
             Section::End => return Ok(None),
-            Section::Picture(record) => Self::new(name, manifest, headers, *record)?,
-            _ => return Err(out_of_order()),
+            Section::Picture(record) if record.transactions.is_empty() => record,
+            Section::Picture(_) => {
+                return Err(invalid_picture(name, &"its picture has transactions in it"));
+            }
+            _ => return Err(invalid_picture(name, &OUT_OF_ORDER)),
         };
-        let (mut last, mut batch) = (manifest.header().clone(), Vec::new());
+        let mut reader = SectionReader {
+            name,
+            read: Self::new(name, manifest, headers, *record)?,
+            last: manifest.header().clone(),
+            sets: KnownValidators::new(),
+            has_unused_set: false,
+            waiting: BTreeSet::new(),
+            unverified: Vec::new(),
+        };
         loop {
             match next()? {
-                Section::End => return read.add_pictured(batch).map(|_| Some(read)),
-                Section::Picture(_) => return Err(out_of_order()),
-                Section::Waiting(signed) => batch.push(signed),
-                Section::Validators(set) if set.hash() == last.next_validators => {
-                    read.validators.insert(last.next_validators, set);
-                }
-                Section::Validators(_) => return Err(out_of_order()),
-                Section::Block(block) => {
-                    let what = format!("block {} in {name}", last.height.next());
-                    check_after(&last, &block, &read.validators)
-                        .map_err(|why| invalid_picture(&what, &why))?;
-                    read.blocks.push(&block)?;
-                    last = block.block.header;
-                    batch.extend(block.block.transactions);
-                }
-            }
-            if batch.len() >= BATCH_TRANSACTIONS {
-                read.add_pictured(std::mem::take(&mut batch))?;
+                Section::End => return reader.finish().map(Some),
+                Section::Picture(_) => return Err(reader.invalid(OUT_OF_ORDER)),
+                Section::Waiting(signed) => reader.add_waiting(signed)?,
+                Section::Validators(set) => reader.add_validators(set)?,
+                Section::Block(block) => reader.add_block(*block)?,
             }
         }
     }
@@ -127,27 +141,35 @@ impl Supplement {
         self.blocks.heights().count() as u64
     }
 
+    /// The height of the block whose state certifies the picture.
+    pub const fn certified_at(&self) -> Height {
+        self.record.block.header.height
+    }
+
+    /// Whether a report lists this transaction, and it is not there yet.
+    fn lacks(&self, id: &TxId) -> bool {
+        self.picture.unknown.contains(id) || self.picture.unknown_prefixes.contains(&id.into())
+    }
+
     pub fn has_all_transactions(&self) -> bool {
         self.picture.unknown.is_empty() && self.picture.unknown_prefixes.is_empty()
     }
 
     /// Keeps those transactions that the picture lists and still lacks. Returns whether there were any.
     pub(super) fn add_pictured(&mut self, offered: Vec<SignedTransaction>) -> Result<bool> {
+        let lacking = offered
+            .into_iter()
+            .filter(|signed| self.lacks(&signed.id()));
+        let lacking = lacking.map(Untrusted::new).collect();
         let VerifiedPicture {
             transactions,
             unknown,
             unknown_prefixes,
             ..
         } = &mut self.picture;
-        let is_lacking =
-            |id: TxId| unknown.contains(&id) || unknown_prefixes.contains(&(&id).into());
-        let lacking = offered.into_iter().filter(|signed| is_lacking(signed.id()));
         let before = transactions.len();
         // A false report can list a transaction with an invalid signature. That one stays unknown.
-        for verified in verify_batch(lacking.map(Untrusted::new).collect(), &self.chain)
-            .into_iter()
-            .flatten()
-        {
+        for verified in verify_batch(lacking, &self.chain).into_iter().flatten() {
             if unknown.remove(&verified.id()) || unknown_prefixes.remove(&(&verified.id()).into()) {
                 self.pictured_bytes += verified.encoded_bytes();
                 transactions.push(verified);
@@ -160,5 +182,116 @@ impl Supplement {
             ));
         }
         Ok(transactions.len() > before)
+    }
+}
+
+/// Checks each header by itself, also those that this reader's trust does not need.
+pub(super) fn check_headers(name: &str, headers: &HeaderPath) -> Result {
+    for (height, block) in headers {
+        let what = format!("the header of height {height} in {name}");
+        if block.header.height != *height {
+            return Err(invalid_picture(&what, &"it has another height"));
+        }
+        verify_alone(&block.header.chain, &block.certified(), &block.validators)
+            .map_err(|why| invalid_picture(&what, &why))?;
+    }
+    Ok(())
+}
+
+/// Holds the sections after the picture to the rules of `docs/formats-snapshot.md`.
+struct SectionReader<'a> {
+    name: &'a str,
+    read: Supplement,
+    /// The last block, or the snapshot's.
+    last: Header,
+    /// The sets that had a section.
+    sets: KnownValidators,
+    has_unused_set: bool,
+    /// The transactions that had a section.
+    waiting: BTreeSet<TxId>,
+    unverified: Vec<SignedTransaction>,
+}
+
+impl SectionReader<'_> {
+    fn invalid(&self, why: &str) -> Failure {
+        invalid_picture(self.name, &why)
+    }
+
+    fn add_waiting(&mut self, signed: SignedTransaction) -> Result {
+        let id = signed.id();
+        if !self.read.lacks(&id) || !self.waiting.insert(id) {
+            let why = format!("transaction {id} is listed by no report, or is there twice");
+            return Err(self.invalid(&why));
+        }
+        self.unverified.push(signed);
+        if self.unverified.len() >= BATCH_TRANSACTIONS {
+            self.verify_waiting()?;
+        }
+        Ok(())
+    }
+
+    fn verify_waiting(&mut self) -> Result {
+        let expected = self.read.picture.transactions.len() + self.unverified.len();
+        self.read
+            .add_pictured(std::mem::take(&mut self.unverified))?;
+        match self.read.picture.transactions.len() == expected {
+            true => Ok(()),
+            false => Err(self.invalid("a waiting transaction has an invalid signature")),
+        }
+    }
+
+    fn add_validators(&mut self, set: ValidatorSet) -> Result {
+        let hash = set.hash();
+        if hash != self.last.next_validators || self.sets.insert(hash, set).is_some() {
+            return Err(self.invalid(OUT_OF_ORDER));
+        }
+        self.has_unused_set = true;
+        Ok(())
+    }
+
+    fn add_block(&mut self, committed: CommittedBlock) -> Result {
+        let what = format!("block {} in {}", self.last.height.next(), self.name);
+        let block = &committed.block;
+        check_after(&self.last, &committed, &self.sets).map_err(|e| invalid_picture(&what, &e))?;
+        // A node of release 1807688 sends its blocks without this certificate.
+        if let Some(certificate) = &block.parent_certificate {
+            let checked = block.header.check_parent_certificate(Some(certificate));
+            checked.map_err(|why| invalid_picture(&what, &why))?;
+        }
+        let mut ids = block.transactions.iter().map(SignedTransaction::id);
+        if let Some(id) = ids.find(|id| self.waiting.contains(id)) {
+            return Err(self.invalid(&format!("transaction {id} is there twice")));
+        }
+        self.read.blocks.push(&committed)?;
+        (self.last, self.has_unused_set) = (committed.block.header, false);
+        self.read
+            .add_pictured(committed.block.transactions)
+            .map(drop)
+    }
+
+    fn finish(mut self) -> Result<Supplement> {
+        self.verify_waiting()?;
+        if self.has_unused_set {
+            return Err(self.invalid("it has a validator set that signed none of its blocks"));
+        }
+        if let Some(last) = self.read.blocks.get(self.last.height)?
+            && !self.decides(&last)
+        {
+            return Err(self.invalid("its last block decides no transaction of the picture"));
+        }
+        self.read.validators.append(&mut self.sets);
+        Ok(self.read)
+    }
+
+    fn decides(&self, committed: &CommittedBlock) -> bool {
+        let slot =
+            |signed: &SignedTransaction| (signed.transaction.sender, signed.transaction.nonce);
+        let used: BTreeSet<_> = committed.block.transactions.iter().map(slot).collect();
+        // A false report can list a transaction that had expired before the first block.
+        let first = self.read.picture.picture.height.next();
+        self.read.picture.transactions.iter().any(|pictured| {
+            used.contains(&slot(pictured.signed()))
+                || pictured.last_valid.max(first) == committed.block.header.height
+        })
     }
 }

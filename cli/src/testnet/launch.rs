@@ -1,7 +1,7 @@
 //! Starts nodes, one or all together.
 
 use super::{Member, Testnet, create, lock, network_config, ports, process, twin};
-use crate::{failure::Result, output::Output};
+use crate::{failure::Result, output::Output, recovery::replaced};
 use node::{config::RunInfo, versions};
 use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
 use std::{
@@ -72,9 +72,10 @@ pub fn start_one(out: Output, testnet: &Testnet, member: &Member) -> Result {
     start(out, testnet, members, launcher_lock.as_ref(), &|| false).map(drop)
 }
 
-/// Fails if a newer program wrote the data of one of these nodes. Each node checks this itself, but
-/// by then the launcher and the other nodes have changed files.
+/// Fails if a newer program wrote the data of one of these nodes, or a restore has replaced it.
+/// Each node checks this itself, but by then the launcher and the other nodes have changed files.
 pub fn check_versions(members: &[Member]) -> Result {
+    members.iter().try_for_each(|m| replaced::refuse(&m.dir))?;
     let check = |member: &Member| versions::check_files(&member.dir).map(drop);
     Ok(members.par_iter().try_for_each(check)?)
 }

@@ -20,6 +20,7 @@ mod view;
 pub use crate::outcome::{Code, Outcome};
 pub use execute::{
     EntryChange, ExecutedBlock, Execution, FailedOperation, Inadmissible, InvalidBlock, Preview,
+    Trial,
 };
 pub use read::UnreadableEntry;
 pub use reserved::ValidatorNames;

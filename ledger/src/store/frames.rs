@@ -38,6 +38,15 @@ pub fn write<T: Serialize + ?Sized>(to: &mut impl Write, value: &T) -> io::Resul
 /// # Errors
 /// [`ErrorKind::InvalidData`] if the frame is missing, truncated or damaged.
 pub fn read<T: DeserializeOwned>(from: &mut impl Read) -> io::Result<T> {
+    codec::decode_unchecked(&read_content(from)?, ENCODED_BYTES_MAX).map_err(|e| damaged(&e))
+}
+
+/// Like [`read`], for a frame that somebody else wrote: it must have the canonical encoding.
+pub fn read_untrusted<T: Serialize + DeserializeOwned>(from: &mut impl Read) -> io::Result<T> {
+    codec::decode(&read_content(from)?, ENCODED_BYTES_MAX).map_err(|e| damaged(&e))
+}
+
+fn read_content(from: &mut impl Read) -> io::Result<Vec<u8>> {
     let mut take = |count: usize| {
         let mut bytes = Vec::new();
         from.take(count.min(ENCODED_BYTES_MAX) as u64)
@@ -51,7 +60,7 @@ pub fn read<T: DeserializeOwned>(from: &mut impl Read) -> io::Result<T> {
     if checksum(&bytes) != expected {
         return Err(damaged("a checksum is wrong"));
     }
-    codec::decode_unchecked(&bytes, ENCODED_BYTES_MAX).map_err(|e| damaged(&e))
+    Ok(bytes)
 }
 
 /// Replaces a file with what `fill` writes. A crash leaves the old content or the new.

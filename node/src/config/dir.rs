@@ -12,9 +12,11 @@ use ledger::{
     store::disk::write_atomic,
 };
 use std::{
-    fs, io,
+    fs,
     path::{Path, PathBuf},
 };
+
+const ACCEPTED_IN_ORDER: &str = "accepted_in_order";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeDir(PathBuf);
@@ -119,6 +121,11 @@ impl NodeDir {
         let read = |file: fs::DirEntry| LightBlock::decode(&fs::read(file.path()).ok()?).ok();
         let blocks = files.into_iter().flatten().flatten().filter_map(read);
         blocks.map(|block| (block.header.height, block)).collect()
+    }
+
+    /// Exists if a restore has given this node's key to another chain. It says to which.
+    pub fn replaced(&self) -> PathBuf {
+        self.0.join("replaced")
     }
 
     /// Locked by the process that runs the node.
@@ -227,9 +234,17 @@ impl NodeDir {
     /// If the file cannot be written.
     pub fn write_run_info(&self, info: &RunInfo) -> Result<(), ConfigError> {
         let path = self.run_file();
-        let text =
-            serde_json::to_vec(info).map_err(|e| ConfigError::io(&path, io::Error::other(e)))?;
-        Ok(write_atomic(&path, &text)?)
+        let mut fields = serde_json::json!(info);
+        fields[ACCEPTED_IN_ORDER] = true.into();
+        Ok(write_atomic(&path, fields.to_string().as_bytes())?)
+    }
+
+    /// Whether [`NodeDir::accepted`] has the order of arrival. Releases up to `d95cb58` shuffle
+    /// that file when they stop, so the program that ran last says this in `run.json`.
+    pub fn has_accepted_in_order(&self) -> bool {
+        let text = read_text(&self.run_file()).unwrap_or_default();
+        serde_json::from_str::<serde_json::Value>(&text)
+            .is_ok_and(|run| run[ACCEPTED_IN_ORDER] == true)
     }
 }
 

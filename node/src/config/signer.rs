@@ -19,6 +19,16 @@ impl NodeDir {
         Ok(write_atomic(&self.signer_file(), line.as_bytes())?)
     }
 
+    /// Whether this is the node's key. A linked one can be out of reach while the node is stopped.
+    pub fn has_key(&self, key: &SecretKey) -> bool {
+        match self.key() {
+            Ok(own) => own.address() == key.address(),
+            Err(_) => {
+                self.signer_file().exists() && matches!(self.has_other_signer(key), Ok(false))
+            }
+        }
+    }
+
     /// Whether the folder was made for another key. A folder of an earlier release does not say.
     ///
     /// # Errors

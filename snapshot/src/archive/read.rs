@@ -163,6 +163,11 @@ impl<R: Read> Archive<R> {
         Ok(section)
     }
 
+    /// Whether the next section is the picture of format 2, which includes the transactions.
+    pub const fn has_picture_alone(&self) -> bool {
+        self.format == FORMAT_WITH_PICTURE
+    }
+
     pub const fn manifest(&self) -> &Manifest {
         &self.manifest
     }
@@ -318,13 +323,13 @@ fn read_up_to(file: &mut impl Read, buffer: &mut [u8]) -> io::Result<usize> {
 }
 
 /// Reads a frame, and adds its size to `offset`.
-fn read_frame<T: serde::de::DeserializeOwned>(
+fn read_frame<T: serde::Serialize + serde::de::DeserializeOwned>(
     file: &mut impl Read,
     offset: &mut u64,
     damaged: ArchiveError,
 ) -> Result<T, ArchiveError> {
     let mut counted = file.take(u64::MAX);
-    let read = frames::read(&mut counted);
+    let read = frames::read_untrusted(&mut counted);
     *offset += u64::MAX - counted.limit();
     read.map_err(|error| match error.kind() {
         io::ErrorKind::InvalidData => damaged,

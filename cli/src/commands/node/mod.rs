@@ -25,7 +25,7 @@ use std::{path::PathBuf, time::Duration};
 const FOLDER_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The codes of failures that last until somebody changes a file or the command line.
-const LASTING_CODES: [&str; 8] = [
+const LASTING_CODES: [&str; 9] = [
     "bad_config",
     "config_malformed",
     "genesis_malformed",
@@ -34,6 +34,7 @@ const LASTING_CODES: [&str; 8] = [
     "key_malformed",
     "not_a_node",
     "not_wiped",
+    "replaced",
 ];
 
 /// `tintype node`.

@@ -5,7 +5,10 @@
 //! can also be put into the file `start-once` in the folder, which the start removes.
 
 use super::set_blocks_aside;
-use crate::failure::{Failure, Result};
+use crate::{
+    failure::{Failure, Result},
+    recovery::replaced,
+};
 use ::node::{
     config::{NodeDir, decode_text, read_bytes},
     runtime, versions,
@@ -34,6 +37,9 @@ pub struct OnceArgs {
     /// Set this node's blocks aside, and get everything after its newest snapshot from other nodes. Use this if the node's data is wrong
     #[arg(long)]
     pub resync: bool,
+    /// Start although a restore has replaced this node's chain, and remove that mark. Danger: both chains then run
+    #[arg(long)]
+    pub resume_replaced: bool,
 }
 
 #[derive(Parser)]
@@ -46,6 +52,10 @@ struct OnceFile {
 /// Prepares a locked folder for the start.
 pub(super) fn prepare(dir: &NodeDir, given: &OnceArgs) -> Result {
     let filed = read_file(dir)?;
+    if given.resume_replaced || filed.as_ref().is_some_and(|filed| filed.resume_replaced) {
+        replaced::unmark(dir)?;
+    }
+    replaced::refuse(dir)?;
     check_signer(dir)?;
     if let Some(mut filed) = filed {
         // A crash before the file was removed must not keep the node from starting.
@@ -70,7 +80,7 @@ fn read_file(dir: &NodeDir) -> Result<Option<OnceArgs>> {
     let file = OnceFile::try_parse_from(text.split_whitespace()).map_err(|error| {
         let message = format!("{} has invalid options: {}", path.display(), error.kind());
         Failure::failed("config_malformed", message)
-            .help("it may have --vote-from HEIGHT, --from-backup and --resync")
+            .help("it may have --vote-from HEIGHT, --from-backup, --resync and --resume-replaced")
     })?;
     Ok(Some(file.options))
 }

@@ -30,7 +30,7 @@ pub struct HostArgs {
     /// Name of this attempt. All members give the same, and never one that was used before
     #[arg(long, value_name = "TEXT", requires = "validator", conflicts_with_all = ["validators", "validator_key", "base_port"], value_parser = NonEmptyStringValueParser::new())]
     pub label: Option<String>,
-    /// This member's secret key. The tintype.toml and the remotes beside it are taken over [default: the key in --dir]
+    /// This member's secret key. The tintype.toml and the remotes beside it are taken over, and its folder is marked as replaced [default: the key in --dir]
     #[arg(long, value_name = "FILE", requires = "label", conflicts_with_all = ["validators", "validator_key", "base_port"])]
     pub key: Option<PathBuf>,
     #[command(flatten)]
@@ -97,7 +97,8 @@ pub fn run(context: &Context, args: &RestoreArgs, label: &str) -> Result {
     let config = earlier_config([&dir, &beside_key])?.unwrap_or_else(|| host_config(name));
     let config = host.settings.over(config, context.out)?;
     let remotes = host.earlier_remotes([&dir, &beside_key])?;
-    let report = create_host(&dir, &config, &key, |workspace| load(Some(workspace)))?;
+    let mut report = create_host(&dir, &config, &key, |workspace| load(Some(workspace)))?;
+    args.mark_replaced(context, &mut report, &[(&key_file, &key)])?;
     write_remotes(dir.path(), remotes)?;
     let next = format!(
         "Check that all members have this chain id. Then run `tintype node --dir {}`.\nThe chain begins when a quorum is up.",

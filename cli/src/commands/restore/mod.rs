@@ -11,7 +11,7 @@ use crate::{
     failure::{Failure, Result},
     names::Names,
     recovery::{
-        RecoveryOptions,
+        RecoveryOptions, replaced,
         replay::{Recovery, recover},
         restore_report::RestoreReport,
         workspace::Workspace,
@@ -29,13 +29,13 @@ use ledger::{
     units::Height,
 };
 use node::config::read_key;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// `tintype restore`
 #[derive(Debug, Args)]
 #[command(mut_arg("genesis", |arg| arg.help("Verify the sources with this genesis of the old network [default: only check that they are consistent]")))]
 pub struct RestoreArgs {
-    /// Archive, backup, s3://BUCKET/PREFIX[@HEIGHT], or folder of a node or a testnet. None is changed
+    /// Archive, backup, s3://BUCKET/PREFIX[@HEIGHT], or folder of a node or a testnet. Their data is not changed
     #[arg(value_name = "SOURCE", required = true)]
     pub from: Vec<String>,
     /// Restore the state after this block [default: the last one]
@@ -47,7 +47,7 @@ pub struct RestoreArgs {
     /// Number of validators of the new network
     #[arg(long, value_name = "N", default_value_t = 4, value_parser = clap::value_parser!(u16).range(1..=VALIDATORS_MAX as i64))]
     pub validators: u16,
-    /// Key file of a validator of the new network (repeatable). The other validators get new keys
+    /// Key file of a validator of the new network (repeatable). Its old folder is marked as replaced. The other validators get new keys
     #[arg(long, value_name = "FILE")]
     pub validator_key: Vec<PathBuf>,
     /// Use ports from this one on, two per node [default: free ports from 26000]
@@ -119,7 +119,13 @@ pub fn run(context: &Context, args: &RestoreArgs) -> Result {
             allows_impersonation: false,
         })
     })?;
-    let report = RestoreReport::new(&successor.recovery, &testnet.genesis()?)?;
+    let mut report = RestoreReport::new(&successor.recovery, &testnet.genesis()?)?;
+    let files = args.validator_key.iter().map(PathBuf::as_path);
+    args.mark_replaced(
+        context,
+        &mut report,
+        &Vec::from_iter(files.zip(&validator_keys)),
+    )?;
     // The nodes need the memory.
     drop(successor);
     make_dir(&testnet.keys_dir())?;
@@ -145,6 +151,20 @@ impl RestoreArgs {
         };
         let recovery = recover(&self.from, &options, workspace)?;
         warn(context, &recovery, self.completeness).map(|()| recovery)
+    }
+
+    /// Keeps the nodes stopped whose keys the new chain has, and adds them to the saved report.
+    fn mark_replaced(
+        &self,
+        context: &Context,
+        report: &mut RestoreReport,
+        keys: &[(&Path, &SecretKey)],
+    ) -> Result {
+        for why in replaced::mark(report, &context.dir, keys, &self.from) {
+            context.out.note(&format!("warning: {why}"));
+            report.warnings.push(why);
+        }
+        report.save(&context.dir)
     }
 }
 

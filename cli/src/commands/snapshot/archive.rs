@@ -100,7 +100,7 @@ pub fn import(
         // Frees the disk space. The node's next start would do it, too.
         let _ = store.sweep();
     }
-    // An import does not read what follows the chunks.
+    // The imported bytes end with the chunks.
     let file = std::fs::metadata(from)
         .ok()
         .filter(std::fs::Metadata::is_file);
@@ -126,6 +126,8 @@ fn import_chunks(store: &Store, stored: &mut StoredSnapshot, bar: &ProgressBar) 
             write(chunk)
         })
     })?;
+    // The node needs only the state, but an import accepts no more than `verify` does.
+    stored.supplement()?;
     store
         .put_manifest(&manifest)
         .map_err(|e| store_failure(&e))?;

@@ -49,11 +49,14 @@ pub fn fork_text(recovery: &Recovery) -> String {
     format!(
         "continues chain {:.12} after height {}, whose block is {} old\n\
          {applied} of {} waiting transactions were applied{incomplete}\n\
+         left out: {}\n{}\
          the snapshot was not checked against a genesis; for a newer one, run `tintype snapshot take` on that chain first",
         recovery.last.chain_id,
         recovery.last.height,
         age_text(now().0.saturating_sub(recovery.time.0) / 1000),
-        outcomes.len() + recovery.completeness.unknown.len()
+        outcomes.len() + recovery.completeness.unknown.len(),
+        recovery.undone.summary(),
+        recovery.undone.lines()
     )
 }
 

@@ -48,7 +48,7 @@ pub enum TestnetCommand {
     /// Stop a node gracefully
     Stop(node_control::NameArgs),
     /// Start a stopped node
-    Start(node_control::NameArgs),
+    Start(node_control::StartArgs),
     /// Restart a node with its newest snapshot, and get everything after it from the other nodes. Use this if the node's data is wrong
     Resync(resync::ResyncArgs),
     /// Suspend a node's process (SIGSTOP)

@@ -3,6 +3,7 @@
 use crate::{
     context::Context,
     failure::{Failure, Result},
+    recovery::replaced,
     testnet::{Member, launch, not_running, process},
 };
 use clap::Args;
@@ -14,6 +15,15 @@ use std::time::{Duration, Instant};
 pub struct NameArgs {
     /// Name of the node
     pub name: String,
+}
+
+#[derive(Clone, Debug, Args)]
+pub struct StartArgs {
+    /// Name of the node
+    pub name: String,
+    /// Start although a restore has replaced the node's chain, and remove that mark
+    #[arg(long)]
+    pub resume_replaced: bool,
 }
 
 fn print_state(context: &Context, member: &Member, state: &str) {
@@ -41,9 +51,12 @@ pub(super) fn stop(context: &Context, args: &NameArgs) -> Result {
     Ok(())
 }
 
-pub(super) fn start(context: &Context, args: &NameArgs) -> Result {
+pub(super) fn start(context: &Context, args: &StartArgs) -> Result {
     let testnet = context.testnet()?;
     let member = testnet.member(&args.name)?;
+    if args.resume_replaced {
+        replaced::unmark(&member.dir)?;
+    }
     launch::start_one(context.out, &testnet, &member)?;
     print_state(context, &member, "running");
     Ok(())

@@ -9,6 +9,7 @@ use crate::{
         status::{NetworkStatus, NodeStatus, Poller},
         view,
     },
+    recovery::{replaced, undone::Undone},
     table::{grouped, visible},
     testnet::{
         Member, Testnet,
@@ -21,6 +22,7 @@ use crate::{
 use clap::Args;
 use ledger::{genesis::Generated, units::Height};
 use node::{config::is_origin, platform::BROWSER_OPENER};
+use serde::Serialize;
 use std::{
     process::{Command, Stdio},
     time::{Duration, Instant},
@@ -67,6 +69,9 @@ pub struct UpArgs {
     /// Delete the existing nodes and genesis, and start a new chain
     #[arg(long)]
     pub fresh: bool,
+    /// Start although a restore has replaced this chain, and remove the marks of its nodes
+    #[arg(long)]
+    pub resume_replaced: bool,
     /// Open the explorer in the browser
     #[arg(long)]
     pub open: bool,
@@ -108,15 +113,10 @@ pub fn run(context: &Context, args: &UpArgs) -> Result {
     }
     create::make_dir(&context.dir)?;
     let lock = acquire_lock(context, &testnet, args)?;
-    let is_new = match &args.fork {
-        Some(from) => create_fork(context, &testnet, &plan, from, args.impersonate)?,
-        None => create::ensure(&testnet, &plan)?,
-    };
-    let members = testnet.members()?;
-    launch::check_versions(&members)?;
-    launch::restore_missing_files(context.out, &testnet, &members)?;
-    args.keep.apply(context.out, &members)?;
-    network_config::allow_origins(&members, &args.allow_origin)?;
+    let fork = |from| create_fork(context, &testnet, &plan, from, args.impersonate);
+    let undone = args.fork.as_deref().map(fork).transpose()?;
+    let is_new = undone.is_some() || create::ensure(&testnet, &plan)?;
+    let members = prepare_members(context, &testnet, args)?;
     if let (Some(base), false) = (args.base_port, is_new) {
         move_to_ports(context, &testnet, &members, base)?;
     }
@@ -138,6 +138,7 @@ pub fn run(context: &Context, args: &UpArgs) -> Result {
         show_first_block(
             context,
             first_height(&testnet)?,
+            undone,
             &mut poller,
             &members,
             &is_interrupted,
@@ -165,6 +166,19 @@ pub fn run(context: &Context, args: &UpArgs) -> Result {
     Ok(())
 }
 
+/// Checks that all nodes may start, and gives them the settings of the command line.
+fn prepare_members(context: &Context, testnet: &Testnet, args: &UpArgs) -> Result<Vec<Member>> {
+    let members = testnet.members()?;
+    if args.resume_replaced {
+        members.iter().try_for_each(|m| replaced::unmark(&m.dir))?;
+    }
+    launch::check_versions(&members)?;
+    launch::restore_missing_files(context.out, testnet, &members)?;
+    args.keep.apply(context.out, &members)?;
+    network_config::allow_origins(&members, &args.allow_origin)?;
+    Ok(members)
+}
+
 fn move_to_ports(context: &Context, testnet: &Testnet, members: &[Member], base: u16) -> Result {
     // A twin can only be found on the old ports.
     let twin = twin::find(testnet)?;
@@ -186,19 +200,19 @@ fn acquire_lock(context: &Context, testnet: &Testnet, args: &UpArgs) -> Result<L
     lock
 }
 
-/// Creates a testnet with the state of another network, and tells the user what it continues. Returns true, as there must not be one yet.
+/// Creates a testnet with the state of another network, and tells the user what it continues. There must not be one yet.
 fn create_fork(
     context: &Context,
     testnet: &Testnet,
     plan: &Plan,
     from: &str,
     allows_impersonation: bool,
-) -> Result<bool> {
+) -> Result<Undone> {
     let fork = create_successor(testnet, plan, |workspace| {
         fork_plan(from, allows_impersonation, workspace)
     })?;
     context.out.note(&fork_text(&fork.recovery));
-    Ok(true)
+    Ok(fork.recovery.undone)
 }
 
 /// Starts the nodes of an existing testnet in the background, and waits until one is ready.
@@ -288,10 +302,21 @@ fn stop(context: &Context, testnet: &Testnet, started: &[Member], signals: &Stop
     process::stop_all(&members, &|| signals.is_set());
 }
 
+/// The status of a testnet that has just started.
+#[derive(Serialize)]
+struct Started<'a> {
+    #[serde(flatten)]
+    status: &'a NetworkStatus,
+    /// Only for a fork.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    undone: Option<Undone>,
+}
+
 /// Waits until the first block is committed, and shows the testnet's status.
 fn show_first_block(
     context: &Context,
     height: Height,
+    undone: Option<Undone>,
     poller: &mut Poller,
     members: &[Member],
     is_interrupted: &dyn Fn() -> bool,
@@ -301,9 +326,9 @@ fn show_first_block(
         [first, ..] => process::with_genesis_time(FIRST_BLOCK_TIMEOUT, first),
     };
     let status = first_block(poller, height, limit, is_interrupted)?;
-    context
-        .out
-        .result(&status, || view::render_for(context.out, &status));
+    let status = &status;
+    let text = || view::render_for(context.out, status);
+    context.out.result(&Started { status, undone }, text);
     Ok(())
 }
 

@@ -157,7 +157,10 @@ impl Sources {
                 dir.accepted().display()
             ));
         }
-        self.add_waiting(verified.into_iter().flatten());
+        match dir.has_accepted_in_order() {
+            true => self.add_in_order(verified.into_iter().flatten().collect()),
+            false => self.add_waiting(verified.into_iter().flatten()),
+        }
         let (pictured, read) = read_pictured(&dir.pictured(), chain);
         self.completeness.damage.extend(
             read.err()
@@ -226,8 +229,11 @@ impl Sources {
             .max(last)
             .max(voted.and_then(Height::previous).unwrap_or_default());
         if options.to_height.is_none() {
-            self.add_waiting(self.votes.proposed_transactions());
+            for proposed in self.votes.proposed_transactions() {
+                self.add_in_order(proposed);
+            }
         }
+        self.left_out.has_unknown_end |= damage.is_some() && voted <= Some(last);
         match (
             damage,
             voted.filter(|height| *height > last).or(options.to_height),

@@ -1,9 +1,12 @@
 //! Everything that some archives, backups and node folders have of one chain. None is changed.
 
 mod folder;
+mod left_out;
 mod open_votes;
 mod stores;
 
+pub use folder::nodes_in;
+pub use left_out::LeftOut;
 pub use open_votes::OpenVotes;
 pub use stores::BlockStores;
 
@@ -19,6 +22,7 @@ use super::{
     segments,
     stored::StoredSnapshot,
     trust::{Trust, forked},
+    waiting_outcome::KnownOrders,
 };
 use crate::failure::{Exit, Failure, Result};
 use client::{Client, is_node_address};
@@ -69,6 +73,8 @@ pub struct Sources {
     pub waiting: BTreeMap<TxId, VerifiedTransaction>,
     /// Those that an archive's picture lists. They are reported even if a block has them.
     pub pictured: BTreeSet<TxId>,
+    pub orders: KnownOrders,
+    pub left_out: LeftOut,
     pub upgrade_approvals: ApprovalPool,
     pub completeness: Completeness,
     pub picture_damaged: bool,
@@ -87,7 +93,11 @@ impl Sources {
         for name in names {
             let is_url = is_node_address(name) && !Path::new(name).exists();
             if let Some(store) = store.filter(|_| is_url) {
-                let archive = LoadedArchive::fetch(&Client::new(name, name), store)?;
+                let node = Client::new(name, name);
+                let archive = LoadedArchive::fetch(&node, store)?;
+                sources
+                    .left_out
+                    .add_node(&node, archive.manifest.header())?;
                 sources.add_archive(archive, options)?;
                 continue;
             }
@@ -103,7 +113,10 @@ impl Sources {
                 {
                     sources.add_backup(&place, options, store)?;
                 }
-                _ => sources.add_archive(read_archive(name, store)?, options)?,
+                place => {
+                    sources.add_archive(read_archive(name, store)?, options)?;
+                    sources.left_out.add_place(&place)?;
+                }
             }
         }
         options
@@ -157,7 +170,7 @@ impl Sources {
         options: &RecoveryOptions,
         store: Option<&Store>,
     ) -> Result {
-        let nodes = folder::nodes_in(path)?;
+        let nodes = nodes_in(path)?;
         nodes
             .iter()
             .try_for_each(|node| self.add_node(node, options))?;
@@ -212,7 +225,7 @@ impl Sources {
     fn add_archive(&mut self, mut archive: LoadedArchive, options: &RecoveryOptions) -> Result {
         let header = archive.manifest.header();
         let has_pictures = header.protocol_version != LEGACY && !is_first_restored(header);
-        match &mut archive.supplement {
+        match &archive.supplement {
             Err(failure)
                 if !options.drops_waiting
                     || options.to_height > Some(archive.manifest.height()) =>
@@ -225,12 +238,11 @@ impl Sources {
             Ok(Some(supplement)) if options.to_height.is_none() => {
                 self.pictured
                     .extend(supplement.picture.transactions.iter().map(|t| t.id()));
-                if options.drops_waiting {
-                    supplement.blocks.keep_up_to(Height::GENESIS);
-                }
             }
             _ => {}
         }
+        let drops_blocks = options.drops_waiting && options.to_height.is_none();
+        self.left_out.add_archive(&mut archive, drops_blocks);
         self.add_loaded(archive, options)
     }
 
@@ -339,6 +351,13 @@ impl Sources {
             .filter(|transaction| transaction.uses_nonce());
         self.waiting
             .extend(sent.map(|transaction| (transaction.id(), transaction)));
+    }
+
+    /// Adds transactions in the order in which a node accepted or proposed them.
+    fn add_in_order(&mut self, transactions: Vec<VerifiedTransaction>) {
+        self.orders
+            .insert(transactions.iter().map(|t| t.id()).collect());
+        self.add_waiting(transactions);
     }
 
     fn check_chain(&mut self, source: &str, found: ChainId) -> Result {

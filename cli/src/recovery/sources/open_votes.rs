@@ -86,11 +86,11 @@ impl OpenVotes {
         self.blocks.insert(block.hash(), block);
     }
 
-    /// Some node had accepted each of these.
-    pub(super) fn proposed_transactions(&self) -> Vec<VerifiedTransaction> {
+    /// Some node had accepted each of these. There is a list for each block.
+    pub(super) fn proposed_transactions(&self) -> Vec<Vec<VerifiedTransaction>> {
         self.blocks
             .values()
-            .flat_map(|block| block.transactions.clone())
+            .map(|block| block.transactions.clone())
             .collect()
     }
 

@@ -6,7 +6,7 @@ use super::{
 };
 use crate::{
     failure::{Failure, Result},
-    recovery::{replay::Recovery, restore_report::RestoreReport, workspace::Workspace},
+    recovery::{replaced, replay::Recovery, restore_report::RestoreReport, workspace::Workspace},
     testnet::Testnet,
 };
 use ledger::{
@@ -75,6 +75,8 @@ pub fn create_host(
     if volume::is_used(&dir.wal()) {
         volume::set_aside(&dir.wal(), "set-aside")?;
     }
+    // The folder may have been emptied for its new chain.
+    replaced::unmark(dir)?;
     dir.write_signer(key)?;
     Wal::create_never_signed(&dir.wal())?;
     report.save(dir.path())?;

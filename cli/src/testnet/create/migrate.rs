@@ -16,6 +16,7 @@ use super::{
 use crate::{
     failure::{Failure, Result},
     recovery::{
+        replaced,
         replay::Recovery,
         restore_report::{REPORT_FILE, RestoreReport},
         trust::read_genesis,
@@ -187,6 +188,12 @@ impl Migration {
         &self,
         load: impl FnOnce(&mut Workspace) -> Result<(Recovery, Genesis)>,
     ) -> Result<RestoreReport> {
+        // A second successor would have the same keys.
+        for name in &self.nodes {
+            replaced::refuse(&self.node(name)).map_err(|failure| {
+                failure.help("use the new chain; if it was given up, delete the file `replaced`")
+            })?;
+        }
         let staging = self.dir.join(BUILDING);
         disk::remove_dir(&staging)?;
         let build = || {

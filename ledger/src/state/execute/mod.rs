@@ -18,11 +18,13 @@ mod fees;
 mod preview;
 mod program;
 mod program_use;
+mod trial;
 mod validator_change;
 
 pub use block::InvalidBlock;
 pub use failed_operation::FailedOperation;
 pub use preview::{EntryChange, Preview};
+pub use trial::Trial;
 
 use super::{
     State, apply, check_limits,
