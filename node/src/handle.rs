@@ -153,6 +153,10 @@ pub trait Backend: Send + Sync + 'static {
     fn is_connected(&self, _node: &PublicKey) -> Option<bool> {
         None
     }
+    /// Why nothing that this node has of the chain may be served, if the chain has left its branch.
+    fn why_abandoned(&self) -> Option<String> {
+        None
+    }
     /// The certified header of the last committed block. `None` at the genesis.
     fn head(&self) -> Option<CertifiedHeader>;
     /// The state after a height, or the newest one. Only recent states are in memory. A node that follows only some spaces returns its part

@@ -11,9 +11,9 @@ use std::ops::RangeInclusive;
 /// The oldest version of the peer protocol that this program speaks. Topics and the identify
 /// message carry this number, because programs that speak only this version require it there.
 pub const PROTOCOL_VERSION: u32 = 4;
-/// All versions that this program speaks. Version 5 adds [`crate::Request::Approvals`], and
-/// version 6 [`crate::Request::Absence`].
-pub const PROTOCOL_VERSIONS: RangeInclusive<u32> = PROTOCOL_VERSION..=6;
+/// All versions that this program speaks. Version 5 adds [`crate::Request::Approvals`],
+/// version 6 [`crate::Request::Absence`], and version 7 [`crate::Request::Clock`].
+pub const PROTOCOL_VERSIONS: RangeInclusive<u32> = PROTOCOL_VERSION..=7;
 
 /// The only chain protocol of the programs that do not announce one.
 const UNANNOUNCED_CHAIN_PROTOCOL: u32 = 5;

@@ -1,16 +1,35 @@
 //! `tintype doctor`: checks a testnet or a node for common problems. It changes no file of theirs.
 
 use crate::{
-    context::{Context, running_client},
+    context::Context,
     failure::{Failure, Result},
     log_level,
+    nodes::{
+        chain_of, remotes,
+        status::{Poller, State},
+    },
     table::table,
-    testnet::{Member, Testnet, copy::copy, create::now, network_config, ports::is_free, process},
+    testnet::{
+        Member, Testnet, copy::copy, create::now, network_config, ports::is_free, process,
+        saved::last_block,
+    },
 };
-use ledger::store::{StoreError, volume};
+use ledger::{
+    block::Header,
+    genesis::Genesis,
+    hash::ChainId,
+    store::{StoreError, Wal, volume},
+    units::Height,
+};
 use node::{
-    config::{Config, NodeDir, format_bytes},
-    runtime::disk::{DiskUsage, VolumeUsage},
+    Multiaddr,
+    config::{Config, ConfigError, NodeDir, format_bytes},
+    past::Past,
+    runtime::{
+        NodeError,
+        disk::{DiskUsage, VolumeUsage},
+        problems_of_stopped,
+    },
     versions,
 };
 use rustix::fs::Access;
@@ -63,8 +82,11 @@ pub fn run(context: &Context) -> Result {
     let members = members(context)?;
     let mut checks = disk_checks(&context.dir, &members);
     checks.push(clock());
+    let chain = chain_of(&context.dir);
+    checks.push(Check::new("chain", check_chain(&context.dir, &chain)));
+    let chain = chain.ok().flatten();
     for member in &members {
-        checks.extend(node_checks(member));
+        checks.extend(node_checks(member, chain));
     }
     let failed = checks.iter().filter(|check| !check.ok).count();
     let document = json!({"ok": failed == 0, "checks": checks});
@@ -186,12 +208,50 @@ fn clock() -> Check {
     Check::new("clock", outcome)
 }
 
-fn node_checks(member: &Member) -> Vec<Check> {
-    let name = &member.name;
-    let describe = |e: node::config::ConfigError| {
-        let failure = Failure::from(e);
-        (failure.message, failure.help.into_owned())
+fn described(failure: Failure) -> (String, String) {
+    (failure.message, failure.help.into_owned())
+}
+
+/// Checks that the folder names one chain, in its genesis and in its remotes.
+fn check_chain(dir: &Path, chain: &Result<Option<ChainId>>) -> Finding {
+    let Some(chain) = chain.clone().map_err(described)? else {
+        return Ok("none yet".into());
     };
+    for remote in remotes(dir).map_err(described)? {
+        if let Some(other) = remote.chain_id.filter(|other| *other != chain) {
+            let found = format!("{} runs chain {other:.12}, not {chain:.12}", remote.name);
+            let help = "check genesis.json, or run `tintype remote remove`";
+            return Err((found, help.into()));
+        }
+    }
+    Ok(format!("{chain:.12}"))
+}
+
+/// Checks that a genesis is that of the node's blocks, and that of its testnet's `chain`.
+fn check_genesis(genesis: &Genesis, block: Option<&Header>, chain: Option<ChainId>) -> Finding {
+    let own = genesis.chain_id();
+    let other = |chain: Option<ChainId>| chain.filter(|chain| *chain != own);
+    let whose = match (other(block.map(|block| block.chain)), other(chain)) {
+        (Some(chain), _) => format!("the node's blocks belong to chain {chain:.12}"),
+        (_, Some(chain)) => format!("the testnet's genesis.json defines chain {chain:.12}"),
+        _ => return Ok(format!("chain {own:.12}")),
+    };
+    let found = format!("its genesis.json defines chain {own:.12}, but {whose}");
+    Err((found, "put the right genesis.json back".into()))
+}
+
+/// The last block of a stopped node. That of a restored chain may still be in the folder `past`.
+fn stored_block(dir: &NodeDir) -> Option<Header> {
+    let first = || Some(Past::open(&dir.past()).ok()??.first_block().ok()?.header);
+    last_block(dir).or_else(first)
+}
+
+fn node_checks(member: &Member, chain: Option<ChainId>) -> Vec<Check> {
+    let name = &member.name;
+    let describe = |error: ConfigError| described(error.into());
+    // A running node compares its files with its state itself.
+    let is_running = process::running_process(member).is_some();
+    let block = (!is_running).then(|| stored_block(&member.dir)).flatten();
     let mut checks = Vec::new();
     let key = member
         .dir
@@ -199,11 +259,12 @@ fn node_checks(member: &Member) -> Vec<Check> {
         .map(|key| key.public_key().to_bech32())
         .map_err(describe);
     checks.push(Check::new(format!("{name}: key"), key));
-    let genesis = member
-        .dir
-        .genesis()
-        .map(|g| format!("chain {:.12}", g.chain_id()))
-        .map_err(describe);
+    let genesis = member.dir.genesis().map_err(describe);
+    if let (Ok(genesis), false) = (&genesis, is_running) {
+        let problems = problems_of_stopped(&member.dir, genesis, block.as_ref());
+        checks.extend(problem_checks(member, problems));
+    }
+    let genesis = genesis.and_then(|genesis| check_genesis(&genesis, block.as_ref(), chain));
     checks.push(Check::new(format!("{name}: genesis"), genesis));
     checks.push(Check::new(
         format!("{name}: formats"),
@@ -223,7 +284,7 @@ fn node_checks(member: &Member) -> Vec<Check> {
         format!("{name}: configuration"),
         check_config(&config),
     ));
-    if process::running_process(member).is_some() {
+    if is_running {
         checks.extend(check_running(member));
         // A `/dnsaddr` is a list of peers. The node logs it if it cannot read one.
         let peers = config
@@ -233,23 +294,67 @@ fn node_checks(member: &Member) -> Vec<Check> {
             .filter(|peer| !peer.starts_with("/dnsaddr/"));
         checks.extend(peers.map(|peer| check_peer(name, peer)));
     } else {
+        checks.extend(check_replaced(member));
+        checks.push(Check::new(format!("{name}: wal"), check_wal(&member.dir)));
         let ports = network_config::configured_ports(&config);
-        for port in ports.into_iter().flat_map(|p| [p.p2p, p.http]) {
-            let outcome = if is_free(port) {
-                Ok("free".to_owned())
-            } else {
-                let help =
-                    "stop the program that uses the port, or change the port in tintype.toml";
-                Err(("in use".to_owned(), help.to_owned()))
-            };
-            checks.push(Check::new(format!("{name}: port {port}"), outcome));
-        }
+        let ports = ports.into_iter().flat_map(|p| [p.p2p, p.http]);
+        checks
+            .extend(ports.map(|port| Check::new(format!("{name}: port {port}"), check_port(port))));
     }
     checks
 }
 
+/// A node refuses to start in a folder that a restore has marked.
+fn check_replaced(member: &Member) -> Option<Check> {
+    let found = "a restore has replaced this folder's chain".to_owned();
+    let help = "use the folder of the restored chain, or start with --resume-replaced".to_owned();
+    let check = Check::new(format!("{}: chain", member.name), Err((found, help)));
+    member.dir.replaced().exists().then_some(check)
+}
+
+fn check_port(port: u16) -> Finding {
+    let help = "stop the program that uses the port, or change the port in tintype.toml";
+    match is_free(port) {
+        true => Ok("free".into()),
+        false => Err(("in use".into(), help.into())),
+    }
+}
+
+/// Damage to the write-ahead log is the only one that a node cannot repair. Checks a copy, because
+/// opening the log cuts off what a crash has left.
+fn check_wal(dir: &NodeDir) -> Finding {
+    let scratch = tempfile::tempdir().map_err(not_copied)?;
+    copy(&dir.wal(), scratch.path()).map_err(not_copied)?;
+    match Wal::open(scratch.path(), Height(u64::MAX)) {
+        Ok(Some(_)) => Ok("intact".into()),
+        Ok(None) => Ok("missing: the node learns from its peers when it may vote".into()),
+        // The check of the formats reports this.
+        Err(StoreError::Newer { .. }) => Ok("not checked".into()),
+        Err(error) => {
+            let (copy, own) = (scratch.path().to_string_lossy(), dir.wal());
+            let help = "restore it, or move its folder away to start as a wiped validator";
+            let found = error.to_string().replace(&*copy, &own.to_string_lossy());
+            Err((found, help.into()))
+        }
+    }
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "for `map_err`")]
+fn not_copied(error: std::io::Error) -> (String, String) {
+    let found = format!("cannot copy files to check them: {error}");
+    (found, "set TMPDIR to a folder with room for them".into())
+}
+
 fn check_config(config: &Config) -> Finding {
     log_level::filter(&config.log_level).map_err(|e| (e.message, e.help.into_owned()))?;
+    let p2p = &config.p2p;
+    for text in p2p.listen.iter().chain(&p2p.peers).chain(&p2p.advertise) {
+        if let Err(error) = text.parse::<Multiaddr>() {
+            let (text, why) = (text.clone(), error.to_string());
+            let found = NodeError::Address { text, why }.to_string();
+            return Err((found, "fix it".into()));
+        }
+    }
     Ok([vec!["valid".to_owned()], config.warnings()]
         .concat()
         .join("; "))
@@ -273,13 +378,6 @@ fn unsupported(error: &StoreError) -> (String, String) {
 
 /// Checks copies, because reading the version of an index rewrites its files.
 fn check_indexes(dir: &NodeDir) -> std::result::Result<(), (String, String)> {
-    let not_copied = |error: std::io::Error| {
-        let found = format!("cannot copy the indexes to check them: {error}");
-        (
-            found,
-            "set TMPDIR to a folder with room for them".to_owned(),
-        )
-    };
     let scratch = tempfile::tempdir().map_err(not_copied)?;
     let copies = NodeDir::new(scratch.path());
     for (from, to) in [
@@ -300,27 +398,37 @@ fn check_indexes(dir: &NodeDir) -> std::result::Result<(), (String, String)> {
     })
 }
 
-/// Asks a running node for its status. Each of its problems is a failed check.
+/// Asks a running node for its status, as `tintype status` does. Each problem is a failed check.
 fn check_running(member: &Member) -> Vec<Check> {
-    let check = |what: &str, finding| Check::new(format!("{}: {what}", member.name), finding);
-    let status = match running_client(member).map(|client| client.status(DIAL_TIMEOUT)) {
-        Some(Ok(status)) => status,
-        Some(Err(e)) => return vec![check("API", Err((e.message, e.help.into_owned())))],
-        None => {
-            let help = format!("start it with `tintype testnet start {}`", member.name);
-            return vec![check("API", Err(("stopped during the check".into(), help)))];
+    let node = Poller::poll_member(member);
+    let found = match (node.failure, node.height) {
+        (Some(failure), _) => Err(described(failure)),
+        (None, Some(height)) => Ok(format!("height {height}, {} peers", node.peers)),
+        (None, None) => {
+            let help = "resume it with `tintype testnet resume NAME` or SIGCONT";
+            Err((format!("it is {}", node.state.name()), help.into()))
         }
     };
-    let found = format!("height {}, {} peers", status.height, status.peers);
-    let mut checks = vec![check("API", Ok(found))];
-    let problems: Vec<String> = status.alarm.into_iter().chain(status.problems).collect();
+    let mut checks = vec![Check::new(format!("{}: API", member.name), found)];
+    let mut problems: Vec<String> = node.alarm.into_iter().chain(node.problems).collect();
+    if problems.is_empty() && node.sync.is_none() {
+        let text = |seconds| format!("it has had no block for {seconds} s");
+        problems.extend(node.stands_still_seconds.map(text));
+    }
+    if node.state == State::Running {
+        checks.extend(problem_checks(member, problems));
+    }
+    checks
+}
+
+fn problem_checks(member: &Member, problems: Vec<String>) -> Vec<Check> {
+    let check = |finding| Check::new(format!("{}: problems", member.name), finding);
     if problems.is_empty() {
-        checks.push(check("problems", Ok("none".into())));
+        return vec![check(Ok("none".into()))];
     }
     let help = format!("see the log of {}", member.name);
-    let failed = |problem| check("problems", Err((problem, help.clone())));
-    checks.extend(problems.into_iter().map(failed));
-    checks
+    let failed = |problem| check(Err((problem, help.clone())));
+    problems.into_iter().map(failed).collect()
 }
 
 fn check_peer(name: &str, peer: &str) -> Check {

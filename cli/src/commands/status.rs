@@ -40,6 +40,7 @@ pub fn run(context: &Context, args: &StatusArgs) -> Result {
         let footer = "Press Ctrl-C to exit; the nodes keep running";
         return view::watch(out, &mut poller, footer, || out.is_stdout_closed());
     }
+    let mut poller = poller.patient();
     let check = if args.ready {
         check_ready
     } else {
@@ -64,7 +65,7 @@ pub fn run(context: &Context, args: &StatusArgs) -> Result {
 fn check_health(status: &NetworkStatus) -> Result {
     check_answers(status)?;
     let differing = status.agreement.as_ref().filter(|a| !a.agree);
-    let disputed = status.nodes.iter().find_map(|node| node.disputed);
+    let disputed = status.nodes.iter().find_map(NodeStatus::open_dispute);
     if let Some(height) = differing.map(|agreement| agreement.height).or(disputed) {
         let message = format!("state roots differ at height {height}");
         return Err(Failure::new(Exit::Disagreement, "roots_differ", message)
@@ -165,6 +166,9 @@ mod tests {
             (json!({}), [None, None]),
             (json!({"problems": ["disk"]}), [unhealthy(), None]),
             (json!({"stands_still_seconds": 30}), [unhealthy(), None]),
+            (json!({"clock": 1}), [unhealthy(), None]),
+            (json!({"disputed": 5}), [None, None]),
+            (json!({"disputed": 5, "alarm": "it"}), [differ(), None]),
             (json!({"voting": false}), [unhealthy(), None]),
             (json!({"ready": false}), [unhealthy(), not_ready()]),
             (Value::Null, [unhealthy(), not_ready()]),

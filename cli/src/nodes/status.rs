@@ -4,11 +4,12 @@ use super::{
     KnownNode, Selection, ask_all, chain_of, local_nodes, other_chain_text, roots::common_root,
 };
 use crate::{
-    api::{self, Absence, Origin, StatusWithAbsence, SyncProgress},
+    api::{self, Absence, Origin, StatusDocument, SyncProgress},
     failure::{Failure, Result},
     secrets::without_passwords,
     testnet::{
         Member, Testnet,
+        create::now,
         process::{ProcessState, process_state},
     },
 };
@@ -17,6 +18,7 @@ use ledger::{
     hash::{BlockHash, ChainId, StateRoot},
     units::Height,
 };
+use node::runtime::{ANOTHER_ROOT, ClockOffset};
 use serde::{Serialize, Serializer};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -24,6 +26,9 @@ use std::{
     path::{Path, PathBuf},
     time::{Duration, SystemTime},
 };
+
+/// How long a check waits for a node on this machine that is not paused. The machine may be busy.
+const CHECK_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct NetworkStatus {
@@ -162,7 +167,33 @@ impl NodeStatus {
         (found != expected).then(|| other_chain_text(found, expected))
     }
 
-    fn fill(&mut self, StatusWithAbsence { status, absence }: StatusWithAbsence) {
+    /// The height of a state root that still differs. A node keeps `disputed` for longer.
+    pub fn open_dispute(&self) -> Option<Height> {
+        let differs = self.problems.iter().any(|text| text.contains(ANOTHER_ROOT));
+        self.disputed.filter(|_| differs || self.alarm.is_some())
+    }
+
+    /// Requests the status, and compares the node's clock with this machine's.
+    fn ask(&mut self, client: &Client, limit: Duration) {
+        let asked = now();
+        match client.get_within::<StatusDocument>(paths::STATUS, limit) {
+            Ok(answer) => {
+                let measure = |clock| ClockOffset::measure(clock, asked, now());
+                let offset = answer.clock.and_then(measure).filter(|o| o.is_too_large());
+                self.fill(answer.status, answer.absence);
+                let own = "that of the machine that runs this command";
+                self.problems
+                    .extend(offset.map(|offset| offset.problem("its clock", own)));
+            }
+            Err(error) => {
+                let mut failure = Failure::from(error);
+                failure.message = without_passwords(&failure.message);
+                self.failure = Some(failure);
+            }
+        }
+    }
+
+    fn fill(&mut self, status: api::Status, absence: Absence) {
         // The URL has a field of its own.
         if is_node_address(&self.name) {
             self.name = status.name;
@@ -207,6 +238,7 @@ pub struct Poller {
     validators: Vec<String>,
     genesis_written: Option<SystemTime>,
     clients: BTreeMap<String, Client>,
+    local_timeout_min: Duration,
 }
 
 /// A node, and the client and the time for asking it, unless it is known not to answer.
@@ -231,7 +263,25 @@ impl Poller {
             validators: Vec::new(),
             genesis_written: None,
             clients: BTreeMap::new(),
+            local_timeout_min: Duration::ZERO,
         }
+    }
+
+    /// For a verdict, which must not take a slow node for a dead one. A live view cannot wait.
+    #[must_use]
+    pub const fn patient(mut self) -> Self {
+        self.local_timeout_min = CHECK_TIMEOUT;
+        self
+    }
+
+    /// The status of one node, whatever the state of the folder around it.
+    pub fn poll_member(member: &Member) -> NodeStatus {
+        let mut poller = Self::of(member.dir.path(), Vec::new()).patient();
+        let (mut node, client) = poller.prepare(&KnownNode::Own(member.clone()));
+        if let Some((client, limit)) = client {
+            node.ask(&client, limit);
+        }
+        node
     }
 
     /// Requests the status of all nodes in parallel.
@@ -241,17 +291,8 @@ impl Poller {
         let asked: Vec<Asked> = selection.nodes.iter().map(|n| self.prepare(n)).collect();
         let mut nodes = ask_all(&asked, |(node, client)| {
             let mut node = node.clone();
-            match client
-                .as_ref()
-                .map(|(c, limit)| c.get_within(paths::STATUS, *limit))
-            {
-                Some(Ok(answer)) => node.fill(answer),
-                Some(Err(error)) => {
-                    let mut failure = Failure::from(error);
-                    failure.message = without_passwords(&failure.message);
-                    node.failure = Some(failure);
-                }
-                None => {}
+            if let Some((client, limit)) = client {
+                node.ask(client, *limit);
             }
             (node, client.clone())
         });
@@ -324,7 +365,9 @@ impl Poller {
             .filter(|open| open.url() == client.url());
         let client = open.cloned().unwrap_or(client);
         self.clients.insert(known.name().to_owned(), client.clone());
-        (node, Some((client, known.timeout())))
+        let at_least = known.member().map(|_| self.local_timeout_min);
+        let limit = known.timeout().max(at_least.unwrap_or_default());
+        (node, Some((client, limit)))
     }
 }
 

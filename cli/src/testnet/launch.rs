@@ -1,6 +1,6 @@
 //! Starts nodes, one or all together.
 
-use super::{Member, Testnet, create, lock, network_config, ports, process, twin};
+use super::{Member, Testnet, create, lock, network_config, ports, process, saved, twin};
 use crate::{failure::Result, output::Output, recovery::replaced};
 use node::{config::RunInfo, versions};
 use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
@@ -106,6 +106,7 @@ fn start_once(
     // Otherwise the ports of a running node would be changed.
     members.iter().try_for_each(process::check_stopped)?;
     assign_ports(out, testnet, members)?;
+    saved::spread_mark(testnet.genesis()?.chain_id(), &testnet.members()?)?;
     let mut children = Children::default();
     let started = members.iter().try_for_each(|member| {
         children

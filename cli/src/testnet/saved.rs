@@ -7,21 +7,23 @@
 //! ```
 //! All nodes go back together, with their guards against signing twice. So to the network, nothing has happened in between. Keys,
 //! configurations and ports stay as they are, so applications keep the addresses of their nodes.
+//!
+//! Nodes outside the testnet keep the abandoned blocks. A [`LoadMark`] makes its nodes ignore them.
 
 use super::{Member, Testnet, copy::copy};
 use crate::failure::{Failure, Result};
 use ledger::{
-    block::CommittedBlock,
+    block::{CommittedBlock, Header},
     hash::{ChainId, StateRoot},
     store::{
         LogReader, StoreError,
         disk::{names, write_atomic},
         volume,
     },
-    units::Height,
+    units::{Height, TimestampMs},
 };
 use node::{
-    config::{NodeDir, is_name},
+    config::{LoadMark, NodeDir, is_name},
     versions,
 };
 use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
@@ -50,7 +52,7 @@ pub struct SavedTestnet {
 }
 
 /// The files and folders that belong to a copy.
-fn data(dir: &NodeDir) -> [PathBuf; 12] {
+fn data(dir: &NodeDir) -> [PathBuf; 13] {
     [
         dir.ledger(),
         dir.wal(),
@@ -63,6 +65,7 @@ fn data(dir: &NodeDir) -> [PathBuf; 12] {
         dir.history(),
         dir.snapshots(),
         dir.evidence(),
+        dir.evidence_heights(),
         dir.validators(),
     ]
 }
@@ -89,6 +92,7 @@ pub fn save(
     };
     members.par_iter().try_for_each(copy_member)?;
     let last = members.iter().filter_map(|member| last_block(&member.dir));
+    let last = last.map(|header| (header.height, header.state_root));
     let (height, root) = last.max().unwrap_or_default();
     let saved = SavedTestnet {
         name: name.to_owned(),
@@ -160,6 +164,46 @@ pub fn prepare(testnet: &Testnet, name: &str) -> Result<SavedTestnet> {
     Ok(saved)
 }
 
+/// Tells all nodes, which must be stopped, that all their blocks up to `now` may be abandoned.
+pub fn mark_load(chain_id: ChainId, members: &[Member], now: TimestampMs) -> Result {
+    let mut mark = newest_mark(chain_id, members)?.unwrap_or(LoadMark {
+        chain_id,
+        time: now,
+        height: Height::GENESIS,
+    });
+    mark.time = mark.time.max(now);
+    for last in members.iter().filter_map(|member| last_block(&member.dir)) {
+        // An outside node may have seen the next block become final, and votes of the one after it.
+        mark.time = mark.time.max(TimestampMs(last.time.0 + 1));
+        mark.height = mark.height.max(last.height.after(2));
+    }
+    write_marks(&mark, members)
+}
+
+/// Passes the mark of the last load on to nodes that were added or wiped since.
+pub(super) fn spread_mark(chain: ChainId, members: &[Member]) -> Result {
+    newest_mark(chain, members)?.map_or(Ok(()), |mark| write_marks(&mark, members))
+}
+
+fn newest_mark(chain: ChainId, members: &[Member]) -> Result<Option<LoadMark>> {
+    let mut marks = Vec::new();
+    for member in members {
+        marks.extend(member.dir.load_mark(chain)?);
+    }
+    Ok(marks
+        .into_iter()
+        .max_by_key(|mark| (mark.time, mark.height)))
+}
+
+fn write_marks(mark: &LoadMark, members: &[Member]) -> Result {
+    for member in members {
+        if member.dir.load_mark(mark.chain_id)? != Some(*mark) {
+            member.dir.write_load_mark(mark)?;
+        }
+    }
+    Ok(())
+}
+
 /// Replaces the data of all nodes, which must be stopped, with the prepared copy. Nodes that were added later start without data.
 ///
 /// # Errors
@@ -217,11 +261,11 @@ fn read(folder: &Path) -> Option<SavedTestnet> {
     serde_json::from_slice(&fs::read(folder.join("saved.json")).ok()?).ok()
 }
 
-fn last_block(dir: &NodeDir) -> Option<(Height, StateRoot)> {
+/// The header of the last block in the log of a stopped node.
+pub fn last_block(dir: &NodeDir) -> Option<Header> {
     let (log, _) = LogReader::open(&dir.ledger()).ok()?;
     let record = log.read(log.last()?).ok()??;
-    let header = CommittedBlock::logged_header(&record.payload).ok()?;
-    Some((header.height, header.state_root))
+    CommittedBlock::logged_header(&record.payload).ok()
 }
 
 fn copy_data(from: &NodeDir, to: &NodeDir) -> Result {

@@ -18,6 +18,30 @@ pub struct StatusWithAbsence {
     pub absence: Absence,
 }
 
+/// The state of the node, what it knows about absent validators, and its time.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct StatusDocument {
+    #[serde(flatten)]
+    pub status: Status,
+    #[serde(flatten)]
+    pub absence: Absence,
+    /// The time on the node's clock, in milliseconds since 1970. Older programs do not give it.
+    #[serde(default)]
+    #[schema(value_type = Option<u64>)]
+    pub clock: Option<TimestampMs>,
+}
+
+impl StatusDocument {
+    pub const fn new(status: Status, absence: Absence, clock: TimestampMs) -> Self {
+        Self {
+            status,
+            absence,
+            clock: Some(clock),
+        }
+    }
+}
+
 /// Who is absent, and what else may fail. Both fields are null if the node does not know.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Absence {

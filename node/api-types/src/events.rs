@@ -80,7 +80,8 @@ impl BlockEvent {
 /// A problem that an operator must look at.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Alarm {
-    /// `diverged`, `peer_differs`, `equivocation`, `votes_missing`, `not_voting`, `stands_still`, `cannot_follow`, `needs_upgrade`
+    /// `diverged`, `peer_differs`, `equivocation`, `votes_missing`, `not_voting`, `stands_still`, `clock_wrong`,
+    /// `cannot_follow`, `needs_upgrade`
     /// or `validator_absent`. `validator_back` is no problem: it says that an absence has ended.
     /// `blocks_undone` begins a stream that continues after a height whose block a restore has replaced.
     pub alarm: String,

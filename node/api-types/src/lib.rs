@@ -21,7 +21,9 @@ mod to_sign;
 mod transactions;
 mod upgrade;
 
-pub use absence::{Absence, AbsentValidator, FaultTolerance, Outage, Outages, StatusWithAbsence};
+pub use absence::{
+    Absence, AbsentValidator, FaultTolerance, Outage, Outages, StatusDocument, StatusWithAbsence,
+};
 pub use events::{Alarm, BlockEvent, Event, EventPosition, Lagged};
 pub use key_range::{ProvenRecord, RecordRange};
 pub use lists::{Accounts, ListedAccount, ListedSpace, SpaceSummary, Spaces};

@@ -160,29 +160,58 @@ tests:
 
   - interval: 1m
     input_series:
-      - {series: 'tintype_alarms_by_kind_total{job="tintype",instance="a",kind="peer_differs"}', values: "0 0 0 1"}
+      - {series: 'tintype_roots_differing{job="tintype",instance="a"}', values: "0 0 0 1"}
     alert_rule_test:
       - {alertname: TintypeRootsDiffer, eval_time: 2m, exp_alerts: []}
       - alertname: TintypeRootsDiffer
         eval_time: 3m
         exp_alerts:
-          - exp_labels: {job: tintype, instance: a, kind: peer_differs, severity: critical}
+          - exp_labels: {job: tintype, instance: a, severity: critical}
             exp_annotations:
               summary: A validator has signed another state root than a
               runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintyperootsdiffer
 
   - interval: 1m
     input_series:
-      - {series: 'tintype_alarms_by_kind_total{job="tintype",instance="a",kind="equivocation"}', values: "0 0 0 1"}
+      - {series: 'tintype_double_signers{job="tintype",instance="a"}', values: "0 0 0 1x60 0"}
     alert_rule_test:
       - {alertname: TintypeDoubleSigning, eval_time: 2m, exp_alerts: []}
+      - {alertname: TintypeDoubleSigning, eval_time: 64m, exp_alerts: []}
       - alertname: TintypeDoubleSigning
-        eval_time: 3m
+        eval_time: 63m
         exp_alerts:
-          - exp_labels: {job: tintype, instance: a, kind: equivocation, severity: critical}
+          - exp_labels: {job: tintype, instance: a, severity: critical}
             exp_annotations:
               summary: a has evidence that a validator signed conflicting messages
               runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypedoublesigning
+
+  - interval: 1m
+    input_series:
+      - {series: 'tintype_clocks_wrong{job="tintype",instance="a"}', values: "0 1 1 0"}
+    alert_rule_test:
+      - {alertname: TintypeClockWrong, eval_time: 3m, exp_alerts: []}
+      - alertname: TintypeClockWrong
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {job: tintype, instance: a, severity: warning}
+            exp_annotations:
+              summary: The clock of a or of a validator is wrong
+              runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypeclockwrong
+
+  - interval: 1m
+    input_series:
+      - {series: 'tintype_votes_included{job="tintype",instance="a"}', values: "0x6"}
+      - {series: 'tintype_votes_checked{job="tintype",instance="a"}', values: "100x6"}
+      - {series: 'tintype_votes_included{job="tintype",instance="observer"}', values: "0x6"}
+      - {series: 'tintype_votes_checked{job="tintype",instance="observer"}', values: "0x6"}
+    alert_rule_test:
+      - alertname: TintypeVotesDoNotCount
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {job: tintype, instance: a, severity: warning}
+            exp_annotations:
+              summary: The votes of a do not count
+              runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypevotesdonotcount
 
   - interval: 1m
     input_series:

@@ -99,18 +99,34 @@ groups:
           runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypediverged
 
       - alert: TintypeRootsDiffer
-        expr: increase(tintype_alarms_by_kind_total{kind="peer_differs"}[30m]) > 0
+        expr: tintype_roots_differing > 0
         labels: {severity: critical}
         annotations:
           summary: "A validator has signed another state root than {{ $labels.instance }}"
           runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintyperootsdiffer
 
       - alert: TintypeDoubleSigning
-        expr: increase(tintype_alarms_by_kind_total{kind="equivocation"}[30m]) > 0
+        expr: tintype_double_signers > 0
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has evidence that a validator signed conflicting messages"
           runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypedoublesigning
+
+      - alert: TintypeClockWrong
+        expr: tintype_clocks_wrong > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clock of {{ $labels.instance }} or of a validator is wrong"
+          runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypeclockwrong
+
+      - alert: TintypeVotesDoNotCount
+        expr: tintype_votes_included == 0 and tintype_votes_checked >= 50
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The votes of {{ $labels.instance }} do not count"
+          runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypevotesdonotcount
 
       - alert: TintypeNeedsUpgrade
         expr: tintype_needs_upgrade == 1

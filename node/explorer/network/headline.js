@@ -24,6 +24,8 @@ const TROUBLES = {
   starting: ['is starting', 'are starting'],
 };
 
+const RUNNING = 'The chain is running.';
+
 const NUMBERS = ['none', 'one', 'two', 'three', 'four', 'five', 'six', 'seven', 'eight', 'nine'];
 
 /** These will pass. @type {Condition[]} */
@@ -38,7 +40,16 @@ export function headline(summary) {
   const differing = agreement.rows.filter(({ cells }) => cells.findLast((cell) => cell !== 'none') === 'differs');
   const names = differing.map(({ number }) => nodes[number].name);
   const another = { text: ` ${listed(names).join('')} ${names.length === 1 ? 'has' : 'have'} another state.`, isWrong: true };
-  return names.length > 0 ? [...describeChain(summary), another] : describeChain(summary);
+  const chain = describeChain(summary);
+  if (names.length > 0) return [...chain, another];
+  return chain[0].text === RUNNING ? [...chain, ...describeProblems(nodes)] : chain;
+}
+
+/** What needs an operator although blocks come. Absent and outdated nodes are named already. @type {(nodes: NetworkNode[]) => Part[]} */
+function describeProblems(nodes) {
+  const isNew = (/** @type {string} */ problem) => !/^validator .* is absent since |needs protocol/.test(problem);
+  const node = nodes.find(({ problems }) => problems.some(isNew));
+  return node ? [{ text: ` ${node.name} reports a problem: ${node.problems.find(isNew)}.`, isWrong: true }] : [];
 }
 
 /** @type {(summary: Summary) => Part[]} */
@@ -51,7 +62,7 @@ function describeChain({ nodes, tolerance, validatorsNeeded, last, now, problems
   const isRunning = isRecent && !standsStill && reachable.some(({ condition }) => ['votes', 'follows', 'running'].includes(condition));
   const connecting = standsStill
     ? [{ text: 'The chain stands still.', isWrong: true }]
-    : [{ text: isRunning ? 'The chain is running.' : 'Connecting to the network…' }];
+    : [{ text: isRunning ? RUNNING : 'Connecting to the network…' }];
   // Before the genesis time, the nodes say what they wait for.
   if (!last && problems[0] && reachable.every(({ height }) => height === 0)) {
     return [{ text: `The chain has no block yet. ${asSentence(problems[0])}` }];
@@ -78,7 +89,7 @@ function describeChain({ nodes, tolerance, validatorsNeeded, last, now, problems
   }
   const others = describe(validators.filter((node) => !absent.includes(node)));
   const also = others.length > 0 ? [{ text: ' ' }, ...others, { text: '.' }] : [];
-  const running = [{ text: 'The chain is running.' }, ...also];
+  const running = [{ text: RUNNING }, ...also];
   if (!tolerance) return [...running, { text: ' How many validators may fail is unknown.' }];
   // Where the powers differ, it can depend on who fails.
   const stops = validators.every(({ isVoting, power }) => !isVoting || power > tolerance.spare_power);

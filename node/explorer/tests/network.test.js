@@ -340,6 +340,13 @@ test('a node that lacks the rules of the chain needs a newer program', () => {
   assert.equal(sentence(network, 100), 'The chain is running. node2 needs a newer program, and any further failure would stop it.');
 });
 
+test('the first line has a problem that does not stop the chain', () => {
+  const network = testnet(4);
+  const problems = ['validator node3 is absent since height 3', "this node's clock is about 5 min behind the validators'"];
+  network.answered(urlOf('node2'), statusOf('node2', { problems }), START);
+  assert.match(sentence(network, 100), /^The chain is running\..* node2 reports a problem: this node's clock is about 5 min behind/);
+});
+
 test('before the first block, the first line says what the nodes wait for', () => {
   const network = new Network();
   network.add([listed('node0')]);

@@ -16,6 +16,7 @@
 //! `guard` or [`serve`]. No limit depends on what a client sends. Long-lived resources are shared between client addresses (`slots`): a new
 //! client always gets a slot, and the address that has the most slots loses its oldest one.
 
+mod abandoned;
 mod blocks;
 mod body;
 mod caught_up;

@@ -7,7 +7,8 @@ use super::{
     types,
 };
 use axum::{Json, extract::State, http::header, response::IntoResponse};
-use std::sync::Arc;
+use ledger::units::TimestampMs;
+use std::{sync::Arc, time::SystemTime};
 
 #[utoipa::path(get, path = "/health", tag = "node", summary = "Check that the process runs", responses(
     (status = 200, description = "The process is running", body = types::Health),
@@ -76,15 +77,17 @@ pub(super) async fn metrics(State(api): State<Api>) -> Result<impl IntoResponse,
 }
 
 #[utoipa::path(get, path = types::paths::STATUS, tag = "node", summary = "Show the state of the node", responses(
-    (status = 200, description = "The state of the node", body = types::StatusWithAbsence),
+    (status = 200, description = "The state of the node", body = types::StatusDocument),
 ))]
 pub(super) async fn status(
     State(api): State<Api>,
     Query(NoQuery {}): Query<NoQuery>,
-) -> ApiResult<types::StatusWithAbsence> {
+) -> ApiResult<types::StatusDocument> {
     let read = api.read(|node| Ok((node.status(), node.absence())));
     let (status, absence) = read.await?;
-    Ok(Json(types::StatusWithAbsence { status, absence }))
+    let since = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+    let clock = TimestampMs(u64::try_from(since.as_millis()).unwrap_or(u64::MAX));
+    Ok(Json(types::StatusDocument::new(status, absence, clock)))
 }
 
 #[utoipa::path(get, path = types::paths::OUTAGES, tag = "node", summary = "List the times in which validators were absent", responses(

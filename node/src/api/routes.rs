@@ -146,6 +146,7 @@ pub(super) fn router(api: Api) -> Router {
         .method_not_allowed_fallback(wrong_method)
         .layer(Extension(Arc::new(description)))
         .layer(from_fn(error_documents))
+        .layer(from_fn_with_state(api.clone(), super::abandoned::refuse))
         .layer(from_fn_with_state(
             api.clone(),
             guard::check_host_and_origin,

@@ -109,6 +109,16 @@ impl NodeDir {
         self.0.join("evidence")
     }
 
+    /// The last height of the evidence against each validator. It outlasts [`Self::evidence`].
+    pub fn evidence_heights(&self) -> PathBuf {
+        self.evidence().with_extension("json")
+    }
+
+    /// Exists while this node knows that the chain has left its branch.
+    pub fn went_back(&self) -> PathBuf {
+        self.0.join("went-back.json")
+    }
+
     /// All validator sets of the chain so far.
     pub fn validators(&self) -> PathBuf {
         self.0.join("validators")

@@ -3,7 +3,7 @@
 
 use super::{ConfigError, NodeDir, files::read_text, is_origin, origin_of, read_remotes};
 use api_types::NetworkNode;
-use ledger::store::disk::write_atomic;
+use ledger::{keys::PublicKey, store::disk::write_atomic};
 use std::{
     io,
     path::Path,
@@ -47,6 +47,13 @@ impl TestnetNodes {
 
     pub fn is_testnet(&self) -> bool {
         self.listed().of_testnet > 0
+    }
+
+    /// Whether a node of the testnet has this key.
+    pub fn has_member(&self, key: &PublicKey) -> bool {
+        let listed = self.listed();
+        let mut members = listed.nodes.iter().take(listed.of_testnet);
+        members.any(|node| node.public_key.as_ref() == Some(key))
     }
 
     /// The origins of the remotes. They are safe to put into a header.

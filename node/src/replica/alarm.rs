@@ -75,6 +75,15 @@ pub enum Alarm {
         /// The reason, as text for the operator.
         why: String,
     },
+    /// A clock differs from the others by more than consensus allows.
+    ClockWrong {
+        /// The node whose clock it is.
+        node: Address,
+        /// The last committed height.
+        height: Height,
+        /// How it differs, as text for the operator.
+        problem: String,
+    },
     /// The chain has switched to a protocol whose rules this program lacks.
     NeedsUpgrade {
         /// The height of a final block of that protocol.
@@ -87,7 +96,7 @@ pub enum Alarm {
 
 impl Alarm {
     /// Every name that [`Self::name`] returns.
-    pub const NAMES: [&str; 9] = [
+    pub const NAMES: [&str; 10] = [
         "diverged",
         "peer_differs",
         "equivocation",
@@ -97,6 +106,7 @@ impl Alarm {
         "stands_still",
         "cannot_follow",
         "needs_upgrade",
+        "clock_wrong",
     ];
 
     /// The alarm's name in the API.
@@ -111,6 +121,7 @@ impl Alarm {
             Self::Stalled { .. } => "stands_still",
             Self::CannotFollow { .. } => "cannot_follow",
             Self::NeedsUpgrade { .. } => "needs_upgrade",
+            Self::ClockWrong { .. } => "clock_wrong",
         }
     }
 
@@ -118,6 +129,7 @@ impl Alarm {
     pub fn subject(&self) -> Option<Address> {
         match self {
             Self::PeerDiffers { peer, .. } => Some(peer.address()),
+            Self::ClockWrong { node, .. } => Some(*node),
             Self::Equivocation { validator, .. }
             | Self::VotesMissing { validator, .. }
             | Self::ValidatorAbsent { validator, .. }
@@ -193,6 +205,7 @@ impl fmt::Display for Alarm {
                 "the chain was upgraded: block {height} needs protocol version {needed}, and this program supports versions up to \
                  {supported}. Replace the program and start the node again; it continues with its data"
             ),
+            Self::ClockWrong { problem, .. } => f.write_str(problem),
             Self::CannotFollow { why, .. } => {
                 write!(f, "this node cannot follow the chain: {why}")
             }
@@ -227,6 +240,7 @@ impl From<Alarm> for api_types::Alarm {
             | Alarm::NotVoting {
                 validator, height, ..
             } => (height, validator.to_string(), None, None),
+            Alarm::ClockWrong { node, height, .. } => (height, node.to_string(), None, None),
             Alarm::Stalled { height, .. }
             | Alarm::CannotFollow { height, .. }
             | Alarm::NeedsUpgrade { height, .. } => (height, height.to_string(), None, None),

@@ -135,7 +135,7 @@ impl Backend for FullNode {
         let validators = chain.next_validators();
         let newest = chain.newest_state();
         let head = chain.head().map(|head| head.header);
-        let alarm = self.health.alarms.diverged();
+        let alarm = self.health.diverged();
         let earliest_block = chain.history_start();
         // Without peers, a node of a chain with several validators cannot know whether the chain has gone on.
         let cut_off = peers == 0 && validators.len() > 1;
@@ -187,6 +187,11 @@ impl Backend for FullNode {
     fn is_connected(&self, node: &PublicKey) -> Option<bool> {
         let peer = Peer::from_public_key(node)?;
         Some(self.context.network.reaches(peer))
+    }
+
+    fn why_abandoned(&self) -> Option<String> {
+        let proof = self.context.diagnostics.went_back();
+        proof.map(|proof| proof.to_string())
     }
 
     fn head(&self) -> Option<CertifiedHeader> {

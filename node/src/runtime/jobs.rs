@@ -46,6 +46,8 @@ pub enum Job {
     ReadPast,
     FollowSpaces,
     KeepDiskFree,
+    KeepStartFiles,
+    StoreEvidenceHeights,
 }
 
 impl Job {
@@ -76,6 +78,8 @@ impl Job {
             Self::StoreAccepted => ("cannot make accepted transactions durable", DISK),
             Self::StorePictured => ("cannot keep the file `pictured`, which exports need", DISK),
             Self::StoreEvidence => ("cannot store evidence of double signing", DISK),
+            Self::StoreEvidenceHeights => ("cannot save the file `evidence.json`", DISK),
+            Self::KeepStartFiles => ("would not start again as it is", "Put the right file back"),
             Self::StoreApprovals => ("cannot store the approvals of an upgrade", DISK),
             Self::StoreValidators => ("cannot store a validator set", DISK),
             Self::StoreCharts => ("cannot save the figures of the last hour", DISK),

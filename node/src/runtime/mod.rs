@@ -33,6 +33,8 @@ mod verifier;
 mod work_queue;
 
 pub use error::NodeError;
+pub use health::{ANOTHER_ROOT, problems_of_stopped};
+pub use monitoring::clocks::ClockOffset;
 pub use recovery::{
     RecoveredNode, recover,
     resync::set_blocks_aside,

@@ -4,10 +4,10 @@ use super::{
     NodeError,
     disk::DiskWatch,
     full_node::FullNode,
-    health::Health,
+    health::{Health, StartFiles},
     jobs::{Job, Jobs},
     monitoring::{charts::Charts, diagnostics::Diagnostics},
-    network::{self, GossipThreads, PeerService, peer_heads::PeerHeads},
+    network::{self, GossipThreads, PeerBranches, PeerService, peer_heads::PeerHeads},
     open_node::{ExitReason, FolderThreads, Node, OpenNode},
     recovery::RecoveredNode,
     replica_thread::Owners,
@@ -17,7 +17,7 @@ use super::{
 };
 use crate::{
     api::{self, ApiConfig},
-    config::{Config, RunInfo, TestnetNodes},
+    config::{Config, NodeDir, RunInfo, TestnetNodes},
     handle::Handle,
 };
 use ledger::{keys::SecretKey, light::Checkpoint, state::State, store::DirLock, units::Height};
@@ -26,7 +26,7 @@ use std::{
     convert::Infallible,
     net::SocketAddr,
     sync::{Arc, mpsc},
-    time::Duration,
+    time::{Duration, Instant},
 };
 use tokio::{net::TcpListener, sync::watch, task::JoinHandle};
 
@@ -59,7 +59,7 @@ pub async fn serve(
     let health = create_health(&context, owners);
     let charts = Arc::new(Charts::open(node.dir.charts()));
     let backend = create_backend(&node, &context, &health, spaces.as_ref(), &charts)?;
-    let peers = Arc::new(create_peer_service(&node, &context, &backend));
+    let peers = Arc::new(create_peer_service(&node, &context, &backend)?);
 
     let http = listener.local_addr().map_err(unbound)?;
     announce(&node, http, &network)?;
@@ -71,7 +71,7 @@ pub async fn serve(
     let stop_task = tokio::spawn(forward_stop(stop, Arc::clone(&stop_sender)));
     let api_config = create_api_config(&node)?;
     let until_stop = wait_for_stop(stopping.clone());
-    let watch_task = start_watch(health, &charts, &backend, owners, &jobs);
+    let watch_task = start_watch(health, &charts, &backend, owners, &node.dir, &jobs);
     let api = api::serve(backend, listener, api_config, until_stop);
     let api_task = within(api_runtime, || jobs.spawn_task("api", api));
     let trust_task = spawn_trust_check(node.config.sync.trust, &context, &stop_sender);
@@ -132,15 +132,16 @@ fn start_watch(
     charts: &Arc<Charts>,
     node: &Handle,
     owners: &Owners,
+    dir: &NodeDir,
     jobs: &Jobs,
 ) -> JoinHandle<()> {
     let (charts, node, owners) = (Arc::clone(charts), node.clone(), owners.clone());
-    let results = jobs.clone();
+    let (results, files) = (jobs.clone(), StartFiles::new(dir));
     jobs.spawn_task("health", async move {
         let committed = || owners.chain.transactions_total();
         let latency = || owners.transactions.take_latency();
         let samples = charts.watch(&node, committed, latency, &results);
-        tokio::join!(health.watch(&*node), samples);
+        tokio::join!(health.watch(&*node), health.watch_folder(files), samples);
     })
 }
 
@@ -182,7 +183,7 @@ fn create_sync_context(node: &Node, banned_peers: BannedPeers) -> SyncContext {
         heads: Arc::new(PeerHeads::default()),
         snapshots: Arc::clone(&owners.snapshots),
         status: Arc::new(SyncStatus::new(owners.events.clone())),
-        diagnostics: Arc::new(Diagnostics::new()),
+        diagnostics: Arc::new(Diagnostics::open(node.dir.went_back(), Instant::now())),
         disk: DiskWatch::start(&node.dir, node.config.ledger, &node.jobs),
         jobs: node.jobs.clone(),
         banned_peers,
@@ -196,6 +197,7 @@ fn create_health(context: &Arc<SyncContext>, owners: &Owners) -> Arc<Health> {
         &owners.absence,
         &owners.instruments,
         &owners.vote_inclusion,
+        &owners.evidence,
     )
 }
 
@@ -253,9 +255,14 @@ fn create_api_config(node: &Node) -> Result<ApiConfig, NodeError> {
     })
 }
 
-fn create_peer_service(node: &Node, context: &SyncContext, backend: &Handle) -> PeerService {
+fn create_peer_service(
+    node: &Node,
+    context: &SyncContext,
+    backend: &Handle,
+) -> Result<PeerService, NodeError> {
     let owners = &node.owners;
-    PeerService {
+    Ok(PeerService {
+        branches: PeerBranches::open(&node.dir, node.id.chain_id)?,
         id: Arc::clone(&context.id),
         network: owners.network.clone(),
         chain: Arc::clone(&owners.chain),
@@ -273,7 +280,7 @@ fn create_peer_service(node: &Node, context: &SyncContext, backend: &Handle) -> 
         diagnostics: Arc::clone(&context.diagnostics),
         jobs: node.jobs.clone(),
         backend: Arc::clone(backend),
-    }
+    })
 }
 
 async fn start_network(

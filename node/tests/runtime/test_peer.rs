@@ -42,10 +42,12 @@ impl TestPeer {
         self.network.publish(Channel::Consensus, bytes).unwrap();
     }
 
-    /// The next request other than for the status, with the handle to answer it.
+    /// The next request other than for the status or the time, with the handle to answer it.
     pub async fn next_request(&mut self) -> (Request, Reply) {
         self.first(|_, event| match event {
-            Event::Request { request, reply, .. } if request != Request::Status => {
+            Event::Request { request, reply, .. }
+                if !matches!(request, Request::Status | Request::Clock) =>
+            {
                 Some((request, reply))
             }
             _ => None,

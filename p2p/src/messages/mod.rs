@@ -4,7 +4,7 @@
 use ledger::{
     codec,
     hash::{BlockHash, ChainId, Hash, StateRoot, TxId},
-    units::{Height, Round},
+    units::{Height, Round, TimestampMs},
 };
 use serde::{Deserialize, Serialize};
 
@@ -80,6 +80,8 @@ pub enum Request {
     Approvals(Vec<Payload>),
     /// The validators whose votes the peer misses.
     Absence,
+    /// The time on the peer's clock.
+    Clock,
 }
 
 /// The answer to the [`Request`] of the same name, or [`Response::Pruned`]. The maximum encoded size is
@@ -112,6 +114,7 @@ pub enum Response {
     Approvals,
     /// The peer's report; `None` if it does not know from the votes who is absent.
     Absence(Option<Payload>),
+    Clock(TimestampMs),
 }
 
 /// A node's report about itself. Nothing in it is verified.
@@ -150,6 +153,7 @@ impl Request {
         match self {
             Self::Approvals(_) => Some(5),
             Self::Absence => Some(6),
+            Self::Clock => Some(7),
             _ => None,
         }
     }
@@ -157,7 +161,7 @@ impl Request {
     /// The maximum size of the answer in bytes, so that a peer cannot make the requester receive more.
     pub(crate) fn answer_bytes_max(&self) -> u32 {
         match self {
-            Self::Root { .. } | Self::Approvals(_) => 1 << 10,
+            Self::Root { .. } | Self::Approvals(_) | Self::Clock => 1 << 10,
             Self::Absence => 16 << 10,
             Self::Status => 64 << 10,
             Self::Light { .. } => 128 << 10,
@@ -177,6 +181,7 @@ impl Request {
             Self::Bodies { ids } => ids.len() <= BODIES_ASKED_MAX && ids.is_sorted_by(|a, b| a < b),
             Self::Status
             | Self::Absence
+            | Self::Clock
             | Self::Proposal { .. }
             | Self::Manifest { .. }
             | Self::Chunk { .. }
@@ -201,6 +206,7 @@ impl Request {
             | (Self::Root { .. }, Response::Root(_))
             | (Self::Light { .. }, Response::Light(_))
             | (Self::Absence, Response::Absence(_))
+            | (Self::Clock, Response::Clock(_))
             | (Self::Approvals(_), Response::Approvals) => true,
             (Self::Blocks { .. } | Self::Root { .. }, Response::Pruned { .. }) => true,
             _ => false,

@@ -74,6 +74,7 @@ fn every_request_keeps_its_number_and_fields() {
         (Request::Light { height: at }, height),
         (Request::Approvals(vec![]), "00".repeat(8)),
         (Request::Absence, String::new()),
+        (Request::Clock, String::new()),
     ];
     for (number, (request, fields)) in questions.into_iter().enumerate() {
         let found = hex(&codec::encode(&WireRequest::Node(request.clone())));
@@ -123,6 +124,7 @@ fn every_response_keeps_its_number_and_fields() {
         (Response::Pruned { earliest: at }, height),
         (Response::Approvals, String::new()),
         (Response::Absence(one()), some.to_owned()),
+        (Response::Clock(TimestampMs(9)), format!("{:016x}", 9)),
     ];
     for (number, (response, fields)) in answers.into_iter().enumerate() {
         let found = hex(&codec::encode(&WireResponse::Node(response.clone())));

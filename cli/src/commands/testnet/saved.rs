@@ -8,7 +8,9 @@ use crate::{
     interrupt::{self, Postponed, UnfinishedWork},
     table::{short, table},
     testnet::{
-        Member, Testnet, launch, lock,
+        Member, Testnet,
+        create::now,
+        launch, lock,
         process::{check_ended, stop_all, wait_for_killed},
         readiness::{is_ready, wait_until_ready},
         saved::{self, SavedTestnet},
@@ -72,7 +74,15 @@ pub(super) fn load(context: &Context, args: &SavedArgs) -> Result {
         // Only a running node knows the present validators.
         start_in_background(context, &testnet)?;
     }
+    let has_outside_peers = has_outside_peers(&testnet.members()?);
     let mut stopped = StoppedNodes::stop(context, &testnet, was_running)?;
+    if let Err(failure) = saved::mark_load(saved.chain_id, &stopped.members, now()) {
+        // No data has changed, so the nodes go on.
+        if was_running {
+            stopped.start(context, &testnet)?;
+        }
+        return Err(failure);
+    }
     saved::replace(&testnet, &stopped.members).map_err(|failure| {
         failure.help("the nodes now have different states; create a new testnet with --fresh")
     })?;
@@ -81,7 +91,21 @@ pub(super) fn load(context: &Context, args: &SavedArgs) -> Result {
     stopped.add_running(&saved.running);
     stopped.start(context, &testnet)?;
     print(context, "back at", &saved);
+    if has_outside_peers {
+        context.out.note(
+            "nodes outside the testnet keep the abandoned blocks and cannot follow it any more: \
+             replace them with new nodes",
+        );
+    }
     Ok(())
+}
+
+/// Whether a node has more peers than there are other nodes of the testnet with a process.
+fn has_outside_peers(members: &[Member]) -> bool {
+    let running = members.iter().filter(|m| m.dir.process().is_some()).count();
+    let mut clients = members.iter().filter_map(running_client);
+    let status = clients.find_map(|client| client.status(STATUS_TIMEOUT).ok());
+    status.is_some_and(|status| status.peers >= running as u64)
 }
 
 pub(super) fn list(context: &Context) -> Result {

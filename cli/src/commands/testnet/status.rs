@@ -27,7 +27,7 @@ pub fn run(context: &Context, args: &StatusArgs) -> Result {
             || context.out.is_stdout_closed(),
         );
     }
-    let status = poller.poll()?;
+    let status = poller.patient().poll()?;
     context
         .out
         .result(&status, || view::render_for(context.out, &status));

@@ -428,6 +428,14 @@ impl ChainView {
         }
     }
 
+    /// The validators whose last attested root is not this node's, each with its height.
+    pub fn differing_validators(&self) -> Vec<(PublicKey, Height)> {
+        let differing = lock(&self.attestations).differing.clone().into_iter();
+        differing
+            .filter(|(key, _)| self.is_validator(key))
+            .collect()
+    }
+
     /// How many attested roots agreed with this node's.
     pub fn attestations_agreed(&self) -> u64 {
         lock(&self.attestations).agreed_total

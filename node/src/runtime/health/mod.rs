@@ -1,25 +1,30 @@
 //! Checks whether this node works as it should, and reports what prevents it: in its status, its log, and by alarms.
 
 mod figures;
+mod folder;
 mod obstacle;
 mod stalled;
 #[cfg(test)]
 mod tests;
 
+pub use folder::{StartFiles, problems_of_stopped};
+
 use super::{
+    jobs::Job,
     lock,
     monitoring::{
-        absence::AbsenceWatch, alarms::Alarms, diagnostics::WentBack, instruments::Instruments,
+        absence::AbsenceWatch, alarms::Alarms, clocks::block_in_future, instruments::Instruments,
         vote_inclusion::VoteInclusion,
     },
     network::peer_heads::PeerHistory,
-    replica_thread::now,
+    replica_thread::{evidence::EvidenceFolder, now},
     sync::SyncContext,
 };
 use crate::{
     handle::{Backend, VotesIncluded},
     replica::{Alarm, WaitingFor},
 };
+use ledger::{hash::Address, keys::PublicKey, units::Height};
 use obstacle::{Observations, obstacle};
 use std::{
     convert::Infallible,
@@ -31,12 +36,16 @@ const CHECK_EVERY: Duration = Duration::from_millis(500);
 /// A validator that does not vote for this long needs help. One that was wiped usually votes again after a few seconds.
 const NOT_VOTING_MIN: Duration = Duration::from_secs(10);
 
+/// The words by which `tintype status` knows that state roots still differ.
+pub const ANOTHER_ROOT: &str = "has signed another state root";
+
 pub struct Health {
     context: Arc<SyncContext>,
     pub alarms: Arc<Alarms>,
     pub absence: Arc<AbsenceWatch>,
     instruments: Arc<Instruments>,
     vote_inclusion: Arc<VoteInclusion>,
+    evidence: Arc<EvidenceFolder>,
     /// The last obstacle that was logged.
     logged: Mutex<Option<String>>,
     /// Since when this validator follows the chain without voting.
@@ -50,6 +59,7 @@ impl Health {
         absence: &Arc<AbsenceWatch>,
         instruments: &Arc<Instruments>,
         vote_inclusion: &Arc<VoteInclusion>,
+        evidence: &Arc<EvidenceFolder>,
     ) -> Arc<Self> {
         Arc::new(Self {
             context: Arc::clone(context),
@@ -57,6 +67,7 @@ impl Health {
             absence: Arc::clone(absence),
             instruments: Arc::clone(instruments),
             vote_inclusion: Arc::clone(vote_inclusion),
+            evidence: Arc::clone(evidence),
             logged: Mutex::default(),
             not_voting_since: Mutex::default(),
         })
@@ -69,9 +80,35 @@ impl Health {
         }
         loop {
             tokio::time::sleep(CHECK_EVERY).await;
+            let head = node.head().map(|head| head.certificate.block);
+            self.context.diagnostics.record_own_head(head);
             self.check_absence(node);
             self.check();
         }
+    }
+
+    /// Notices what the operator does to the folder, until the task is aborted.
+    pub async fn watch_folder(self: &Arc<Self>, mut files: StartFiles) {
+        loop {
+            tokio::time::sleep(CHECK_EVERY).await;
+            let health = Arc::clone(self);
+            // On a blocking thread, so that a slow disk does not hold up the network.
+            let checked = tokio::task::spawn_blocking(move || {
+                files.check(&health.context.id, &health.context.jobs);
+                health.evidence.refresh(&health.absence.validators());
+                files
+            });
+            match checked.await {
+                Ok(same) => files = same,
+                Err(error) => return self.context.jobs.fails(Job::Thread("folder"), error),
+            }
+        }
+    }
+
+    /// Why this node disagrees with the chain. On an abandoned branch that is no fault of its own.
+    pub fn diverged(&self) -> Option<String> {
+        let went_back = self.context.diagnostics.went_back();
+        self.alarms.diverged().filter(|_| went_back.is_none())
     }
 
     /// Logs a new obstacle. Raises an alarm as long as this validator does not vote, its votes do not count, or no block becomes final.
@@ -83,6 +120,7 @@ impl Health {
             .votes_missing()
             .into_iter()
             .chain(self.not_voting_alarm())
+            .chain(self.wrong_clocks())
         {
             self.alarms.raise(alarm);
         }
@@ -137,12 +175,8 @@ impl Health {
             diagnostics,
             ..
         } = &*self.context;
-        if let Some(WentBack { from, to, .. }) = diagnostics.went_back() {
-            return Some(format!(
-                "the chain went back: a peer has a block of height {to} that is newer than this node's of height \
-                 {from}, as after `tintype testnet load`. This node's data is not the chain's any more: \
-                 replace it with a new node"
-            ));
+        if let Some(proof) = diagnostics.went_back() {
+            return Some(proof.to_string());
         }
         let own = id.public_key.address();
         if chain.next_validators().iter().all(|v| v.address == own) {
@@ -174,6 +208,9 @@ impl Health {
         if let Some(problem) = self.alarms.needs_upgrade() {
             return vec![problem];
         }
+        if let Some(proof) = self.context.diagnostics.went_back() {
+            return vec![proof.to_string()];
+        }
         let obstacle = self.obstacle();
         // A node that gets no blocks cannot tell what the chain waits for, and would blame healthy validators.
         let waiting = self.context.replica.waiting_for();
@@ -195,12 +232,59 @@ impl Health {
             .chain(stalled);
         let not_voting = self.not_voting_alarm().map(|alarm| alarm.to_string());
         let problems = problems.chain(votes_missing).chain(not_voting);
-        let problems = problems.chain(self.alarms.own_equivocation());
+        let problems = problems.chain(self.double_signers());
+        let problems = problems.chain(self.differing_roots());
+        let problems = problems.chain(self.wrong_clocks().into_iter().map(|a| a.to_string()));
         let problems = problems.chain(self.context.jobs.problems());
         let absent = self.absence.alarms();
         problems
             .chain(absent.iter().map(Alarm::to_string))
             .collect()
+    }
+
+    fn double_signers(&self) -> Vec<String> {
+        let own = self.context.id.public_key.address();
+        let name = |validator: &Address| self.alarms.label_of(validator);
+        self.evidence.problems(Some(own), name)
+    }
+
+    fn differing_roots(&self) -> Vec<String> {
+        let mut differing = self.context.chain.differing_validators();
+        // A node that has diverged differs from all, and would blame healthy validators.
+        differing.retain(|_| self.alarms.diverged().is_none());
+        let problem = |(key, height): (PublicKey, Height)| {
+            let name = self.alarms.label_of(&key.address());
+            format!(
+                "validator {name} {ANOTHER_ROOT} at height {height}. Compare the states with \
+                 `tintype diff`, and restart the node that has diverged"
+            )
+        };
+        differing.into_iter().map(problem).collect()
+    }
+
+    fn wrong_clocks(&self) -> Vec<Alarm> {
+        let SyncContext {
+            id,
+            chain,
+            diagnostics,
+            ..
+        } = &*self.context;
+        let (own, height) = (id.public_key.address(), chain.latest());
+        let name = |validator: &Address| self.alarms.label_of(validator);
+        let mut wrong = diagnostics
+            .clocks
+            .wrong(own, &chain.next_validators(), name);
+        if wrong.is_empty() {
+            let head = chain.head();
+            let problem = head.and_then(|head| block_in_future(head.header.time, now().unix));
+            wrong.extend(problem.map(|problem| (own, problem)));
+        }
+        let alarm = |(node, problem)| Alarm::ClockWrong {
+            node,
+            height,
+            problem,
+        };
+        wrong.into_iter().map(alarm).collect()
     }
 
     fn votes_missing(&self) -> Option<Alarm> {

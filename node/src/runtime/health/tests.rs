@@ -24,8 +24,9 @@ use crate::{
 use ledger::{
     block::CertifiedHeader,
     certificate::{SignedContent, Vote, VoteKind},
+    envelope::AttestedRoot,
     genesis::{Genesis, PROTOCOL_VERSION},
-    hash::ChainId,
+    hash::{ChainId, StateRoot},
     keys::SecretKey,
     units::{Height, Power, Round},
 };
@@ -42,7 +43,6 @@ const HEIGHT: u64 = 3;
 struct Node {
     _folder: TempDir,
     health: Arc<Health>,
-    evidence: EvidenceFolder,
     events: broadcast::Receiver<Event>,
     peer: Peer,
     _networks: [(Network, mpsc::Receiver<p2p::Event>); 2],
@@ -65,12 +65,14 @@ fn health(context: SyncContext, alarms: Alarms, dir: &NodeDir) -> Arc<Health> {
         context.chain.next_validators(),
     );
     let absence = AbsenceWatch::open(dir.outages(), own, &validators, &context.jobs);
+    let evidence = EvidenceFolder::new(&dir.evidence(), &context.jobs);
     Health::new(
         &Arc::new(context),
         &Arc::new(alarms),
         &Arc::new(absence),
         &Arc::new(Instruments::new("0")),
         &Arc::new(VoteInclusion::new(own)),
+        &Arc::new(evidence),
     )
 }
 
@@ -115,6 +117,7 @@ async fn node() -> Node {
     let (replica, _) = ReplicaHandle::new();
     replica.set_running();
     let alarms = Alarms::new(&key.public_key(), &genesis, sender.clone());
+    let started = Instant::now() - Duration::from_secs(60);
     let context = SyncContext {
         id: Arc::new(Identity::new("own".into(), key.public_key(), genesis)),
         network: own.clone(),
@@ -123,15 +126,14 @@ async fn node() -> Node {
         heads: Arc::new(PeerHeads::default()),
         snapshots,
         status: Arc::new(SyncStatus::new(sender)),
-        diagnostics: Arc::new(Diagnostics::since(Instant::now() - Duration::from_secs(60))),
+        diagnostics: Arc::new(Diagnostics::open(dir.went_back(), started)),
         disk: Default::default(),
-        jobs: jobs.clone(),
+        jobs,
         banned_peers: BannedPeers::default(),
     };
     Node {
         _folder: folder,
         health: health(context, alarms, &dir),
-        evidence: EvidenceFolder::new(&dir.evidence(), &jobs),
         events,
         peer,
         _networks: [(own, own_events), other],
@@ -176,8 +178,8 @@ impl Node {
         evidence: &[u8],
     ) -> Result<(), crate::replica::evidence::InvalidEvidence> {
         let SyncContext { id, chain, .. } = &*self.health.context;
-        self.evidence
-            .store_from_peer(evidence, chain, id.chain_id, &self.health.alarms)
+        let (folder, alarms) = (&self.health.evidence, &self.health.alarms);
+        folder.store_from_peer(evidence, Height::GENESIS, chain, id.chain_id, alarms)
     }
 
     /// Publishes what the replica's thread reports when no block has become final for a long time.
@@ -343,23 +345,17 @@ async fn a_node_that_was_offline_for_too_long_asks_for_a_trusted_block() {
 }
 
 #[tokio::test]
-async fn a_node_whose_key_is_used_twice_says_what_to_do() {
+async fn a_validator_with_another_root_is_a_problem_until_it_agrees() {
     let node = node().await;
-    let equivocation = |validator| Alarm::Equivocation {
-        validator,
-        height: Height(2),
-    };
-    let another = node.health.context.id.genesis.validators[0].public_key;
-    node.health.alarms.raise(equivocation(another.address()));
-    assert_eq!(node.health.problems(), [""; 0]);
-    node.health
-        .alarms
-        .raise(equivocation(node.health.context.id.public_key.address()));
-    let problems = node.health.problems().concat();
-    assert!(
-        problems.contains("Stop one of the two machines"),
-        "{problems}"
-    );
+    let (health, chain) = (&node.health, &node.health.context.chain);
+    let validator = health.context.id.genesis.validators[0].public_key;
+    for (height, attested, problems) in [(2, 9, 1), (3, 1, 0)] {
+        let (height, root) = (Height(height), StateRoot([attested; 32]));
+        chain.record_own_root(height, StateRoot([1; 32]), &health.alarms);
+        chain.record_attestation(validator, AttestedRoot { height, root }, &health.alarms);
+        let found = health.problems().concat();
+        assert_eq!(found.matches(ANOTHER_ROOT).count(), problems, "{found}");
+    }
 }
 
 /// If a key is used on two machines, often only one of them notices it. The others learn it from that one.
@@ -375,15 +371,17 @@ async fn a_peers_proof_of_double_signing_is_checked_and_passed_on() {
     let forged = proof(&SecretKey::from_seed([9; 32]));
     assert!(node.store_evidence(&forged).is_err());
     assert!(node.store_evidence(b"nonsense").is_err());
-    assert_eq!(node.evidence.newest(), None);
+    assert_eq!(node.health.evidence.newest(), None);
 
     let proof = proof(&validator);
     for _ in 0..2 {
         assert_eq!(node.store_evidence(&proof), Ok(()));
     }
     assert_eq!(node.alarms(), ["equivocation"]);
-    let shown = node.evidence.newest();
+    let shown = node.health.evidence.newest();
     assert_eq!(shown, Some(proof));
+    let problems = node.health.problems().concat();
+    assert!(problems.contains("two conflicting messages"), "{problems}");
 }
 
 /// Two votes of a validator. The second one is signed by `second`.

@@ -28,8 +28,6 @@ pub struct Alarms {
     /// How many alarms were reported, by their name.
     totals: Mutex<BTreeMap<&'static str, u64>>,
     recent: Mutex<RecentAlarms>,
-    /// When this node's own key was last seen to sign two conflicting messages, and at which height.
-    own_equivocation: Mutex<Option<(Instant, Height)>>,
     /// Why this node disagrees with the chain, if it does.
     diverged: Mutex<Option<String>>,
     /// The lowest known block whose rules this program lacks, and the text of its alarm.
@@ -44,7 +42,6 @@ impl Alarms {
             events,
             totals: Mutex::new(Alarm::NAMES.map(|name| (name, 0)).into()),
             recent: Mutex::default(),
-            own_equivocation: Mutex::default(),
             diverged: Mutex::default(),
             needs_upgrade: Mutex::default(),
         }
@@ -53,11 +50,6 @@ impl Alarms {
     /// Reports and counts an alarm, unless the same one was reported a short time ago.
     pub fn raise(&self, alarm: Alarm) {
         let subject = alarm.subject().unwrap_or(self.own);
-        if let Alarm::Equivocation { validator, height } = &alarm
-            && *validator == self.own
-        {
-            *lock(&self.own_equivocation) = Some((Instant::now(), *height));
-        }
         if matches!(alarm, Alarm::Diverged { .. }) {
             *lock(&self.diverged) = Some(alarm.to_string());
         }
@@ -73,12 +65,6 @@ impl Alarms {
         *lock(&self.totals).entry(alarm.name()).or_default() += 1;
         let who = self.name_of(&subject);
         tracing::error!(who, alarm = alarm.name(), "ALARM: {alarm}");
-        if matches!(alarm, Alarm::Equivocation { .. })
-            && subject == self.own
-            && let Some(problem) = self.own_equivocation()
-        {
-            tracing::error!("{problem}");
-        }
         // Nobody may be listening.
         let _ = self.events.send(Event::Alarm(alarm.into()));
     }
@@ -121,16 +107,6 @@ impl Alarms {
         lock(&self.needs_upgrade).clone().map(|(_, text)| text)
     }
 
-    /// What to do about this node's own key, if it was recently seen to sign two conflicting messages.
-    pub fn own_equivocation(&self) -> Option<String> {
-        let last = *lock(&self.own_equivocation);
-        let (_, height) = last.filter(|(at, _)| at.elapsed() < REPEATED_AFTER)?;
-        Some(format!(
-            "this node's own key signed two conflicting messages at height {height}: either it also runs on another machine, or the key was \
-             stolen. Stop one of the two machines"
-        ))
-    }
-
     /// Pretends that enough time has passed for every alarm to be reported again.
     #[cfg(test)]
     pub fn forget_recent(&self) {
@@ -139,6 +115,12 @@ impl Alarms {
 
     pub fn name_of(&self, validator: &Address) -> Option<String> {
         lock(&self.names).get(validator).map(Into::into)
+    }
+
+    /// A validator's name, or else its address.
+    pub fn label_of(&self, validator: &Address) -> String {
+        self.name_of(validator)
+            .unwrap_or_else(|| validator.to_bech32())
     }
 
     /// Replaces the names of the genesis, or earlier ones, with those of the newest state.

@@ -1,8 +1,12 @@
 //! What this node has observed while connecting to the chain. Explains to the operator why the node cannot follow it.
 
+use super::clocks::ValidatorClocks;
 use crate::runtime::lock;
-use ledger::{hash::BlockHash, units::Height};
+use ledger::{hash::BlockHash, store::disk, units::Height};
+use serde::{Deserialize, Serialize};
 use std::{
+    fmt, fs,
+    path::{Path, PathBuf},
     sync::{
         Mutex,
         atomic::{AtomicBool, Ordering},
@@ -11,17 +15,36 @@ use std::{
 };
 
 /// A peer has proven that the chain has left this node's history.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct WentBack {
     /// This node's last block, and its height.
     pub block: BlockHash,
-    pub from: Height,
-    /// The height of the peer's block.
-    pub to: Height,
+    pub height: Height,
+}
+
+impl WentBack {
+    /// `None` also if the file is damaged: the next peer proves it again.
+    pub fn read(file: &Path) -> Option<Self> {
+        serde_json::from_slice(&fs::read(file).ok()?).ok()
+    }
+}
+
+impl fmt::Display for WentBack {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "the chain went back, as after `tintype testnet load`: it has gone on without this \
+             node's block {}. This node's data is not the chain's any more: replace it with a new node",
+            self.height
+        )
+    }
 }
 
 pub struct Diagnostics {
+    pub clocks: ValidatorClocks,
     went_back: Mutex<Option<WentBack>>,
+    /// Keeps `went_back`, so that the node does not serve its branch again after a restart.
+    file: PathBuf,
     started: Instant,
     had_peer: AtomicBool,
     met_other_chain: AtomicBool,
@@ -30,15 +53,13 @@ pub struct Diagnostics {
 }
 
 impl Diagnostics {
-    pub fn new() -> Self {
-        Self::since(Instant::now())
-    }
-
     /// Creates the record of a node that started at the given time.
-    pub fn since(started: Instant) -> Self {
+    pub fn open(file: PathBuf, started: Instant) -> Self {
         Self {
             started,
-            went_back: Mutex::default(),
+            clocks: ValidatorClocks::default(),
+            went_back: Mutex::new(WentBack::read(&file)),
+            file,
             had_peer: AtomicBool::new(false),
             met_other_chain: AtomicBool::new(false),
             no_snapshot: Mutex::default(),
@@ -71,14 +92,24 @@ impl Diagnostics {
         *lock(&self.went_back)
     }
 
-    /// Keeps the first proof, so that the problem's text does not change with every block.
     pub fn set_went_back(&self, proof: WentBack) {
-        lock(&self.went_back).get_or_insert(proof);
+        if lock(&self.went_back).replace(proof).is_some() {
+            return;
+        }
+        // This cannot fail: the proof has only a hash and a number.
+        let text = serde_json::to_vec(&proof).unwrap_or_default();
+        if let Err(error) = disk::write_atomic(&self.file, &text) {
+            tracing::error!(%error, "cannot record that the chain went back");
+        }
     }
 
     /// Forgets that the chain went back, if the node has got another last block since.
-    pub fn record_own_head(&self, block: BlockHash) {
-        lock(&self.went_back).take_if(|proof| proof.block != block);
+    pub fn record_own_head(&self, block: Option<BlockHash>) {
+        let outdated = lock(&self.went_back).take_if(|proof| Some(proof.block) != block);
+        if outdated.is_some() {
+            // A file that stays is about another block, and is dropped again after the next start.
+            let _ = fs::remove_file(&self.file);
+        }
     }
 
     pub fn no_snapshot(&self) -> Option<String> {

@@ -28,9 +28,10 @@ pub enum DropReason {
     Unproven,
     Inadmissible,
     OverBudget,
+    OtherBranch,
 }
 
-const DROP_REASONS: [(DropReason, &str); 11] = [
+const DROP_REASONS: [(DropReason, &str); 12] = [
     (DropReason::Malformed, "malformed"),
     (DropReason::Forged, "forged"),
     (DropReason::NotReady, "not_ready"),
@@ -42,6 +43,7 @@ const DROP_REASONS: [(DropReason, &str); 11] = [
     (DropReason::Unproven, "unproven"),
     (DropReason::Inadmissible, "inadmissible"),
     (DropReason::OverBudget, "over_budget"),
+    (DropReason::OtherBranch, "other_branch"),
 ];
 
 pub struct Instruments {

@@ -5,6 +5,7 @@ pub mod absence;
 pub mod alarms;
 pub mod changes;
 pub mod charts;
+pub mod clocks;
 pub mod diagnostics;
 pub mod instruments;
 pub mod metrics;

@@ -43,7 +43,8 @@ pub async fn spread(service: &PeerService) -> Infallible {
 
 /// Stores the approvals that a peer has sent. At most one signature is checked in vain.
 pub fn receive(service: &PeerService, peer: Peer, approvals: &[Payload]) {
-    let Some(state) = service.chain.newest_state() else {
+    let state = service.chain.newest_state();
+    let Some(state) = state.filter(|_| service.listens_to(peer)) else {
         return;
     };
     for payload in approvals {

@@ -1,13 +1,23 @@
-//! Tells from two certified headers whether a chain went back, as after `testnet load`. Pure.
+//! Keeps the branches of a chain apart that went back, as after `testnet load`.
 //!
 //! Along one history, each block is later than its parent. So two final blocks whose heights and
 //! times are in opposite orders belong to different histories, and the later block to the live one.
+//!
+//! That does not protect a testnet right after a load: the abandoned blocks continue its last one,
+//! with valid certificates. So its nodes take nothing from a peer outside the testnet until that
+//! shows a block that was made after the load. They answer its requests all the time.
 
-use ledger::block::Header;
+use super::{PeerService, peer_heads::check_head};
+use crate::runtime::monitoring::diagnostics::WentBack;
+use ledger::{
+    block::{CertifiedHeader, Header},
+    light::LightBlock,
+};
+use p2p::{Peer, Request, Response};
 
 /// Where a peer's last block is, seen from this node's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Branch {
+enum Branch {
     /// Nothing shows that the histories differ.
     Same,
     /// The chain went back, and this node is on the history that it left.
@@ -16,7 +26,65 @@ pub enum Branch {
     Abandoned,
 }
 
-pub fn branch_of(theirs: &Header, own: &Header) -> Branch {
+/// Whether this node can follow a peer, given the peer's last block. Records which of the two is on
+/// an abandoned branch.
+pub(super) async fn can_follow(
+    service: &PeerService,
+    peer: Peer,
+    head: Option<&Header>,
+    is_proven: bool,
+) -> bool {
+    let is_after = |time| is_proven && head.is_some_and(|head| head.time > time);
+    let load = service.branches.outside_of(peer);
+    let has_weight = is_proven || service.chain.is_validator(&peer.public_key());
+    let branch = match (head.filter(|_| has_weight), service.backend.head()) {
+        _ if load.is_some_and(|load| !is_after(load.time)) => Branch::Abandoned,
+        (Some(theirs), Some(own)) => compare(service, peer, (theirs, is_proven), &own).await,
+        _ => Branch::Same,
+    };
+    service.branches.record(peer, branch != Branch::Abandoned);
+    match branch {
+        Branch::Same => true,
+        // A node that follows some spaces has no blocks. The next snapshot replaces all it has.
+        Branch::Newer => service.chain.head().is_none(),
+        Branch::Abandoned => false,
+    }
+}
+
+async fn compare(
+    service: &PeerService,
+    peer: Peer,
+    (theirs, mut is_proven): (&Header, bool),
+    own: &CertifiedHeader,
+) -> Branch {
+    let (diagnostics, block) = (&service.diagnostics, own.certificate.block);
+    diagnostics.record_own_head(Some(block));
+    // A peer changes its history only by a restart, so one answer for each connection is enough.
+    let is_in_doubt = !service.heads.contains(&peer)
+        || diagnostics.went_back().is_some()
+        || service.alarms.diverged().is_some();
+    let mut branch = branch_of(theirs, &own.header);
+    if branch == Branch::Same
+        && theirs.height > own.header.height
+        && is_in_doubt
+        && let Some(next) = block_beside(service, peer, own).await
+    {
+        is_proven = check_head(&service.chain, &service.id.chain_id, &next);
+        branch = Branch::Newer;
+    }
+    if branch == Branch::Newer {
+        // If the validators have changed on this node's branch, it cannot verify the other one.
+        let validators = service.chain.next_validators();
+        is_proven |= service.branches.record_claim(peer, block, &validators);
+        if is_proven {
+            let height = own.header.height;
+            diagnostics.set_went_back(WentBack { block, height });
+        }
+    }
+    if is_proven { branch } else { Branch::Same }
+}
+
+fn branch_of(theirs: &Header, own: &Header) -> Branch {
     if theirs.height <= own.height && theirs.time > own.time {
         Branch::Newer
     } else if theirs.height >= own.height && theirs.time < own.time {
@@ -24,4 +92,23 @@ pub fn branch_of(theirs: &Header, own: &Header) -> Branch {
     } else {
         Branch::Same
     }
+}
+
+/// The peer's block of the next height, not verified, if its parent is not this node's last block.
+async fn block_beside(
+    service: &PeerService,
+    peer: Peer,
+    own: &CertifiedHeader,
+) -> Option<CertifiedHeader> {
+    let height = own.header.height.next();
+    let answer = service.network.request(peer, Request::Light { height });
+    let Ok(Response::Light(Some(payload))) = answer.await else {
+        return None;
+    };
+    let block = LightBlock::decode(&payload.0).ok()?;
+    let is_beside = block.header.height == height && block.header.parent != own.certificate.block;
+    is_beside.then_some(CertifiedHeader {
+        header: block.header,
+        certificate: block.certificate,
+    })
 }

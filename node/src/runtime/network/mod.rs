@@ -5,6 +5,7 @@ mod branches;
 mod budget;
 mod envelopes;
 mod gossip;
+mod peer_branches;
 pub mod peer_heads;
 mod peer_service;
 mod pictured;
@@ -12,18 +13,17 @@ mod request_limiter;
 mod requests;
 
 pub use gossip::GossipThreads;
+pub use peer_branches::PeerBranches;
 pub use peer_service::PeerService;
 
 use crate::{
     replica::{Alarm, Input},
-    runtime::monitoring::diagnostics::WentBack,
+    runtime::{
+        clock,
+        monitoring::{clocks::ClockOffset, instruments::DropReason},
+    },
 };
-use branches::{Branch, branch_of};
-use ledger::{
-    block::{CertifiedHeader, Header},
-    codec,
-    units::Height,
-};
+use ledger::{block::CertifiedHeader, codec, units::Height};
 use p2p::{Event, Fault, Payload, Peer, Request, Response};
 use peer_heads::check_head;
 use request_limiter::RequestLimiter;
@@ -67,6 +67,10 @@ pub async fn serve(
                 let connected: BTreeSet<Peer> =
                     service.network.peers().into_iter().map(|info| info.peer).collect();
                 service.heads.retain(&connected);
+                service.branches.retain(&connected);
+                let addresses: BTreeSet<_> =
+                    connected.iter().map(|peer| peer.public_key().address()).collect();
+                service.diagnostics.clocks.retain(|address| addresses.contains(address));
                 head_requests.ask_due(&service, connected);
             }
         }
@@ -105,6 +109,7 @@ impl HeadRequests {
             let task = tokio::spawn(async move {
                 ask_head(Arc::clone(&service), peer).await;
                 ask_absence(&service, peer).await;
+                ask_clock(&service, peer).await;
             });
             self.tasks.insert(peer, task);
         }
@@ -127,6 +132,9 @@ fn handle(
         Event::Disconnected { peer } => {
             tracing::info!(%peer, "disconnected");
             service.heads.remove(&peer);
+            service.branches.remove(&peer);
+            let gone = peer.public_key().address();
+            service.diagnostics.clocks.retain(|other| *other != gone);
             service
                 .replica
                 .input(Input::PeerDisconnected(peer.public_key()));
@@ -134,6 +142,9 @@ fn handle(
         Event::WrongChain { peer, theirs } => {
             tracing::warn!(%peer, theirs, "a peer belongs to another chain");
             service.diagnostics.set_met_other_chain();
+        }
+        Event::Gossip(gossip) if !service.listens_to(gossip.from) => {
+            service.drop_gossip(&gossip, DropReason::OtherBranch);
         }
         Event::Gossip(gossip) => gossip_threads.enqueue(service, gossip),
         Event::Request {
@@ -162,9 +173,6 @@ async fn ask_head(service: Arc<PeerService>, peer: Peer) {
     else {
         return;
     };
-    if let Some(evidence) = status.evidence.take() {
-        store_evidence(&service, peer, evidence);
-    }
     let head = match &status.head {
         Some(head) => match codec::decode::<CertifiedHeader>(&head.0, HEAD_BYTES_MAX) {
             Ok(head) if head.header.hash() == head.certificate.block => Some(head),
@@ -179,11 +187,13 @@ async fn ask_head(service: Arc<PeerService>, peer: Peer) {
     let proven = head
         .as_ref()
         .is_none_or(|head| check_head(&service.chain, &service.id.chain_id, head));
-    if let Some(head) = head.as_ref().filter(|_| proven)
-        && compare_heads(&service, &head.header) == Branch::Abandoned
-    {
+    let header = head.as_ref().map(|head| &head.header);
+    if !branches::can_follow(&service, peer, header, proven).await {
         // Its height would make this node believe that it is behind.
         return service.heads.remove(&peer);
+    }
+    if let Some(evidence) = status.evidence.take() {
+        store_evidence(&service, peer, evidence);
     }
     if proven {
         service.chain.record_certified(height);
@@ -221,20 +231,18 @@ async fn ask_absence(service: &PeerService, peer: Peer) {
     }
 }
 
-/// Compares a peer's proven header with this node's last one, and records if the chain went back.
-fn compare_heads(service: &PeerService, theirs: &Header) -> Branch {
-    let Some(own) = service.backend.head() else {
-        return Branch::Same;
-    };
-    let (block, branch) = (own.certificate.block, branch_of(theirs, &own.header));
-    service.diagnostics.record_own_head(block);
-    if branch == Branch::Newer {
-        let (from, to) = (own.header.height, theirs.height);
-        service
-            .diagnostics
-            .set_went_back(WentBack { block, from, to });
+/// Asks a validator for the time. An older program is not asked.
+async fn ask_clock(service: &PeerService, peer: Peer) {
+    let (key, clocks) = (peer.public_key(), &service.diagnostics.clocks);
+    if !clocks.is_due(&key.address()) || !service.chain.is_validator(&key) {
+        return;
     }
-    branch
+    let asked = clock::now().unix;
+    if let Ok(Response::Clock(theirs)) = service.network.request(peer, Request::Clock).await
+        && let Some(offset) = ClockOffset::measure(theirs, asked, clock::now().unix)
+    {
+        clocks.record(key.address(), offset);
+    }
 }
 
 /// Stores evidence of double signing that a peer sent. If a key is used on two machines, often only one of them notices it.
@@ -248,9 +256,11 @@ fn store_evidence(service: &Arc<PeerService>, peer: Peer, evidence: Payload) {
         let PeerService {
             id, chain, alarms, ..
         } = &*service;
-        let stored = service
-            .evidence
-            .store_from_peer(&evidence.0, chain, id.chain_id, alarms);
+        let above = service.branches.repeated_up_to(peer);
+        let stored =
+            service
+                .evidence
+                .store_from_peer(&evidence.0, above, chain, id.chain_id, alarms);
         if stored.is_err() {
             service.network.penalize(peer, Fault::Malformed);
         }

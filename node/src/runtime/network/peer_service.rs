@@ -1,6 +1,6 @@
 //! What is needed to serve peers.
 
-use super::peer_heads::PeerHeads;
+use super::{peer_branches::PeerBranches, peer_heads::PeerHeads};
 use crate::{
     handle::Handle,
     replica::signature_cache::SignatureCache,
@@ -21,7 +21,7 @@ use crate::{
         upgrades::Upgrades,
     },
 };
-use p2p::{Gossip, Network, Verdict};
+use p2p::{Gossip, Network, Peer, Verdict};
 use std::sync::Arc;
 
 pub struct PeerService {
@@ -39,6 +39,7 @@ pub struct PeerService {
     pub instruments: Arc<Instruments>,
     pub upgrades: Arc<Upgrades>,
     pub heads: Arc<PeerHeads>,
+    pub branches: PeerBranches,
     pub jobs: Jobs,
     pub diagnostics: Arc<Diagnostics>,
     /// Answers the questions that clients of the HTTP interface may ask, too.
@@ -46,6 +47,11 @@ pub struct PeerService {
 }
 
 impl PeerService {
+    /// Whether neither this node nor the peer is on a branch that the chain has left.
+    pub(super) fn listens_to(&self, peer: Peer) -> bool {
+        self.branches.admits(peer) && self.diagnostics.went_back().is_none()
+    }
+
     /// Counts a message that goes no further, and tells the network whether its peer is at fault.
     pub(super) fn drop_gossip(&self, gossip: &Gossip, reason: DropReason) {
         self.instruments.count_dropped(reason);

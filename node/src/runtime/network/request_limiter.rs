@@ -59,6 +59,7 @@ fn cost(request: &Request) -> Duration {
         Request::Proposal { .. } => Duration::from_millis(5),
         Request::Status
         | Request::Absence
+        | Request::Clock
         | Request::Manifest { .. }
         | Request::Root { .. }
         | Request::Light { .. } => Duration::from_micros(200),

@@ -1,7 +1,10 @@
 //! Answers peers' requests.
 
 use super::{PeerService, approvals, request_limiter::RequestPermit};
-use crate::{handle::light_block_or_later, runtime::jobs::Job};
+use crate::{
+    handle::light_block_or_later,
+    runtime::{clock, jobs::Job},
+};
 use ::snapshot::{chunk::ChunkId, manifest::ManifestId};
 use ledger::{
     codec,
@@ -78,6 +81,7 @@ pub async fn answer(
         Request::Absence => reply.send(Response::Absence(
             service.absence.own_report().map(Into::into),
         )),
+        Request::Clock => reply.send(Response::Clock(clock::now().unix)),
         Request::Approvals(all) => {
             let service = Arc::clone(service);
             let _ =

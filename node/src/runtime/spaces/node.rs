@@ -87,6 +87,11 @@ impl Backend for SpacesNode {
         }
     }
 
+    fn why_abandoned(&self) -> Option<String> {
+        let proof = self.context.diagnostics.went_back();
+        proof.map(|proof| proof.to_string())
+    }
+
     fn head(&self) -> Option<CertifiedHeader> {
         let newest = self.spaces.newest()?;
         Some(newest.manifest.certified())

@@ -8,7 +8,7 @@
 //! checked for each node.
 
 use ledger::{envelope::AttestedRoot, hash::StateRoot, keys::PublicKey, units::Height};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// How many of this node's own roots are remembered. Every height is, since a node that has diverged attests its root at once.
 const HEIGHTS_MAX: usize = 1024;
@@ -31,8 +31,8 @@ pub struct Difference {
 pub struct Attestations {
     own: BTreeMap<Height, StateRoot>,
     attested_roots: BTreeMap<PublicKey, BTreeMap<Height, StateRoot>>,
-    /// Nodes whose last comparable attestation was another root.
-    differing: BTreeSet<PublicKey>,
+    /// Nodes whose last comparable attestation was another root, and its height.
+    pub differing: BTreeMap<PublicKey, Height>,
     /// Attestations that agreed with this node.
     pub agreed_total: u64,
 }
@@ -69,7 +69,8 @@ impl Attestations {
             self.differing.remove(&node);
             return None;
         }
-        self.differing.insert(node).then_some(Difference {
+        let is_new = self.differing.insert(node, height).is_none();
+        is_new.then_some(Difference {
             node,
             height,
             own_root,

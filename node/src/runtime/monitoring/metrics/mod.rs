@@ -24,6 +24,9 @@ pub struct NodeFigures<'a> {
     /// The highest block that a peer has proven to be final.
     pub highest_certified: Height,
     pub jobs_failing: usize,
+    pub clocks_wrong: usize,
+    pub double_signers: usize,
+    pub roots_differing: usize,
     pub snapshots: SnapshotFigures,
     pub network: p2p::Metrics,
     pub disk: &'a DiskUsage,
@@ -181,6 +184,14 @@ impl NodeFigures<'_> {
         page.gauge("problems", help, status.problems.len());
         let help = "The number of background jobs that fail";
         page.gauge("jobs_failing", help, self.jobs_failing);
+        let help =
+            "The number of clocks that this node finds wrong: its own, or those of validators";
+        page.gauge("clocks_wrong", help, self.clocks_wrong);
+        let help =
+            "The number of validators against which this node has evidence of double signing";
+        page.gauge("double_signers", help, self.double_signers);
+        let help = "The number of validators whose last attested state root is not this node's";
+        page.gauge("roots_differing", help, self.roots_differing);
     }
 
     fn network(&self, page: &mut MetricsPage) {

@@ -41,6 +41,10 @@ impl PeerHeads {
         lock(&self.0).retain(|peer, _| connected.contains(peer));
     }
 
+    pub fn contains(&self, peer: &Peer) -> bool {
+        lock(&self.0).contains_key(peer)
+    }
+
     pub fn count(&self) -> usize {
         lock(&self.0).len()
     }

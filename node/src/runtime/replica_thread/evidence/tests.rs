@@ -6,6 +6,7 @@ use ledger::{
     certificate::{SignedContent, Vote, VoteKind},
     hash::{BlockHash, ChainId},
     keys::SecretKey,
+    test_chain::validator_set,
     units::{Height, Round},
 };
 
@@ -40,12 +41,12 @@ fn equivocation_of(seed: u8, height: u64, round: u32) -> Equivocation {
 }
 
 fn read(dir: &Path) -> Vec<Equivocation> {
-    let mut paths: Vec<_> = std::fs::read_dir(dir)
+    let mut paths: Vec<_> = fs::read_dir(dir)
         .unwrap()
         .map(|entry| entry.unwrap().path())
         .collect();
     paths.sort();
-    let one = |path: &PathBuf| serde_json::from_slice(&std::fs::read(path).unwrap()).unwrap();
+    let one = |path: &PathBuf| serde_json::from_slice(&fs::read(path).unwrap()).unwrap();
     paths.iter().map(one).collect()
 }
 
@@ -113,15 +114,41 @@ fn a_validator_that_double_signs_all_the_time_does_not_hide_another_one() {
 fn evidence_that_cannot_be_stored_is_a_problem_until_it_is() {
     let keep = tempfile::tempdir().unwrap();
     let (dir, jobs) = (keep.path().join("evidence"), Jobs::default());
-    std::fs::write(&dir, "").unwrap();
+    fs::write(&dir, "").unwrap();
     let folder = EvidenceFolder::new(&dir, &jobs);
     assert_eq!(
         (folder.store(&equivocation(7, 0)), jobs.problems().len()),
         (false, 1)
     );
-    std::fs::remove_file(&dir).unwrap();
+    fs::remove_file(&dir).unwrap();
     assert_eq!(
         (folder.store(&equivocation(7, 0)), jobs.problems().len()),
         (true, 0)
     );
+}
+
+#[test]
+fn evidence_that_was_moved_away_is_no_problem_and_only_later_evidence_is_new() {
+    let keep = tempfile::tempdir().unwrap();
+    let (dir, accused) = (keep.path().join("evidence"), SecretKey::from_seed([1; 32]));
+    let open = || EvidenceFolder::new(&dir, &Jobs::default());
+    let problems = |folder: &EvidenceFolder| folder.problems(None, Address::to_bech32).len();
+    let (folder, validators) = (open(), validator_set(&[accused]));
+    for height in 1..=100 {
+        folder.store(&equivocation(height, 0));
+    }
+    folder.refresh(&validators);
+    assert_eq!((problems(&folder), problems(&open())), (1, 1));
+
+    fs::remove_dir_all(&dir).unwrap();
+    let restarted = open();
+    folder.refresh(&validators);
+    for folder in [&folder, &restarted] {
+        assert!(!folder.store(&equivocation(100, 0)), "a peer shows it");
+        assert_eq!((problems(folder), folder.newest()), (0, None));
+    }
+    assert!(folder.store(&equivocation(101, 0)));
+    assert_eq!(problems(&folder), 1);
+    folder.refresh(&validator_set(&[SecretKey::from_seed([2; 32])]));
+    assert_eq!((problems(&folder), problems(&open())), (0, 0), "removed");
 }

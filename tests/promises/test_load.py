@@ -1,0 +1,93 @@
+"""`testnet load` holds, whatever nodes outside the testnet still have."""
+
+import unittest
+from typing import Any
+
+from program import Program, binary, eventually, request, sandbox, stop
+
+START_BALANCE = 1_000_000
+
+
+class OutsideNodes(unittest.TestCase):
+    def join(self, name: str) -> Any:
+        """Starts a full node in a folder of its own."""
+        program, port = self.program, self.program.reserve_ports()
+        peer = program.read("testnet/node0/run.json")["p2p"]
+        addresses = f"--peer {peer} --listen 127.0.0.1:{port} --http 127.0.0.1:{port + 1}"
+        program(f"init --dir {name} --genesis testnet/genesis.json {addresses}")
+        return program.start_node(name)
+
+    def height(self, node: str) -> int:
+        return int(self.program.status(node)["height"])
+
+    def assert_refuses_reads(self, node: str) -> None:
+        program = self.program
+        status = program.status(node)
+        self.assertEqual((status["ready"], status["alarm"], len(status["problems"])), (False, None, 1), status)
+        for path in ("accounts", "blocks/latest", "light/latest", "events"):
+            code, text = request(f"{program.url(node)}/v1/{path}")
+            self.assertEqual(code, 503, text)
+            self.assertIn("the chain went back", text)
+        self.assertIn(
+            "the chain went back", program(f"query account bob --node {program.url(node)}", 5)["error"]["message"]
+        )
+
+    def wait_until_it_knows(self, node: str) -> None:
+        eventually(f"{node} knows", lambda: "the chain went back" in str(self.program.status(node)["problems"]))
+
+    def test_the_load_holds_and_the_abandoned_branch_is_not_served(self) -> None:
+        program: Program
+        with sandbox(binary()) as program:
+            self.program = program
+            program(f"testnet --detach --base-port {program.reserve_ports()}")
+            # The others wait a moment for it at their start, and hear the outside node first.
+            program("testnet stop node3")
+            saved = program("testnet save before")
+            self.join("connected")
+            address = program.read("connected/run.json")["p2p"]
+            program.configure("testnet/node0", "peers = [", f'peers = ["{address}", ')
+            stopped = self.join("stopped")
+            paid = program("tx transfer alice bob 7")
+            for node in ("connected", "stopped"):
+                program.reach(node, max(paid["height"], saved["height"] + 3))
+            abandoned = self.height("stopped")
+            stop(stopped)
+
+            program("testnet load before")
+            self.assertEqual(program("query account bob")["balance"], START_BALANCE)
+            program("testnet start node3")
+            self.wait_until_it_knows("connected")
+            self.assert_refuses_reads("connected")
+            while program("tx transfer carol dave 1")["height"] < abandoned + 3:
+                pass
+            stopped = program.start_node("stopped")
+            self.wait_until_it_knows("stopped")
+            self.assert_refuses_reads("stopped")
+
+            # A new outside node follows, and its users' payments count.
+            self.join("new")
+            program.reach("new", abandoned)
+            program(f"tx transfer dave carol 1 --node {program.url('new')}")
+            program("testnet add")
+            self.assertEqual(program("query account bob --node node4")["balance"], START_BALANCE)
+            program("status --wait 60")
+            self.assertEqual(list(program.folder.glob("testnet/*/evidence/*")), [])
+
+            program("testnet down")
+            stop(stopped)
+            self.assertIn("the chain went back", str(program("doctor --dir stopped", 1)["checks"]))
+            program.start_node("stopped")
+            self.assert_refuses_reads("stopped")
+
+    def test_it_knows_although_the_validators_have_changed_on_its_branch(self) -> None:
+        with sandbox(binary()) as self.program:
+            program = self.program
+            program(f"testnet --detach --validators 1 --base-port {program.reserve_ports()}")
+            program("testnet save before")
+            self.join("outside")
+            program("testnet add --validator")
+            program("testnet add --validator")
+            program.reach("outside", self.height("testnet/node0") + 3)
+            program("testnet load before")
+            self.wait_until_it_knows("outside")
+            self.assert_refuses_reads("outside")
