@@ -114,12 +114,12 @@ struct Refused {
 }
 
 impl Refused {
-    const fn new(id: Option<TxId>, why: Refusal, open_until: Option<Height>) -> Self {
-        Self {
+    fn new(id: Option<TxId>, why: Refusal, open_until: Option<Height>) -> Box<Self> {
+        Box::new(Self {
             id,
             why,
             open_until,
-        }
+        })
     }
 
     fn answer(&self, api: &Api) -> Answer {
@@ -266,7 +266,7 @@ fn dry_run(
     answer
 }
 
-type SubmitResult = Result<Answer, Refused>;
+type SubmitResult = Result<Answer, Box<Refused>>;
 
 /// Submits all transactions that could be decoded. Returns a result for each, in order.
 async fn submit_all(

@@ -173,7 +173,8 @@ impl Mempool {
         source: Source,
         head: &State,
     ) -> Result<bool, Refusal> {
-        let added = self.admit(transaction.clone(), source, head);
+        let offered = transaction.clone();
+        let added = self.admit(transaction, source, head);
         match (&added, source) {
             // Gossip often comes after the block that has the transaction.
             (Ok(_), _)
@@ -182,8 +183,8 @@ impl Mempool {
                 Source::Gossip { .. },
             ) => {}
             (Err(why), _) => {
-                let was_accepted = source != Source::Client && transaction.uses_nonce();
-                self.report_absent(&transaction, why.clone(), was_accepted);
+                let was_accepted = source != Source::Client && offered.uses_nonce();
+                self.report_absent(&offered, why.clone(), was_accepted);
             }
         }
         added
