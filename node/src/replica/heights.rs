@@ -9,6 +9,7 @@ use crate::replica::{
     mempool::Source,
     message::{Message, WalRecord},
     startup::{self, Startup},
+    validation::AHEAD_MS_MAX,
     waiting::HeightPhase,
 };
 use ledger::{
@@ -308,7 +309,10 @@ impl Replica {
             .committed(self.state.height(), certificate.block);
         self.mempool
             .remove_committed(&block.transactions, &self.state);
-        self.mempool.record_fuel(&block, &executed.receipts);
+        match block.header.time.0.saturating_sub(step.now.unix.0) > AHEAD_MS_MAX {
+            true => self.mempool.forget_fuel(),
+            false => self.mempool.record_fuel(&block, &executed.receipts),
+        }
         let sets = self.state.validators();
         self.was_removed = sets.next.get(&self.address).is_none()
             && (self.was_removed || sets.current.get(&self.address).is_some());

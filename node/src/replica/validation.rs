@@ -23,7 +23,7 @@ use ledger::{
 use std::time::Duration;
 
 /// A block whose time is further ahead than this gets no vote until its time has come.
-const AHEAD_MS_MAX: u64 = 10_000;
+pub(super) const AHEAD_MS_MAX: u64 = 10_000;
 
 impl Replica {
     /// Validates one proposed block if that can change a vote. Returns whether there was one.

@@ -77,6 +77,12 @@ impl Mempool {
             .map(Duration::from_millis)
     }
 
+    /// Ends all waits for fuel. While the chain's time is ahead of the clocks, it advances by 1 ms
+    /// a block, so an account would wait for hundreds of blocks after one long call.
+    pub fn forget_fuel(&mut self) {
+        self.fuel = Default::default();
+    }
+
     /// Counts the fuel of a committed block against the shares of its senders.
     pub fn record_fuel(&mut self, block: &Block, receipts: &[Receipt]) {
         let used = receipts.iter().filter_map(|receipt| {
