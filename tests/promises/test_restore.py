@@ -68,6 +68,12 @@ class Waiting(Scene):
         self.assertCountEqual(dropped["undone"]["ids"], old)
         self.assertEqual((outcomes(kept), kept["undone"]["ids"]), (old, []))
 
+        # What was certified as failed is not applied, although the order of acceptance is lost.
+        with net.paused("a"):
+            (self.copy("a", "unordered") / "run.json").unlink()
+        kept = self.rehearse(f"unordered --to-height {reports[0]['known_until']} --in-flight keep")
+        self.assertEqual({outcomes(kept)[tx.id] for tx in failed}, {"dropped"})
+
         # Without a known order, whatever can succeed does.
         (self.program.folder / "lost-a/run.json").unlink()
         shutil.rmtree(self.program.folder / "lost-a/wal")

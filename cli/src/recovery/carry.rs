@@ -4,11 +4,12 @@ use super::{
     sources::Sources,
     waiting_outcome::{KnownOrders, WaitingOutcome, apply_in_order},
 };
+use crate::failure::Result;
 use ledger::{
     block::CommittedBlock,
     hash::TxId,
     keys::PublicKey,
-    outcome::Outcome,
+    outcome::{Code, Outcome},
     state::State,
     transaction::VerifiedTransaction,
     units::{Nonce, TimestampMs},
@@ -25,6 +26,8 @@ pub struct Undecided {
     pictured: BTreeSet<TxId>,
     decided: Vec<WaitingOutcome>,
     orders: KnownOrders,
+    /// Those that have failed in a block that the restore undoes.
+    had_failed: BTreeSet<TxId>,
 }
 
 impl Undecided {
@@ -64,9 +67,26 @@ impl Undecided {
         }
     }
 
+    /// Notes what became of the rest on the old chain, before and after the block of `state`.
+    pub fn read_fates(&mut self, sources: &mut Sources, state: &State) -> Result {
+        sources.warnings.extend(self.forget_used(state));
+        let waiting = self.by_nonce.values().flatten();
+        let open: BTreeSet<TxId> = waiting.map(VerifiedTransaction::id).collect();
+        if open.is_empty() {
+            return Ok(());
+        }
+        sources.read_after(state.height(), |_, committed| {
+            for (id, code) in committed {
+                if open.contains(&id) && code.is_some_and(|code| code != Code::Applied) {
+                    self.had_failed.insert(id);
+                }
+            }
+        })
+    }
+
     /// Forgets the transactions whose nonces are used in blocks that no source has, with a warning.
     /// A node's file has committed ones for long. Those of the picture stay, to be reported.
-    pub fn forget_used(&mut self, state: &State) -> Option<String> {
+    fn forget_used(&mut self, state: &State) -> Option<String> {
         let mut count = 0;
         for waiting in self.by_nonce.values_mut() {
             waiting.retain(|transaction| {
@@ -106,8 +126,25 @@ impl Undecided {
                 kept.insert(id, waiting);
             }
         }
-        let waiting = Vec::from_iter(kept.values().cloned());
-        let (after, applied) = apply_in_order((state, time), &waiting, &self.orders);
+        let run = |kept: &BTreeMap<TxId, VerifiedTransaction>| {
+            let waiting = Vec::from_iter(kept.values().cloned());
+            apply_in_order((state, time), &waiting, &self.orders)
+        };
+        let (mut after, mut applied) = run(&kept);
+        // Their senders were told that they had failed, and may have sent others in their place.
+        let revives =
+            |w: &WaitingOutcome| w.outcome == "applied" && self.had_failed.contains(&w.id);
+        if applied.iter().any(revives) {
+            for &id in self
+                .had_failed
+                .iter()
+                .filter(|id| kept.remove(*id).is_some())
+            {
+                let message = "it had failed in an undone block".into();
+                outcomes.push(WaitingOutcome::left_out(id, "dropped", message));
+            }
+            (after, applied) = run(&kept);
+        }
         let carried = applied
             .iter()
             .filter_map(|w| kept.remove(&w.id).zip(w.executed))

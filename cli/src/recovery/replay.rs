@@ -99,7 +99,7 @@ pub fn recover(
     let (state, supply) = tip
         .checked_state()
         .map_err(|e| invalid_snapshot(&name, &e))?;
-    sources.warnings.extend(undecided.forget_used(&state));
+    undecided.read_fates(&mut sources, &state)?;
     let (state, carried, outcomes) =
         undecided.carry((&state, TimestampMs(tip.time.0 + 1)), options.drops_waiting);
     let undone = sources.undone_after(tip.last.height, &carried)?;

@@ -92,17 +92,30 @@ impl Sources {
     ) -> Result<Undone> {
         let carried = carried.iter().map(|(t, outcome)| (t.id(), outcome.code));
         let carried: BTreeMap<TxId, Code> = carried.collect();
-        let (mut undone, mut read) = (Undone::default(), 0);
-        let (mut next, mut end) = (Some(last.next()), last);
+        let (mut undone, mut read, mut end) = (Undone::default(), 0, last);
+        self.read_after(last, |height, committed| {
+            for (id, code) in committed {
+                if code.is_none() || carried.get(&id) != code.as_ref() {
+                    undone.push(id);
+                }
+            }
+            (read, end) = (read + 1, height);
+        })?;
+        let stored = self.blocks.last().max(self.left_out.blocks.last());
+        let known = self.reached.max(self.left_out.reached);
+        undone.blocks = end.max(known).max(stored.unwrap_or_default()).0 - last.0;
+        undone.unread_blocks = undone.blocks - read;
+        undone.complete = undone.unread_blocks == 0 && !self.left_out.has_unknown_end;
+        Ok(undone)
+    }
+
+    /// Passes each readable block after `last` to `visit`, in order.
+    pub fn read_after(&mut self, last: Height, mut visit: impl FnMut(Height, Committed)) -> Result {
+        let mut next = Some(last.next());
         while let Some(height) = next {
             next = match self.committed_at(height)? {
                 Some(committed) => {
-                    for (id, code) in committed {
-                        if code.is_none() || carried.get(&id) != code.as_ref() {
-                            undone.push(id);
-                        }
-                    }
-                    (read, end) = (read + 1, height);
+                    visit(height, committed);
                     Some(height.next())
                 }
                 None => {
@@ -111,12 +124,7 @@ impl Sources {
                 }
             };
         }
-        let stored = self.blocks.last().max(self.left_out.blocks.last());
-        let known = self.reached.max(self.left_out.reached);
-        undone.blocks = end.max(known).max(stored.unwrap_or_default()).0 - last.0;
-        undone.unread_blocks = undone.blocks - read;
-        undone.complete = undone.unread_blocks == 0 && !self.left_out.has_unknown_end;
-        Ok(undone)
+        Ok(())
     }
 
     fn committed_at(&mut self, height: Height) -> Result<Option<Committed>> {
