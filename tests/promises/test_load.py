@@ -1,9 +1,10 @@
 """`testnet load` holds, whatever nodes outside the testnet still have."""
 
 import unittest
+from itertools import islice
 from typing import Any
 
-from program import Program, binary, eventually, request, sandbox, stop
+from program import HTTP, TIMEOUT_SECONDS, Program, binary, eventually, request, sandbox, stop
 
 START_BALANCE = 1_000_000
 
@@ -52,12 +53,16 @@ class OutsideNodes(unittest.TestCase):
                 program.reach(node, max(paid["height"], saved["height"] + 3))
             abandoned = self.height("stopped")
             stop(stopped)
+            stream = HTTP.open(f"{program.url('connected')}/v1/events?account={'11' * 32}", timeout=TIMEOUT_SECONDS)
 
             program("testnet load before")
             self.assertEqual(program("query account bob")["balance"], START_BALANCE)
             program("testnet start node3")
             self.wait_until_it_knows("connected")
             self.assert_refuses_reads("connected")
+            # An open stream ends, so that its follower asks another node. Comments come every 15 s.
+            with stream:
+                self.assertLess(len(list(islice(stream, 20))), 20)
             while program("tx transfer carol dave 1")["height"] < abandoned + 3:
                 pass
             stopped = program.start_node("stopped")

@@ -167,6 +167,10 @@ class Chains(Scene):
                 self.javascript(node, **{"from": start}),
             ):
                 self.assertEqual(next(events).get("alarm"), "blocks_undone")
+        # The old chain may have got further than the sources of its restore show.
+        beyond = self.net.get("back", "past")["undone"][0]["to"] + 2
+        self.program.reach("back", beyond)
+        self.assertEqual(next(self.command("back", f"--from {beyond}")).get("alarm"), "blocks_undone")
         with self.assertWarnsRegex(tintype.BlocksUndoneWarning, f"undid blocks {kept['height'] + 1} to"):
             next(self.python("back", start=start))
 

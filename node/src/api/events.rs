@@ -236,16 +236,24 @@ impl StreamStart {
     }
 }
 
+/// How far a replaced chain is assumed to have got beyond the sources of its restore, such as a
+/// backup that was behind. An idle chain makes so many blocks in almost three hours.
+const UNKNOWN_BLOCKS_MAX: u64 = 10_000;
+/// How often a waiting stream checks whether the chain has left this node's branch.
+const BRANCH_POLL: Duration = Duration::from_secs(1);
+
 /// The alarm for a client that may have seen an undone block before `first`.
 fn undone_alarm(api: &Api, first: Height) -> Option<Event> {
     let (height, all) = (first.previous()?, api.node.past()?.undone());
-    let undone = all.iter().find(|range| range.contains(&height))?;
+    let undone = all
+        .iter()
+        .find(|range| (*range.start()..=range.end().after(UNKNOWN_BLOCKS_MAX)).contains(&height))?;
     let (from, to) = (undone.start(), undone.end());
     let mut event = serde_json::json!(types::Event::Alarm(types::Alarm {
         alarm: types::Alarm::BLOCKS_UNDONE.into(),
         height,
         message: format!(
-            "a restore undid blocks {from} to {to}, and this chain has others in their place; if you saw block {height} before that restore, discard what came from them and start again at height {from}"
+            "a restore undid blocks {from} to {to} and any later ones that its sources lacked, and this chain has others in their place; if you saw block {height} before that restore, discard what came from them and start again at height {from}"
         ),
         own_root: None,
         other_root: None,
@@ -259,8 +267,8 @@ fn undone_alarm(api: &Api, first: Height) -> Option<Event> {
 }
 
 impl Listener {
-    /// Waits for the next event. Returns `None` when the node stops, when the stream's slot is given to another client, or when a block cannot
-    /// be read.
+    /// Waits for the next event. Returns `None` when the node stops, when the stream's slot is given to another client, when a block cannot
+    /// be read, or when the chain has left this node's branch. The client then asks another node.
     async fn next(&mut self) -> Option<Event> {
         loop {
             let event = if self.next <= self.newest {
@@ -281,6 +289,10 @@ impl Listener {
                     _ = self.closing.wait_for(|closing| *closing) => return None,
                     () = self.slot.evicted() => return None,
                     received = self.events.recv() => received,
+                    () = tokio::time::sleep(BRANCH_POLL) => match self.api.node.why_abandoned() {
+                        Some(_) => return None,
+                        None => continue,
+                    },
                 };
                 let event = match received {
                     Ok(event) => event,
