@@ -37,7 +37,6 @@ services:
       - --node=http://node:26001
       - --genesis=/etc/tintype/genesis.json
       - --every=10000
-      - --keep=10
       - --http=0.0.0.0:26901
     env_file: [.env]
     configs:

@@ -188,7 +188,6 @@ spec:
             - --node=http://tintype-api:26001
             - --genesis=/etc/tintype/genesis/genesis.json
             - --every=10000
-            - --keep=10
             - --http=0.0.0.0:26901
           ports:
             - {name: http, containerPort: 26901}

@@ -325,7 +325,7 @@ class Year:
 
     def start_backup(self, place: str) -> None:
         changes = {"chain-1": place, " --dir /var/lib/tintype": ""}
-        changes |= {"--every 10000 --keep 10": f"--every {SNAPSHOT_INTERVAL} --keep 2"}
+        changes |= {"--every 10000": f"--every {SNAPSHOT_INTERVAL} --keep 2"}
         self.backup_log = self.office.host.folder / f"{place}.log"
         self.backup = self.office.spawn(BACKUP.command("tintype backup /", changes) + " --json", place)
         self.await_backup(self.record.height())
