@@ -68,8 +68,10 @@ upgrade-test *ARGS: python-client
     cargo build --release --locked
     target/python/bin/python tests/releases/upgrade.py {{ARGS}}
 
-# Destroy networks at seeded moments, recover them in each way, and compare with what was sent.
-drill *ARGS="--seeds 200": (recovery-script "drill.py" ARGS)
+# Run random steps of users and operators on real processes, and judge all answers with a model.
+drill *ARGS="--seeds 200 --all-pairs": python-client
+    cargo build --release --locked --workspace --bin tintype --bin rust-user
+    PYTHONPATH=tests/releases target/python/bin/python tests/search/search.py {{ARGS}}
 
 # Measure how far `tintype backup` is behind a chain under load.
 backup-lag *ARGS: (recovery-script "backup_lag.py" ARGS)

@@ -1,0 +1,89 @@
+// An app on the JavaScript client. It answers the requests of `users.py`, one on each line.
+
+import { readFile } from 'node:fs/promises';
+import { createInterface } from 'node:readline';
+import { Client, Key, TintypeError } from '../../node/clients/javascript/src/index.js';
+
+const [genesis, ...nodes] = process.argv.slice(2);
+const client = new Client(nodes, { trust: await readFile(genesis, 'utf8') });
+const senders = new Map();
+
+// JSON.parse rounds long integers, and JSON.stringify refuses bigints. Both go through marked texts.
+const parse = (line) =>
+  JSON.parse(line.replace(/: (-?\d{16,})/g, ': "n:$1"'), (_, value) =>
+    typeof value === 'string' && value.startsWith('n:') ? BigInt(value.slice(2)) : value,
+  );
+const show = (answer) => JSON.stringify(answer, (_, value) => (typeof value === 'bigint' ? `n:${value}` : value));
+
+function failure(error) {
+  if (!(error instanceof TintypeError)) throw error;
+  return { ...error.details, error: { code: error.code, message: error.message } };
+}
+
+async function send({ key, orders, seconds }) {
+  if (!senders.has(key)) senders.set(key, client.sender(await Key.import(await readFile(key, 'utf8'))));
+  const withBytes = (operation) => (operation.code ? { ...operation, code: Buffer.from(operation.code, 'hex') } : operation);
+  const sendOne = ({ operations }) =>
+    senders
+      .get(key)
+      .send(operations.map(withBytes), { timeout_ms: seconds * 1000 })
+      .then(
+        (committed) => ({ ...committed, status: 'committed' }),
+        (error) => ({ ...failure(error), status: error.code === 'timeout' ? 'unknown' : 'failed' }),
+      );
+  return Promise.all(orders.map(sendOne));
+}
+
+/** Joins the pages of a list, which all have the height of the first. */
+async function list(field, read, height) {
+  const all = await read({ height, limit: 3 });
+  for (let page = all; page.next_after; all[field].push(...page[field])) {
+    page = await read({ height: all.height, after: page.next_after, limit: 3 });
+  }
+  return all;
+}
+
+async function history(subject) {
+  const all = await client.history(subject, { past: true });
+  for (let page = all; page.next; all.transactions.push(...page.transactions)) {
+    page = await client.history(subject, { past: true, before: page.next });
+    all.complete &&= page.complete;
+  }
+  return all;
+}
+
+async function events({ start, until, after, seconds }) {
+  const blocks = [];
+  const options = { ...(after ? { after } : { from: start }), details: true, signal: AbortSignal.timeout(seconds * 1000) };
+  try {
+    for await (const event of client.events(options)) {
+      if (event.event === 'block' && blocks.push(event) && event.height >= until) break;
+    }
+  } catch (error) {
+    return { ...failure(error), blocks };
+  }
+  return { blocks };
+}
+
+function answer(request) {
+  const { name, space, account, height, limit, reverse } = request;
+  const key = request.key_hex && Buffer.from(request.key_hex, 'hex');
+  return {
+    send: () => send(request),
+    account: () => client.account(name, { height }),
+    accounts: () => list('accounts', (page) => client.accounts(page), height),
+    record: () => client.record(space, key, { height }),
+    records: () => list('records', (page) => client.records(space, page), height),
+    range: () => client.range(space, { height, limit, reverse }),
+    history: () => history(account ? { account } : key ? { space, key } : { space }),
+    tx: () => client.transaction(name),
+    block: () => client.block(name),
+    total: () => client.query(request.program, 'total'),
+    receipt: async () => ({ receipt: await client.receipt(name) }),
+    events: () => events(request),
+  }[request.do]();
+}
+
+for await (const line of createInterface({ input: process.stdin })) {
+  console.log(show(await answer(parse(line)).catch(failure)));
+}

@@ -1,0 +1,290 @@
+"""The rules of protocols 5 to 9, as docs/formats-recovery.md and docs/programs.md give them.
+
+It knows one program, `vault/`. The only figure that it takes from the product is a call's fuel.
+"""
+
+import json
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+from tintype import (
+    Approve,
+    ChangeParameters,
+    ChangeValidator,
+    CreateSpace,
+    Delete,
+    Operation,
+    Put,
+    SetWriters,
+    TakeSnapshot,
+    Transaction,
+    Transfer,
+    address_of,
+    program_address,
+)
+
+FUEL_MAX = 10_000_000
+CODE_PART_BYTES = 64 * 1024
+PROGRAM_FAILED = "unsound_change"
+
+
+class Failure(Exception):
+    """An operation has failed with this outcome code."""
+
+
+@dataclass(frozen=True)
+class Record:
+    value: bytes
+    version: int
+    writer: str
+    written_at: int
+    deposit: int
+
+
+@dataclass(frozen=True)
+class Space:
+    owner: str
+    writers: tuple[str, ...]
+    changes: int = 0
+
+
+@dataclass(frozen=True)
+class Settings:
+    """What validators can change. A change applies from the next block on."""
+
+    entry_deposit: int
+    per_kib: int = 0
+    per_million_fuel: int = 0
+    collector: str = ""
+
+
+@dataclass
+class Effect:
+    outcome: str = "applied"
+    results: list[int] = field(default_factory=list)
+    events: list[int] = field(default_factory=list)
+    # The accounts, spaces and records in whose histories the transaction belongs.
+    subjects: set[str | tuple[str, bytes]] = field(default_factory=set)
+
+
+def uses_programs(operations: tuple[Operation, ...]) -> bool:
+    return any(isinstance(op, Put) and not op.space and b"/" in op.key for op in operations)
+
+
+def is_approval(operation: Operation) -> bool:
+    is_reserved = isinstance(operation, Put) and not operation.space and operation.key in (b"fees", b"validator")
+    return is_reserved or isinstance(operation, Approve | TakeSnapshot)
+
+
+@dataclass
+class Model:
+    protocol: int
+    settings: Settings
+    approved: Settings
+    height: int = 0
+    balances: dict[str, int] = field(default_factory=dict)
+    nonces: dict[str, int] = field(default_factory=dict)
+    spaces: dict[str, Space] = field(default_factory=dict)
+    records: dict[tuple[str, bytes], Record] = field(default_factory=dict)
+    # The owner of each program, and the deposits for its code.
+    programs: dict[str, tuple[str | None, int]] = field(default_factory=dict)
+    # The powers at this height, the next, and the one after.
+    validators: tuple[dict[str, int], ...] = ()
+    approvals: dict[Operation, frozenset[str]] = field(default_factory=dict)
+
+    @classmethod
+    def first(cls, genesis: Any) -> "Model":
+        settings = Settings(genesis["parameters"]["entry_deposit"])
+        return cls(genesis["protocol_version"], settings, settings).continued_by(genesis)
+
+    def continued_by(self, genesis: Any) -> "Model":
+        """The state with the validators and the further balances of a genesis."""
+        model = self.copy()
+        powers = {address_of(one["public_key"]): one["power"] for one in genesis["validators"]}
+        model.validators = (powers,) * 3
+        for address in powers:
+            model._credit(address, 0)
+        for account in genesis["accounts"]:
+            model._credit(account["address"], account["balance"])
+        return model
+
+    def copy(self) -> "Model":
+        tables: dict[str, Any] = {name: dict(value) for name, value in vars(self).items() if isinstance(value, dict)}
+        return replace(self, **tables)
+
+    def next_block(self, protocol: int) -> "Model":
+        sets = (*self.validators[1:], self.validators[2])
+        return replace(self.copy(), height=self.height + 1, protocol=protocol, settings=self.approved, validators=sets)
+
+    def fee(self, transaction: Transaction, fuel: int = FUEL_MAX) -> int:
+        if transaction.sender in self.validators[0] and all(map(is_approval, transaction.operations)):
+            return 0
+        fuel *= uses_programs(transaction.operations)
+        for_bytes = -(-len(transaction.encoded) * self.settings.per_kib // 1024)
+        return for_bytes - (-fuel * self.settings.per_million_fuel // 1_000_000)
+
+    def can_pay(self, transaction: Transaction) -> bool:
+        return self.balances.get(transaction.sender, -1) >= self.fee(transaction)
+
+    def is_dead(self, transaction: Transaction) -> bool:
+        """Whether neither this block nor a later one can have the transaction."""
+        return transaction.nonce < self.nonces.get(transaction.sender, 0) or transaction.last_valid < self.height
+
+    def admits(self, transaction: Transaction) -> bool:
+        is_next = transaction.nonce == self.nonces.get(transaction.sender, 0)
+        return is_next and not self.is_dead(transaction) and self.can_pay(transaction)
+
+    def execute(self, transaction: Transaction, fuel: int) -> Effect:
+        """A transaction that fails uses its nonce and pays its fee, and changes nothing else."""
+        sender, prepaid, fee = transaction.sender, self.fee(transaction), self.fee(transaction, fuel)
+        self.nonces[sender] = transaction.nonce + 1
+        self.balances[sender] -= prepaid
+        draft, effect = self.copy(), Effect(subjects={sender})
+        try:
+            for operation in transaction.operations:
+                draft._apply(sender, operation, effect)
+            vars(self).update(vars(draft))
+        except Failure as failure:
+            effect = Effect(str(failure), subjects={sender})
+        self.balances[sender] += prepaid - fee
+        if fee:
+            self._credit(self.settings.collector, fee)
+        return effect
+
+    def total(self, program: str) -> int:
+        record = self.records.get((program, b"total"))
+        return int(record.value) if record else 0
+
+    def _apply(self, sender: str, operation: Operation, effect: Effect) -> None:
+        match operation:
+            case TakeSnapshot():
+                pass
+            case _ if is_approval(operation):
+                self._approve(sender, operation)
+            case Transfer(to, amount):
+                self._transfer(sender, to, amount)
+                effect.subjects.add(to)
+            case CreateSpace(name, writers):
+                self._create_space(sender, name, Space(sender, tuple(sorted(set(writers)))))
+                effect.subjects.add(name)
+            case SetWriters(name, writers):
+                require(name in self.spaces, "space_not_found")
+                require(self.spaces[name].owner == sender, "not_the_owner")
+                self.spaces[name] = replace(self.spaces[name], writers=tuple(sorted(set(writers))))
+                effect.subjects.add(name)
+            case Put("", key, value):
+                self._use_program(sender, key.decode().split("/"), value, effect)
+            case Put(name, key) | Delete(name, key):
+                require(name in self.spaces, "space_not_found")
+                require(sender in (self.spaces[name].owner, *self.spaces[name].writers), "not_a_writer")
+                before = self.records.get((name, key))
+                require(operation.if_version in (None, before.version if before else 0), "version_mismatch")
+                self._write(sender, name, key, operation.value if isinstance(operation, Put) else None, effect)
+            case _:
+                raise AssertionError(f"the model lacks {operation}")
+
+    def _credit(self, address: str, amount: int) -> None:
+        self.balances[address] = self.balances.get(address, 0) + amount
+
+    def _take_deposit(self, payer: str, amount: int) -> None:
+        require(amount <= self.balances[payer], "insufficient_for_deposit")
+        self.balances[payer] -= amount
+
+    def _transfer(self, sender: str, to: str, amount: int) -> None:
+        require(amount <= self.balances[sender], "insufficient_balance")
+        self.balances[sender] -= amount
+        self._take_deposit(sender, self.settings.entry_deposit * (to not in self.balances))
+        self._credit(to, amount)
+
+    def _create_space(self, payer: str, name: str, space: Space) -> None:
+        require(name not in self.spaces, "space_exists")
+        self._take_deposit(payer, self.settings.entry_deposit)
+        self.spaces[name] = space
+
+    def _deposit_for(self, value: bytes) -> int:
+        return self.settings.entry_deposit * (max(1, -(-len(value) // 1024)) if self.protocol >= 6 else 1)
+
+    def _write(self, writer: str, name: str, key: bytes, value: bytes | None, effect: Effect) -> None:
+        space = self.spaces[name] = replace(self.spaces[name], changes=self.spaces[name].changes + 1)
+        before = self.records.pop((name, key), None)
+        require(value is not None or before is not None, "record_not_found")
+        if before:
+            self._credit(before.writer, before.deposit)
+        if value is not None:
+            keeps = self.protocol < 6 and before and before.writer == writer
+            deposit = before.deposit if before and keeps else self._deposit_for(value)
+            self._take_deposit(writer, deposit)
+            self.records[name, key] = Record(value, space.changes, writer, self.height, deposit)
+        effect.subjects |= {name, (name, key)}
+
+    def _use_program(self, sender: str, words: list[str], value: bytes, effect: Effect) -> None:
+        action, name, *rest = words
+        address = program_address(name)
+        effect.subjects.add(name)
+        if action == "deploy" and name not in self.programs:
+            self._transfer(sender, address, 0)
+            self._create_space(sender, name, Space(address, ()))
+            self.programs[name] = (sender, 0)
+        require(name in self.programs, PROGRAM_FAILED)
+        if action == "call":
+            self._transfer(sender, address, int(rest[1]))
+            effect.results.append(self._run(sender, name, rest[0], json.loads(value or "null"), effect))
+            return
+        owner, held = self.programs[name]
+        require(owner == sender, PROGRAM_FAILED)
+        # One more record has the owner and the hash of the code.
+        parts = [b"", *(value[at : at + CODE_PART_BYTES] for at in range(0, len(value), CODE_PART_BYTES))]
+        own, deposit = (self._deposit_for(b""), sum(map(self._deposit_for, parts)))
+        before = self.records.get((f"program/{address}", b"program"))
+        if action == "renounce" and before:
+            deposit = held - before.deposit + own
+        self._credit(sender, held)
+        self._take_deposit(sender, deposit)
+        self.records[f"program/{address}", b"program"] = Record(b"", 1, sender, self.height, own)
+        self.programs[name] = (sender if action == "deploy" else None, deposit)
+
+    def _run(self, caller: str, name: str, method: str, arguments: Any, effect: Effect) -> int:
+        address = program_address(name)
+        if method == "add":
+            total = self.total(name) + arguments["by"]
+            require(-(2**127) <= total < 2**127, PROGRAM_FAILED)
+            self._write(caller, name, b"total", str(total).encode(), effect)
+            effect.events.append(total)
+        elif method == "pay":
+            require(arguments["amount"] <= self.balances[address], PROGRAM_FAILED)
+            self._transfer(caller, arguments["to"], 0)
+            self._transfer(address, arguments["to"], arguments["amount"])
+            effect.subjects.add(arguments["to"])
+            return self.balances[address]
+        else:
+            require(method == "total", PROGRAM_FAILED)
+        return self.total(name)
+
+    def _approve(self, sender: str, operation: Operation) -> None:
+        voters = self.validators[0]
+        require(sender in voters, "not_a_validator")
+        settings, powers = self.approved, dict(self.validators[2])
+        match operation:
+            case Approve(ChangeParameters(parameters)):
+                settings = replace(settings, entry_deposit=parameters.entry_deposit)
+            case Approve(ChangeValidator(public_key, power)):
+                powers[address_of(public_key)] = power
+            case Put(key=b"fees", value=value):
+                settings = replace(settings, **json.loads(value))
+            case Put(value=value):
+                change = json.loads(value)
+                powers[address_of(change["public_key"])] = change["power"]
+        powers = {address: power for address, power in powers.items() if power}
+        require((settings, powers) != (self.approved, self.validators[2]), "unsound_change")
+        require(sender not in self.approvals.get(operation, ()), "already_approved")
+        signers = self.approvals[operation] = self.approvals.get(operation, frozenset()) | {sender}
+        if 3 * sum(voters.get(signer, 0) for signer in signers) > 2 * sum(voters.values()):
+            del self.approvals[operation]
+            self.approved, self.validators = settings, (*self.validators[:2], powers)
+            for address in (*powers, *([settings.collector] if settings.per_kib or settings.per_million_fuel else [])):
+                self._credit(address, 0)
+
+
+def require(condition: bool, otherwise: str) -> None:
+    if not condition:
+        raise Failure(otherwise)

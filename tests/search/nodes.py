@@ -1,0 +1,191 @@
+"""The nodes of the running chain, and the commands with which an operator controls them."""
+
+import json
+import shutil
+import signal
+import subprocess
+import time
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field, replace
+from http.client import HTTPException
+from pathlib import Path
+from typing import Any, TypeVar
+from urllib.request import Request
+
+import tomllib
+from fixtures import set_clock
+from program import HTTP, TIMEOUT_SECONDS, Program, stop
+from promises import Broken, Promise, expect
+
+from tintype import SecretKey
+
+T = TypeVar("T")
+
+PANIC = 101
+PROBE_SECONDS = 20
+
+
+def wait(promise: Promise, what: str, probe: Callable[[], T | None], seconds: float = TIMEOUT_SECONDS) -> T:
+    deadline, pause = time.monotonic() + seconds, 0.02
+    while not (result := probe()):
+        if time.monotonic() > deadline:
+            raise Broken(promise, f"gave up waiting until {what}")
+        time.sleep(pause := min(0.5, pause * 1.5))
+    return result
+
+
+def environment(program: Program, clock: int) -> dict[str, str]:
+    """That of a process whose clock is wrong by so many seconds."""
+    shifted = replace(program, env=dict(program.env))
+    if clock:
+        set_clock(shifted, int(time.time()) + clock)
+    return shifted.env
+
+
+def command(program: Program, *words: object, as_text: bool = False, clock: int = 0) -> tuple[int, Any]:
+    """Returns the exit code, and the JSON document unless `as_text`. No command may panic or hang."""
+    line = [str(word) for word in (*(() if as_text else ("--json",)), *words)]
+    shown, env = f"`tintype {' '.join(line):.300}`", environment(program, clock)
+    try:
+        done = subprocess.run(
+            [program.binary, *line], cwd=program.folder, env=env, capture_output=True, timeout=TIMEOUT_SECONDS
+        )
+    except subprocess.TimeoutExpired:
+        raise Broken(Promise.COMMAND, f"{shown} does not end") from None
+    expect(0 <= done.returncode != PANIC, Promise.COMMAND, f"{shown} has crashed: {done.stderr!r:.400}")
+    try:
+        return done.returncode, None if as_text else json.loads(done.stdout)
+    except ValueError:
+        raise Broken(Promise.COMMAND, f"{shown} printed no JSON document: {done.stderr!r:.400}") from None
+
+
+def succeed(program: Program, *words: object, promise: Promise = Promise.LIVE, clock: int = 0) -> Any:
+    code, document = command(program, *words, clock=clock)
+    if code:
+        raise Broken(promise, f"`{' '.join(map(str, words)):.200}` fails: {document.get('error', document)}")
+    return document
+
+
+def addresses(port: int, peers: Sequence[int]) -> list[str]:
+    options = ["--listen", f"127.0.0.1:{port}", "--http", f"127.0.0.1:{port + 1}"]
+    return options + [word for peer in peers for word in ("--peer", f"127.0.0.1:{peer}")]
+
+
+@dataclass(eq=False)
+class Node:
+    folder: Path
+    # False for a node with a folder of its own, which runs with `tintype node`.
+    is_in_testnet: bool
+    state: str = "running"
+    # Seconds by which its clock is wrong.
+    clock: int = 0
+    process: "subprocess.Popen[str] | None" = None
+    name: str = field(init=False)
+
+    def __post_init__(self) -> None:
+        self.name, self.key = self.folder.name, SecretKey.load(self.folder / "key")
+        self.url = f"http://{self.settings()['http']['address']}"
+        self.port = int(self.settings()["p2p"]["listen"][0].rpartition("/")[2])
+
+    def settings(self) -> Any:
+        return tomllib.loads((self.folder / "tintype.toml").read_text())
+
+    def get(self, path: str, body: Any = None) -> Any:
+        """Returns `None` for any failure."""
+        data = None if body is None else json.dumps(body).encode()
+        try:
+            request = Request(f"{self.url}/v1/{path}", data, {"Content-Type": "application/json"})
+            with HTTP.open(request, timeout=PROBE_SECONDS) as response:
+                return json.load(response)
+        except (OSError, HTTPException):
+            return None
+
+    def ready_height(self) -> int:
+        """The node's height if it follows the chain, and otherwise 0."""
+        status = self.get("status") if self.state == "running" else None
+        return status["height"] if status and status["ready"] else 0
+
+
+class Network:
+    """A testnet with or without outside nodes, or members on separate hosts."""
+
+    def __init__(self, program: Program, home: Path, nodes: list[Node]) -> None:
+        """`home` is the folder of the testnet. For separate hosts it gets their remotes, like `desk`."""
+        self.program, self.home, self.nodes = program, home, nodes
+        self.desk = home.with_name(f"{home.name}-desk")
+        self.is_testnet = nodes[0].is_in_testnet
+        self.genesis_file = self.desk / "genesis.json"
+        self.desks = [self.desk] if self.is_testnet else [self.desk, home]
+        for desk in self.desks:
+            desk.mkdir()
+            shutil.copy(nodes[0].folder / "genesis.json", desk)
+        self.genesis = json.loads(self.genesis_file.read_text())
+        for node in nodes:
+            if not node.is_in_testnet:
+                self.start(node)
+        for node in nodes:
+            self._announce(node)
+        self.chain_id = wait(Promise.LIVE, "a node answers", lambda: nodes[0].get("status"))["chain_id"]
+
+    @classmethod
+    def of_testnet(cls, program: Program, home: Path) -> "Network":
+        return cls(program, home, [Node(folder, True) for folder in sorted(home.glob("node*"))])
+
+    def having(self, *states: str) -> list[Node]:
+        return [node for node in self.nodes if node.state in states]
+
+    def known_in(self, folder: Path) -> list[Node]:
+        return [node for node in self.nodes if node.is_in_testnet or folder in self.desks]
+
+    def add(self, node: Node) -> None:
+        self.nodes.append(node)
+        if not node.is_in_testnet:
+            self.start(node)
+        self._announce(node)
+
+    def remove(self, node: Node) -> None:
+        self.end(node, "kill")
+        self.nodes.remove(node)
+        for desk in self.desks:
+            succeed(self.program, "remote", "remove", node.name, "--dir", desk)
+
+    def start(self, node: Node) -> None:
+        if node.is_in_testnet:
+            self._control("start", node)
+        else:
+            env = environment(self.program, node.clock)
+            with (node.folder / "node.log").open("ab") as log:
+                line = [str(self.program.binary), "node", "--dir", str(node.folder)]
+                process = node.process = subprocess.Popen(line, env=env, stdout=log, stderr=log, text=True)
+            self.program.cleanup.callback(process.wait)
+            self.program.cleanup.callback(process.kill)
+            wait(Promise.LIVE, f"{node.name} answers", lambda: process.poll() is not None or node.get("status"))
+            expect(process.poll() is None, Promise.LIVE, f"{node.name} does not start")
+        node.state = "running"
+
+    def end(self, node: Node, how: str) -> None:
+        """`how` is `kill` or `stop`."""
+        if node.state == "paused" and how == "stop":
+            self.resume(node)
+        if node.process:
+            node.process.send_signal(signal.SIGKILL if how == "kill" else signal.SIGTERM)
+            stop(node.process)
+        elif node.state != "stopped":
+            self._control(how, node)
+        node.state = "stopped"
+
+    def pause(self, node: Node) -> None:
+        node.process.send_signal(signal.SIGSTOP) if node.process else self._control("pause", node)
+        node.state = "paused"
+
+    def resume(self, node: Node) -> None:
+        node.process.send_signal(signal.SIGCONT) if node.process else self._control("resume", node)
+        node.state = "running"
+
+    def _control(self, verb: str, node: Node) -> None:
+        clock = node.clock if verb == "start" else 0
+        succeed(self.program, "testnet", verb, node.name, "--dir", self.home, clock=clock)
+
+    def _announce(self, node: Node) -> None:
+        for desk in self.desks:
+            succeed(self.program, "remote", "add", node.name, node.url, "--dir", desk)

@@ -1,0 +1,202 @@
+"""Steps in which nodes fail, return, join and prune, and in which the operator checks them."""
+
+import json
+import re
+import shutil
+
+from nodes import Node, addresses, command, succeed, wait
+from orders import Verdict
+from promises import Broken, Promise, expect
+from world import SOME_NODE, World, step
+
+NODES_MAX = 6
+# The manual gives a node 15 s to report an absent validator.
+NOTICE_SECONDS = 40
+
+
+def a_node(world: World, *states: str) -> Node:
+    return world.random.choice(world.net.having(*states))
+
+
+def may_fail(world: World) -> bool:
+    """Faults do not pile up, or most steps would meet a dead network."""
+    return bool(world.running()) and len(world.faulty()) < 2
+
+
+@step(2, may_fail)
+def kill(world: World) -> None:
+    node, how = a_node(world, "running"), world.random.choice(("kill", "kill", "stop"))
+    world.note(f"{how} {node.name}")
+    world.net.end(node, how)
+
+
+@step(1.5, may_fail)
+def pause(world: World) -> None:
+    node = a_node(world, "running")
+    world.note(f"pause {node.name}")
+    world.net.pause(node)
+
+
+@step(1.5, lambda world: world.has_quorum() and len(world.running()) > 1)
+def lose_quorum(world: World) -> None:
+    while world.has_quorum() and len(world.running()) > 1:
+        node, pauses = a_node(world, "running"), world.random.random() < 0.6
+        world.note(f"{'pause' if pauses else 'kill'} {node.name}")
+        world.net.pause(node) if pauses else world.net.end(node, "kill")
+
+
+def bring_back(world: World, node: Node) -> None:
+    world.note(f"bring back {node.name}")
+    if node.clock:
+        world.net.end(node, "kill")
+        node.clock = 0
+    world.net.resume(node) if node.state == "paused" else world.net.start(node)
+
+
+@step(8, lambda world: world.faulty())
+def recover_node(world: World) -> None:
+    """The next step meets a node that is still behind."""
+    bring_back(world, world.random.choice(world.faulty()))
+
+
+def heal_all(world: World) -> None:
+    """Ends all faults. Then whatever a node has accepted is decided, unless it had to be dropped."""
+    for node in world.faulty():
+        bring_back(world, node)
+    world.settle()
+
+    def is_decided() -> bool:
+        world.chain.advance()
+        state, orders = world.chain.upcoming(), world.orders
+        waiting = [order for order in orders.open() if order.signed and state.admits(order.signed)]
+        return all(orders.may_be_dropped(order, world.chain.height) for order in waiting)
+
+    wait(Promise.WAITED, "all accepted transactions are decided", is_decided, NOTICE_SECONDS)
+    for order in world.orders.open():
+        for node in world.running():
+            if order.signed and (answer := node.get(f"transactions/{order.signed.id}")):
+                world.orders.tell(order, Verdict.read(answer))
+
+
+@step(8, lambda world: world.faulty())
+def heal(world: World) -> None:
+    heal_all(world)
+
+
+@step(1.5, lambda world: world.running())
+def restart(world: World) -> None:
+    """Kills one running node or all, and starts them again."""
+    nodes = world.random.choice((world.running(), [a_node(world, "running")]))
+    world.note(f"kill and start {', '.join(node.name for node in nodes)}")
+    for node in nodes:
+        world.net.end(node, "kill")
+    for node in nodes:
+        world.net.start(node)
+
+
+@step(2, lambda world: world.has_quorum())
+def make_blocks(world: World) -> None:
+    """Nodes that are down fall behind, and those with a limit prune."""
+    count = world.random.choice((3, 10, 25))
+    world.note(f"{count} blocks")
+    for _ in range(count):
+        world.tick()
+
+
+@step(1.5, lambda world: any("ledger" not in node.settings() for node in world.running()))
+def prune(world: World) -> None:
+    node = world.random.choice([node for node in world.running() if "ledger" not in node.settings()])
+    world.note(f"{node.name} keeps 8 blocks")
+    world.net.end(node, "stop")
+    file = node.folder / "tintype.toml"
+    text = re.sub(r"(?m)^keep = \d+", "keep = 2", file.read_text()).replace("backfill = true", "backfill = false")
+    file.write_text(text + "\n[ledger]\nkeep_blocks = 8\n")
+    world.net.start(node)
+
+
+def may_join(world: World) -> bool:
+    return world.has_quorum() and len(world.net.nodes) < NODES_MAX
+
+
+@step(1.5, lambda world: may_join(world) and world.net.is_testnet)
+def join(world: World) -> None:
+    options = world.random.choice(([], ["--sync", "snapshot"], ["--sync", "blocks"], ["--backfill"]))
+    name = world.new_folder(world.random.choice(("a", "z"))).name
+    world.note(f"testnet add {name} {' '.join(options)}")
+    succeed(world.program, "testnet", "add", name, *options, "--timeout", 100, "--dir", world.net.home)
+    world.net.add(Node(world.net.home / name, True))
+    world.close_libraries()
+
+
+@step(1, may_join)
+def join_from_outside(world: World) -> None:
+    folder, net = world.new_folder("outside"), world.net
+    world.note(f"{folder.name} joins with a folder of its own")
+    options = addresses(world.program.reserve_ports(), [node.port for node in net.nodes])
+    succeed(world.program, "init", "--genesis", net.genesis_file, *options, "--dir", folder)
+    net.add(Node(folder, False))
+    world.close_libraries()
+
+
+def dismiss(world: World, node: Node) -> None:
+    """Removes a node for good, with what only it had accepted."""
+    world.net.remove(node)
+    world.close_libraries()
+    for order in world.orders.all:
+        order.accepted = {name: at for name, at in order.accepted.items() if name not in (node.name, SOME_NODE)}
+
+
+@step(1.5, lambda world: world.is_calm() and world.net.is_testnet and len(world.chain.state.validators[0]) > 3)
+def resync(world: World) -> None:
+    world.settle()
+    node = world.random.choice(world.net.known_in(world.net.home))
+    if world.has_quorum(without=node):
+        world.note(f"testnet resync {node.name}")
+        succeed(world.program, "testnet", "resync", node.name, "--timeout", 100, "--dir", world.net.home)
+
+
+@step(1, lambda world: world.is_calm() and any(world.has_quorum(without=node) for node in world.net.nodes[1:]))
+def skew_clock(world: World) -> None:
+    node = world.random.choice([node for node in world.net.nodes if world.has_quorum(without=node)])
+    world.net.end(node, "stop")
+    node.clock = world.random.choice((-300, 300))
+    world.note(f"the clock of {node.name} is off by {node.clock} s")
+    world.net.start(node)
+
+
+def expect_health(world: World, is_healthy: bool, why: str, *line: object) -> None:
+    last: list[object] = []
+
+    def agrees() -> bool:
+        code, document = command(world.program, *line)
+        problems = [node["problems"] for node in document.get("nodes", ()) if node.get("problems")]
+        last[:] = [problems or [check for check in document.get("checks", ()) if check.get("status") != "ok"]]
+        return (code == 0) == is_healthy
+
+    try:
+        wait(Promise.HEALTH, "", agrees, NOTICE_SECONDS * (2 if is_healthy else 1))
+    except Broken:
+        expect(False, Promise.HEALTH, f"`{line[0]}` {'fails' if is_healthy else 'passes'} with {why}: {last}")
+
+
+@step(2.5, lambda world: world.running())
+def check_health(world: World) -> None:
+    net, faulty = world.net, world.faulty()
+    why = ", ".join(f"{node.name} {node.state}, {node.clock} s off" for node in faulty) or "no fault"
+    world.note(f"status and doctor, with {why}")
+    expect_health(world, not faulty, why, "status", "--dir", net.desk)
+    # A node that is merely stopped is no fault of its folder.
+    for node in [node for node in faulty if node.state != "stopped"] if faulty else [a_node(world, "running")]:
+        expect_health(world, not faulty, why, "doctor", "--dir", net.home if node.is_in_testnet else node.folder)
+
+
+@step(1, lambda world: world.is_calm())
+def misplace_genesis(world: World) -> None:
+    world.settle()
+    node = a_node(world, "running")
+    world.note(f"{node.name} has the genesis of another chain for a while")
+    file = node.folder / "genesis.json"
+    kept = shutil.move(file, world.new_folder("genesis"))
+    file.write_text(json.dumps(world.net.genesis | {"chain_name": "another"}))
+    expect_health(world, False, "another genesis", "doctor", "--dir", node.folder)
+    shutil.move(kept, file)

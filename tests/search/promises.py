@@ -1,0 +1,43 @@
+"""What the search holds the product to. docs/reliability.md explains each promise."""
+
+from enum import Enum
+
+
+class Promise(Enum):
+    RULES = "Execution follows the manual"
+    ONCE = "What is committed has one effect"
+    LIVE = "The network goes on"
+    FINAL = '"Failed" is final'
+    TWO = "Two payments are two"
+    WAITED = "What waited fares as it would have"
+    REFUSAL = "One refusal holds nothing else up"
+    READ = "A read finds a node that has the data, reads one height, and says what it lacks"
+    NUMBER = "A number stays that number"
+    COMMAND = "No legal value ends a command"
+    LOAD = "`testnet load` holds or refuses"
+    PAST = "The past survives every restore"
+    UNDONE = "A restore says what it undoes"
+    REPLACED = "A replaced chain stays stopped"
+    HEALTH = "`status` and `doctor` fail when an operator is needed"
+
+
+class Broken(Exception):
+    def __init__(self, promise: Promise, why: str) -> None:
+        super().__init__(f"{promise.value}: {why:.900}")
+        self.promise = promise
+
+
+class Findings:
+    """The broken promises of the seed that this process runs. Usually the first one ends it."""
+
+    keeps_going = False
+    found: dict[str, Broken] = {}
+
+
+def expect(holds: object, promise: Promise, why: str) -> None:
+    if not holds:
+        broken = Broken(promise, why)
+        # After these, the model and the chain have parted.
+        if not Findings.keeps_going or promise in (Promise.RULES, Promise.LIVE, Promise.LOAD):
+            raise broken
+        Findings.found.setdefault(str(broken), broken)

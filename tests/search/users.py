@@ -1,0 +1,197 @@
+"""The four ways in which users reach a chain. All take the same requests, and answer in the API's words.
+
+A request is a JSON object whose field `do` names it. Each client library runs in a process of its
+own, which reads a request from each line: `python_user.py`, `javascript_user.mjs`, and
+`tests/src/bin/rust-user.rs`.
+"""
+
+import json
+import re
+import select
+import subprocess
+import sys
+import tempfile
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any, Protocol
+
+from nodes import Network, Node, command
+from program import TIMEOUT_SECONDS, Program, binary
+from promises import Promise, expect
+
+from tintype import CreateSpace, Delete, Operation, Put, SetWriters, Transaction, Transfer, call_of
+
+HERE = Path(__file__).resolve().parent
+LIBRARIES = ("python", "javascript", "rust")
+# JavaScript and Rust cannot write every integer as JSON.
+MARKED_INTEGER = re.compile(r'"n:(-?\d+)"')
+
+
+class User(Protocol):
+    name: str
+    # The nodes that it can ask.
+    nodes: list[Node]
+
+    def ask(self, do: str, **request: Any) -> Any: ...
+
+
+def as_json(operation: Operation) -> dict[str, Any]:
+    """An operation as `tx batch` and the JavaScript client take it."""
+    if call := call_of(operation):
+        return {"kind": "call", **call._asdict()}
+    match operation:
+        case Transfer(to, amount):
+            return {"kind": "transfer", "to": to, "amount": amount}
+        case CreateSpace(space, writers) | SetWriters(space, writers):
+            kind = "create_space" if isinstance(operation, CreateSpace) else "set_writers"
+            return {"kind": kind, "space": space, "writers": writers}
+        case Put("", key, code):
+            kind, program = key.decode().split("/")
+            return {"kind": kind, "program": program} | ({"code": code.hex()} if code else {})
+        case Put(space, key) | Delete(space, key):
+            fields = {"value_hex": operation.value.hex()} if isinstance(operation, Put) else {}
+            version = {} if operation.if_version is None else {"if_version": operation.if_version}
+            return {"kind": "put" if fields else "delete", "space": space, "key_hex": key.hex(), **fields, **version}
+    raise AssertionError(f"no user sends {operation}")
+
+
+def order_for(draft: Transaction) -> dict[str, Any]:
+    return {"draft": draft.encoded.hex(), "operations": [as_json(operation) for operation in draft.operations]}
+
+
+def without_null_error(answer: Any) -> Any:
+    """The answer of a program that has not failed can have the field `error`, too."""
+    if isinstance(answer, dict) and answer.get("error", True) is None:
+        del answer["error"]
+    return answer
+
+
+class Library:
+    """A long-running app, which knows its nodes in the given order."""
+
+    def __init__(self, name: str, net: Network, nodes: list[Node]) -> None:
+        self.name, self.nodes, program = name, nodes, net.program
+        lines: dict[str, list[str | Path]] = {
+            "python": [sys.executable, HERE / "python_user.py"],
+            "javascript": ["node", HERE / "javascript_user.mjs"],
+            "rust": [binary("TINTYPE_RUST_USER", "rust-user")] if name == "rust" else [],
+        }
+        line, pipe = [*lines[name], net.genesis_file, *(node.url for node in nodes)], subprocess.PIPE
+        with (program.folder / f"{name}.log").open("a") as log:
+            self.process = subprocess.Popen(line, env=program.env, stdin=pipe, stdout=pipe, stderr=log, text=True)
+        program.cleanup.callback(self.close)
+
+    def ask(self, do: str, **request: Any) -> Any:
+        assert self.process.stdin and self.process.stdout
+        print(json.dumps({"do": do, **request}), file=self.process.stdin, flush=True)
+        has_answered = select.select([self.process.stdout], [], [], TIMEOUT_SECONDS)[0]
+        answer = self.process.stdout.readline() if has_answered else ""
+        expect(answer, Promise.COMMAND, f"the client for {self.name} crashes or hangs in `{do}`")
+        return without_null_error(json.loads(MARKED_INTEGER.sub(r"\1", answer)))
+
+    def close(self) -> None:
+        with self.process:
+            self.process.kill()
+
+
+class CommandLine:
+    """Runs `tintype` in a folder, with all nodes that it knows or with one."""
+
+    def __init__(self, net: Network, folder: Path, only: Node | None, also_as_text: bool) -> None:
+        self.program: Program = net.program
+        self.nodes = [only] if only else net.known_in(folder)
+        self.place = ["--dir", folder, *(["--node", only.url] if only else [])]
+        self.name = f"the command line in {folder.name}" + (f" at {only.name}" if only else "")
+        self.also_as_text = also_as_text
+
+    def run(self, *words: object) -> Any:
+        return without_null_error(command(self.program, *self.place, *words)[1])
+
+    def ask(self, do: str, **request: Any) -> Any:
+        if do == "send":
+            return self._send(**request)
+        if do == "events":
+            return self._events(**request)
+        words = self._query(do, request) + [
+            word for name in ("height", "before") if name in request for word in (f"--{name}", request[name])
+        ]
+        if self.also_as_text:
+            command(self.program, *self.place, *words, as_text=True)
+        answer = self.run(*words)
+        if do == "history" and answer.get("next"):
+            rest = self.ask(do, **request | {"before": answer["next"]})
+            if "error" in rest:
+                return rest
+            joined = {"transactions": answer["transactions"] + rest["transactions"]}
+            return answer | joined | {"complete": answer.get("complete") and rest.get("complete")}
+        return answer
+
+    def words_for(self, order: Any, key: str) -> list[object]:
+        """The command that a user would type for these operations."""
+        draft, operations = Transaction.decode(bytes.fromhex(order["draft"])), order["operations"]
+        words: list[object]
+        match draft.operations:
+            case (Transfer(to, amount),):
+                words = ["tx", "transfer", draft.sender, to, amount]
+            case (CreateSpace(space, writers) | SetWriters(space, writers) as operation,):
+                verb = "create" if isinstance(operation, CreateSpace) else "writers"
+                words = ["tx", "space", verb, space, *(word for one in writers for word in ("--writer", one))]
+            case (Put("", _, value) as operation,) if call := call_of(operation):
+                words = ["program", "call", call.program, call.method, value.decode(), "--amount", call.amount]
+            case (Put("", name, code),):
+                words = ["program", *name.decode().split("/"), *([self._file(code)] if code else [])]
+            case (Put(space, name, value, None),) if name.isalnum():
+                words = ["tx", "put", space, name.decode(), "--value-file", self._file(value)]
+            case (Delete(space, name, None),) if name.isalnum():
+                words = ["tx", "delete", space, name.decode()]
+            case _:
+                words = ["tx", "batch", self._file(json.dumps(operations, separators=(",", ":")).encode())]
+        return [*words, "--key", key]
+
+    def _file(self, content: bytes) -> str:
+        with tempfile.NamedTemporaryFile(dir=self.program.folder, prefix="input-", delete=False) as file:
+            file.write(content)
+        return file.name
+
+    def _send(self, key: str, orders: list[Any], seconds: int, valid_for: int | None, waits: bool) -> Any:
+        options = ["--timeout", seconds, *(["--valid-for", valid_for] if valid_for else [])]
+        lines = [[*self.words_for(order, key), *options] for order in orders]
+        if not waits:
+            return [self.run(*line, "--no-wait") for line in lines]
+        with ThreadPoolExecutor() as pool:
+            return list(pool.map(lambda line: self.run(*line), lines))
+
+    @staticmethod
+    def _query(do: str, request: Any) -> list[object]:
+        match do:
+            case "record":
+                return ["query", do, request["space"], bytes.fromhex(request["key_hex"]).decode()]
+            case "records":
+                return ["query", "space", request["space"], "--all"]
+            case "range":
+                order = ["--reverse"] if request["reverse"] else []
+                return ["query", "space", request["space"], "--limit", request["limit"], *order]
+            case "history":
+                of = [request["account"]] if "account" in request else ["--space", request["space"]]
+                key = ["--key", bytes.fromhex(request["key_hex"]).decode()] if "key_hex" in request else []
+                return ["query", do, *of, *key]
+            case "total":
+                return ["program", "query", request["program"], do]
+        return ["query", "tx" if do == "receipt" else do, *([request["name"]] if "name" in request else [])]
+
+    def _events(self, start: int, until: int, seconds: int, after: Any = None) -> Any:
+        place = ["--after", "{height}:{hash}:{time}".format(**after)] if after else ["--from", start]
+        line = [str(word) for word in (self.program.binary, "--json", *self.place, "events", *place)]
+        blocks: list[Any] = []
+        with subprocess.Popen(
+            ["timeout", str(seconds), *line], env=self.program.env, stdout=subprocess.PIPE
+        ) as process:
+            for text in process.stdout or ():
+                if "error" in (event := json.loads(text)):
+                    return {"blocks": blocks, **event}
+                if event["kind"] == "block":
+                    blocks.append(event | {"transaction_ids": event["transactions"]})
+                    if event["height"] >= until:
+                        break
+            process.terminate()
+        return {"blocks": blocks}

@@ -1,0 +1,193 @@
+"""Everything that one seed has: its network, its users, its record, and the kinds of steps."""
+
+import time
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from random import Random
+from typing import Any
+
+from certified import Chain, Logs
+from nodes import Network, Node, succeed, wait
+from orders import Order, Orders, Verdict
+from program import Program
+from promises import Promise, expect
+from users import LIBRARIES, CommandLine, Library, User, order_for
+
+from tintype import Operation, SecretKey, Transaction, Transfer
+
+# The last two begin without an account.
+PEOPLE = ("alice", "bob", "carol", "erin", "frank")
+# Only the search's own blocks come from this account, so they never wait behind a user.
+TICKER = "dave"
+LAST_VALID = 1_000_000
+PATIENT_SECONDS = 25
+# A transaction that is not decided in so many blocks is held up, however slow the machine is.
+HELD_UP_BLOCKS = 12
+# Stands for the node that accepted a transaction, if the client has chosen it.
+SOME_NODE = "*"
+
+
+@dataclass(frozen=True)
+class Kind:
+    run: Callable[["World"], None]
+    weight: float
+    is_possible: Callable[["World"], object]
+
+
+KINDS: dict[str, Kind] = {}
+
+
+def step(weight: float, when: Callable[["World"], object]) -> Callable[[Callable[["World"], None]], None]:
+    """Makes a function a kind of step, which is drawn with this weight whenever it is possible."""
+    return lambda run: KINDS.update({run.__name__: Kind(run, weight, when)})
+
+
+class World:
+    def __init__(self, program: Program, random: Random, code: bytes) -> None:
+        self.program, self.random, self.code = program, random, code
+        self.story: list[str] = []
+        self.names = 0
+        validators, protocol = random.choice((1, 4, 4, 4)), random.choice((5, 6, 7, 8, 9, 9, 9, 9, 9, 9))
+        home = program.folder / "testnet"
+        options = ["--validators", validators, "--protocol", protocol, "--snapshot-interval", random.choice((10, 25))]
+        succeed(program, "testnet", "--detach", *options, "--base-port", program.reserve_ports(), "--dir", home)
+        self.note(" ".join(map(str, ("testnet", *options))))
+        for name in PEOPLE[3:]:
+            succeed(program, "keys", "add", name, "--dir", home)
+        self.key_files = {file.name: file for file in (home / "keys").iterdir()}
+        self.keys = {name: SecretKey.load(file) for name, file in self.key_files.items()}
+        self.net = Network.of_testnet(program, home)
+        self.logs = Logs(lambda: [node.folder for node in self.net.nodes])
+        program.cleanup.callback(self.logs.closed.set)
+        self.chain = Chain(self.net.genesis, self.logs)
+        self.orders = Orders(self.chain)
+        self.libraries: dict[str, Library] = {}
+        # The first block of the running chain, and the first one that its founders have.
+        self.first_block, self.past_from = 1, 1
+        # What steps leave for later ones: a backup, an archive, a saved copy, a consumer's position.
+        self.kept: dict[str, Any] = {}
+        self.settle()
+
+    def note(self, text: str) -> None:
+        self.story.append(text)
+
+    def new_folder(self, stem: str) -> Path:
+        self.names += 1
+        return self.program.folder / f"{stem}{self.names}"
+
+    def address(self, name: str) -> str:
+        return self.keys[name].address
+
+    def running(self) -> list[Node]:
+        return self.net.having("running")
+
+    def faulty(self) -> list[Node]:
+        return [node for node in self.net.nodes if node.state != "running" or node.clock]
+
+    def has_quorum(self, without: Node | None = None) -> bool:
+        powers = self.chain.state.validators[1]
+        voters = (node for node in self.running() if not node.clock and node is not without)
+        return 3 * sum(powers.get(node.key.address, 0) for node in voters) > 2 * sum(powers.values())
+
+    def is_calm(self) -> bool:
+        return not self.faulty()
+
+    def first_block_of(self, node: Node) -> int:
+        """From this height on, the node's folder has every block."""
+        first = min((int(file.stem) for file in node.folder.glob("ledger/*.log")), default=LAST_VALID)
+        return self.past_from if first <= self.first_block and (node.folder / "past").exists() else first
+
+    def command_line(self) -> CommandLine:
+        only = self.random.choice((None, self.random.choice(self.running())))
+        return CommandLine(
+            self.net, self.random.choice((self.net.home, self.net.desk)), only, self.random.random() < 0.5
+        )
+
+    def user(self) -> User:
+        name = self.random.choice((*LIBRARIES, "", ""))
+        if name and name not in self.libraries:
+            self.libraries[name] = Library(name, self.net, self.random.sample(self.net.nodes, len(self.net.nodes)))
+        return self.libraries[name] if name else self.command_line()
+
+    def close_libraries(self) -> None:
+        while self.libraries:
+            self.libraries.popitem()[1].close()
+
+    def draft(
+        self, sender: str, operations: Sequence[Operation], nonce: int = 0, last: int = LAST_VALID
+    ) -> Transaction:
+        return Transaction.sign(self.keys[sender], self.net.chain_id, nonce, last, tuple(operations))
+
+    def send(self, user: User, sender: str, group: Sequence[Sequence[Operation]], valid_for: int | None = None) -> None:
+        """Sends each list of operations as a transaction, all at once through one sender."""
+        orders = [self.orders.add(self.draft(sender, operations)) for operations in group]
+        is_calm = self.is_calm() and self.has_caught_up()
+        waits = self.has_quorum() and self.random.random() < 0.8
+        self.record(user, orders, self.ask_to_send(user, sender, orders, waits, valid_for))
+        for order in orders if is_calm and waits and valid_for is None else ():
+            states = [self.chain.upcoming(height) for height in range(order.sent_at, self.chain.height + 1)]
+            is_late = not order.verdict.is_open or order.verdict.code != "timeout" or len(states) > HELD_UP_BLOCKS
+            if order.verdict.height is None and is_late and all(state.can_pay(order.draft) for state in states):
+                expect(False, Promise.REFUSAL, f"nothing was wrong with {order}")
+
+    def ask_to_send(self, user: User, sender: str, orders: list[Order], waits: bool, valid_for: int | None) -> Any:
+        shown = "; ".join(f"{order.draft.operations!s:.110}" for order in orders)
+        self.note(f"{sender} sends with {user.name}{'' if waits else ', in a hurry'}, valid for {valid_for}: {shown}")
+        request = {"key": str(self.key_files[sender]), "orders": [order_for(order.draft) for order in orders]}
+        seconds = PATIENT_SECONDS if waits else 1 if user.name in LIBRARIES else 5
+        return user.ask("send", **request, seconds=seconds, valid_for=valid_for, waits=waits)
+
+    def record(self, user: User, orders: list[Order], answers: list[Any]) -> None:
+        for order, answer in zip(orders, answers, strict=True):
+            verdict = Verdict.read(answer)
+            if verdict.status == "pending":
+                found = (node.get(f"transactions/{verdict.id}") or {} for node in self.running())
+                signed = next((one["transaction"] for one in found if "transaction" in one), None)
+                order.signed = Transaction.decode(bytes.fromhex(signed)) if signed else None
+                order.accepted[user.nodes[0].name if len(user.nodes) == 1 else SOME_NODE] = time.time() * 1000
+            self.note(f"  {verdict.status} {verdict.code or ''}")
+            self.orders.tell(order, verdict)
+
+    def post(self, node: Node, transactions: Sequence[Transaction]) -> list[Order]:
+        """Sends signed transactions over HTTP, once."""
+        orders = [self.orders.add(transaction) for transaction in transactions]
+        answers = node.get("transactions", [{"transaction": tx.encoded.hex()} for tx in transactions])
+        for order, answer in zip(orders, answers or [{"id": tx.id} for tx in transactions], strict=True):
+            order.signed = order.draft
+            if answer.get("status") == "pending":
+                order.accepted[node.name] = time.time() * 1000
+            if answers:
+                self.orders.tell(order, Verdict.read(answer))
+            else:
+                order.verdict = Verdict("unknown", order.draft.id)
+        return orders
+
+    def tick(self, *operations: Operation) -> None:
+        """Waits for a block with a transaction of the search's own."""
+        self.chain.advance()
+        nonce = self.chain.state.nonces.get(self.address(TICKER), 0)
+        self.names += 1
+        tx = self.draft(TICKER, operations or [Transfer(self.address("faucet"), 1)], nonce, LAST_VALID + self.names)
+        self.orders.add(tx).verdict = Verdict("unknown", tx.id)
+
+        def is_committed() -> bool:
+            for node in self.running():
+                answers = node.get("transactions", [{"transaction": tx.encoded.hex()}])
+                if answers and answers[0]["status"] == "pending":
+                    node.get(f"transactions/{tx.id}?wait=1")
+                self.chain.advance()
+                if tx.id in self.chain.executed:
+                    return True
+            return False
+
+        wait(self.chain.at_stake, "a payment is committed", is_committed)
+
+    def has_caught_up(self) -> bool:
+        height = self.chain.height
+        return all(node.ready_height() >= height for node in self.running() if not node.clock)
+
+    def settle(self) -> None:
+        """Waits until the chain goes on, and all running nodes follow it."""
+        self.tick()
+        wait(self.chain.at_stake, "all running nodes follow the chain", self.has_caught_up)
