@@ -177,7 +177,8 @@ impl Simulation {
             }
             Effect::Evidence(found) => self.check_evidence(node, &found)?,
             Effect::Mempool(changes) => {
-                let height = self.nodes[node].disk.height();
+                // The disk may have later blocks of the same step already.
+                let height = self.nodes[node].acknowledged;
                 self.submissions.record(node, &changes, height);
                 self.accepted.record_changes(node, &changes);
                 self.nodes[node].disk.forget_dropped(&changes);
