@@ -360,7 +360,8 @@ export class Client {
    * @param {{ account: string } | { space: string, key?: string | Uint8Array }} of
    * @param {Fresh & { before?: string | null, limit?: number, verify?: boolean, past?: boolean }}
    *   [page]
-   * @returns {Promise<import('./history.js').HistoryPage>}
+   * @returns {Promise<{ transactions: (TransactionDetail & { verified: boolean })[], next: string | null, from_height: number,
+   *   to_height: number, complete: boolean, missing: import('./history.js').Heights[] }>}
    */
   async history(of, page = {}) {
     if (isMapped(arguments)) page = {};

@@ -219,7 +219,8 @@ export declare class Client {
      * @param {{ account: string } | { space: string, key?: string | Uint8Array }} of
      * @param {Fresh & { before?: string | null, limit?: number, verify?: boolean, past?: boolean }}
      *   [page]
-     * @returns {Promise<import('./history.js').HistoryPage>}
+     * @returns {Promise<{ transactions: (TransactionDetail & { verified: boolean })[], next: string | null, from_height: number,
+     *   to_height: number, complete: boolean, missing: import('./history.js').Heights[] }>}
      */
     history(of: {
         account: string;
@@ -231,7 +232,16 @@ export declare class Client {
         limit?: number;
         verify?: boolean;
         past?: boolean;
-    }): Promise<import('./history.js').HistoryPage>;
+    }): Promise<{
+        transactions: (TransactionDetail & {
+            verified: boolean;
+        })[];
+        next: string | null;
+        from_height: number;
+        to_height: number;
+        complete: boolean;
+        missing: import('./history.js').Heights[];
+    }>;
     /**
      * Follows the events of the chain.
      * @param {import('./events.js').EventOptions} [options]
