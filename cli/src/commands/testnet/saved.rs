@@ -58,8 +58,10 @@ pub(super) fn save(context: &Context, args: &SavedArgs) -> Result {
         true => stopped.start(context, &testnet),
         false => Ok(()),
     };
-    print(context, "saved", &saved?);
-    started
+    let saved = saved?;
+    started.map_err(|failure| failure.with_details(&json!({"saved": saved})))?;
+    print(context, "saved", &saved);
+    Ok(())
 }
 
 pub(super) fn load(context: &Context, args: &SavedArgs) -> Result {
@@ -233,7 +235,12 @@ impl StoppedNodes {
         })?;
         drop(self.postponed);
         let ready: Vec<Client> = self.ready.iter().filter_map(running_client).collect();
-        wait_until_ready(&ready)
+        // The copy is saved or loaded, and the nodes run. Without a quorum they cannot do more.
+        if let Err(late) = wait_until_ready(&ready) {
+            let advice = "it may lack a quorum; see `tintype status`";
+            context.out.note(&format!("{late} yet: {advice}"));
+        }
+        Ok(())
     }
 }
 
