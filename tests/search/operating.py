@@ -170,7 +170,7 @@ def expect_health(world: World, is_healthy: bool, why: str, *line: object) -> No
     def agrees() -> bool:
         code, document = command(world.program, *line)
         problems = [node["problems"] for node in document.get("nodes", ()) if node.get("problems")]
-        last[:] = [problems or [check for check in document.get("checks", ()) if check.get("status") != "ok"]]
+        last[:] = [problems or [check for check in document.get("checks", ()) if not check["ok"]]]
         return (code == 0) == is_healthy
 
     try:

@@ -38,6 +38,9 @@ class Backup:
     def __init__(self, world: World) -> None:
         self.world, self.place = world, world.new_folder("backup")
         self.log = self.place.with_suffix(".lines")
+        self.log.touch()
+        # The number of the first line after each start.
+        self.starts: list[int] = []
         self.start()
         wait(Promise.PAST, "the backup has a snapshot", lambda: self.lines("snapshot"))
         self.first = min(map(world.first_block_of, world.running()))
@@ -45,6 +48,7 @@ class Backup:
     def start(self) -> None:
         program, every = self.world.program, self.world.random.choice(("1", "25"))
         line: list[str | Path] = [program.binary, "--json", "backup", self.place, "--every", every]
+        self.starts.append(self.log.read_text().count("\n"))
         with self.log.open("a") as lines, self.place.with_suffix(".log").open("a") as errors:
             process = subprocess.Popen(
                 [*line, "--dir", self.world.net.desk], env=program.env, stdout=lines, stderr=errors, text=True
@@ -58,7 +62,10 @@ class Backup:
 
     def lines(self, kind: str) -> list[Any]:
         found = [json.loads(line) for line in self.log.read_text().splitlines(keepends=True) if line.endswith("\n")]
-        expect(not any("error" in line for line in found), Promise.LIVE, f"the backup has ended: {found[-1:]}")
+        for number, line in enumerate(found):
+            # Like any command, it fails if it reaches no node at its start.
+            is_excused = number in self.starts and line.get("error", {}).get("code") in ("unreachable", "not_ready")
+            expect("error" not in line or is_excused, Promise.LIVE, f"the backup has ended: {line}")
         return [line for line in found if line.get("kind") == kind]
 
     def source(self) -> Source:
