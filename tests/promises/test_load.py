@@ -10,10 +10,10 @@ START_BALANCE = 1_000_000
 
 
 class OutsideNodes(unittest.TestCase):
-    def join(self, name: str) -> Any:
+    def join(self, name: str, through: str = "testnet/node0") -> Any:
         """Starts a full node in a folder of its own."""
         program, port = self.program, self.program.reserve_ports()
-        peer = program.read("testnet/node0/run.json")["p2p"]
+        peer = program.read(f"{through}/run.json")["p2p"]
         addresses = f"--peer {peer} --listen 127.0.0.1:{port} --http 127.0.0.1:{port + 1}"
         program(f"init --dir {name} --genesis testnet/genesis.json {addresses}")
         return program.start_node(name)
@@ -70,7 +70,7 @@ class OutsideNodes(unittest.TestCase):
             self.assert_refuses_reads("stopped")
 
             # A new outside node follows, and its users' payments count.
-            self.join("new")
+            new = self.join("new")
             program.reach("new", abandoned)
             program(f"tx transfer dave carol 1 --node {program.url('new')}")
             program("testnet add")
@@ -79,10 +79,26 @@ class OutsideNodes(unittest.TestCase):
             self.assertEqual(list(program.folder.glob("testnet/*/evidence/*")), [])
 
             program("testnet down")
+            stop(new)
             stop(stopped)
             self.assertIn("the chain went back", str(program("doctor --dir stopped", 1)["checks"]))
             program.start_node("stopped")
             self.assert_refuses_reads("stopped")
+
+            # A new node that meets only this one takes none of its blocks.
+            self.join("misled", "stopped")
+            eventually("it has a peer", lambda: "connected" in (program.folder / "misled/node.log").read_text())
+            program("status --dir misled --wait 3", 1)
+            self.assertEqual(self.height("misled"), 0)
+
+    def test_save_and_load_work_without_a_quorum(self) -> None:
+        with sandbox(binary()) as program:
+            program(f"testnet --detach --validators 2 --base-port {program.reserve_ports()}")
+            program("testnet stop node1")
+            saved = program("testnet save stalled")
+            self.assertEqual(program("testnet load stalled")["root"], saved["root"])
+            program("testnet start node1")
+            self.assertGreater(program("tx transfer alice bob 7")["height"], saved["height"])
 
     def test_it_knows_although_the_validators_have_changed_on_its_branch(self) -> None:
         with sandbox(binary()) as self.program:

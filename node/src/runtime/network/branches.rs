@@ -5,7 +5,8 @@
 //!
 //! That does not protect a testnet right after a load: the abandoned blocks continue its last one,
 //! with valid certificates. So its nodes take nothing from a peer outside the testnet until that
-//! shows a block that was made after the load. They answer its requests all the time.
+//! shows a block that was made after the load. They answer its requests all the time. A node that
+//! knows that it is on an abandoned branch answers none.
 
 use super::{PeerService, peer_heads::check_head};
 use crate::runtime::monitoring::diagnostics::WentBack;
