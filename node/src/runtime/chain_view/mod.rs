@@ -29,7 +29,7 @@ use history::History;
 use index::{IndexedBlock, TransactionIndex};
 use kept_headers::KeptHeaders;
 use ledger::{
-    block::{CertifiedHeader, CommittedBlock},
+    block::{CertifiedHeader, CommittedBlock, Header},
     envelope::AttestedRoot,
     genesis::Genesis,
     hash::{StateRoot, TxId, ValidatorSetHash},
@@ -143,6 +143,7 @@ impl ChainView {
         lock(&self.failed_operations).record(executed);
         // Wait without the lock: checking votes needs it too.
         self.index.wait_for_room();
+        self.keep_change(&block.header);
         let old = {
             let mut recent = self.recent();
             self.index.add(indexed);
@@ -157,6 +158,18 @@ impl ChainView {
         self.transactions_total
             .fetch_add(sent.count() as u64, Ordering::Relaxed);
         self.has_committed.store(true, Ordering::Relaxed);
+    }
+
+    /// Keeps the headers around a change of the validators at once. Damage or a resync can take
+    /// their blocks without notice.
+    fn keep_change(&self, header: &Header) {
+        let parent = |head: &CertifiedHeader| (head.header.height, head.header.validators);
+        let parent = self.recent().head.as_ref().map(parent);
+        if let Some((height, _)) = parent.filter(|(_, set)| *set != header.validators)
+            && let Err(error) = self.keep_headers(height..=height)
+        {
+            tracing::warn!(%error, "cannot keep the headers around a change of the validators");
+        }
     }
 
     /// The height of the last state.
@@ -270,7 +283,7 @@ impl ChainView {
         std::iter::once(self.index.disk()).chain(self.history.as_ref().map(History::disk))
     }
 
-    /// Keeps the headers that light clients need of these blocks, which are about to be pruned.
+    /// Keeps the headers that light clients need of these blocks.
     pub fn keep_headers(&self, heights: RangeInclusive<Height>) -> Result<(), StoreError> {
         let validators = |hash: &_| self.validator_set(hash);
         self.kept_headers

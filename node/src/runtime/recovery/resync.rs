@@ -4,8 +4,9 @@
 //! The write-ahead log stays, because the node must never sign something that conflicts with what it has signed. The snapshots stay, so that
 //! only what has changed since is fetched.
 
-use crate::{config::NodeDir, versions};
-use ledger::store::{DirLock, StoreError, volume};
+use super::keep_headers_of;
+use crate::{config::NodeDir, runtime::jobs::Jobs, versions};
+use ledger::store::{DirLock, LogReader, StoreError, volume};
 use std::path::PathBuf;
 
 /// Moves the block log of a node to a folder `ledger.set-aside-N`, and returns that folder. `None` if there was no log.
@@ -21,6 +22,12 @@ pub fn set_blocks_aside(dir: &NodeDir) -> Result<Option<PathBuf>, StoreError> {
     volume::clear(&dir.index())?;
     volume::clear(&dir.history())?;
     let log = dir.ledger();
+    // Earlier releases kept these headers only when they pruned. A resync must work on any log.
+    if let (Ok((blocks, ..)), Ok(genesis)) = (LogReader::open_to_damage(&log), dir.genesis())
+        && let Err(error) = keep_headers_of(&blocks, dir, &genesis, &Jobs::default())
+    {
+        tracing::warn!(%error, "cannot keep the headers around the changes of the validators");
+    }
     let aside = volume::is_used(&log).then(|| volume::set_aside(&log, "set-aside"));
     aside.transpose()
 }
