@@ -3,9 +3,10 @@
 import json
 import re
 import shlex
+import shutil
 import subprocess
 
-from program import ROOT, TIMEOUT_SECONDS, eventually
+from program import ROOT, TIMEOUT_SECONDS, eventually, stop
 from scene import PAY, PAYEE, Network, Scene
 
 import tintype
@@ -86,8 +87,31 @@ class Newcomers(Scene):
                 return [transactions.map((one) => one.id), complete];"""
             self.assertEqual(javascript(nodes, genesis, body), expected)
 
+    def test_what_was_missing_at_a_height_is_an_answer_after_later_writes(self):
+        body = f"""const known = await client.block('latest');
+            client.noteWrite(known);
+            return client.record('notes', 'none', {{ height: {self.early} }}).catch((error) => error.code);"""
+        urls, genesis = [self.program.url("testnet/node0")], self.program.folder / "testnet/genesis.json"
+        self.assertEqual(javascript(urls, genesis, body), "not_found")
+
     def test_a_node_may_take_the_longest_time_to_join(self):
         self.program(f"testnet add patient --timeout {2**64 - 1}")
+
+
+class Resynced(Scene):
+    def test_a_node_that_lost_its_blocks_still_proves_a_change_of_the_validators(self):
+        net = self.network({"a": 1, "b": 0, "c": 0})
+        net.set_power("b", 9, ["a"], "b")
+        net.stop("a")
+        net.snapshot_from("c", net.take_snapshot("b"))
+        net.stop("c")
+        # An earlier release has kept no headers.
+        for name, lost, options in (("older", "validators/headers", "--resync"), ("damaged", "ledger", "")):
+            shutil.rmtree(self.copy("c", name) / lost, ignore_errors=True)
+            process = self.program.start_node(name, options)
+            self.program.reach(name, net.height("b"))
+            self.assert_has(self.program(f"query accounts --dir {name}"), verified=True)
+            stop(process)
 
 
 class PrunedAndBehind(Scene):

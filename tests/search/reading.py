@@ -16,8 +16,10 @@ FOLLOWED_BLOCKS_MAX = 60
 
 
 def holders(user: User, path: str, height: int = 1) -> set[Node]:
-    """The user's nodes that follow the chain, and answer this request."""
-    return {node for node in user.nodes if node.ready_height() >= height and node.get(path)}
+    """The user's nodes that follow the chain, and answer this request with a proof."""
+    answers = {node: node.get(path) for node in user.nodes if node.ready_height() >= height}
+    # A node that keeps very few blocks has recent states whose headers are gone.
+    return {node for node, answer in answers.items() if answer and answer.get("verified") is not False}
 
 
 def read(world: World, do: str, path: str, promise: Promise = Promise.READ, **request: Any) -> tuple[User, Any]:

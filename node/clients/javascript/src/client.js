@@ -113,7 +113,7 @@ export class Client {
   #askFresh({ height, minHeight }, attempt, heightOf = (/** @type {any} */ answer) => answer.to_height ?? answer.height) {
     if (height != null && Number(height) < Number(minHeight ?? 0)) throw new TintypeError('bad_request', 'height is below minHeight', 'give only one of them');
     const least = Math.max(Number(minHeight ?? 0), this.#minHeight);
-    return this.#freshness.ask({ minHeight: least, heightOf: height == null ? heightOf : () => Infinity }, attempt);
+    return this.#freshness.ask(height == null ? { minHeight: least, heightOf } : { minHeight: least, heightOf: () => Infinity, isPast: true }, attempt);
   }
 
   /**

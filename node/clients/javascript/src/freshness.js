@@ -8,8 +8,8 @@ import { behind, contradicts, headOf } from './position.js';
 /** @typedef {import('./position.js').Position} Position */
 /**
  * `heightOf` is the height of an answer's state: `Infinity` if it holds at any later one, and null
- * if it does not say.
- * @typedef {{ minHeight?: number | null, heightOf: (answer: any) => number | null }} Wanted
+ * if it does not say. `isPast` marks a read of a given height: an entry that is missing there stays so.
+ * @typedef {{ minHeight?: number | null, heightOf: (answer: any) => number | null, isPast?: boolean }} Wanted
  */
 
 /** How long a read waits for a node to catch up. A chain that went back has a new block by then. */
@@ -81,7 +81,7 @@ export class Freshness {
     const answer = attempt(node);
     if (needed === 0) return answer;
     const height = await answer.then(wanted.heightOf, ({ code, details }) =>
-      ABSENT.test(code) ? (details.height ?? details.absence?.height) : Infinity,
+      ABSENT.test(code) && !(wanted.isPast && code === 'not_found') ? (details.height ?? details.absence?.height) : Infinity,
     );
     if (height >= needed) return answer;
     const head = await headOf(node);
