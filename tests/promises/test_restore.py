@@ -7,7 +7,7 @@ import subprocess
 
 from program import BURNER, ROOT, eventually
 from runbooks import Section
-from scene import ACCOUNTS, PAY, PAYEE, Network, Scene, addresses, contents, damage, outcomes
+from scene import ACCOUNTS, PAY, PAYEE, Backup, Network, Scene, addresses, contents, damage, outcomes
 
 from tintype import CreateSpace, Put, Transfer
 from tintype.programs import call, deploy
@@ -107,6 +107,16 @@ class Undone(Scene):
         self.assertRegex(text, r"undone +16 committed transactions\n")
         self.assertEqual(re.findall(r"^undone +(\w{64})$", text, re.MULTILINE), self.ids)
         self.assert_has(self.rehearse("a")["undone"], count=0, ids=[], blocks=0, complete=True)
+
+    def test_a_backup_that_begins_later_does_not_hide_an_older_source(self):
+        self.net.start("a")
+        backup = Backup(self.program, "late --dir a")
+        backup.reach("snapshot", self.snapshot)
+        backup.kill()
+        self.net.stop("a")
+        early = f"--to-height {self.snapshot - 1}"
+        self.assertIn("late begins at height", self.program(f"restore late {early} --dry-run", 3)["error"]["message"])
+        self.assert_has(self.rehearse(f"late a {early}")["undone"], complete=True)
 
     def test_blocks_that_the_sources_cannot_show_are_counted(self):
         damage(self.copy("a", "damaged") / LOG, self.payments[5].encoded)

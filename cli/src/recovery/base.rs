@@ -61,13 +61,16 @@ impl ChainTip {
                 Self::of_genesis(genesis).map_err(|e| invalid_snapshot("the genesis", &e))?,
                 None,
             )),
-            None => Err(match sources.warnings.last() {
-                Some(why) => Failure::new(
+            None => Err(match (sources.warnings.last(), &sources.late_backup) {
+                (Some(why), _) => Failure::new(
                     Exit::Disagreement,
                     "verification_failed",
                     format!("no source has an intact snapshot: {why}"),
                 ),
-                None => Failure::not_found("no source has a snapshot to begin with"),
+                (None, Some((name, height))) => {
+                    Failure::not_found(format!("{name} begins at height {height}"))
+                }
+                (None, None) => Failure::not_found("no source has a snapshot to begin with"),
             }
             .help("add another source, or choose a later --to-height")),
         }

@@ -80,6 +80,8 @@ pub struct Sources {
     pub picture_damaged: bool,
     /// Faults that cost nothing, because something else stands in.
     pub warnings: Vec<String>,
+    /// A backup whose first snapshot is above the wanted height, and that snapshot's height.
+    pub late_backup: Option<(String, Height)>,
 }
 
 impl Sources {
@@ -277,10 +279,14 @@ impl Sources {
                 Err(failure) => return Err(failure),
             }
         }
-        Err(first_failure.unwrap_or_else(|| {
-            Failure::not_found(format!("{} begins at height {oldest}", place.name()))
-                .help("choose a later --to-height")
-        }))
+        if let Some(failure) = first_failure {
+            return Err(failure);
+        }
+        // Its blocks still count, and show what the restore undoes.
+        let first = BucketSnapshot::open_listed(place, listed[0], &Trust::SelfSigned)?;
+        self.check_chain(&first.name, first.manifest.header().chain)?;
+        self.late_backup = Some((place.name(), *oldest));
+        Ok(())
     }
 
     fn add_loaded(&mut self, archive: LoadedArchive, options: &RecoveryOptions) -> Result {
