@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { alice, bob, client, open, shows, testnet, useTestnet } from './pages.js';
+import { alice, alterAnswers, bob, client, open, shows, testnet, useTestnet } from './pages.js';
 import { serve, startProxy } from './proxy.js';
 
 useTestnet('--validators', '1', '--keep-blocks', '8');
@@ -58,13 +58,11 @@ test('an open page says where the blocks begin while the node prunes', async (t)
   await shows(page, /^(?!.*sent 4,321).*✓ verified here.*This history begins at block \d+/s);
   assert.doesNotMatch(await page.locator('main').innerText(), /sent 4,321|There is none/);
 
-  const { height } = await client.get('/v1/status');
   for (const [path, title] of [
     [`block/${old.height}`, 'This is not kept any more'],
     [`search/${old.id}`, 'Nothing was found'],
     [`blocks/${old.height}`, 'This is not kept any more'],
     [`transaction/${old.id}`, 'The nodes say that there is no such thing'],
-    [`blocks/${height}`, ` to ${height}`],
   ]) {
     await page.goto(`${testnet.url}/#chain=${testnet.chain}/${path}`);
     await shows(page, title, 'h1');
@@ -73,4 +71,15 @@ test('an open page says where the blocks begin while the node prunes', async (t)
   await page.getByRole('link', { name: 'Now', exact: true }).click();
   await shows(page, 'All state roots are equal');
   await shows(page, '✓', '#trust');
+});
+
+test('a list of blocks begins later if the node has pruned since its last status', async (t) => {
+  const page = await open(t, null, { isAlone: true });
+  await alterAnswers(page, (answer, { pathname }) => {
+    if (pathname === '/v1/status') answer.earliest_block -= 2;
+  });
+  // A block that is yet to come cannot be pruned before the page reads it.
+  const height = (await client.get('/v1/status')).height + 2;
+  await page.goto(`${testnet.url}/#chain=${testnet.chain}/blocks/${height}`);
+  await shows(page, ` to ${height}`, 'h1');
 });

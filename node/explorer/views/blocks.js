@@ -8,21 +8,34 @@ import { block as blockLink, card, firstKept, heading, rows } from './parts.js';
 
 const LENGTH = 50;
 
+/** Newest first. @type {(client: Client, from: number, to: number) => Promise<any[]>} */
+async function read(client, from, to) {
+  const found = [];
+  const stop = new AbortController();
+  for await (const event of client.events({ from, signal: stop.signal })) {
+    if (event.event === 'block') found.unshift(event);
+    if (event.height >= to) break;
+  }
+  stop.abort();
+  return found;
+}
+
 /** @type {View} */
 export const blocks = {
   /** Older blocks. The newest ones are known. */
   async load({ route, chain, network: { earliest } }) {
     const to = Number(text(route.names[0]));
     if (!to) return [];
-    if (to < earliest) throw { code: 'pruned', message: `block ${count(to)} is older than those of the nodes` };
-    const found = [];
-    const stop = new AbortController();
-    for await (const event of chain.client.events({ from: Math.max(to - LENGTH + 1, earliest), signal: stop.signal })) {
-      if (event.event === 'block') found.unshift(event);
-      if (event.height >= to) break;
+    for (let from = Math.max(to - LENGTH + 1, earliest); from <= to; ) {
+      try {
+        return await read(chain.client, from, to);
+      } catch (/** @type {any} */ error) {
+        if (error.code !== 'pruned') throw error;
+        // The nodes have pruned since they were last asked.
+        from = Math.max(from + 1, (await chain.client.get('/v1/status')).earliest_block ?? 0);
+      }
     }
-    stop.abort();
-    return found;
+    throw { code: 'pruned', message: `block ${count(to)} is older than those of the nodes` };
   },
 
   show(context, older) {
