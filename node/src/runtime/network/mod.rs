@@ -147,6 +147,8 @@ fn handle(
             service.drop_gossip(&gossip, DropReason::OtherBranch);
         }
         Event::Gossip(gossip) => gossip_threads.enqueue(service, gossip),
+        // The abandoned blocks have valid certificates, so a new node would take them for the chain's.
+        Event::Request { .. } if service.diagnostics.went_back().is_some() => {}
         Event::Request {
             from,
             request,

@@ -27,10 +27,6 @@ pub async fn answer(
     reply: Reply,
     _permit: RequestPermit,
 ) {
-    // The abandoned blocks have valid certificates, so a new node would take them for the chain's.
-    if service.diagnostics.went_back().is_some() {
-        return;
-    }
     match request {
         Request::Status => {
             // Listing the snapshots may wait for the disk.
