@@ -1,7 +1,7 @@
 //! The `tintype` binary.
 //!
-//! It keeps the system's allocator: mimalloc and jemalloc update the state tree faster, but take
-//! more memory, which is what limits a state (docs/benchmarks.md).
+//! It keeps the system's allocator: mimalloc and jemalloc update the state tree 5 to 25 % faster,
+//! but a node with mimalloc took twice the memory, which is what limits a state.
 
 use std::process::ExitCode;
 

@@ -1,6 +1,6 @@
 """Measures the figures of docs/benchmarks.md. Prints a Markdown table for each scenario.
 
-Needs Linux, and root or user namespaces. A missed goal is a result; a failed run is an error.
+Needs Linux, and root or user namespaces.
 """
 
 import argparse
@@ -67,8 +67,8 @@ def parser() -> argparse.ArgumentParser:
     add = made.add_argument
     add("scenarios", nargs="*", metavar="SCENARIO")
     add("--program", type=executable, metavar="PATH", help="the program to measure [default: build this checkout]")
-    add("--baseline", type=executable, metavar="PATH", help="the program of --baseline-commit [default: build it]")
-    add("--baseline-commit", default="1807688", metavar="COMMIT", help="[default: 1807688, to which the goals refer]")
+    add("--baseline", type=executable, metavar="PATH", help="a program to compare with")
+    add("--baseline-commit", metavar="COMMIT", help="a commit to compare with; it is built unless --baseline is given")
     add("--cometbft", type=executable, metavar="PATH", help="CometBFT's program, with its tool `load` beside it")
     add("--runs", type=count, metavar="N", help=f"runs of each side [default: {RUNS}, or as the scenario says]")
     add("--seconds", type=count, default=10, metavar="S", help="seconds of load in each run [default: 10]")
@@ -80,11 +80,9 @@ def parser() -> argparse.ArgumentParser:
 
 
 def method(name: str, result: Result, settings: Settings) -> str:
-    words = ["git", "describe", "--always", "--dirty= with changes", "--exclude=*"]
-    commit = subprocess.run(words, cwd=ROOT, capture_output=True, text=True).stdout.strip() or "an unknown commit"
     sizes = f"--sizes {','.join(map(str, settings.sizes))}" if settings.sizes else ""
     command = " ".join(filter(None, ["just benchmark", name, result.options, sizes]))
-    return f"`{command}`, at {commit} on {date.today()}, on {machine()}."
+    return f"`{command}`, {date.today()}, on {machine()}."
 
 
 def run(name: str, settings: Settings, as_json: bool) -> None:
@@ -97,7 +95,11 @@ def run(name: str, settings: Settings, as_json: bool) -> None:
     document = {"scenario": name, "method": how, "rows": result.rows}
     print(json.dumps(document) if as_json else f"## {name}\n\n{text}\n", flush=True)
     if settings.writes:
-        PAGE.write_text(with_section(PAGE.read_text(), name, text))
+        page = PAGE.read_text()
+        # The head of the page names its machine. Only a table from another one says so itself.
+        if machine() in page.split("\n## ")[0]:
+            text = text.replace(f", on {machine()}", "")
+        PAGE.write_text(with_section(page, name, text))
         for file, svg in result.plots.items():
             (PAGE.parent / "plots" / file).write_text(svg)
 
@@ -108,6 +110,8 @@ def main() -> int:
     names = given.scenarios or [name for name, one in SCENARIOS.items() if one in DEFAULT]
     if unknown := [name for name in names if name not in SCENARIOS]:
         command.error(f"there is no scenario `{unknown[0]}`; choose from {', '.join(SCENARIOS)}")
+    if given.write and (given.baseline or given.baseline_commit):
+        command.error("--write takes no baseline: the page describes one program")
     programs = given.program, given.baseline, given.baseline_commit, given.cometbft
     settings = Settings(*programs, given.runs, given.seconds, given.accounts, given.sizes, given.write)
     failed = []

@@ -8,11 +8,12 @@ import sys
 import tempfile
 import time
 from collections.abc import Mapping
+from contextlib import nullcontext
 from functools import partial
 from pathlib import Path
 
 from program import ROOT, source_of
-from results import Figures, Goal, Result, markdown, number
+from results import Figures, Result, markdown, number
 from settings import Settings
 
 CPU = "CPU minutes"
@@ -45,10 +46,11 @@ def cold_build(source: Path, wrapper: str = "") -> Figures:
 
 
 def build(settings: Settings) -> Result:
-    """a cold release build of this checkout and of the baseline's commit (one run)"""
-    with source_of(settings.baseline_commit) as old:
-        sides = {"this program": partial(cold_build, ROOT), f"`{settings.baseline_commit}`": partial(cold_build, old)}
-        result = settings.compare(sides, {CPU: Goal(at_most=0.7)}, runs=1)
+    """a cold release build of this checkout, and of --baseline-commit (one run)"""
+    commit = settings.baseline_commit
+    with source_of(commit) if commit else nullcontext() as old:
+        sources = {"this program": ROOT, str(commit): old}
+        result = settings.compare({side: partial(cold_build, path) for side, path in sources.items() if path}, runs=1)
     result.options = f"--runs {settings.runs or 1}"
     return result
 

@@ -7,13 +7,11 @@ from statistics import median
 from chains import NEVER, testnet
 from meter import output
 from program import BURNER, example
-from results import Figures, Goal, Result, markdown, number
+from results import Figures, Result, markdown, number
 from settings import Settings
 from states import cargo
 
 RATE = "transactions/s"
-# Half of the default `propose_timeout_ms`.
-BLOCK_MS_MAX = 250
 # More than an account's share of fuel lets it run in a second.
 BURNS_PER_SECOND = 20
 REQUESTS = 200
@@ -29,7 +27,7 @@ def calls(settings: Settings) -> Result:
             return {RATE: chain.load(settings.program, settings.seconds, options).rate}
 
     sides = {"calls": partial(measure, "--call counter add"), "transfers": partial(measure, "")}
-    return settings.compare(sides, {RATE: Goal(at_least=1 / 3)})
+    return settings.compare(sides)
 
 
 def burner(settings: Settings) -> Result:
@@ -53,12 +51,11 @@ def burner(settings: Settings) -> Result:
             return {RATE: rate}
 
     sides = {"with the burner": partial(measure, True), "without": partial(measure, False)}
-    return settings.compare(sides, {RATE: Goal(at_least=0.5)})
+    return settings.compare(sides)
 
 
 def latest_ten(settings: Settings) -> Result:
     """the ten highest keys of a space with 1 M records, and of one with 1,000"""
-    later = "later requests, ms"
 
     def measure(entries: int) -> Figures:
         with testnet(settings.program, f"--validators 1 --entries {entries} --snapshot-interval {NEVER}") as chain:
@@ -66,21 +63,17 @@ def latest_ten(settings: Settings) -> Result:
             url = f"{chain.url}/v1/spaces/{space['name']}/range?reverse=true&limit=10&proof=true"
             curl = ["curl", "--fail", "--silent", "--noproxy", "*", "--write-out", "%{time_total}\n"]
             times = [float(line) for line in output(chain.host, curl + ["-o", "/dev/null", url] * REQUESTS).split()]
-        return {later: 1e3 * median(times[1:]), "first request, ms": 1e3 * times[0]}
+        return {"later requests, ms": 1e3 * median(times[1:]), "first request, ms": 1e3 * times[0]}
 
     entries = settings.large_state(1_000_000)
     sides = {f"{count:,} records": partial(measure, count) for count in (entries, 1000)}
-    return settings.compare(sides, {later: Goal(at_most=3)}, runs=3)
+    return settings.compare(sides, runs=3)
 
 
 def worst_blocks(_: Settings) -> Result:
     """the slowest blocks that programs can make, executed on one core"""
     cases = cargo(0, "bench", "--locked", "-p", "tintype-ledger", "--bench", "programs")
     rows = sorted(cases.values(), key=lambda row: -row["scaled_ms"])
-
-    def cells(row: Figures) -> list[str]:
-        goal = f"at most {BLOCK_MS_MAX}: {'met' if row['scaled_ms'] <= BLOCK_MS_MAX else 'missed'}"
-        return [str(row["case"]), number(row["ms"]), number(row["scaled_ms"]), goal]
-
-    head = [f"the slowest of {len(rows)} blocks, full of", "ms", "scaled to the most fuel, ms", "goal"]
-    return Result(rows, markdown(head, map(cells, rows[:5])), "")
+    cells = ([str(row["case"]), number(row["ms"]), number(row["scaled_ms"])] for row in rows[:5])
+    head = [f"the slowest of {len(rows)} blocks, full of", "ms", "scaled to the most fuel, ms"]
+    return Result(rows, markdown(head, cells), "")

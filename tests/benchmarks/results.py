@@ -1,6 +1,5 @@
 """Runs the sides of a comparison in turns, and turns figures into tables, plots and documents."""
 
-import math
 import re
 import subprocess
 import sys
@@ -12,23 +11,6 @@ from typing import Any
 
 # The names are those of the table, with their units.
 Figures = dict[str, float]
-
-
-@dataclass(frozen=True)
-class Goal:
-    """A bound for the ratio of the first side to the second, or for the first side's own figure."""
-
-    at_least: float = 0
-    at_most: float = math.inf
-    is_ratio: bool = True
-
-    def is_met(self, figure: float, ratio: float | None) -> bool:
-        value = ratio if self.is_ratio else figure
-        return value is not None and self.at_least <= value <= self.at_most
-
-    def __str__(self) -> str:
-        word, bound = ("at least", self.at_least) if self.at_least else ("at most", self.at_most)
-        return f"{word} {'x ' if self.is_ratio else ''}{number(bound)}"
 
 
 @dataclass(frozen=True)
@@ -76,24 +58,20 @@ def in_turns(sides: Mapping[str, Callable[[], Figures]], runs: int) -> dict[str,
     return figures
 
 
-def compared(runs: Mapping[str, Sequence[Figures]], goals: Mapping[str, Goal]) -> list[dict[str, Any]]:
+def compared(runs: Mapping[str, Sequence[Figures]]) -> list[dict[str, Any]]:
     """A row for each figure. Its ratio is that of the medians of the first two sides."""
     rows = []
     for name in dict.fromkeys(name for side in runs.values() for figures in side for name in figures):
         values = {side: [figures[name] for figures in runs[side] if name in figures] for side in runs}
         ours, theirs, *_ = (*values.values(), [])
         has_ratio = len(ours) == len(theirs) > 0 and all(theirs)
-        ratio = median(ours) / median(theirs) if has_ratio else None
-        goal = goals.get(name)
         rows.append(
             {
                 "measure": name,
                 "runs": values,
                 "medians": {side: median(found) for side, found in values.items() if found},
-                "ratio": ratio,
+                "ratio": median(ours) / median(theirs) if has_ratio else None,
                 "ratios": [a / b for a, b in zip(ours, theirs, strict=True)] if has_ratio else [],
-                "goal": str(goal) if goal else None,
-                "is_met": goal.is_met(median(ours), ratio) if goal else None,
             }
         )
     return rows
@@ -107,14 +85,13 @@ def with_spread(middle: float | None, values: Sequence[float]) -> str:
 
 
 def comparison_table(rows: Sequence[Mapping[str, Any]]) -> str:
-    has_goals = any(row["goal"] for row in rows)
+    has_ratios = len(rows[0]["runs"]) > 1
 
     def cells(row: Mapping[str, Any]) -> list[str]:
         sides = [with_spread(row["medians"].get(side), values) for side, values in row["runs"].items()]
-        goal = f"{row['goal']}: {'met' if row['is_met'] else 'missed'}" if row["goal"] else ""
-        return [row["measure"], *sides, with_spread(row["ratio"], row["ratios"]), *[goal] * has_goals]
+        return [row["measure"], *sides, *[with_spread(row["ratio"], row["ratios"])] * has_ratios]
 
-    return markdown(["measure", *rows[0]["runs"], "ratio", *["goal"] * has_goals], map(cells, rows))
+    return markdown(["measure", *rows[0]["runs"], *["ratio"] * has_ratios], map(cells, rows))
 
 
 def sizes_table(rows: Sequence[Figures]) -> str:

@@ -8,7 +8,7 @@ from functools import cached_property, partial
 from pathlib import Path
 
 from program import ROOT, TARGET, build
-from results import Figures, Goal, Result, compared, comparison_table, in_turns
+from results import Figures, Result, compared, comparison_table, in_turns
 
 RUNS = 5
 # Of a state with this many entries, nodes take a snapshot at their first block.
@@ -19,7 +19,7 @@ LARGE_ENTRIES_MIN = 100_000
 class Settings:
     given_program: Path | None
     given_baseline: Path | None
-    baseline_commit: str
+    baseline_commit: str | None
     cometbft: Path | None
     runs: int | None
     seconds: int
@@ -35,21 +35,19 @@ class Settings:
         return TARGET / "release" / "tintype"
 
     @cached_property
-    def baseline(self) -> Path:
-        return self.given_baseline or build(self.baseline_commit)
+    def baseline(self) -> Path | None:
+        return self.given_baseline or (build(self.baseline_commit) if self.baseline_commit else None)
 
     def large_state(self, default: int) -> int:
         entries = max(self.sizes or [default])
         assert entries >= LARGE_ENTRIES_MIN, f"this scenario needs --sizes {LARGE_ENTRIES_MIN} or more"
         return entries
 
-    def compare(
-        self, sides: Mapping[str, Callable[[], Figures]], goals: Mapping[str, Goal] | None = None, runs: int = RUNS
-    ) -> Result:
+    def compare(self, sides: Mapping[str, Callable[[], Figures]], runs: int = RUNS) -> Result:
         runs = self.runs or runs
-        rows = compared(in_turns(sides, runs), goals or {})
+        rows = compared(in_turns(sides, runs))
         return Result(rows, comparison_table(rows), f"--runs {runs} --seconds {self.seconds}")
 
-    def against_baseline(self, measure: Callable[[Path], Figures], goals: Mapping[str, Goal] | None = None) -> Result:
-        programs = {"this program": self.program, f"`{self.baseline_commit}`": self.baseline}
-        return self.compare({side: partial(measure, program) for side, program in programs.items()}, goals)
+    def against_baseline(self, measure: Callable[[Path], Figures]) -> Result:
+        programs = {"this program": self.program, self.baseline_commit or "the baseline": self.baseline}
+        return self.compare({side: partial(measure, program) for side, program in programs.items() if program})

@@ -1,4 +1,4 @@
-"""Scenarios that compare this program with a baseline, and with itself without a feature.
+"""Scenarios that measure this program: alone, beside a baseline, or beside itself without a feature.
 
 Each run has a new chain, and `bench` of this program loads both sides.
 """
@@ -9,7 +9,7 @@ from pathlib import Path
 
 from chains import LOW_RATE, NEVER, Load, testnet
 from meter import SERIAL_THREAD, cpu_seconds
-from results import Figures, Goal, Result
+from results import Figures, Result
 from settings import Settings
 
 RATE, P50, BLOCK_CPU = "transfers/s", "p50, ms", "CPU a block and node, ms"
@@ -48,22 +48,19 @@ def at_full_load(settings: Settings, options: str, program: Path) -> Figures:
 
 def transfers(settings: Settings) -> Result:
     """four validators under full load"""
-    return settings.against_baseline(partial(at_full_load, settings, ""), {RATE: Goal(at_least=1.6)})
+    return settings.against_baseline(partial(at_full_load, settings, ""))
 
 
 def many_accounts(settings: Settings) -> Result:
     """the same, from 20,000 accounts"""
-    return settings.against_baseline(partial(at_full_load, settings, "--accounts 20000"), {RATE: Goal(at_least=1.4)})
+    return settings.against_baseline(partial(at_full_load, settings, "--accounts 20000"))
 
 
 def one_validator(settings: Settings) -> Result:
-    """one validator against the signature ceiling; its threads and its serial share"""
-    share = "share of the baseline's ceiling"
+    """one validator under full load: its threads and its serial share"""
 
     def measure(program: Path) -> Figures:
         with testnet(program, "--validators 1") as chain:
-            # The baseline measures it for both sides, so that faster signatures do not move the goal.
-            ceiling = chain("bench --seconds 1 --rate 1 --accounts 2", settings.baseline)["ceiling_per_second"]
             load = chain.load(settings.program, settings.seconds)
         used, serial = load.used, load.used.threads.get(SERIAL_THREAD)
         assert serial, f"the node has no thread `{SERIAL_THREAD}`"
@@ -72,33 +69,28 @@ def one_validator(settings: Settings) -> Result:
         threads["other threads"] = max(used.cpu_seconds - sum(threads.values()), 0)
         return {
             RATE: load.rate,
-            share: load.rate / ceiling,
-            "the baseline's ceiling, signatures/s": ceiling,
             "serial share of the CPU time": serial / used.cpu_seconds,
             "bound by the serial thread, transfers/s": used.transactions / serial,
             **throughput(load),
             **{f"CPU a transfer in {name}, µs": 1e6 * s / used.transactions for name, s in threads.items()},
         }
 
-    return settings.against_baseline(measure, {share: Goal(at_least=0.65, is_ratio=False)})
+    return settings.against_baseline(measure)
 
 
 def latency(settings: Settings) -> Result:
     """four validators at 50 transfers/s: latency, and CPU a block"""
-    half = Goal(at_most=1 / 2)
-    return settings.against_baseline(partial(at_low_rate, settings, 4), {P50: half, BLOCK_CPU: half})
+    return settings.against_baseline(partial(at_low_rate, settings, 4))
 
 
 def validators_13(settings: Settings) -> Result:
     """13 validators at 50 transfers/s: bytes on the wire"""
-    goals = {"KB a block and node": Goal(at_most=15, is_ratio=False)}
-    return settings.against_baseline(partial(at_low_rate, settings, 13), goals)
+    return settings.against_baseline(partial(at_low_rate, settings, 13))
 
 
 def validators_25(settings: Settings) -> Result:
     """25 validators at 50 transfers/s: latency, and CPU a block"""
-    fifth = Goal(at_most=1 / 5)
-    return settings.against_baseline(partial(at_low_rate, settings, 25), {P50: fifth, BLOCK_CPU: fifth})
+    return settings.against_baseline(partial(at_low_rate, settings, 25))
 
 
 def idle(settings: Settings) -> Result:
@@ -115,7 +107,7 @@ def idle(settings: Settings) -> Result:
             seconds, used = time.monotonic() - begun, cpu_seconds(pids) - before
             return {name: 100 * used / seconds, "blocks/s": (chain.metrics("height")[0] - height) / seconds}
 
-    return settings.against_baseline(measure, {name: Goal(at_most=1 / 3)})
+    return settings.against_baseline(measure)
 
 
 def with_options(settings: Settings, options: str, has_history: bool = True) -> Figures:

@@ -14,7 +14,7 @@ from cometbft import configured
 from flame import folded, shares, shares_across
 from meter import Counters, under_load
 from program import binary
-from results import Goal, compared, comparison_table, in_turns, number, sizes_table, with_section
+from results import compared, comparison_table, in_turns, number, sizes_table, with_section
 
 
 def tool(*words):
@@ -38,25 +38,28 @@ class Comparisons(unittest.TestCase):
         self.assertEqual("".join(order), "abbaab")
         self.assertEqual([run["position"] for run in runs["b"]], [2, 3, 6])
 
-    def test_a_table_has_medians_spreads_and_verdicts(self):
+    def test_a_table_has_medians_spreads_and_ratios(self):
         runs = {
             "new": [{"rate": rate, "KB": 16, "own": 1} for rate in (3000, 1000, 2000)],
             "old": [{"rate": rate, "KB": 80} for rate in (1000, 1000, 1250)],
         }
-        goals = {"rate": Goal(at_least=2), "KB": Goal(at_most=15, is_ratio=False), "own": Goal(at_most=1)}
         self.assertEqual(
-            comparison_table(compared(runs, goals)).splitlines(),
+            comparison_table(compared(runs)).splitlines(),
             [
-                "| measure | new | old | ratio | goal |",
-                "|---|---|---|---|---|",
-                "| rate | 2,000 (1,000 to 3,000) | 1,000 (1,000 to 1,250) | 2 (1 to 3) | at least x 2: met |",
-                "| KB | 16 | 80 | 0.2 | at most 15: missed |",
-                "| own | 1 | - | - | at most x 1: missed |",
+                "| measure | new | old | ratio |",
+                "|---|---|---|---|",
+                "| rate | 2,000 (1,000 to 3,000) | 1,000 (1,000 to 1,250) | 2 (1 to 3) |",
+                "| KB | 16 | 80 | 0.2 |",
+                "| own | 1 | - | - |",
             ],
         )
 
+    def test_a_table_of_one_side_has_no_ratio(self):
+        table = comparison_table(compared({"new": [{"KB": 16}]}))
+        self.assertEqual(table, "| measure | new |\n|---|---|\n| KB | 16 |")
+
     def test_there_is_no_ratio_to_zero(self):
-        [row] = compared({"new": [{"pause": 1}], "old": [{"pause": 0}]}, {})
+        [row] = compared({"new": [{"pause": 1}], "old": [{"pause": 0}]})
         self.assertIsNone(row["ratio"])
 
     def test_numbers_have_three_digits(self):
@@ -118,6 +121,7 @@ class Tool(unittest.TestCase):
             (["idel"], "no scenario `idel`"),
             (["--runs", "0"], "`0` is no positive number"),
             (["--baseline", "missing"], "missing is no program"),
+            (["--write", "--baseline-commit", "main"], "takes no baseline"),
         ]:
             done = tool(*words)
             self.assertEqual((done.returncode, done.stdout), (2, ""))
@@ -130,4 +134,4 @@ class Tool(unittest.TestCase):
         cpu, _blocks = json.loads(done.stdout)["rows"]
         [[ours], [theirs]] = cpu["runs"].values()
         self.assertGreater(ours, 0)
-        self.assertEqual((cpu["ratio"], cpu["goal"]), (ours / theirs, "at most x 0.333"))
+        self.assertEqual(cpu["ratio"], ours / theirs)

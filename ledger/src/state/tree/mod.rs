@@ -44,7 +44,7 @@
 //!
 //! Most of the other time goes to memory access: nodes that are far apart, which are prefetched for a whole group of changes
 //! (`prefetch`, and `prefetch_paths` in `apply`), copies of what older versions still use, and freeing old versions
-//! (`drop_tree`).
+//! (`drop_tree`). Prefetching gains a quarter, and so does freeing in parallel.
 //!
 //! The benchmark is `ledger/benches/tree`. `just benchmark jmt` compares it with another tree.
 //!

@@ -26,7 +26,7 @@ use std::cell::Cell;
 use std::ops::Range;
 use triomphe::Arc;
 
-/// The most entries that a page may have. Smaller pages gain nothing (docs/benchmarks.md).
+/// The most entries that a page may have. Pages of 5 to 7 gain nothing in `ledger/benches/tree`.
 pub(super) const PAGE_ENTRIES_MAX: usize = 8;
 const _: () = assert!(PAGE_ENTRIES_MAX <= 8, "the pending bits fit into a byte");
 const _: () = assert!(
