@@ -87,6 +87,7 @@ impl State {
     }
 }
 
+/// Unlike the API's `Status`, it also describes nodes that do not answer. Scripts rely on its JSON.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct NodeStatus {
     pub name: String,

@@ -9,7 +9,8 @@ use crate::replica::{
 };
 use std::time::Duration;
 
-/// How often pending transactions are gossiped again.
+/// How often pending transactions are gossiped again. Unlike requests for missing envelopes, this
+/// also reaches peers that were not connected the first time.
 pub const REGOSSIP_EVERY: Duration = Duration::from_secs(2);
 /// Transactions that are gossiped again at once.
 const REGOSSIP_TRANSACTIONS_MAX: usize = 1024;

@@ -1,6 +1,9 @@
 //! Decides where consensus messages go. It is a pure state machine beside the replica: verified
 //! messages and the list of peers go in, and [`Route`]s come out.
 //!
+//! Votes go straight to validators, because with gossip a node gets several copies of each. The
+//! receiver says what it needs: a sender cannot tell a validator that is down from one behind a relay.
+//!
 //! # Protocol
 //! Each node tells each peer what it [`Needs`], and a peer sends nothing else. Whenever that
 //! changes, or the stream is new, the peer sends again what it holds of the current height.
