@@ -4,9 +4,12 @@ import io
 import json
 import subprocess
 import sys
+import tempfile
 import unittest
-from contextlib import redirect_stderr
+from contextlib import redirect_stderr, redirect_stdout
 from functools import partial
+from pathlib import Path
+from unittest.mock import Mock, patch
 
 import benchmark
 from builds import by_group
@@ -14,7 +17,7 @@ from cometbft import configured
 from flame import folded, shares, shares_across
 from meter import Counters, under_load
 from program import binary
-from results import compared, comparison_table, in_turns, number, sizes_table, with_section
+from results import Result, compared, comparison_table, in_turns, machine, number, sizes_table, with_section
 
 
 def tool(*words):
@@ -115,6 +118,17 @@ class Tool(unittest.TestCase):
             page = with_section(page, name, f"old {name}")
         self.assertEqual(with_section(page, "latency", r"new \1"), page.replace("old latency", r"new \1"))
         self.assertEqual(page.count("<!-- end -->"), len(benchmark.SCENARIOS))
+
+    def test_a_written_table_names_its_machine_unless_the_page_does(self):
+        scenarios = {"idle": lambda _: Result([], "table", "")}
+        with tempfile.TemporaryDirectory() as folder, redirect_stdout(io.StringIO()):
+            page = Path(folder, "page.md")
+            for head in (machine(), "another machine"):
+                page.write_text(f"{head}\n## Idle\n<!-- just benchmark idle -->\n<!-- end -->")
+                with patch.multiple(benchmark, PAGE=page, SCENARIOS=scenarios):
+                    benchmark.run("idle", Mock(writes=True, sizes=None), as_json=False)
+                self.assertIn("table\n\n`just benchmark idle`", page.read_text())
+                self.assertEqual(page.read_text().count(machine()), 1)
 
     def test_bad_arguments_are_refused(self):
         for words, message in [
