@@ -91,6 +91,17 @@ class OutsideNodes(unittest.TestCase):
             program("status --dir misled --wait 3", 1)
             self.assertEqual(self.height("misled"), 0)
 
+    def test_a_node_that_was_added_later_may_vote_at_once(self) -> None:
+        with sandbox(binary()) as program:
+            program(f"testnet --detach --validators 1 --base-port {program.reserve_ports()}")
+            program("testnet save before")
+            program("testnet add later")
+            key = program.status("testnet/later")["public_key"]
+            program("testnet load before")
+            program(f"tx validator add {key} --power 9")
+            program("tx transfer alice bob 7")
+            self.assertNotIn("write-ahead log is missing", (program.folder / "testnet/later/node.log").read_text())
+
     def test_save_and_load_work_without_a_quorum(self) -> None:
         with sandbox(binary()) as program:
             program(f"testnet --detach --validators 2 --base-port {program.reserve_ports()}")

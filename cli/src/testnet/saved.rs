@@ -16,7 +16,7 @@ use ledger::{
     block::{CommittedBlock, Header},
     hash::{ChainId, StateRoot},
     store::{
-        LogReader, StoreError,
+        LogReader, StoreError, Wal,
         disk::{names, write_atomic},
         volume,
     },
@@ -214,12 +214,17 @@ pub fn replace(testnet: &Testnet, members: &[Member]) -> Result {
         .iter()
         .try_for_each(|member| member.dir.check_volumes())?;
     for member in members {
-        let from = data(&NodeDir::new(copies.join(&member.name)));
-        for (from, to) in from.iter().zip(data(&member.dir)) {
+        let copy = NodeDir::new(copies.join(&member.name));
+        let is_newer = !copy.path().exists();
+        for (from, to) in data(&copy).iter().zip(data(&member.dir)) {
             volume::clear(&to)?;
             if from.exists() {
                 volume::move_to(from, &to)?;
             }
+        }
+        // As a wiped node it would sit out some heights, which stops a chain that needs its vote.
+        if is_newer {
+            Wal::create_never_signed(&member.dir.wal())?;
         }
     }
     remove(&copies)
