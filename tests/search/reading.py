@@ -127,7 +127,9 @@ def read_history(world: World) -> None:
         space, key = a_space(world), world.random.choice((b"", a_text_key(world)))
         subject, request = (space, key) if key else space, {"space": space} | ({"key_hex": key.hex()} if key else {})
     ready = [node for node in world.running() if node.ready_height() >= world.chain.height]
-    user, answer = read(world, "history", f"accounts/{world.address('alice')}/transactions", **request)
+    # No node has the headers that lead across a hole, so a client may fail to verify what is behind it.
+    path = "blocks/none" if world.has_hole else f"accounts/{world.address('alice')}/transactions"
+    user, answer = read(world, "history", path, **request)
     if not answer or "error" in answer:
         return
     found = (one for one in reversed(world.chain.executed.values()) if subject in one.effect.subjects)

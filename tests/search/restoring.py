@@ -223,10 +223,9 @@ def check_past(world: World, source: Source, report: Any) -> None:
         )
     world.past_from = max((height for height, block in blocks.items() if not block), default=0) + 1
     expect(world.past_from <= source.first, Promise.PAST, f"the past begins at {world.past_from}, not {source.first}")
-    has_hole = any(blocks[height] for height in range(1, world.past_from))
-    expect(
-        not (has_hole and report["complete"]), Promise.PAST, f"a past with a hole below {world.past_from} is complete"
-    )
+    world.has_hole = any(blocks[height] for height in range(1, world.past_from))
+    is_told = not (world.has_hole and report["complete"])
+    expect(is_told, Promise.PAST, f"a past with a hole below {world.past_from} is complete")
 
 
 def check_report(world: World, report: Any, later: dict[str, str]) -> None:

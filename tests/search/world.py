@@ -65,6 +65,8 @@ class World:
         self.libraries: dict[str, Library] = {}
         # The first block of the running chain, and the first one that its founders have.
         self.first_block, self.past_from = 1, 1
+        # Whether the founders have older blocks, too, behind some that no source had.
+        self.has_hole = False
         # What steps leave for later ones: a backup, an archive, a saved copy, a consumer's position.
         self.kept: dict[str, Any] = {}
         self.settle()
