@@ -289,7 +289,9 @@ def unpack(program: Program, release: Path) -> Any:
 
 def set_clock(program: Program, unix_seconds: int) -> None:
     """Shifts the wall clock of all later commands and nodes with libfaketime."""
-    library = subprocess.check_output(["faketime", "-m", "-f", "+0", "printenv", "LD_PRELOAD"], text=True)
+    # A killed node leaves a semaphore named after its process id, and `faketime` fails if it gets that id.
+    ask = ["faketime", "-m", "-f", "+0", "printenv", "LD_PRELOAD"]
+    library = eventually("faketime answers", lambda: subprocess.run(ask, stdout=subprocess.PIPE, text=True).stdout)
     program.env |= {
         "LD_PRELOAD": library.strip(),
         "FAKETIME": f"{unix_seconds - int(time.time()):+}",
