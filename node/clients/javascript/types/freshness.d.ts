@@ -2,6 +2,7 @@ export type Position = import('./position.js').Position;
 export type Wanted = {
     minHeight?: number | null;
     heightOf: (answer: any) => number | null;
+    isPast?: boolean;
 };
 export declare class Freshness {
     #private;
