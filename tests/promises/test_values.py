@@ -5,7 +5,7 @@ import os
 import shlex
 import subprocess
 
-from program import TIMEOUT_SECONDS
+from program import TIMEOUT_SECONDS, eventually
 from scene import Network, Scene
 from test_reading import javascript, text_of
 
@@ -88,6 +88,11 @@ class Values(Scene):
         self.assertIn(given, text_of(self.program, f"query tx {call['id']} --dir a"))
         self.assertEqual(self.client.query("echo", "echo", json.loads(given)).result, json.loads(given))
 
+    def wait_for_history(self, space, height):
+        """The index of histories rests while the chain is busy."""
+        path = f"spaces/{space}/transactions?limit=1"
+        eventually("the history has the block", lambda: self.net.get("a", path)["to_height"] >= height)
+
     def test_the_largest_records_are_shown(self):
         net = self.net
         net.commit("a", net.sign("bob", CreateSpace("large", ())))
@@ -97,6 +102,7 @@ class Values(Scene):
         written = net.sign("bob", *(Put("large", key, value) for key, value in values.items()))
         height = net.commit("a", written)
         after = self.snapshot()
+        self.wait_for_history("large", height)
         reads = ["query space large --limit 5", "query space large --all", f"query record large {'é' * 128}"]
         reads += ["query history --space large", f"query tx {written.id}", f"query block {height}"]
         for line in (*reads, f"snapshot diff {before} {after}"):
@@ -112,7 +118,9 @@ class Values(Scene):
         net.commit("a", net.sign("carol", CreateSpace("heavy", ())))
         written = [net.sign("carol", *puts) for _ in range(27)]
         net.commit("a", *written)
-        line = f"query history --space heavy --key \1 --limit 100 --dir a --min-height {net.height('a')}"
+        height = net.height("a")
+        self.wait_for_history("heavy", height)
+        line = f"query history --space heavy --key \1 --limit 100 --dir a --min-height {height}"
         first = self.program(line)
         rest = self.program(f"{line} --before {first['next']}")
         ids = [one["id"] for one in first["transactions"] + rest["transactions"]]
