@@ -128,7 +128,9 @@ def read_history(world: World) -> None:
         subject, request = (space, key) if key else space, {"space": space} | ({"key_hex": key.hex()} if key else {})
     ready = [node for node in world.running() if node.ready_height() >= world.chain.height]
     # No node has the headers that lead across a hole, so a client may fail to verify what is behind it.
-    path = "blocks/none" if world.has_hole else f"accounts/{world.address('alice')}/transactions"
+    heights = (one.height for one in world.chain.executed.values() if subject in one.effect.subjects)
+    is_behind_hole = world.has_hole and any(height < world.past_from for height in heights)
+    path = "blocks/none" if is_behind_hole else f"accounts/{world.address('alice')}/transactions"
     user, answer = read(world, "history", path, **request)
     if not answer or "error" in answer:
         return

@@ -65,7 +65,7 @@ class World:
         self.libraries: dict[str, Library] = {}
         # The first block of the running chain, and the first one that its founders have.
         self.first_block, self.past_from = 1, 1
-        # Whether the founders have older blocks, too, behind some that no source had.
+        # Whether the restored past has blocks before `past_from`, behind a gap.
         self.has_hole = False
         # What steps leave for later ones: a backup, an archive, a saved copy, a consumer's position.
         self.kept: dict[str, Any] = {}
