@@ -222,7 +222,8 @@ pub fn replace(testnet: &Testnet, members: &[Member]) -> Result {
                 volume::move_to(from, &to)?;
             }
         }
-        // As a wiped node it would sit out some heights, which stops a chain that needs its vote.
+        // This node joined after the save, so it has signed nothing on the loaded chain. Without a
+        // write-ahead log it would skip some heights, which stops a chain that needs its vote.
         if is_newer {
             Wal::create_never_signed(&member.dir.wal())?;
         }

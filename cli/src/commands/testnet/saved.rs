@@ -127,7 +127,7 @@ fn take_snapshots(testnet: &Testnet) -> Result {
         let last = status.snapshot.map_or(Height::GENESIS, |s| s.height);
         match status.height.0.saturating_sub(last.0) {
             0..BLOCKS_EXECUTED_MAX => Ok(Value::Null),
-            // A snapshot needs a new block.
+            // A snapshot needs a new block, so this node would only make the command wait.
             _ if !status.ready => Ok(Value::Null),
             _ => client.post(paths::SNAPSHOTS, &json!({}), SNAPSHOT_TIMEOUT),
         }

@@ -100,7 +100,7 @@ impl Replica {
                 missing,
             });
         } else if let Some((round, _)) = unknown {
-            // The proposer repeats it only after five seconds, and until then this node could not vote.
+            // Ask for the proposal. Its proposer would repeat it only after five seconds.
             let height = self.next_height();
             let proposer = self.state.next_validators().proposer(height, round).address;
             let targets = self.targets(block, proposer, requests_max);
