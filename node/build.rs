@@ -2,10 +2,6 @@
 
 #![allow(clippy::unwrap_used, reason = "a build script may fail")]
 
-#[path = "build/compact.rs"]
-mod compact;
-
-use compact::{compact_script, compact_style};
 use std::{
     env, fs,
     path::{Path, PathBuf},
@@ -26,14 +22,9 @@ fn main() {
     }
     files.sort();
     let line = |(path, file): &(String, PathBuf)| {
+        // Scripts import each other by their places in the repository.
         let content = fs::read_to_string(file).unwrap();
-        let content = match path.rsplit_once('.') {
-            // Scripts import each other by their places in the repository.
-            Some((_, "js")) => compact_script(&content)
-                .replace(&format!("../{}/", CLIENT.0), &format!("..{}/", CLIENT.1)),
-            Some((_, "css")) => compact_style(&content),
-            _ => content,
-        };
+        let content = content.replace(&format!("../{}/", CLIENT.0), &format!("..{}/", CLIENT.1));
         format!("({path:?}, {content:?}.as_bytes()),\n")
     };
     let lines: String = files.iter().map(line).collect();

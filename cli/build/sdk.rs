@@ -1,5 +1,5 @@
-//! Collects the sources that `tintype program new` writes into a project: the SDK, and the ledger on
-//! which its tests run.
+//! Collects the sources that `tintype program new` writes into a project: the SDK, and the engine
+//! and the ledger on which its tests run.
 
 #![allow(clippy::unwrap_used, reason = "a build script may fail")]
 
@@ -9,18 +9,20 @@ use toml::{Table, Value};
 pub fn write_list() {
     let mut files = Vec::new();
     collect(Path::new("../ledger/src"), "ledger/src", &mut files);
-    collect(
-        Path::new("../ledger/programs/sdk/src"),
-        "sdk/src",
-        &mut files,
-    );
-    let sdk = read(Path::new("../ledger/programs/sdk/Cargo.toml"));
-    files.push((
-        "sdk/Cargo.toml".into(),
-        sdk.replace(r#""../..""#, r#""../ledger""#),
-    ));
+    for package in ["sdk", "engine"] {
+        let folder = Path::new("../ledger/programs").join(package);
+        collect(&folder.join("src"), &format!("{package}/src"), &mut files);
+        let manifest = read(&folder.join("Cargo.toml")).replace(r#""../..""#, r#""../ledger""#);
+        files.push((format!("{package}/Cargo.toml"), manifest));
+    }
 
-    let mut ledger: Table = read(Path::new("../ledger/Cargo.toml")).parse().unwrap();
+    // A project always executes, so one package serves as its ledger.
+    let manifest = read(Path::new("../ledger/core/Cargo.toml"))
+        .replace("tintype-ledger-core", "tintype-ledger")
+        .replace("ledger_core", "ledger")
+        .replace("../src/", "src/")
+        .replace("[features]\n", "[features]\ndefault = [\"execute\"]\n");
+    let mut ledger: Table = manifest.parse().unwrap();
     ledger.retain(|name, _| !["bench", "dev-dependencies", "lints", "test"].contains(&name));
     files.push(("ledger/Cargo.toml".into(), ledger.to_string()));
 
@@ -37,8 +39,10 @@ pub fn write_list() {
         .and_then(Value::as_table_mut)
         .unwrap();
     versions.retain(|name, _| ledger["dependencies"].get(name).is_some());
-    workspace.insert("members".into(), vec!["ledger"].into());
-    files.push(("Cargo.toml".into(), root.to_string()));
+    workspace.insert("members".into(), vec!["engine", "ledger"].into());
+    // This takes a quarter off the time that the engine needs to compile.
+    let profile = "\n[profile.dev]\ndebug = false\nincremental = false\n";
+    files.push(("Cargo.toml".into(), root.to_string() + profile));
 
     files.sort();
     let list = Path::new(&env::var_os("OUT_DIR").unwrap()).join("sdk_files.rs");

@@ -1,12 +1,11 @@
 //! The error of a command: an exit code, a stable error code, a message, and help on how to fix it.
 
-use crate::secrets::concealed;
 use client::ErrorKind;
 use ledger::store::StoreError;
+use recovery::error;
 use serde_json::{Map, Value, json};
 use std::{borrow::Cow, fmt, io, path::Path};
 
-/// The exit code of the process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum Exit {
@@ -61,36 +60,21 @@ impl Failure {
         Self::new(Exit::Failed, code, message)
     }
 
-    /// An invalid command line.
     pub fn usage(message: impl Into<String>) -> Self {
         Self::new(Exit::Usage, "usage", message)
     }
 
-    /// Something that was asked for does not exist.
     pub fn not_found(message: impl Into<String>) -> Self {
         Self::new(Exit::Refused, "not_found", message)
     }
 
+    pub fn unreachable(message: impl Into<String>) -> Self {
+        Self::new(Exit::Unreachable, "unreachable", message)
+    }
+
     /// A failed file operation. `what` says which one, such as "cannot read".
     pub fn io(what: &str, path: &Path, error: &io::Error) -> Self {
-        let code = match error.kind() {
-            io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem => "not_writable",
-            io::ErrorKind::StorageFull => "disk_full",
-            _ => "io",
-        };
-        let help = match code {
-            "not_writable" => "choose a writable folder with --dir or TINTYPE_DIR",
-            "disk_full" => "free some disk space",
-            _ => "",
-        };
-        let path = match error.kind() {
-            // A secret may have been typed in the place of its file.
-            io::ErrorKind::NotFound if path.components().count() == 1 => {
-                concealed(&path.to_string_lossy())
-            }
-            _ => path.display().to_string(),
-        };
-        Self::failed(code, format!("{what} {path}: {error}")).help(help)
+        error::io_error(what, path, error).into()
     }
 
     #[must_use]
@@ -127,6 +111,7 @@ impl std::error::Error for Failure {}
 impl From<client::Error> for Failure {
     fn from(error: client::Error) -> Self {
         let exit = match error.kind {
+            ErrorKind::Failed if error.code == error::USAGE_CODE => Exit::Usage,
             ErrorKind::Failed => Exit::Failed,
             ErrorKind::Refused => Exit::Refused,
             ErrorKind::NotVerified => Exit::Disagreement,
@@ -148,6 +133,24 @@ impl From<client::Error> for Failure {
     }
 }
 
+/// For a command's callback, whose failure comes back through a library.
+impl From<Failure> for client::Error {
+    fn from(failure: Failure) -> Self {
+        let kind = match failure.exit {
+            Exit::Refused => ErrorKind::Refused,
+            Exit::Disagreement => ErrorKind::NotVerified,
+            Exit::Unreachable => ErrorKind::Unreachable,
+            Exit::Failed | Exit::Usage | Exit::NeedsOperator | Exit::Interrupted => {
+                ErrorKind::Failed
+            }
+        };
+        Self {
+            details: failure.details,
+            ..Self::new(kind, failure.code, failure.message).help(failure.help)
+        }
+    }
+}
+
 impl client::ReadFailure for Failure {
     fn code(&self) -> &str {
         &self.code
@@ -160,17 +163,7 @@ impl client::ReadFailure for Failure {
 
 impl From<StoreError> for Failure {
     fn from(error: StoreError) -> Self {
-        match &error {
-            StoreError::Io {
-                doing,
-                path,
-                source,
-            } => Self::io(&format!("cannot {doing}"), path, source),
-            StoreError::Newer { .. } | StoreError::NewerIndex { .. } => {
-                Self::failed(error.code(), error.to_string())
-            }
-            _ => Self::failed("io", error.to_string()),
-        }
+        error::store_error(error).into()
     }
 }
 

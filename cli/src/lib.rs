@@ -1,45 +1,40 @@
-//! The `tintype` command line: thin commands over a node's HTTP API, and a launcher for testnets on one machine.
+//! The program `tintype`: its commands, and a launcher for testnets on one machine.
 //!
-//! A command parses its arguments, calls the API and prints the result. It uses only the public HTTP API of a node and the files in a
-//! testnet's folder. See `commands` for the commands (one file each), [`testnet`] for the launcher, and [`output`] for everything that is
-//! printed.
+//! A command parses its arguments, calls a node's HTTP API or a library, and prints the result.
+//! [`commands`] has a file or folder for each, [`nodes`] chooses whom they ask, [`testnet`] is the
+//! launcher, and [`output`] prints. Backups and restores are the crate [`recovery`].
 
 #![allow(
     rustdoc::broken_intra_doc_links,
     reason = "clap shows the comments of options as help, and there brackets do not mean links"
 )]
 
-pub mod api;
 pub mod args;
 pub mod bench;
 pub mod commands;
-pub mod context;
-pub mod differences;
 pub mod failure;
-#[cfg(test)]
-mod fake_node;
-pub mod input;
-pub mod interrupt;
-pub mod log_level;
+pub mod log;
 mod names;
-pub mod node_log;
 pub mod nodes;
-pub mod operation_text;
 pub mod output;
-pub mod parallel_requests;
-pub mod proofs;
-pub mod recovery;
-mod secrets;
-pub mod sender;
-pub mod table;
 pub mod testnet;
-pub mod transaction_text;
-mod version;
+pub mod text;
+
+// The paths that these modules have in a release.
+pub use self::{
+    log::{self as node_log, level as log_level},
+    nodes::{context, proofs, sender},
+    output::{interrupt, table},
+    text::{differences, operation as operation_text, transaction as transaction_text},
+};
+pub use client::api;
+pub use recovery::{self, input, parallel_requests};
 
 use args::Cli;
 use clap::{CommandFactory, error::ErrorKind};
 use failure::{Exit, Failure};
-use output::Output;
+use ledger::text::secrets;
+use output::{Output, version};
 use std::process::ExitCode;
 
 /// Runs the program with the arguments of this process.
@@ -51,7 +46,7 @@ pub fn main() -> ExitCode {
     };
     let context = cli.context();
     if let commands::Command::Node(args) = &cli.command {
-        node_log::json::choose(args.log_format, &context.dir);
+        log::json::choose(args.log_format, &context.dir);
     }
     // macOS allows 256 at first, which is too few for a benchmark or a large testnet.
     node::runtime::allow_many_files();
@@ -67,7 +62,7 @@ pub fn main() -> ExitCode {
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
-            if !node_log::json::log_failure(&failure) || context.out.is_json() {
+            if !log::json::log_failure(&failure) || context.out.is_json() {
                 context.out.failure(&failure);
             }
             ExitCode::from(failure.exit as u8)

@@ -2,16 +2,16 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+use harness::program::{Program, RunningCommand, split_args};
 use serde_json::Value;
 use std::{fs, path::Path, process::Command};
 
 /// Runs the program in `dir`, checks the exit code, and returns standard output.
 fn tintype(dir: &Path, line: &str, exit: i32) -> String {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_tintype"));
-    let command = command.args(line.split(' ')).current_dir(dir);
-    let output = command.env_remove("TINTYPE_DIR").output().unwrap();
-    assert_eq!(output.status.code(), Some(exit), "{line}: {output:?}");
-    String::from_utf8(output.stdout).unwrap()
+    let mut command = Program::new(env!("CARGO_BIN_EXE_tintype"), dir).command(&split_args(line));
+    let output = RunningCommand::start(command.current_dir(dir).env_remove("TINTYPE_DIR")).finish();
+    assert_eq!(output.exit_code, Some(exit), "{line}: {output:?}");
+    output.stdout
 }
 
 fn json(dir: &Path, line: &str, exit: i32) -> Value {

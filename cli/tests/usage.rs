@@ -6,32 +6,16 @@
     reason = "a test fails by panicking"
 )]
 
+use harness::program::{Program, RunningCommand, text};
 use serde_json::Value;
-use std::{
-    path::Path,
-    process::{Command, Output, Stdio},
-};
+use std::path::Path;
 
-fn tintype(dir: &Path, arguments: &[&str]) -> Output {
-    Command::new(env!("CARGO_BIN_EXE_tintype"))
-        .args(arguments)
-        .env("TINTYPE_DIR", dir)
-        .output()
-        .unwrap()
+fn program(dir: &Path) -> Program {
+    Program::new(env!("CARGO_BIN_EXE_tintype"), dir)
 }
 
-/// Runs a command with `--json`, checks the exit code, and returns the document.
 fn json(dir: &Path, arguments: &[&str], exit: i32) -> Value {
-    let arguments: Vec<&str> = arguments.iter().copied().chain(["--json"]).collect();
-    let output = tintype(dir, &arguments);
-    let text = String::from_utf8(output.stdout).unwrap();
-    let errors = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(
-        output.status.code(),
-        Some(exit),
-        "{arguments:?}: {text} {errors}"
-    );
-    serde_json::from_str(&text).unwrap_or_else(|e| panic!("{arguments:?}: {e}: {text:?}"))
+    program(dir).json(arguments, exit)
 }
 
 #[test]
@@ -58,30 +42,23 @@ fn invalid_usage_is_exit_code_2_with_an_error_document() {
         &["init", "--name", "a", "--listen", "here"],
         &["init", "--name", "a", "--peer", "there"],
     ] {
-        let document = json(dir.path(), arguments, 2);
-        assert_eq!(document["error"]["code"], "usage", "{document}");
-        assert!(
-            document["error"]["message"]
-                .as_str()
-                .is_some_and(|m| !m.is_empty())
-        );
+        let document = program(dir.path()).fails_with(arguments, 2, "usage");
+        assert!(!text(&document["error"], "message").is_empty());
     }
     let left = std::fs::read_dir(dir.path()).unwrap().count();
     assert_eq!(left, 0, "invalid usage must not create files");
-    let plain = tintype(dir.path(), &["nonsense"]);
-    assert_eq!(plain.status.code(), Some(2));
+    let plain = program(dir.path()).run(&["nonsense"]);
+    assert_eq!(plain.exit_code, Some(2));
     assert!(plain.stdout.is_empty() && !plain.stderr.is_empty());
 }
 
 #[test]
 fn help_lists_every_command() {
-    let output = tintype(Path::new("."), &["--help"]);
-    assert!(output.status.success());
-    let text = String::from_utf8(output.stdout).unwrap();
-    for command in [
-        "testnet", "tx", "query", "keys", "snapshot", "verify", "bench", "init", "genesis", "node",
-        "doctor",
-    ] {
+    let output = program(Path::new(".")).run(&["--help"]);
+    assert_eq!(output.exit_code, Some(0));
+    let text = output.stdout;
+    let commands = "testnet tx query keys snapshot verify bench init genesis node doctor";
+    for command in commands.split(' ') {
         assert!(
             text.contains(&format!("\n  {command} ")),
             "{command} is not in {text}"
@@ -93,20 +70,17 @@ fn help_lists_every_command() {
 fn a_missing_testnet_is_reported() {
     let dir = tempfile::tempdir().unwrap();
     let missing = dir.path().join("none");
-    for arguments in [
-        &["testnet", "status"][..],
-        &["testnet", "down"],
-        &["verify", "roots"],
+    for line in [
+        "testnet status",
+        "testnet down",
+        "verify roots",
+        "query account alice",
     ] {
-        let document = json(&missing, arguments, 1);
-        assert_eq!(document["error"]["code"], "no_testnet", "{document}");
+        program(&missing).fails(line, 1, "no_testnet");
     }
-    let document = json(&missing, &["query", "account", "alice"], 1);
-    assert_eq!(document["error"]["code"], "no_testnet", "{document}");
     assert!(!missing.exists(), "queries must not create files");
     std::fs::write(dir.path().join("thesis.txt"), "x").unwrap();
-    let document = json(dir.path(), &["testnet", "--detach"], 1);
-    assert_eq!(document["error"]["code"], "not_a_testnet", "{document}");
+    program(dir.path()).fails("testnet --detach", 1, "not_a_testnet");
     assert_eq!(
         std::fs::read_dir(dir.path()).unwrap().count(),
         1,
@@ -138,14 +112,10 @@ fn keys_are_created_listed_exported_and_imported() {
     let made = json(dir.path(), &["keys", "add", "erin"], 0);
     let list = json(dir.path(), &["keys", "list"], 0);
     assert_eq!(list["keys"][0], made);
-    let again = json(dir.path(), &["keys", "add", "erin"], 1);
-    assert_eq!(again["error"]["code"], "exists");
+    program(dir.path()).fails("keys add erin", 1, "exists");
     let prefix = &made["address"].as_str().unwrap()[..8];
     assert_eq!(json(dir.path(), &["keys", "show", prefix], 0), made);
-    assert_eq!(
-        json(dir.path(), &["keys", "show", "nobody"], 3)["error"]["code"],
-        "not_found"
-    );
+    program(dir.path()).fails("keys show nobody", 3, "not_found");
 
     let file = dir.path().join("seed");
     let file = file.to_str().unwrap();
@@ -157,9 +127,8 @@ fn keys_are_created_listed_exported_and_imported() {
 #[test]
 fn an_unreachable_node_is_exit_code_5() {
     let dir = tempfile::tempdir().unwrap();
-    let query = ["query", "block", "latest", "--node", "http://127.0.0.1:1"];
-    let document = json(dir.path(), &query, 5);
-    assert_eq!(document["error"]["code"], "unreachable", "{document}");
+    let query = "query block latest --node http://127.0.0.1:1";
+    program(dir.path()).fails(query, 5, "unreachable");
 }
 
 #[test]
@@ -170,10 +139,7 @@ fn nodes_can_be_created_without_a_testnet() {
     let any_port = ["--listen", "/ip4/127.0.0.1/tcp/0", "--http", "127.0.0.1:0"];
     for name in ["a", "b"] {
         let folder = at(name);
-        let words: Vec<&str> = ["init", "--dir", &folder]
-            .into_iter()
-            .chain(any_port)
-            .collect();
+        let words = [&["init", "--dir", &folder], &any_port[..]].concat();
         let made = json(dir.path(), &words, 0);
         assert_eq!(made["name"], name);
     }
@@ -209,8 +175,7 @@ fn the_version_is_a_json_field() {
 fn a_missing_genesis_has_help() {
     let dir = tempfile::tempdir().unwrap();
     json(dir.path(), &["init", "--name", "a"], 0);
-    let document = json(dir.path(), &["node"], 1);
-    assert_eq!(document["error"]["code"], "genesis_missing", "{document}");
+    let document = program(dir.path()).fails("node", 1, "genesis_missing");
     let help = document["error"]["help"].as_str().unwrap();
     assert!(
         help.contains("tintype genesis") && help.contains("copy"),
@@ -223,17 +188,8 @@ fn an_invalid_key_file_gets_no_advice_on_permissions() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("passwd");
     std::fs::write(&file, "root:x:0:0").unwrap();
-    let sent = [
-        "tx",
-        "transfer",
-        "alice",
-        "bob",
-        "1",
-        "--key",
-        file.to_str().unwrap(),
-    ];
-    let document = json(dir.path(), &sent, 1);
-    assert_eq!(document["error"]["code"], "key_malformed", "{document}");
+    let sent = format!("tx transfer alice bob 1 --key {}", file.display());
+    let document = program(dir.path()).fails(&sent, 1, "key_malformed");
     assert!(!document.to_string().contains("chmod"), "{document}");
 }
 
@@ -249,24 +205,14 @@ fn an_interruption_prints_one_document_or_one_line() {
     ] {
         let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let url = format!("http://{}", silent.local_addr().unwrap());
-        let mut command = Command::new(env!("CARGO_BIN_EXE_tintype"));
-        command.args(["query", "block", "latest", "--node", &url]);
-        if is_json {
-            command.arg("--json");
-        }
-        let child = command
-            .env("TINTYPE_DIR", dir.path())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()
-            .unwrap();
+        let mut command =
+            program(dir.path()).command(&["query", "block", "latest", "--node", &url]);
+        let running = RunningCommand::start(command.args(is_json.then_some("--json")));
         let _connection = silent.accept().unwrap();
-        let pid = rustix::process::Pid::from_child(&child);
-        rustix::process::kill_process(pid, signal).unwrap();
-        let output = child.wait_with_output().unwrap();
-        assert_eq!(output.status.code(), Some(130));
-        let stdout = String::from_utf8(output.stdout).unwrap();
-        let stderr = String::from_utf8(output.stderr).unwrap();
+        running.process.signal(signal);
+        let output = running.finish();
+        assert_eq!(output.exit_code, Some(130));
+        let (stdout, stderr) = (output.stdout, output.stderr);
         if is_json {
             let document: Value = serde_json::from_str(&stdout).unwrap();
             assert_eq!(document["error"]["code"], "interrupted", "{document}");
@@ -284,18 +230,13 @@ fn a_build_without_s3_explains_how_to_enable_it() {
     let trust = format!("1:{}", "ab".repeat(32));
     let words = ["snapshot", "verify", "s3://b/x", "--trust", &trust];
     // Even a program that has S3 by mistake must reach no real server or metadata address.
-    let output = Command::new(env!("CARGO_BIN_EXE_tintype"))
-        .args(words)
+    let mut command = program(dir.path()).isolated_command(&words);
+    command
         .arg("--json")
-        .env_clear()
-        .env("TINTYPE_DIR", dir.path())
         .env("AWS_ENDPOINT", "http://127.0.0.1:1")
         .env("AWS_ACCESS_KEY_ID", "key")
-        .env("AWS_SECRET_ACCESS_KEY", "secret")
-        .output()
-        .unwrap();
-    assert_eq!(output.status.code(), Some(1));
-    let document: Value = serde_json::from_slice(&output.stdout).unwrap();
+        .env("AWS_SECRET_ACCESS_KEY", "secret");
+    let document = RunningCommand::start(&mut command).finish_json(1);
     assert_eq!(document["error"]["code"], "no_s3", "{document}");
     let help = document["error"]["help"].as_str().unwrap();
     assert!(help.contains("--features s3"), "{document}");

@@ -50,10 +50,8 @@ pub struct BlockProposal {
 
 /// Content that consensus signs, in a domain and for a chain.
 pub trait SignedContent: Serialize {
-    /// The domain of the signatures.
     const DOMAIN: Domain;
 
-    /// The bytes that are signed.
     fn sign_bytes(&self, chain: &ChainId) -> Vec<u8> {
         let mut bytes = chain.0.to_vec();
         bytes.extend(codec::encode(self));
@@ -82,7 +80,6 @@ impl SignedContent for BlockProposal {
     const DOMAIN: Domain = Domain::Proposal;
 }
 
-/// The signature of one validator in a certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CommitSignature {
     pub validator: Address,
@@ -104,7 +101,6 @@ pub struct Certificate {
     pub signatures: Vec<CommitSignature>,
 }
 
-/// Why a certificate is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CertificateError {
     #[error(
@@ -123,11 +119,7 @@ pub enum CertificateError {
     #[error("the signature of validator {0:.8} does not verify")]
     InvalidSignature(Address),
     #[error("the signers hold {signed} of {total} voting power, more than 2/3 is needed")]
-    NoQuorum {
-        /// The power of the signers.
-        signed: Power,
-        total: Power,
-    },
+    NoQuorum { signed: Power, total: Power },
 }
 
 impl Certificate {

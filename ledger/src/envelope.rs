@@ -19,9 +19,7 @@ use crate::{
 };
 use serde::{Deserialize, Serialize};
 
-/// The most bytes that an encoded envelope may have.
 pub const ENVELOPE_BYTES_MAX: usize = 2 << 20;
-/// The most transactions that an envelope may have.
 pub const ENVELOPE_TRANSACTIONS_MAX: usize = 4096;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -34,7 +32,6 @@ pub struct EnvelopeId {
     pub sequence: u64,
 }
 
-/// The part of an envelope that its origin signs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct SignedPart {
     id: EnvelopeId,
@@ -60,7 +57,6 @@ pub struct Envelope {
 }
 
 impl Envelope {
-    /// Creates an envelope and signs it.
     pub fn seal(
         key: &SecretKey,
         chain: &ChainId,

@@ -11,13 +11,9 @@ use std::fmt;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum Domain {
-    /// The empty state tree.
     TreeEmpty = 0x00,
-    /// A leaf of the state tree.
     TreeLeaf = 0x01,
-    /// An inner node of the state tree.
     TreeInner = 0x02,
-    /// The value of a leaf of the state tree.
     TreeValue = 0x03,
     /// The place of an entry in the state tree, derived from its key.
     Place = 0x04,
@@ -29,29 +25,23 @@ pub enum Domain {
     TransactionPayload = 0x12,
     /// A signed transaction. The digest is its id.
     TransactionId = 0x13,
-    /// A leaf of a block's transactions root.
     TransactionLeaf = 0x14,
-    /// An inner node of a block's transactions root.
     TransactionInner = 0x15,
     /// A block header. The digest is the block's hash.
     Header = 0x16,
     Certificate = 0x17,
     ValidatorSet = 0x18,
-    /// The list of the transaction ids in a block.
     TransactionIds = 0x19,
     /// The key and the value of a generated genesis record.
     Generated = 0x1a,
     /// A block proposal, signed by a validator.
     Proposal = 0x20,
-    /// A vote, signed by a validator.
     Vote = 0x21,
     /// An envelope, signed by the node that made it.
     Envelope = 0x22,
     /// A state root, signed by a node that attests it.
     Attestation = 0x23,
-    /// The manifest of a snapshot.
     Manifest = 0x30,
-    /// A picture of the waiting transactions.
     Picture = 0x31,
 }
 
@@ -198,10 +188,7 @@ named_hash!(
     /// The hash of a signed transaction, signature included. It identifies the transaction.
     TxId
 );
-named_hash!(
-    /// The hash of the list of the transaction ids in a block.
-    TransactionIdsHash
-);
+named_hash!(TransactionIdsHash);
 named_hash!(
     /// The Merkle root over the (id, outcome) pairs of a block's transactions.
     TransactionsRoot
@@ -229,9 +216,7 @@ impl Address {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("expected {expected} hex digits, found {found} characters")]
 pub struct ParseHexError {
-    /// Number of hex digits expected.
     pub expected: usize,
-    /// Number of characters found.
     pub found: usize,
 }
 

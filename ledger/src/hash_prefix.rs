@@ -42,7 +42,6 @@ impl HashPrefix {
         self.digits
     }
 
-    /// Whether `hash` starts with this prefix.
     pub fn matches(&self, hash: &Hash) -> bool {
         let (hash, whole) = (hash.as_bytes(), self.digits / 2);
         hash.get(..whole) == self.bytes.get(..whole)

@@ -2,6 +2,12 @@
 //! the state tree, the state machine and the block log.
 //!
 //! Only `store` does I/O. It is behind the feature `store`; without it this crate has all that a wallet needs: see [`light`].
+//! The package `tintype-ledger-core` can also leave out execution, which is its feature `execute`.
+
+#![cfg_attr(
+    not(feature = "execute"),
+    allow(dead_code, unused_imports, reason = "execution uses them")
+)]
 
 pub mod block;
 pub mod certificate;
@@ -13,11 +19,14 @@ pub mod hash;
 pub mod hash_prefix;
 pub mod keys;
 pub mod light;
+pub mod meaning;
 pub mod newer;
 pub mod outcome;
+mod parallel;
 pub mod picture;
 pub mod program;
 pub mod protocol;
+pub mod sorting;
 pub mod state;
 #[cfg(feature = "store")]
 pub mod store;

@@ -7,15 +7,12 @@ use serde::{Deserialize, Serialize};
 #[serde(rename_all = "snake_case")]
 #[repr(u16)]
 pub enum Code {
-    /// All operations were applied.
     Applied = 0,
     /// The sender has less than the amount.
     InsufficientBalance = 1,
-    /// The balance of the receiver would overflow.
     BalanceOverflow = 2,
     /// There is a space with this name, or one with the same place.
     SpaceExists = 3,
-    /// The space does not exist.
     SpaceNotFound = 4,
     /// The sender may not write in this space.
     NotAWriter = 5,
@@ -28,7 +25,6 @@ pub enum Code {
     TooManyEntries = 9,
     /// Only a validator may approve a change.
     NotAValidator = 10,
-    /// The sender has already approved this change.
     AlreadyApproved = 11,
     /// The change would leave an invalid validator set or parameters out of range.
     UnsoundChange = 12,
@@ -60,7 +56,6 @@ impl Code {
         Self::NotTheImpersonator,
     ];
 
-    /// The code with this number.
     pub fn from_number(number: u16) -> Option<Self> {
         Self::ALL.get(usize::from(number)).copied()
     }
@@ -76,7 +71,6 @@ pub struct Outcome {
 }
 
 impl Outcome {
-    /// All operations were applied.
     pub const APPLIED: Self = Self {
         code: Code::Applied,
         found: 0,

@@ -9,9 +9,8 @@ use crate::{
     genesis::{Genesis, GenesisAccount, GenesisValidator, PROTOCOL_VERSION, Parameters},
     hash::{BlockHash, CertificateHash, ChainId},
     keys::SecretKey,
-    state::ExecutedBlock,
-    transaction::SignedTransaction,
-    units::{Amount, Height, Power, Round, TimestampMs},
+    transaction::{Operation, SignedTransaction, Transaction},
+    units::{Amount, Height, Nonce, Power, Round, TimestampMs},
     validators::{Validator, ValidatorSet},
 };
 
@@ -67,6 +66,23 @@ pub fn alice(key: &SecretKey, balance: u64) -> GenesisAccount {
 
 /// The header of an empty block without a parent. The first key is the proposer, and all keys are validators with power 1. Each height is one
 /// second after the one before.
+pub fn signed(
+    chain: ChainId,
+    key: &SecretKey,
+    nonce: u64,
+    last_valid: u64,
+    operations: Vec<Operation>,
+) -> SignedTransaction {
+    let transaction = Transaction {
+        chain,
+        sender: key.public_key(),
+        nonce: Nonce(nonce),
+        last_valid: Height(last_valid),
+        operations,
+    };
+    transaction.sign(key)
+}
+
 pub fn header(chain: ChainId, height: u64, keys: &[SecretKey]) -> Header {
     let validators = validator_set(keys).hash();
     Header {
@@ -87,10 +103,11 @@ pub fn header(chain: ChainId, height: u64, keys: &[SecretKey]) -> Header {
 }
 
 /// The block after `before` with these transactions, signed by `signers`. `executed` is its result.
+#[cfg(feature = "execute")]
 pub fn committed_block(
     chain: ChainId,
     before: Option<&CommittedBlock>,
-    executed: &ExecutedBlock,
+    executed: &crate::state::ExecutedBlock,
     transactions: Vec<SignedTransaction>,
     signers: &[SecretKey],
 ) -> CommittedBlock {

@@ -24,7 +24,7 @@ pub const SPACE_WRITERS_MAX: usize = 64;
 /// The most bytes that any chain may allow for a transaction. It fits into one network message.
 pub const TRANSACTION_BYTES_MAX: usize = 1 << 20;
 
-/// A change to the state.
+/// A change to the state, in the form that is signed. [`Operation::meaning`] says what it does.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Operation {
@@ -43,7 +43,6 @@ pub enum Operation {
         /// The accounts that may write besides the owner.
         writers: Vec<Address>,
     },
-    /// Writes a record.
     Put {
         space: String,
         #[serde(with = "codec::bytes")]
@@ -53,7 +52,6 @@ pub enum Operation {
         /// If set, the record is written only if it has this version now. Version 0 means that there is no record.
         expected: Option<Version>,
     },
-    /// Deletes a record.
     Delete {
         space: String,
         #[serde(with = "codec::bytes")]
@@ -79,8 +77,10 @@ pub enum Operation {
 #[serde(rename_all = "snake_case")]
 pub enum Proposal {
     /// Adds a validator or changes its power. Power 0 removes it.
-    Validator { public_key: PublicKey, power: Power },
-    /// Replaces the chain's parameters.
+    Validator {
+        public_key: PublicKey,
+        power: Power,
+    },
     Parameters(Parameters),
 }
 
@@ -116,14 +116,6 @@ impl Transaction {
             signature,
         }
     }
-
-    /// The validator's report that this transaction contains, if it is one.
-    pub fn report(&self) -> Option<&WaitingReport> {
-        match self.operations.as_slice() {
-            [Operation::ReportWaiting(report)] => Some(report),
-            _ => None,
-        }
-    }
 }
 
 /// A message for people about the outcome of a transaction with these operations. It names the amount that was needed.
@@ -136,7 +128,7 @@ pub fn outcome_message(outcome: &Outcome, operations: &[Operation]) -> String {
         (Code::InsufficientBalance, Some(needed), None) => {
             format!("balance is {}, needs {needed}", outcome.found)
         }
-        (Code::UnsoundChange, ..) if operations.iter().any(|o| o.program_action().is_some()) => {
+        _ if outcome.is_of_program(operations) => {
             "a program has failed, and the transaction's receipt says why".into()
         }
         // The outcome does not say which of several transfers has failed.
@@ -226,8 +218,12 @@ impl VerifiedTransaction {
     }
 
     fn derive(signed: SignedTransaction, encoded: &[u8]) -> Self {
+        Self::with_id(signed, encoded, hash(Domain::TransactionId, encoded).into())
+    }
+
+    fn with_id(signed: SignedTransaction, encoded: &[u8], id: TxId) -> Self {
         Self(Arc::new(VerifiedContent {
-            id: hash(Domain::TransactionId, encoded).into(),
+            id,
             sender: signed.transaction.sender.address(),
             encoded_bytes: u32::try_from(encoded.len()).unwrap_or(u32::MAX),
             signed,
@@ -258,7 +254,6 @@ impl SignedTransaction {
         hash(Domain::TransactionId, &codec::encode(self)).into()
     }
 
-    /// Decodes a transaction from outside.
     pub fn decode(bytes: &[u8]) -> Result<Untrusted<Self>, TransactionError> {
         codec::decode(bytes, TRANSACTION_BYTES_MAX)
             .map(Untrusted::new)
@@ -366,10 +361,49 @@ pub fn verify_sources(
     sources: Vec<Vec<Untrusted<SignedTransaction>>>,
     chain: &ChainId,
 ) -> Vec<Verdicts> {
+    verify_with(sources, chain, |untrusted| (untrusted, None))
+}
+
+/// A transaction from outside with its id, for whoever needs the id even if it is invalid.
+#[derive(Debug)]
+pub struct IdentifiedTransaction(Untrusted<SignedTransaction>, TxId);
+
+impl IdentifiedTransaction {
+    pub fn new(untrusted: Untrusted<SignedTransaction>) -> Self {
+        let id = untrusted.claim().id();
+        Self(untrusted, id)
+    }
+
+    pub const fn id(&self) -> TxId {
+        self.1
+    }
+
+    /// What the transaction says. Nothing of it is verified.
+    pub fn claim(&self) -> &SignedTransaction {
+        self.0.claim()
+    }
+}
+
+/// Like [`verify_sources`], without computing the ids again.
+pub fn verify_identified(
+    sources: Vec<Vec<IdentifiedTransaction>>,
+    chain: &ChainId,
+) -> Vec<Verdicts> {
+    verify_with(sources, chain, |one| (one.0, Some(one.1)))
+}
+
+fn verify_with<T>(
+    sources: Vec<Vec<T>>,
+    chain: &ChainId,
+    split: fn(T) -> (Untrusted<SignedTransaction>, Option<TxId>),
+) -> Vec<Verdicts> {
     let mut batch = Batch::with_capacity(sources.iter().map(Vec::len).sum());
     let mut all: Vec<Verdicts> = Vec::with_capacity(sources.len());
     for source in sources {
-        let added = source.into_iter().map(|one| add_to(&mut batch, one, chain));
+        let added = source
+            .into_iter()
+            .map(split)
+            .map(|one| add_to(&mut batch, one, chain));
         all.push(added.collect());
         batch.end_source();
     }
@@ -385,7 +419,7 @@ pub fn verify_sources(
 /// Checks size and chain. The result is verified only if the batch says so.
 fn add_to(
     batch: &mut Batch,
-    untrusted: Untrusted<SignedTransaction>,
+    (untrusted, id): (Untrusted<SignedTransaction>, Option<TxId>),
     chain: &ChainId,
 ) -> Result<VerifiedTransaction, TransactionError> {
     let signed = untrusted.into_verified();
@@ -402,7 +436,10 @@ fn add_to(
     let payload = &encoded[..encoded.len() - 64];
     let (sender, signature) = (&signed.transaction.sender, &signed.signature);
     batch.add(sender, Domain::TransactionPayload, payload, signature);
-    Ok(VerifiedTransaction::derive(signed, &encoded))
+    Ok(match id {
+        Some(id) => VerifiedTransaction::with_id(signed, &encoded, id),
+        None => VerifiedTransaction::derive(signed, &encoded),
+    })
 }
 
 impl Untrusted<SignedTransaction> {

@@ -86,7 +86,6 @@ impl fmt::Display for TimestampMs {
 }
 
 impl Height {
-    /// The height of the genesis state.
     pub const GENESIS: Self = Self(0);
 
     #[must_use]

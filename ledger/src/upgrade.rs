@@ -1,9 +1,7 @@
 //! Approvals with which validators move a running chain to a newer [protocol](crate::protocol).
 //!
 //! An approval is a signed transaction that names the chain, the version and a last valid height.
-//! Its one operation writes to the space without a name, which no other transaction may do. So all
-//! clients can decode it, and no ordinary transaction can be taken for one. It uses no nonce and
-//! changes no entry.
+//! It uses no nonce and changes no entry.
 //!
 //! Approvals wait outside of blocks, in an [`ApprovalPool`], so older programs never see them. A
 //! proposer that has those of a quorum begins its block with them. That block is the first one of
@@ -19,15 +17,13 @@
 use crate::{
     hash::{Address, ChainId},
     keys::SecretKey,
+    meaning::Meaning,
     protocol::{Rules, UnsupportedProtocol},
-    transaction::{Operation, SignedTransaction, Transaction, VerifiedTransaction},
+    transaction::{SignedTransaction, Transaction, VerifiedTransaction},
     units::{Height, Nonce, Power},
     validators::ValidatorSet,
 };
 use std::collections::{BTreeMap, BTreeSet};
-
-/// The record key in the operation of an approval.
-const KEY: &[u8] = b"upgrade";
 
 /// Signs the approval of a version. It counts for blocks up to the height `last_valid`.
 pub fn approve(
@@ -41,46 +37,9 @@ pub fn approve(
         sender: key.public_key(),
         nonce: Nonce(0),
         last_valid,
-        operations: vec![operation(version)],
+        operations: vec![Meaning::ApproveProtocol(version).operation()],
     };
     transaction.sign(key)
-}
-
-fn operation(version: u32) -> Operation {
-    Operation::Put {
-        space: String::new(),
-        key: KEY.to_vec(),
-        value: version.to_string().into_bytes(),
-        expected: None,
-    }
-}
-
-impl Operation {
-    /// The version that this operation names, if it is that of an approval.
-    pub fn approved_protocol(&self) -> Option<u32> {
-        match self {
-            Self::Put { space, value, .. } if space.is_empty() => {
-                let version = std::str::from_utf8(value).ok()?.parse().ok()?;
-                (*self == operation(version)).then_some(version)
-            }
-            _ => None,
-        }
-    }
-}
-
-impl Transaction {
-    /// The version that this transaction approves, if it is an approval of an upgrade.
-    pub fn approved_protocol(&self) -> Option<u32> {
-        match (self.nonce, self.operations.as_slice()) {
-            (Nonce(0), [only]) => only.approved_protocol(),
-            _ => None,
-        }
-    }
-
-    /// False for reports of waiting transactions, pages of receipts and approvals of upgrades.
-    pub fn uses_nonce(&self) -> bool {
-        !self.is_made_by_node() && self.approved_protocol().is_none()
-    }
 }
 
 /// Why an approval does not count, or why several do not allow an upgrade.

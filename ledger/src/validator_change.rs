@@ -1,34 +1,14 @@
 //! Changes of the validators that give a name or replace a key, from protocol 8 on.
 //!
-//! A validator approves one with an ordinary transaction. Its operation writes the change as JSON
-//! to the key `validator` in the space without a name, which older protocols forbid. So all clients
-//! can decode and show it. Only one spelling is valid, which makes equal changes equal bytes.
-//!
-//! ```
-//! use ledger::{test_chain::key, units::Power, validator_change::ValidatorChange};
-//!
-//! let change = ValidatorChange {
-//!     public_key: key(5).public_key(),
-//!     power: Power(1),
-//!     name: Some("paris".into()),
-//!     replaces: Some(key(1).public_key()),
-//! };
-//! assert_eq!(change.operation().validator_change(), Some(change));
-//! ```
+//! A validator approves one with an ordinary transaction: see [`ValidatorChange::operation`].
 
 use crate::{
     genesis::NAME_BYTES_MAX,
     keys::PublicKey,
-    transaction::{Operation, Proposal},
     units::Power,
     validators::{Validator, ValidatorSet, ValidatorSetError},
 };
 use serde::{Deserialize, Serialize};
-
-/// The record key in the operation of an approval.
-const KEY: &[u8] = b"validator";
-/// Longer values are not parsed. A change with the longest name and power has 270 bytes.
-const VALUE_BYTES_MAX: usize = 512;
 
 /// Gives a key its voting power and name, and removes the key that it replaces, in one step.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -60,7 +40,7 @@ pub enum ValidatorChangeError {
 }
 
 impl ValidatorChange {
-    /// A change that all protocols can express, as [`Proposal::Validator`].
+    /// A change that all protocols can express, since it has no name and replaces nobody.
     pub const fn of_power(public_key: PublicKey, power: Power) -> Self {
         Self {
             public_key,
@@ -73,23 +53,6 @@ impl ValidatorChange {
     /// Whether this changes only a voting power, and so needs no protocol 8.
     pub const fn is_of_power(&self) -> bool {
         self.name.is_none() && self.replaces.is_none()
-    }
-
-    /// The operation that approves this change.
-    pub fn operation(&self) -> Operation {
-        if self.is_of_power() {
-            let (public_key, power) = (self.public_key, self.power);
-            let proposal = Proposal::Validator { public_key, power };
-            return Operation::Approve { proposal };
-        }
-        #[expect(clippy::expect_used, reason = "own types encode")]
-        let value = serde_json::to_vec(self).expect("own types encode");
-        Operation::Put {
-            space: String::new(),
-            key: KEY.to_vec(),
-            value,
-            expected: None,
-        }
     }
 
     /// The validators after this change. Whether the name is free is not checked here.
@@ -121,22 +84,4 @@ pub fn is_validator_name(name: &str) -> bool {
     name.len() <= NAME_BYTES_MAX
         && name.starts_with(|first: char| first.is_ascii_alphanumeric())
         && name.bytes().all(is_allowed)
-}
-
-impl Operation {
-    /// The change of the validators that this operation approves, in either form.
-    pub fn validator_change(&self) -> Option<ValidatorChange> {
-        match self {
-            Self::Approve {
-                proposal: Proposal::Validator { public_key, power },
-            } => Some(ValidatorChange::of_power(*public_key, *power)),
-            Self::Put { space, value, .. }
-                if space.is_empty() && value.len() <= VALUE_BYTES_MAX =>
-            {
-                let change: ValidatorChange = serde_json::from_slice(value).ok()?;
-                (change.operation() == *self).then_some(change)
-            }
-            _ => None,
-        }
-    }
 }

@@ -113,12 +113,10 @@ impl<O: Copy + Ord, T> FairQueue<O, T> {
         Some((*number, &item.value))
     }
 
-    /// Total weight of all items.
     pub const fn weight(&self) -> u64 {
         self.weight
     }
 
-    /// Total weight of one owner's items.
     pub fn weight_of(&self, owner: &O) -> u64 {
         self.owners.get(owner).map_or(0, |owned| owned.weight)
     }

@@ -1,27 +1,35 @@
 //! The interface of a running node, which the HTTP API uses.
 //!
-//! A [`Handle`] is cheap to clone, and every task may use it. Reading never waits for consensus: it uses states that the replica has
-//! published.
+//! A [`Handle`] is cheap to clone, and every task may use it. Every node describes itself
+//! ([`Backend`]) and has a state ([`StateReader`]). A node that follows only some spaces has no
+//! [`ChainReader`] and no [`Submitter`].
+//!
+//! Most reads use what the replica has published, and do not wait for consensus. Two ask the
+//! replica's thread and wait for their turn: [`StateReader::next_nonce`] and
+//! [`Submitter::pending_transactions`].
 
 use crate::past::Past;
-pub use crate::replica::{DropCause, Refusal};
+pub use crate::{
+    replica::{DropCause, Refusal},
+    tasks::BoxFuture,
+};
 pub use api_types::{
-    Absence, Backfill, ChartSample, Event, FailedSnapshot, Origin, Outages, Snapshot, Status,
-    SyncProgress, Upgrade, VotesIncluded,
+    Absence, Backfill, ChartSample, Event, FailedSnapshot, Origin, Outages, Snapshot, SnapshotList,
+    Status, SyncProgress, Upgrade, VotesIncluded,
 };
 use ledger::{
     block::{CertifiedHeader, CommittedBlock},
     genesis::Genesis,
-    hash::{BlockHash, Hash, StateRoot, TxId, ValidatorSetHash},
+    hash::{Address, BlockHash, Hash, StateRoot, TxId, ValidatorSetHash},
     keys::PublicKey,
     light::LightBlock,
     state::{FailedOperation, Outcome, Preview, State, StateView, entries::Key},
-    transaction::{SignedTransaction, VerifiedTransaction},
+    transaction::{IdentifiedTransaction, SignedTransaction, VerifiedTransaction},
     units::{Height, Nonce, TimestampMs},
     untrusted::Untrusted,
     validators::ValidatorSet,
 };
-use std::{pin::Pin, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 use tokio::sync::broadcast;
 
 /// Time from one sample of [`Backend::charts`] to the next.
@@ -134,7 +142,6 @@ impl ReadError {
     }
 }
 
-/// Identifies a block.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum BlockName {
     Height(Height),
@@ -143,143 +150,149 @@ pub enum BlockName {
     Latest,
 }
 
-pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
-
-/// What a node that follows the whole chain and a node that follows only some spaces implement differently.
-pub trait Backend: Send + Sync + 'static {
+/// A running node: what it says about itself, and which abilities it has.
+pub trait Backend: StateReader + Send + Sync + 'static {
+    /// Fails if this node has no blocks.
+    fn chain(&self) -> Result<&dyn ChainReader, ReadError>;
+    /// Fails if this node accepts no transactions.
+    fn submitter(&self) -> Result<&dyn Submitter, Refusal>;
     fn genesis(&self) -> &Genesis;
     fn status(&self) -> Status;
     /// Whether the node with this key is connected to this one, or is this one.
-    fn is_connected(&self, _node: &PublicKey) -> Option<bool> {
-        None
-    }
+    fn is_connected(&self, node: &PublicKey) -> Option<bool>;
     /// Why nothing that this node has of the chain may be served, if the chain has left its branch.
-    fn why_abandoned(&self) -> Option<String> {
-        None
-    }
-    /// The certified header of the last committed block. `None` at the genesis.
-    fn head(&self) -> Option<CertifiedHeader>;
-    /// The state after a height, or the newest one. Only recent states are in memory. A node that follows only some spaces returns its part
-    /// of the state.
-    fn state(&self, height: Option<Height>) -> Result<StateView, ReadError>;
-    /// Keeps the state of this height in memory for a while, because a client has read a page of it and will ask for more.
-    fn keep_for_reader(&self, _height: Height) {}
-    /// This node's own state at a height for which a peer has reported another state root, if it is kept for a comparison. It may differ
-    /// from the chain's state.
-    fn disputed(&self, _height: Height) -> Option<StateView> {
-        None
-    }
-    /// The nonce for an account's next transaction, after those that are pending.
-    fn next_nonce(&self, address: &ledger::hash::Address) -> Nonce;
-    fn block(&self, name: &BlockName) -> Result<CommittedBlock, ReadError>;
-    /// The validator set with this hash. `None` if the chain has not had it since this node's history begins.
-    fn validator_set(&self, hash: &ValidatorSetHash) -> Option<ValidatorSet>;
-    /// The certified header of the last block before this node's history, if the node has it. It came with a snapshot.
-    fn snapshot_header(&self) -> Option<CertifiedHeader> {
-        None
-    }
-    /// The first header from `height` on that this node keeps without its block.
-    fn kept_header(&self, _height: Height) -> Result<Option<LightBlock>, ReadError> {
-        Ok(None)
-    }
-    /// A block's header with everything that a light client needs to verify it.
-    fn light_block(&self, name: &BlockName) -> Result<LightBlock, ReadError> {
-        light_block_of(self, name)
-    }
-    /// The full id of the transaction whose id starts with `prefix`.
-    fn transaction_id(&self, prefix: &str) -> Result<TxId, ReadError>;
-    fn transaction(&self, id: &TxId) -> TransactionStatus;
-    /// Where the transaction at this position failed, if it did and the node remembers it.
-    fn failed_operation(&self, _position: Position) -> Option<FailedOperation> {
-        None
-    }
-    /// What came before the block log of a restored chain.
-    fn past(&self) -> Option<&Past> {
-        None
-    }
-    /// The transactions that this node keeps for a picture and that no block has, ordered by id.
-    fn pictured(&self, _height: Height, _after: TxId) -> Vec<VerifiedTransaction> {
-        Vec::new()
-    }
-    /// The ids of all transactions in the mempool, newest first.
-    fn pending_ids(&self) -> Vec<TxId> {
-        Vec::new()
-    }
-    /// Those of the given transactions that are pending.
-    fn pending_transactions(&self, _ids: Vec<TxId>) -> BoxFuture<'_, Vec<SignedTransaction>> {
-        Box::pin(async { Vec::new() })
-    }
-    /// The newest transactions that are about an account, a space or a record, or the newest ones before a position.
-    fn history(
-        &self,
-        _subject: &Key,
-        _before: Option<Position>,
-        _limit: usize,
-    ) -> Result<HistoryPage, ReadError> {
-        Err(ReadError::FollowsSpaces)
-    }
-    /// What a transaction would do in the next block, as far as this node knows. Nothing is sent.
-    fn preview(&self, _transaction: Untrusted<SignedTransaction>) -> Result<Preview, Refusal> {
-        Err(Refusal::FollowsSpaces)
-    }
-    /// The latest state, and the time that the next block would have now.
-    fn state_for_programs(&self) -> Result<(State, TimestampMs), ReadError> {
-        Err(ReadError::FollowsSpaces)
-    }
-    /// The protocol version in force, and how far an upgrade is.
-    fn upgrade(&self) -> Result<Upgrade, ReadError> {
-        Err(ReadError::FollowsSpaces)
-    }
-    /// Makes a validator's approval of an upgrade durable, and passes it on.
-    fn approve_upgrade(&self, _approval: Untrusted<SignedTransaction>) -> Result<(), Refusal> {
-        Err(Refusal::FollowsSpaces)
-    }
-    /// The snapshots on this node's disk, newest first.
-    fn snapshots(&self) -> Vec<Snapshot>;
-    /// The last snapshot, if it could not be written.
-    fn failed_snapshot(&self) -> Option<FailedSnapshot> {
-        None
-    }
-    /// The encoded manifest of a snapshot.
-    fn manifest(&self, height: Height) -> Result<Vec<u8>, ReadError>;
-    /// The encoded chunk of a snapshot.
-    fn chunk(&self, height: Height, id: Hash) -> Result<Vec<u8>, ReadError>;
-    /// Takes a snapshot of the newest state, without waiting for the next snapshot height.
-    fn take_snapshot(&self) -> BoxFuture<'_, Result<Snapshot, ReadError>>;
-    /// The state root after a height, as computed by this node.
-    fn root(&self, height: Height) -> Result<StateRoot, ReadError>;
-    /// Figures of the last hour, oldest first.
-    fn charts(&self) -> Vec<ChartSample> {
-        Vec::new()
-    }
+    fn why_abandoned(&self) -> Option<String>;
+    /// Samples of the last hour, oldest first.
+    fn charts(&self) -> Vec<ChartSample>;
+    /// How many transactions of this block users have sent, if it is one of the last.
+    fn sent_transactions(&self, height: Height) -> Option<u64>;
     /// Which validators are absent, if this node knows.
-    fn absence(&self) -> Absence {
-        Absence::default()
-    }
+    fn absence(&self) -> Absence;
     /// The times in which this node has seen validators absent.
-    fn outages(&self) -> Outages {
-        Outages::default()
-    }
+    fn outages(&self) -> Outages;
     /// Returns a receiver for all events from now on.
     fn subscribe(&self) -> broadcast::Receiver<Event>;
     /// All metrics in Prometheus's text format.
     fn metrics(&self) -> String;
+}
+
+/// The states and snapshots of a node, with the headers that certify them.
+pub trait StateReader {
+    /// The certified header of the last committed block. `None` at the genesis.
+    fn head(&self) -> Option<CertifiedHeader>;
+    /// A block's header with everything that a light client needs to verify it.
+    fn light_block(&self, name: &BlockName) -> Result<LightBlock, ReadError>;
+    /// The validator set with this hash. `None` if the chain has not had it since this node's history begins.
+    fn validator_set(&self, hash: &ValidatorSetHash) -> Option<ValidatorSet>;
+    /// The state after a height, or the newest one. Only recent states are in memory. A node that follows only some spaces returns its part
+    /// of the state.
+    fn state(&self, height: Option<Height>) -> Result<StateView, ReadError>;
+    /// Keeps the state of this height in memory for a while, because a client has read a page of it and will ask for more.
+    fn keep_for_reader(&self, height: Height);
+    /// This node's own state at a height for which a peer has reported another state root, if it is kept for a comparison. It may differ
+    /// from the chain's state.
+    fn disputed(&self, height: Height) -> Option<StateView>;
+    /// The state root after a height, as computed by this node.
+    fn root(&self, height: Height) -> Result<StateRoot, ReadError>;
+    /// The nonce for an account's next transaction, after those that are pending. Blocks while the
+    /// replica is busy, for up to five seconds.
+    fn next_nonce(&self, address: &Address) -> Nonce;
+    fn snapshots(&self) -> SnapshotList;
+    fn manifest(&self, height: Height) -> Result<Vec<u8>, ReadError>;
+    fn chunk(&self, height: Height, id: Hash) -> Result<Vec<u8>, ReadError>;
+}
+
+/// What only a node has that executes every block.
+pub trait ChainReader: Sync {
+    fn block(&self, name: &BlockName) -> Result<CommittedBlock, ReadError>;
+    /// The certified header of the last block before this node's history, if the node has it. It came with a snapshot.
+    fn snapshot_header(&self) -> Option<CertifiedHeader>;
+    /// The first header from `height` on that this node keeps without its block.
+    fn kept_header(&self, height: Height) -> Result<Option<LightBlock>, ReadError>;
+    /// What came before the block log of a restored chain.
+    fn past(&self) -> Option<&Past>;
+    /// The full id of the transaction whose id starts with `prefix`.
+    fn transaction_id(&self, prefix: &str) -> Result<TxId, ReadError>;
+    fn transaction(&self, id: &TxId) -> TransactionStatus;
+    /// Where the transaction at this position failed, if it did and the node remembers it.
+    fn failed_operation(&self, position: Position) -> Option<FailedOperation>;
+    /// The newest transactions that are about an account, a space or a record, or the newest ones before a position.
+    fn history(
+        &self,
+        subject: &Key,
+        before: Option<Position>,
+        limit: usize,
+    ) -> Result<HistoryPage, ReadError>;
+    /// The latest state, and the time that the next block would have now.
+    fn state_for_programs(&self) -> Result<(State, TimestampMs), ReadError>;
+    /// The protocol version in force, and how far an upgrade is.
+    fn upgrade(&self) -> Result<Upgrade, ReadError>;
+    /// Takes a snapshot of the newest state, without waiting for the next snapshot height.
+    fn take_snapshot(&self) -> BoxFuture<'_, Result<Snapshot, ReadError>>;
+}
+
+/// Accepts transactions, and knows those that are in no block yet.
+pub trait Submitter: Sync {
     /// Submits transactions to the mempool, and returns the status of each, in the same order: [`TransactionStatus::Dropped`] if it was refused,
-    /// [`TransactionStatus::Committed`] if it is in a block already. The HTTP API turns these into `TransactionAnswer`s.
+    /// [`TransactionStatus::Committed`] if it is in a block already.
     fn submit(
         &self,
-        transactions: Vec<Untrusted<SignedTransaction>>,
+        transactions: Vec<IdentifiedTransaction>,
     ) -> BoxFuture<'_, Vec<TransactionStatus>>;
     /// Waits until a transaction is committed or dropped, or until `timeout` has passed. Returns its status at that time.
     fn wait_for(&self, id: TxId, timeout: Duration) -> BoxFuture<'_, TransactionStatus>;
+    /// What a transaction would do in the next block, as far as this node knows. Nothing is sent.
+    fn preview(&self, transaction: Untrusted<SignedTransaction>) -> Result<Preview, Refusal>;
+    /// Makes a validator's approval of an upgrade durable, and passes it on.
+    fn approve_upgrade(&self, approval: Untrusted<SignedTransaction>) -> Result<(), Refusal>;
+    /// The ids of all transactions in the mempool, newest first.
+    fn pending_ids(&self) -> Vec<TxId>;
+    /// Those of the given transactions that are pending.
+    fn pending_transactions(&self, ids: Vec<TxId>) -> BoxFuture<'_, Vec<SignedTransaction>>;
+    /// The transactions that this node keeps for a picture and that no block has, ordered by id.
+    fn pictured(&self, height: Height, after: TxId) -> Vec<VerifiedTransaction>;
+}
+
+/// The questions that every node answers, even without the ability. Clients of a node that follows
+/// only some spaces rely on an empty list or "unknown" here, and would not expect an error.
+impl dyn Backend {
+    pub fn past(&self) -> Option<&Past> {
+        self.chain().ok()?.past()
+    }
+
+    pub fn transaction(&self, id: &TxId) -> TransactionStatus {
+        let known = self.chain().map(|chain| chain.transaction(id));
+        known.unwrap_or(TransactionStatus::Unknown)
+    }
+
+    pub async fn wait_for(&self, id: TxId, timeout: Duration) -> TransactionStatus {
+        match self.submitter() {
+            Ok(submitter) => submitter.wait_for(id, timeout).await,
+            Err(_) => TransactionStatus::Unknown,
+        }
+    }
+
+    pub fn pending_ids(&self) -> Vec<TxId> {
+        self.submitter().map_or(Vec::new(), Submitter::pending_ids)
+    }
+
+    pub async fn pending_transactions(&self, ids: Vec<TxId>) -> Vec<SignedTransaction> {
+        match self.submitter() {
+            Ok(submitter) => submitter.pending_transactions(ids).await,
+            Err(_) => Vec::new(),
+        }
+    }
+
+    pub fn pictured(&self, height: Height, after: TxId) -> Vec<VerifiedTransaction> {
+        let kept = self.submitter().map(|pool| pool.pictured(height, after));
+        kept.unwrap_or_default()
+    }
 }
 
 /// The light block of a block that the node has, or of the last block before its history.
-pub fn light_block_of<B: Backend + ?Sized>(
-    backend: &B,
-    name: &BlockName,
-) -> Result<LightBlock, ReadError> {
-    if let (Some(past), BlockName::Height(height)) = (backend.past(), name)
+pub fn light_block_of(backend: &dyn Backend, name: &BlockName) -> Result<LightBlock, ReadError> {
+    let chain = backend.chain()?;
+    if let (Some(past), BlockName::Height(height)) = (chain.past(), name)
         && past.has(*height)
     {
         let unknown = || ReadError::Unknown(format!("the validator set of height {height}"));
@@ -294,16 +307,16 @@ pub fn light_block_of<B: Backend + ?Sized>(
         BlockName::Latest => true,
         BlockName::Hash(_) => false,
     };
-    let certified = match backend.block(name) {
+    let certified = match chain.block(name) {
         Ok(committed) => CertifiedHeader {
             header: committed.block.header,
             certificate: committed.certificate,
         },
         Err(pruned @ ReadError::Pruned { .. }) => {
-            match (backend.snapshot_header().filter(is_requested), name) {
+            match (chain.snapshot_header().filter(is_requested), name) {
                 (Some(header), _) => header,
                 (None, BlockName::Height(height)) => {
-                    let kept = backend.kept_header(*height)?;
+                    let kept = chain.kept_header(*height)?;
                     return kept
                         .filter(|kept| kept.header.height == *height)
                         .ok_or(pruned);
@@ -326,7 +339,7 @@ pub fn light_block_or_later(
     height: Height,
 ) -> Result<LightBlock, ReadError> {
     match backend.light_block(&BlockName::Height(height)) {
-        Err(ReadError::Pruned { earliest }) => match backend.kept_header(height)? {
+        Err(ReadError::Pruned { earliest }) => match backend.chain()?.kept_header(height)? {
             Some(kept) if kept.header.height < earliest => Ok(kept),
             _ => backend.light_block(&BlockName::Height(earliest)),
         },

@@ -10,6 +10,7 @@ pub mod past;
 pub mod platform;
 pub mod replica;
 pub mod runtime;
+mod tasks;
 pub mod versions;
 
 pub use p2p::{Multiaddr, PROTOCOL_VERSIONS as PEER_PROTOCOLS};

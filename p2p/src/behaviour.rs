@@ -10,7 +10,6 @@ use crate::{
     handshake_limiter::{HandshakeLimiter, LimitedTransport},
     incoming_limiter::IncomingLimiter,
     request_memory::RequestMemory,
-    stale_connections::StaleConnections,
     transport,
     versions::{PROTOCOL_VERSIONS, request_protocol},
 };
@@ -78,7 +77,6 @@ const CONNECTIONS_PER_PEER_MAX: u32 = 3;
 const HANDSHAKES_IN_MAX: u32 = 1024;
 /// Extra connections while others are being closed to make room. Closing takes a second at most.
 const CLOSING_MAX: u32 = 16;
-/// The maximum number of concurrent dials.
 const DIALS_MAX: u32 = 32;
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The maximum number of incoming streams on one connection that are still negotiating their protocol.
@@ -144,7 +142,7 @@ impl gossipsub::DataTransform for TopicRules {
 pub(crate) struct Behaviour {
     limits: connection_limits::Behaviour,
     pub(crate) blocked: allow_block_list::Behaviour<BlockedPeers>,
-    stale: StaleConnections,
+
     pub(crate) incoming: IncomingLimiter,
     ping: ping::Behaviour,
     pub(crate) identify: identify::Behaviour,
@@ -238,7 +236,6 @@ fn behaviour(
     Ok(Behaviour {
         limits: connection_limits::Behaviour::new(connection_limits(limits)),
         blocked: allow_block_list::Behaviour::default(),
-        stale: StaleConnections::default(),
         incoming: IncomingLimiter::new(incoming_max(limits), handshakes),
         ping: ping::Behaviour::new(ping),
         identify: identify::Behaviour::new(identify),

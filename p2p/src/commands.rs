@@ -6,6 +6,7 @@ use crate::{
     faults::Fault,
     frames::EncodedRequest,
     gossip::{Channel, GossipId, PublishOutcome, Verdict},
+    lock,
     metrics::Counters,
     origin::Origin,
     peer::{Peer, PeerInfo},
@@ -13,7 +14,7 @@ use crate::{
 use libp2p::Multiaddr;
 use std::{
     net::{IpAddr, Ipv4Addr},
-    sync::{Mutex, MutexGuard, PoisonError},
+    sync::Mutex,
 };
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -92,8 +93,4 @@ impl SharedState {
     pub(crate) fn take_preferred(&self) -> Option<Vec<Peer>> {
         lock(&self.preferred).take()
     }
-}
-
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

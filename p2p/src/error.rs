@@ -6,7 +6,6 @@ use std::io;
 /// Returned when the network cannot be started.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The network cannot listen on an address.
     #[error("cannot listen on {address}: {source}")]
     Listen {
         address: Multiaddr,
@@ -31,7 +30,6 @@ pub enum PublishError {
     /// The network task is overloaded.
     #[error("the network is busy")]
     Busy,
-    /// The network has stopped.
     #[error("the network has stopped")]
     Stopped,
 }
@@ -39,7 +37,6 @@ pub enum PublishError {
 /// Returned when a request is not answered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum RequestError {
-    /// The answer did not arrive in time.
     #[error("the peer did not answer in time")]
     Timeout,
     /// The peer is not connected, or disconnected during the request.
@@ -54,7 +51,6 @@ pub enum RequestError {
     /// The answer does not match the request.
     #[error("the answer is malformed")]
     Malformed,
-    /// Too many requests to this peer are waiting for their answers.
     #[error("too many requests to this peer are waiting for an answer")]
     Busy,
 }

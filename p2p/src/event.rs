@@ -9,7 +9,6 @@ use crate::{
 use ledger::codec;
 use tokio::sync::oneshot;
 
-/// An event from the network.
 #[derive(Debug)]
 pub enum Event {
     /// A peer of this chain is connected, and receives what is published from now on.

@@ -27,7 +27,6 @@ pub enum Fault {
     Flood,
 }
 
-/// The faults of one peer.
 struct Record {
     faults: u32,
     last: Instant,

@@ -2,12 +2,13 @@
 
 use crate::{
     Event, Fault, Metrics, Multiaddr, Peer, PeerInfo, PublishOutcome, Request, Response, Verdict,
-    commands::{Command, CommandQueues, SharedState, lock},
+    commands::{Command, CommandQueues, SharedState},
     config::Config,
     direct::{DirectLink, GREETING_BYTES_MAX, Link},
     error::{Error, PublishError, RequestError},
     frames::EncodedRequest,
     gossip::{Channel, EDITION_BYTES, FIRST_EDITION, GossipId},
+    lock,
     messages::{WireRequest, WireResponse},
     metrics::{add, add_bytes},
     task,
@@ -83,7 +84,6 @@ impl Network {
         Ok((network, events))
     }
 
-    /// The identity of this node.
     pub fn local(&self) -> Peer {
         self.0.local
     }
@@ -180,11 +180,6 @@ impl Network {
         for outbox in &to.outboxes {
             add_bytes(&counters.gossip_slow_peer, outbox.push(messages));
         }
-        add_bytes(&counters.gossip_out_messages, messages.len());
-        add_bytes(
-            &counters.gossip_out_bytes,
-            messages.iter().map(|m| m.len()).sum(),
-        );
     }
 
     /// Replaces this node's greeting to one peer.

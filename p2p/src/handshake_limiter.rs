@@ -6,6 +6,7 @@
 //! size.
 
 use crate::{
+    lock,
     origin::{Origin, OriginCounts},
     peer,
 };
@@ -24,7 +25,7 @@ use std::{
     io,
     net::IpAddr,
     pin::Pin,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex},
     task::{Context, Poll, ready},
 };
 use tokio::sync::oneshot;
@@ -86,30 +87,26 @@ impl Handshakes {
 pub(crate) struct HandshakeLimiter(Arc<Mutex<Handshakes>>);
 
 impl HandshakeLimiter {
-    fn lock(&self) -> MutexGuard<'_, Handshakes> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Reserves handshakes for a peer's addresses. Replaces its previous addresses.
     pub(crate) fn reserve(&self, peer: ReservedFor, addresses: &[Multiaddr]) {
         let addresses = addresses.iter().filter_map(peer::ip).collect();
-        self.lock().reserved.insert(peer, addresses);
+        lock(&self.0).reserved.insert(peer, addresses);
     }
 
     pub(crate) fn release(&self, peer: ReservedFor) {
-        self.lock().reserved.remove(&peer);
+        lock(&self.0).reserved.remove(&peer);
     }
 
     /// Removes the reservations of all preferred peers except these.
     pub(crate) fn retain_preferred(&self, peers: &HashSet<PeerId>) {
-        self.lock().reserved.retain(|peer, _| match peer {
+        lock(&self.0).reserved.retain(|peer, _| match peer {
             ReservedFor::Configured(_) => true,
             ReservedFor::Preferred(peer) => peers.contains(peer),
         });
     }
 
     fn begin(&self, from: &Multiaddr) -> HandshakeSlot {
-        let (number, cancelled) = self.lock().begin(from);
+        let (number, cancelled) = lock(&self.0).begin(from);
         HandshakeSlot {
             limiter: self.clone(),
             number,
@@ -137,11 +134,10 @@ impl HandshakeSlot {
 
 impl Drop for HandshakeSlot {
     fn drop(&mut self) {
-        self.limiter.lock().running.remove(&self.number);
+        lock(&self.limiter.0).running.remove(&self.number);
     }
 }
 
-/// A transport with a limit on incoming handshakes.
 pub(crate) struct LimitedTransport {
     pub(crate) transport: Boxed<(PeerId, StreamMuxerBox)>,
     pub(crate) limiter: HandshakeLimiter,
@@ -224,7 +220,7 @@ mod tests {
         assert!(is_running(&mut newcomer));
         assert!(more.last_mut().is_some_and(is_running));
         drop((silent, newcomer, more));
-        assert!(limiter.lock().running.is_empty());
+        assert!(lock(&limiter.0).running.is_empty());
     }
 
     #[test]
@@ -236,7 +232,7 @@ mod tests {
             .map(|i| limiter.begin(&from(&format!("10.{}.{}.1", i % 250, 1 + i / 250))))
             .collect();
         assert!(is_running(&mut friend));
-        assert_eq!(limiter.lock().running.len(), HANDSHAKES_MAX + 1);
+        assert_eq!(lock(&limiter.0).running.len(), HANDSHAKES_MAX + 1);
         drop(strangers);
     }
 
@@ -250,7 +246,7 @@ mod tests {
         limiter.retain_preferred(&HashSet::from([stays]));
         let reserved = ["10.0.0.1", "10.0.0.2", "10.0.0.3"].map(|ip| {
             let slot = limiter.begin(&from(ip));
-            limiter.lock().running[&slot.number].reserved
+            lock(&limiter.0).running[&slot.number].reserved
         });
         assert_eq!(reserved, [false, true, false]);
     }

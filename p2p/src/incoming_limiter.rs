@@ -7,6 +7,7 @@
 use crate::{
     handshake_limiter::HandshakeLimiter,
     origin::{Origin, OriginCounts},
+    stale_connections::StaleConnections,
 };
 use libp2p::{
     Multiaddr, PeerId,
@@ -40,9 +41,10 @@ struct Incoming {
     since: Instant,
 }
 
-/// The connections of peers that have dialled this node.
+/// Decides which of the peers that dial this node are admitted.
 pub(crate) struct IncomingLimiter {
     max: usize,
+    stale: StaleConnections,
     /// Limits the connections that are still in their handshake.
     pub(crate) handshakes: HandshakeLimiter,
     open: HashMap<ConnectionId, Incoming>,
@@ -57,6 +59,7 @@ impl IncomingLimiter {
     pub(crate) fn new(max: usize, handshakes: HandshakeLimiter) -> Self {
         Self {
             max,
+            stale: StaleConnections::default(),
             handshakes,
             open: HashMap::new(),
             delivered: HashMap::new(),
@@ -124,6 +127,9 @@ impl NetworkBehaviour for IncomingLimiter {
         _: &Multiaddr,
         remote: &Multiaddr,
     ) -> Result<THandler<Self>, ConnectionDenied> {
+        self.stale
+            .check_inbound(peer, Instant::now())
+            .map_err(ConnectionDenied::new)?;
         self.admit(peer, Origin::of(remote), Instant::now())
             .map_err(ConnectionDenied::new)?;
         Ok(dummy::ConnectionHandler)
@@ -147,13 +153,20 @@ impl NetworkBehaviour for IncomingLimiter {
                 connection_id,
                 endpoint,
                 ..
-            }) if endpoint.is_listener() => {
-                let incoming = Incoming {
-                    peer: peer_id,
-                    origin: Origin::of(endpoint.get_remote_address()),
-                    since: Instant::now(),
-                };
-                self.on_opened(connection_id, incoming);
+            }) => {
+                let (inbound, since) = (endpoint.is_listener(), Instant::now());
+                self.stale.on_opened(peer_id, connection_id, inbound, since);
+                if inbound {
+                    let (peer, origin) = (peer_id, Origin::of(endpoint.get_remote_address()));
+                    self.on_opened(
+                        connection_id,
+                        Incoming {
+                            peer,
+                            origin,
+                            since,
+                        },
+                    );
+                }
             }
             FromSwarm::ConnectionClosed(ConnectionClosed {
                 peer_id,
@@ -161,6 +174,7 @@ impl NetworkBehaviour for IncomingLimiter {
                 remaining_established,
                 ..
             }) => {
+                self.stale.on_closed(peer_id, connection_id);
                 self.open.remove(&connection_id);
                 if remaining_established == 0 {
                     self.delivered.remove(&peer_id);
@@ -181,7 +195,8 @@ impl NetworkBehaviour for IncomingLimiter {
 
     fn poll(&mut self, _: &mut Context<'_>) -> Poll<ToSwarm<Self::ToSwarm, THandlerInEvent<Self>>> {
         // The swarm polls again after each event that it passes to this behaviour, so no waker is needed.
-        match self.to_close.pop_front() {
+        let stale = self.stale.to_close.pop_front();
+        match stale.or_else(|| self.to_close.pop_front()) {
             None => Poll::Pending,
             Some(peer_id) => Poll::Ready(ToSwarm::CloseConnection {
                 peer_id,

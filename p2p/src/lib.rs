@@ -88,3 +88,9 @@ pub use messages::{
 pub use metrics::Metrics;
 pub use peer::{Peer, PeerInfo, can_advertise};
 pub use versions::{PROTOCOL_VERSION, PROTOCOL_VERSIONS, Software};
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

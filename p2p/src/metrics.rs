@@ -27,14 +27,10 @@ macro_rules! metrics {
 }
 
 metrics! {
-    /// Gossip messages that this node has published.
-    gossip_out_messages,
-    gossip_out_bytes,
     /// Messages that were published while no peer was connected.
     gossip_without_peers,
     /// Gossip messages received, without duplicates.
     gossip_in_messages,
-    gossip_in_bytes,
     /// Received messages that were dropped, because the node was too slow or the sender too fast.
     gossip_dropped,
     /// Received messages that the node has rejected.
@@ -47,14 +43,8 @@ metrics! {
     requests_out,
     /// Sent requests that failed.
     requests_out_failed,
-    /// Requests received from peers.
-    requests_in,
     /// Received requests that were refused.
     requests_in_refused,
-    /// Bytes of answers sent.
-    responses_out_bytes,
-    /// Bytes of answers received.
-    responses_in_bytes,
     /// Currently connected peers.
     peers_connected,
     /// Currently open connections.
@@ -72,7 +62,6 @@ pub(crate) fn add(counter: &AtomicU64, count: u64) {
     counter.fetch_add(count, Ordering::Relaxed);
 }
 
-/// Adds a number of bytes or items to a counter.
 pub(crate) fn add_bytes(counter: &AtomicU64, bytes: usize) {
     add(counter, bytes as u64);
 }

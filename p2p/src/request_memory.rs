@@ -4,9 +4,10 @@
 //! libp2p's codec does not know which peer sends a request. So when the limit is reached, the oldest incomplete request
 //! is cancelled. An honest request arrives completely within milliseconds, and is never the oldest for long.
 
+use crate::lock;
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex},
 };
 use tokio::sync::oneshot;
 
@@ -41,14 +42,10 @@ pub(crate) struct Reservation {
 }
 
 impl RequestMemory {
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Starts to account for a new request. The receiver completes when the request must be cancelled to free memory.
     pub(crate) fn begin(&self) -> (Reservation, oneshot::Receiver<()>) {
         let (cancel, cancelled) = oneshot::channel();
-        let mut state = self.lock();
+        let mut state = lock(&self.0);
         let number = state.next_number;
         state.next_number += 1;
         state.requests.insert(
@@ -64,14 +61,14 @@ impl RequestMemory {
 
     #[cfg(test)]
     pub(crate) fn bytes(&self) -> usize {
-        self.lock().bytes
+        lock(&self.0).bytes
     }
 }
 
 impl Reservation {
     /// Adds `bytes` to this request, and cancels the oldest requests if all together exceed the limit.
     pub(crate) fn grow(&self, bytes: usize) {
-        let mut state = self.memory.lock();
+        let mut state = lock(&self.memory.0);
         let Some(request) = state.requests.get_mut(&self.number) else {
             return;
         };
@@ -88,7 +85,7 @@ impl Reservation {
 
 impl Drop for Reservation {
     fn drop(&mut self) {
-        let mut state = self.memory.lock();
+        let mut state = lock(&self.memory.0);
         if let Some(request) = state.requests.remove(&self.number) {
             state.bytes -= request.bytes;
         }

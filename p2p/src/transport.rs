@@ -36,7 +36,6 @@ pub(crate) struct FlowControl {
     pub(crate) crowd: Crowd,
 }
 
-/// Creates the transport for all connections.
 pub(crate) fn new(
     keypair: &Keypair,
     flow: FlowControl,

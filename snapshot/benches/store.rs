@@ -38,7 +38,6 @@ use std::{
 };
 
 const CHAIN: ChainId = ChainId([5; 32]);
-/// The default chunk size.
 const CHUNK_BYTES_MAX: u64 = 256 << 10;
 /// The number of snapshots in the sequence. One percent of the entries change before each.
 const SEQUENCE_LENGTH: u64 = 100;

@@ -15,7 +15,7 @@ from speed import SETTLE_SECONDS
 # A stack counts for the first part of which a frame has one of the words.
 PARTS = {
     "checking signatures": ("ed25519", "curve25519", "verify_batch"),
-    "the state: execution, tree, hashing": ("ledger::state",),
+    "the state: execution, tree, hashing": ("ledger_core::state",),
     "snapshots": ("snapshot::", "zstd", "ZSTD"),
     "index": ("sled", "store::index"),
     "encryption between peers": ("chacha20", "poly1305", "snow::", "libp2p_noise"),

@@ -24,7 +24,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from program import HERE, TIMEOUT_SECONDS, eventually
+from program import HERE, TIMEOUT_SECONDS, eventually, logs_on_failure
 
 Words = Sequence[str | Path]
 
@@ -206,9 +206,5 @@ def network(
             host.folder.mkdir()
             cleanup.callback(host.kill)
             host.boot()
-        try:
+        with logs_on_failure(folder, "*/*.log"):
             yield hosts
-        except Exception:
-            for log in sorted(folder.glob("*/*.log")):
-                print(f"\n{log.relative_to(folder)}:", *log.read_text().splitlines()[-10:], sep="\n", file=sys.stderr)
-            raise

@@ -60,8 +60,7 @@ class Rules(unittest.TestCase):
 class JsonLog(unittest.TestCase):
     def test_an_error_at_the_start_is_json(self) -> None:
         def last_words(*words: str) -> Any:
-            command = [str(program.binary), "node", *words]
-            done = subprocess.run(command, cwd=program.folder, env=program.env, capture_output=True, text=True)
+            done = program.execute(" ".join(["node", *words]))
             line = json.loads(done.stderr)
             self.assertEqual((done.returncode, line["level"]), (1, "ERROR"))
             self.assertTrue(line["timestamp"] and line["message"], line)

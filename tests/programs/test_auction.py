@@ -78,6 +78,23 @@ class Auction(Scene):
             error = self.program("program build bare", 1)["error"]
         self.assert_has(error, code="no_toolchain", help="run `rustup target add wasm32-unknown-unknown`")
 
+    def test_a_clone_passes_its_tests_and_has_the_same_hash_in_another_cargo_home(self):
+        program, folder = self.program, self.program.folder
+        program("program new origin")
+        built = program("program build origin")
+        for line in ("init -q", "add .", "-c user.name=test -c user.email= commit -qm new", "clone -q . ../a/clone"):
+            subprocess.run(["git", *line.split()], cwd=folder / "origin", check=True)
+        # The same downloads, under another path.
+        home = folder / "home"
+        home.symlink_to(os.environ.get("CARGO_HOME") or Path.home() / ".cargo")
+        other = {"CARGO_HOME": str(home), "CARGO_TARGET_DIR": str(folder / "target"), "RUSTFLAGS": "-Copt-level=0"}
+        variables = os.environ | other | {"PATH": f"{folder}:{os.environ['PATH']}"}
+        done = subprocess.run(["cargo", "test"], cwd=folder / "a/clone", env=variables, capture_output=True, text=True)
+        self.assertIn("test result: ok. 2 passed", done.stdout, done.stderr[-3000:] + done.stdout)
+        self.assertNotIn("wasmi", done.stderr, "the installed program runs the chain")
+        with mock.patch.dict(program.env, other):
+            self.assertEqual(program("program build a/clone")["code_hash"], built["code_hash"])
+
     def test_the_program_in_the_manual_passes_its_test(self):
         self.write_and_test(re.search(r"```rust\n(.*?)```", (ROOT / "docs/programs.md").read_text(), re.DOTALL)[1])
 

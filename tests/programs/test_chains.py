@@ -1,6 +1,7 @@
 """Programs on chains that are restored, forked, upgraded, or have fees."""
 
 import json
+import subprocess
 
 from program import BURNER, example
 from scene import PAYEE, Scene, outcomes
@@ -84,6 +85,54 @@ class Chains(Scene):
         )
         last = run("query history --space burner")["transactions"]
         self.assertLess(max(one["height"] for one in last) - first, 30)
+
+    def test_a_batch_deploys_and_a_program_is_listed_with_its_failed_calls(self):
+        run = self.make_testnet("listed", "--validators 1")
+        (self.program.folder / "burner.wasm").write_bytes(BURNER)
+        deploy = {"kind": "deploy", "program": "burner", "file": "burner.wasm"}
+        self.program.write("deploy.json", [deploy, {"kind": "create_space", "space": "plain"}])
+        first = run("tx batch deploy.json")
+        listed, shown = run("program list"), run("program show burner")
+        self.assertTrue(listed["verified"])
+        fields = ("name", "address", "owner", "code_hash", "code_bytes")
+        self.assertEqual(listed["programs"], [{field: shown[field] for field in fields}])
+
+        ids = [first["id"], *(run(f"program call burner none {at}", 3)["id"] for at in (1, 2))]
+        ids += [run("program renounce burner --yes")["id"], run("program call burner none 3", 3)["id"]]
+        found, before = [], ""
+        while before is not None:
+            page = run(f"query history --space burner --limit 2 {before}")
+            found += [one["id"] for one in page["transactions"]]
+            before = page["next"] and f"--before {page['next']}"
+        self.assertEqual(found, ids[::-1])
+        events = self.program.spawn("events --from 1 --space burner --dir listed")
+        self.assertEqual([json.loads(events.stdout.readline())["transactions"][0] for _ in ids], ids)
+
+        genesis = tintype.Genesis.load(self.program.folder / "listed/genesis.json")
+        client = tintype.Client(self.program.url("listed/node0"), trust=genesis)
+        self.assertEqual([(one.name, one.owner, one.verified) for one in client.programs()], [("burner", None, True)])
+        self.assertEqual([one.id for one in client.history(space="burner")], [ids[3], ids[0]])
+        self.assertEqual([one.id for one in client.history(space="burner", failed=True)], ids[::-1])
+        event = next(client.events(start=first["height"] + 1, space="burner", failed=True))
+        self.assertEqual(tintype.call_of(event.details[0].transaction.operations[0]).arguments, 1)
+
+    def test_the_slips_in_a_batch_are_named_before_its_new_accounts(self):
+        run = self.make_testnet("slips", "--validators 1")
+        stranger = {"kind": "transfer", "to": "nobody", "amount": 1}
+        for wrong, words in [
+            ({"kind": "cal"}, 'no kind "cal"'),
+            ({"kind": "call", "program": "p", "method": "m", "args": 1}, 'no field "args"'),
+            ({"kind": "deploy", "program": "p"}, "needs the field `file`"),
+            (stranger | {"amount": -1}, "the field `amount`"),
+        ]:
+            self.program.write("wrong.json", [stranger, wrong])
+            error = run("tx batch wrong.json", 2)["error"]
+            self.assertRegex(error["message"], f"operation 2: .*{words}")
+            self.assertIn("deploy(program, file), call(program, method, [arguments], [amount])", error["help"])
+        self.program.write("many.json", [stranger | {"to": tintype.SecretKey.create().address_bech32}] * 1000)
+        line = [self.program.binary, "tx", "batch", "many.json", "--dir", "slips"]
+        done = subprocess.run(line, cwd=self.program.folder, env=self.program.env, capture_output=True, text=True)
+        self.assertRegex(done.stderr, "^error: the transaction has 1000 operations")
 
     def test_records_come_in_the_order_of_their_keys(self):
         run = self.make_testnet("ordered", "--validators 1")

@@ -2,22 +2,14 @@
 
 import json
 import re
-import shlex
 import shutil
 import subprocess
 
-from program import ROOT, TIMEOUT_SECONDS, eventually, stop
+from program import ROOT, TIMEOUT_SECONDS, eventually, stop, text_of
 from scene import PAY, PAYEE, Network, Scene
 
 import tintype
 from tintype import CreateSpace, Put
-
-
-def text_of(program, line):
-    command = [program.binary, *shlex.split(line)]
-    done = subprocess.run(command, cwd=program.folder, env=program.env, capture_output=True, timeout=TIMEOUT_SECONDS)
-    assert done.returncode == 0, done.stderr[-2000:]
-    return done.stdout.decode()
 
 
 def javascript(urls, genesis, body):

@@ -5,7 +5,7 @@ import shlex
 import shutil
 import subprocess
 
-from program import BURNER, ROOT, eventually
+from program import BURNER, ROOT, eventually, text_of
 from runbooks import Section
 from scene import ACCOUNTS, PAY, PAYEE, Backup, Network, Scene, addresses, contents, damage, outcomes
 
@@ -15,11 +15,6 @@ from tintype.programs import call, deploy
 LOG = "ledger/00000000000000000001.log"
 # Its method `burn` returns at once.
 IDLER = BURNER.replace(bytes.fromhex("03400c000b"), bytes.fromhex("0101010101"))
-
-
-def text_of(program, line):
-    words = [program.binary, *shlex.split(line)]
-    return subprocess.run(words, cwd=program.folder, env=program.env, capture_output=True, text=True, check=True).stdout
 
 
 class Waiting(Scene):

@@ -2,12 +2,10 @@
 
 import json
 import os
-import shlex
-import subprocess
 
-from program import TIMEOUT_SECONDS, eventually
+from program import eventually, text_of
 from scene import Network, Scene
-from test_reading import javascript, text_of
+from test_reading import javascript
 
 import tintype
 from tintype import CreateSpace, Put, TakeSnapshot
@@ -136,9 +134,7 @@ class Values(Scene):
 
     def test_a_result_that_cannot_be_written_is_no_success(self):
         def exit_code(stdout):
-            command = [self.program.binary, *shlex.split("query accounts --dir a")]
-            options = {"cwd": self.program.folder, "env": self.program.env, "timeout": TIMEOUT_SECONDS}
-            return subprocess.run(command, stdout=stdout, stderr=subprocess.DEVNULL, **options).returncode
+            return self.program.execute("query accounts --dir a", stdout=stdout).returncode
 
         reader, writer = os.pipe()
         os.close(reader)

@@ -3,8 +3,7 @@
 from itertools import product
 from os import remove
 
-import bucket
-from scene import PAY, Backup, Network, Scene, contents, damage, serve_bucket
+from scene import PAY, Backup, Network, Scene, contents, damage
 
 from tintype import Approve, ChangeValidator, CreateSpace, Put
 
@@ -103,16 +102,6 @@ class InFolder(Scene):
         self.assert_fails(f"backup {self.PLACE}/all --keep 1 --dir other", 1, "other_chain")
         self.assertEqual(contents(self.program.folder / self.FILES), before)
         self.assertIn(self.program.run(f"backup verify {self.PLACE}/all --genesis {other.genesis}")[0], (1, 4))
-
-
-class InBucket(InFolder):
-    BINARY = ("TINTYPE_S3", "tintype-with-s3")
-    PLACE, FILES = bucket.URL, bucket.URL.removeprefix("s3://")
-
-    @classmethod
-    def prepare(cls):
-        serve_bucket(cls.program)
-        super().prepare()
 
 
 class StoppedAtASnapshot(Scene):

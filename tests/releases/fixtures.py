@@ -38,7 +38,9 @@ def ask(program: Program, node: str, query: str, height: int) -> Any:
         eventually("the history is indexed", lambda: program(line)["to_height"] >= height)
         answer = program(f"{line} --limit 100")
         assert answer["verified"] and answer["next"] is None, answer
-        return [transaction for transaction in answer["transactions"] if transaction["height"] <= height]
+        found = [transaction for transaction in answer["transactions"] if transaction["height"] <= height]
+        # Releases up to d95cb58 leave the failed calls of a program out of the history of its space.
+        return [one for one in found if one["outcome"] == "applied" or "--space" not in query]
     answer = program(line if query.startswith("block") else f"{line} --height {height}")
     assert answer["verified"], answer
     return answer

@@ -93,11 +93,14 @@ class Program:
     env: dict[str, str]
     cleanup: ExitStack
 
+    def execute(self, line: str, **streams: Any) -> "subprocess.CompletedProcess[bytes]":
+        """Runs a command without `--json`. Captures the output that `streams` does not redirect."""
+        streams = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE} | streams
+        return subprocess.run(self._words(line), cwd=self.folder, env=self.env, timeout=TIMEOUT_SECONDS, **streams)
+
     def run(self, line: str) -> tuple[int, Any]:
         """Returns the exit code and the JSON document of a command."""
-        done = subprocess.run(
-            self._words(line), cwd=self.folder, env=self.env, capture_output=True, text=True, timeout=TIMEOUT_SECONDS
-        )
+        done = self.execute(f"--json {line}")
         try:
             return done.returncode, json.loads(done.stdout)
         except ValueError:
@@ -110,9 +113,10 @@ class Program:
 
     def spawn(self, line: str, log: str = "command.log") -> "subprocess.Popen[str]":
         """Starts a command that ends with the sandbox at the latest."""
+        words = self._words(f"--json {line}")
         with (self.folder / log).open("a") as errors:
             process = subprocess.Popen(
-                self._words(line), cwd=self.folder, env=self.env, stdout=subprocess.PIPE, stderr=errors, text=True
+                words, cwd=self.folder, env=self.env, stdout=subprocess.PIPE, stderr=errors, text=True
             )
         self.cleanup.callback(stop, process)
         return process
@@ -176,7 +180,24 @@ class Program:
             self.run(f"testnet down --dir {lock.parent.parent.name}")
 
     def _words(self, line: str) -> list[str]:
-        return [str(self.binary), "--json", *shlex.split(line)]
+        return [str(self.binary), *shlex.split(line)]
+
+
+def text_of(program: Program, line: str) -> str:
+    """What a command that must succeed prints for people."""
+    done = program.execute(line)
+    assert done.returncode == 0, done.stderr[-2000:]
+    return done.stdout.decode()
+
+
+@contextmanager
+def logs_on_failure(folder: Path, pattern: str) -> Iterator[None]:
+    try:
+        yield
+    except Exception:
+        for log in sorted(folder.glob(pattern)):
+            print(f"\n{log.relative_to(folder)}:", *log.read_text().splitlines()[-10:], sep="\n", file=sys.stderr)
+        raise
 
 
 @contextmanager
@@ -188,12 +209,8 @@ def sandbox(path: Path) -> Iterator[Program]:
         folder = Path(cleanup.enter_context(tempfile.TemporaryDirectory(prefix="tintype-release-")))
         program = Program(path, folder, env, cleanup)
         cleanup.callback(program.stop_testnets)
-        try:
+        with logs_on_failure(folder, "**/node.log"):
             yield program
-        except Exception:
-            for log in sorted(folder.rglob("node.log")):
-                print(f"\n{log.relative_to(folder)}:", *log.read_text().splitlines()[-10:], sep="\n", file=sys.stderr)
-            raise
 
 
 @contextmanager

@@ -4,7 +4,6 @@ import functools
 import json
 import unittest
 
-import bucket
 import fixtures
 import protocol2
 from program import binary, eventually, fetch, releases, request, sandbox, stop
@@ -34,7 +33,7 @@ def for_each_release(test, without=()):
 since_d95cb58 = functools.partial(for_each_release, without=("1807688",))
 
 
-class NextDay(unittest.TestCase):
+class Recorded(unittest.TestCase):
     """The clock counts from the recording, so that these tests do not change as the data ages."""
 
     DAYS = 1
@@ -110,6 +109,8 @@ class NextDay(unittest.TestCase):
         self.assert_same(snapshot["answers"]["space notes --all"]["records"], records)
         self.assert_goes_on("new")
 
+
+class NextDay(Recorded):
     @for_each_release
     def test_killed_testnet(self, program, expected):
         # A node without peers can answer only from its own files.
@@ -165,6 +166,13 @@ class NextDay(unittest.TestCase):
         self.assert_goes_on("restored")
 
     @since_d95cb58
+    def test_a_failed_call_is_found_although_the_stored_index_lacks_it(self, program, expected):
+        (failed,) = (answer["id"] for answer in expected["program"].values() if answer.get("status") == "failed")
+        program.start_node("testnet/node0")
+        line = "query history --space counter --limit 100 --node node0"
+        eventually("it is listed", lambda: failed in [one["id"] for one in program(line)["transactions"]])
+
+    @since_d95cb58
     def test_pruned_node_and_backup_go_on(self, program, expected):
         pruned = expected["pruned"]
         node = program.start_node(pruned["node"])
@@ -200,29 +208,6 @@ class NextDay(unittest.TestCase):
     @for_each_release
     def test_archive(self, program, expected):
         self.assert_restores("state.tintype")
-
-    @for_each_release
-    def test_bucket(self, program, expected):
-        program.binary = binary("TINTYPE_S3", "tintype-with-s3")
-        bucket.serve(program)
-        self.assert_restores(bucket.URL)
-        program.start_node("testnet/node0")
-        exported = program(f"snapshot export {expected['snapshot']['height']} {bucket.URL} --node node0")
-        self.assertEqual(exported["chunks_uploaded"], 0)
-
-    def test_a_bucket_gives_its_newest_snapshot_and_keeps_to_one_chain(self):
-        with sandbox(binary("TINTYPE_S3", "tintype-with-s3")) as program:
-            bucket.serve(program)
-            for name in ("testnet", "other"):
-                program(f"testnet --detach --validators 1 --snapshot-interval 10 --dir {name}")
-            heights = [program("snapshot take")["height"] for _ in range(2)]
-            for height in heights:
-                program(f"snapshot export {height} {bucket.URL}")
-            found = [program(f"snapshot verify {bucket.URL}{end}")["height"] for end in (f"@{heights[0]}", "")]
-            self.assertEqual(found, heights)
-            program("snapshot take --dir other")
-            refused = program(f"snapshot export latest {bucket.URL} --dir other", 1)
-            self.assertEqual(refused["error"]["code"], "other_chain")
 
     @for_each_release
     def test_keys_and_saved_proofs(self, program, expected):

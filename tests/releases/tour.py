@@ -117,6 +117,7 @@ program call idle run
 3 program call idle missing
 program query idle run
 program show idle
+program list
 program renounce idle --yes
 query space notes --prefix h --reverse --limit 1
 tx fees --per-kib 0 --per-million-fuel 1 --collector dave

@@ -65,10 +65,17 @@ class Effect:
     events: list[int] = field(default_factory=list)
     # The accounts, spaces and records in whose histories the transaction belongs.
     subjects: set[str | tuple[str, bytes]] = field(default_factory=set)
+    # The programs whose failed calls it is among.
+    failed_at: set[str] = field(default_factory=set)
+
+
+def programs_of(operations: tuple[Operation, ...]) -> set[str]:
+    keys = (op.key for op in operations if isinstance(op, Put) and not op.space and b"/" in op.key)
+    return {key.decode().split("/")[1] for key in keys}
 
 
 def uses_programs(operations: tuple[Operation, ...]) -> bool:
-    return any(isinstance(op, Put) and not op.space and b"/" in op.key for op in operations)
+    return bool(programs_of(operations))
 
 
 def is_approval(operation: Operation) -> bool:
@@ -145,7 +152,7 @@ class Model:
                 draft._apply(sender, operation, effect)
             vars(self).update(vars(draft))
         except Failure as failure:
-            effect = Effect(str(failure), subjects={sender})
+            effect = Effect(str(failure), subjects={sender}, failed_at=programs_of(transaction.operations))
         self.balances[sender] += prepaid - fee
         if fee:
             self._credit(self.settings.collector, fee)

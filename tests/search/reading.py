@@ -134,7 +134,10 @@ def read_history(world: World) -> None:
     user, answer = read(world, "history", path, **request)
     if not answer or "error" in answer:
         return
-    found = (one for one in reversed(world.chain.executed.values()) if subject in one.effect.subjects)
+    # Only the command line asks for failed calls by itself.
+    called = subject if isinstance(user, CommandLine) else None
+    newest_first = reversed(world.chain.executed.values())
+    found = (one for one in newest_first if subject in one.effect.subjects or called in one.effect.failed_at)
     truth = [one for one in found if one.height <= answer["to_height"]]
     said = [(one["id"], one["outcome"]) for one in answer["transactions"]]
     true_ones = [(one.transaction.id, one.effect.outcome) for one in truth]
@@ -258,7 +261,7 @@ def inspect(world: World) -> None:
     lines += [["verify", "roots"], ["verify", "chain"], ["verify", "ledger", node.folder]]
     lines += [["picture", "list"]] if (node.get("pictures") or {}).get("newest") else []
     lines += [["snapshot", "list", "--node", node.url]]
-    lines += [["program", "show", name] for name in state.programs]
+    lines += [["program", "show", name] for name in state.programs] + [["program", "list"]]
     for line in random.sample(lines, 3):
         world.note(" ".join(map(str, line[:2])))
         command(world.program, *line, "--dir", world.net.desk, as_text=True)
@@ -277,6 +280,9 @@ def summaries(state: Model, line: list[object], answer: Any) -> tuple[Any, Any]:
             return said, {name: (one.owner, one.writers, one.changes) for name, one in state.spaces.items()}
         case "validators":
             return {one["address"]: one["power"] for one in answer["validators"]}, state.validators[1]
+        case "list":
+            said = {one["name"]: one["owner"] for one in answer["programs"]}
+            return said, {name: owner for name, (owner, _) in state.programs.items()}
         case "fees":
             fees = state.approved
             return (answer["per_kib"], answer["per_million_fuel"]), (fees.per_kib, fees.per_million_fuel)

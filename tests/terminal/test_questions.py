@@ -2,10 +2,9 @@
 
 import os
 import pty
-import subprocess
 import unittest
 
-from program import TIMEOUT_SECONDS, binary, sandbox
+from program import binary, sandbox
 
 UNKNOWN = "12" * 32
 
@@ -15,9 +14,7 @@ def at_terminal(program, line, answer):
     ours, theirs = pty.openpty()
     with open(ours, "r+b", buffering=0) as terminal, open(theirs, "r+b", buffering=0) as device:
         terminal.write(answer.encode() + b"\n")
-        words = [program.binary, *line.split()]
-        streams = {"stdin": device, "stderr": device, "stdout": subprocess.DEVNULL}
-        done = subprocess.run(words, cwd=program.folder, env=program.env, timeout=TIMEOUT_SECONDS, **streams)
+        done = program.execute(line, stdin=device, stderr=device)
         device.write(b"<end>")
         shown = b""
         while b"<end>" not in shown:

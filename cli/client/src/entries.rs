@@ -21,8 +21,26 @@ pub fn get_entries<E: Entry>(
     state_proof: &StateProof,
     subtree: Prefix,
 ) -> Result<Vec<(Key, E)>> {
-    let invalid = |why: &dyn Display| checker.invalid_answer(&why.to_string());
     let mut all = Vec::new();
+    for_each_entry(checker, client, state_proof, subtree, &mut |key, value| {
+        let value = codec::decode(value, codec::ENCODED_BYTES_MAX);
+        all.push((
+            key,
+            value.map_err(|e| checker.invalid_answer(&e.to_string()))?,
+        ));
+        Ok(())
+    })?;
+    Ok(all)
+}
+
+fn for_each_entry(
+    checker: &ProofChecker<'_>,
+    client: &Client,
+    state_proof: &StateProof,
+    subtree: Prefix,
+    on_entry: &mut dyn FnMut(Key, &[u8]) -> Result,
+) -> Result {
+    let invalid = |why: &dyn Display| checker.invalid_answer(&why.to_string());
     let mut rest = Some(PlaceRange::from(subtree));
     while let Some(range) = rest {
         let PlaceRange { from, to } = range;
@@ -40,11 +58,9 @@ pub fn get_entries<E: Entry>(
         }
         for entry in &page.entries {
             let key = codec::decode(entry.key, KEY_BYTES_MAX).map_err(|e| invalid(&e))?;
-            let value =
-                codec::decode(entry.value, codec::ENCODED_BYTES_MAX).map_err(|e| invalid(&e))?;
-            all.push((key, value));
+            on_entry(key, entry.value)?;
         }
         rest = page.next.map(|from| PlaceRange { from, to });
     }
-    Ok(all)
+    Ok(())
 }

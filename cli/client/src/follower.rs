@@ -35,6 +35,7 @@ pub struct Follower {
     account: Option<Address>,
     space: Option<(String, Option<String>)>,
     details: bool,
+    failed_calls: bool,
 }
 
 impl Follower {
@@ -48,6 +49,7 @@ impl Follower {
             account: None,
             space: None,
             details: false,
+            failed_calls: false,
         }
     }
 
@@ -98,6 +100,16 @@ impl Follower {
     #[must_use]
     pub fn details(self, details: bool) -> Self {
         Self { details, ..self }
+    }
+
+    /// Sets whether a space without a prefix also selects the failed transactions that call, deploy
+    /// or renounce its program. Nodes up to release d95cb58 refuse this with `bad_request`.
+    #[must_use]
+    pub fn failed_calls(self, failed_calls: bool) -> Self {
+        Self {
+            failed_calls,
+            ..self
+        }
     }
 
     /// The height to give to [`Follower::from_height`] to continue later.
@@ -211,6 +223,7 @@ impl Follower {
         if let Some((space, prefix)) = &self.space {
             query += &format!("&space={}", paths::encoded(space));
             query.extend(prefix.iter().map(|p| format!("&key={}", paths::encoded(p))));
+            query.extend(self.failed_calls.then_some("&failed=true"));
         }
         query
     }

@@ -2,7 +2,7 @@
 
 use crate::{Client, Explained, ProofChecker, Result, paths, programs::receipt_in};
 use api_types::{Block, History, TransactionAnswer, TransactionDetail};
-use ledger::state::{Outcome, entries::Key, subjects, subjects_with_receipt};
+use ledger::state::{Outcome, entries::Key, failed_calls, subjects, subjects_with_receipt};
 
 /// Requests a page of the history of `subject`. Also returns whether each transaction is proven to be in its block, with this outcome. Nothing
 /// proves that the list is complete.
@@ -17,6 +17,11 @@ pub fn get_history(
 ) -> Result<(History, bool)> {
     let history: History = client.get(path)?;
     let mut verified = true;
+    let is_asked = path.split(['?', '&']).any(|part| part == "failed=true");
+    let failed = match subject {
+        Key::Space(name) if is_asked => Some(failed_calls(name)),
+        _ => None,
+    };
     let of_blocks = history.transactions.chunk_by(|a, b| a.height == b.height);
     for transactions in of_blocks {
         let Some(first) = transactions.first() else {
@@ -26,7 +31,9 @@ pub fn get_history(
         let block: Block = client.get(&paths::block(&name))?;
         verified &= checker.verify_block(&block, &name)?;
         for one in transactions {
-            if !is_detail_of(one, &block) || !is_about(checker, client, (one, &block), subject)? {
+            if !is_detail_of(one, &block)
+                || !is_about(checker, client, (one, &block), subject, failed.as_ref())?
+            {
                 let why = "a transaction does not match its block, or belongs to another history";
                 return Err(checker.invalid_answer(why));
             }
@@ -41,12 +48,14 @@ fn is_about(
     client: &Client,
     (detail, block): (&TransactionDetail, &Block),
     subject: &Key,
+    failed: Option<&Key>,
 ) -> Result<bool> {
     let Some(signed) = detail.content.signed() else {
         return Ok(false);
     };
     let (transaction, outcome) = (&signed.transaction, &Outcome::from(detail.outcome));
-    let is_obvious = subjects(transaction, outcome).contains(subject);
+    let obvious = subjects(transaction, outcome);
+    let is_obvious = obvious.contains(subject) || failed.is_some_and(|key| obvious.contains(key));
     if is_obvious || !transaction.uses_programs() {
         return Ok(is_obvious);
     }

@@ -27,6 +27,8 @@ pub struct JoinedHistory {
     pub missing: Vec<MissingHeights>,
     /// Whether each transaction is proven to be in its block.
     pub verified: bool,
+    /// Whether failed calls were asked for, and a node that is too old to list them has answered.
+    pub lacks_failed_calls: bool,
 }
 
 /// Requests up to `limit` transactions of an account, a space or a record, with those of the chains
@@ -36,9 +38,42 @@ pub struct JoinedHistory {
 /// # Errors
 /// Those of [`get_history`] for `client`. What another node fails to add stays `missing`.
 pub fn get_joined_history(
-    (checker, client): (&ProofChecker<'_>, &Client),
+    node: (&ProofChecker<'_>, &Client),
     others: impl IntoIterator<Item = Client>,
     subject: &Key,
+    before: Option<&str>,
+    limit: usize,
+) -> Result<JoinedHistory> {
+    get_joined(
+        node,
+        &mut others.into_iter(),
+        (subject, false),
+        before,
+        limit,
+    )
+}
+
+/// Like [`get_joined_history`] for the space of a program, with the failed transactions that call,
+/// deploy or renounce it.
+///
+/// # Errors
+/// Those of [`get_joined_history`].
+pub fn get_program_history(
+    node: (&ProofChecker<'_>, &Client),
+    others: impl IntoIterator<Item = Client>,
+    program: &str,
+    before: Option<&str>,
+    limit: usize,
+) -> Result<JoinedHistory> {
+    let space = Key::Space(program.to_owned());
+    get_joined(node, &mut others.into_iter(), (&space, true), before, limit)
+}
+
+/// `subject` also says whether failed calls belong to it.
+fn get_joined(
+    (checker, client): (&ProofChecker<'_>, &Client),
+    others: &mut dyn Iterator<Item = Client>,
+    subject: (&Key, bool),
     before: Option<&str>,
     limit: usize,
 ) -> Result<JoinedHistory> {
@@ -47,16 +82,18 @@ pub fn get_joined_history(
         // The index of a history can lag behind the node's blocks.
         None => client.get::<Status>(paths::STATUS)?.height,
     };
-    let (first, mut verified) = get_page((checker, client), subject, before, limit)?;
+    let (first, mut verified, mut lacks_failed_calls) =
+        get_page((checker, client), subject, before, limit)?;
     let mut pages = vec![first];
-    let mut others = others.into_iter().filter(|o| o.url() != client.url());
+    let mut others = others.filter(|o| o.url() != client.url());
     let mut missing = missing_from(&pages, top);
     while let Some(gap) = missing.last().copied()
         && let Some(other) = others.next()
     {
         let below = (gap.to < top).then(|| format!("{}-0", gap.to.next()));
         let node = (&checker.asking(&other), &other);
-        let Ok((mut page, is_proven)) = get_page(node, subject, below.as_deref().or(before), limit)
+        let Ok((mut page, is_proven, lacks)) =
+            get_page(node, subject, below.as_deref().or(before), limit)
         else {
             continue;
         };
@@ -64,6 +101,7 @@ pub fn get_joined_history(
             page.to_height = page.to_height.min(gap.to);
         }
         verified &= is_proven;
+        lacks_failed_calls |= lacks;
         pages.push(page);
         missing = missing_from(&pages, top);
     }
@@ -75,15 +113,17 @@ pub fn get_joined_history(
         page,
         missing,
         verified,
+        lacks_failed_calls,
     })
 }
 
+/// Also returns whether the page is proven, and whether it lacks the failed calls that are wanted.
 fn get_page(
     (checker, client): (&ProofChecker<'_>, &Client),
-    subject: &Key,
+    (subject, wants_failed): (&Key, bool),
     before: Option<&str>,
     limit: usize,
-) -> Result<(History, bool)> {
+) -> Result<(History, bool, bool)> {
     let mut path = match subject {
         Key::Account(address) => paths::account_history(address),
         Key::Space(space) => paths::space_history(space),
@@ -98,10 +138,22 @@ fn get_page(
     };
     path += &format!("?limit={limit}");
     path.extend(before.map(|before| format!("&before={}", paths::encoded(before))));
-    match get_history(checker, client, subject, &format!("{path}&past=true")) {
-        // An older node does not know the parameter.
-        Err(error) if error.code == "bad_request" => get_history(checker, client, subject, &path),
-        answer => answer,
+    // Older nodes refuse the parameters that they do not know.
+    let mut parameters = vec!["&past=true"];
+    parameters.extend(wants_failed.then_some("&failed=true"));
+    loop {
+        match get_history(
+            checker,
+            client,
+            subject,
+            &(path.clone() + &parameters.concat()),
+        ) {
+            Err(error) if error.code == "bad_request" && parameters.pop().is_some() => {}
+            answer => {
+                let lacks = wants_failed && parameters.len() < 2;
+                return answer.map(|(page, is_proven)| (page, is_proven, lacks));
+            }
+        }
     }
 }
 
@@ -133,7 +185,7 @@ fn join(pages: Vec<History>, limit: usize) -> History {
     let to_height = pages.iter().map(|page| page.to_height).max();
     let all = pages.into_iter().flat_map(|page| page.transactions);
     let mut transactions: Vec<_> = all.filter(|one| Some(at(one)) >= cut).collect();
-    transactions.sort_by_key(|one| Reverse(at(one)));
+    ledger::sorting::by_key(&mut transactions, |one| Reverse(at(one)));
     transactions.dedup_by_key(|one| at(one));
     if transactions.len() > limit {
         transactions.truncate(limit);

@@ -2,9 +2,14 @@
 //!
 //! It knows neither a node nor a testnet, only the documents of the HTTP API and the ledger's rules. `examples/payment.rs` pays somebody
 //! and verifies the new balance.
+//!
+//! With `default-features = false` it builds no WebAssembly engine, no thread pool and no OpenAPI. Take
+//! the ledger's types from `client::ledger` then, because `tintype-ledger` always has the first two.
 
 mod answer;
 mod any_node;
+#[doc(hidden)]
+pub mod bulk;
 mod entries;
 mod error;
 mod explained;
@@ -35,8 +40,9 @@ pub use http::{
     BAD_CERTIFICATE_CODE, CATCH_UP_TIMEOUT, CaFile, Client, Lookup, Readiness, SeenBlock,
     WENT_BACK_CODE,
 };
-pub use joined_history::{JoinedHistory, MissingHeights, get_joined_history};
+pub use joined_history::{JoinedHistory, MissingHeights, get_joined_history, get_program_history};
 pub use key_range::{RecordsInOrder, get_range};
+pub use ledger;
 pub use node_address::is_node_address;
 pub use paths::query;
 pub use pictures::{
@@ -45,7 +51,8 @@ pub use pictures::{
     waiting_by_prefix,
 };
 pub use programs::{
-    PROGRAM_FAILED_CODE, get_program, get_program_at, get_receipt, program_failure, query_program,
+    PROGRAM_FAILED_CODE, get_program, get_program_at, get_programs, get_receipt, program_failure,
+    query_program,
 };
 pub use proof_checker::{ProofChecker, light_block, light_block_or_later};
 pub use records::{SpaceRecords, get_records};

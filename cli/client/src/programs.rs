@@ -1,15 +1,19 @@
 //! Reads programs, their receipts and the answers to queries.
 
-use crate::{Client, Error, ErrorKind, Explained, ProofChecker, Result, paths};
-use api_types::{Block, ProgramError, QueryResult, Receipt, Record, TransactionAnswer};
+use crate::{Client, Error, ErrorKind, Explained, ProofChecker, Result, get_entries, paths};
+use api_types::{
+    Block, ChainParameters, ProgramError, QueryResult, Receipt, Record, TransactionAnswer,
+};
 use ledger::{
     hash::{Address, TxId},
-    program::{Program, receipt},
+    meaning::Reason,
+    program::{Program, address_of, receipt},
+    state::entries::{Key, Space},
     units::Height,
 };
 
 /// The code of an error that a program has caused. Its details have the `kind` and the `fuel`.
-pub const PROGRAM_FAILED_CODE: &str = "program_failed";
+pub const PROGRAM_FAILED_CODE: &str = Reason::PROGRAM_ERROR_CODE;
 /// The arguments of a query travel in the head of a request, with up to three bytes for each.
 const QUERY_ARGUMENTS_BYTES_MAX: usize = 8 << 10;
 
@@ -93,13 +97,48 @@ pub fn get_program_at(
     let (found, verified) = found.map_err(|error| match &*error.code {
         "not_found" => Error {
             message: format!("there is no program {name}"),
-            ..error.help("check the name; `tintype query spaces` also lists those of programs")
+            ..error.help("check the name; `tintype program list` shows all programs")
         },
         _ => error,
     })?;
     let program = serde_json::from_str(found.record.value.as_deref().unwrap_or_default());
     let program = program.map_err(|why| checker.invalid_answer(&why.to_string()))?;
     Ok((program, found.state_proof.height, verified))
+}
+
+/// Requests all programs at one height, in the order of their names. Also returns that height, and
+/// whether it is proven that these are all of them.
+///
+/// # Errors
+/// [`ErrorKind::NotVerified`] if the node leaves one out.
+#[expect(
+    clippy::type_complexity,
+    reason = "it has the shape of `get_program`'s result"
+)]
+pub fn get_programs(
+    checker: &ProofChecker<'_>,
+    client: &Client,
+) -> Result<(Vec<(String, Program)>, Height, bool)> {
+    // This answer determines the height and the verified state root.
+    let path = format!("{}?proof=true", paths::PARAMETERS);
+    let (answer, mut verified) = checker.get_verified::<ChainParameters>(&path, &())?;
+    let state = answer.state_proof;
+    let mut programs: Vec<(String, Program)> = Vec::new();
+    for (key, space) in get_entries::<Space>(checker, client, &state, Key::spaces_subtree())? {
+        // Nobody has the key of this address, so only a deployment creates such a space.
+        if let Key::Space(name) = key
+            && space.owner == address_of(&name)
+        {
+            let (program, height, is_proven) = get_program_at(checker, &name, Some(state.height))?;
+            if height != state.height {
+                return Err(checker.invalid_answer("it is for another height than requested"));
+            }
+            verified &= is_proven;
+            programs.push((name, program));
+        }
+    }
+    programs.sort_unstable_by(|a, b| a.0.cmp(&b.0));
+    Ok((programs, state.height, verified))
 }
 
 /// Has the node run a method on its latest state, without changing anything. The result is the node's

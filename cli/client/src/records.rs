@@ -61,7 +61,7 @@ pub fn get_records(
             None => break,
         }
     }
-    records.sort_by(|a, b| a.key_hex.cmp(&b.key_hex));
+    ledger::sorting::by(&mut records, |a, b| a.key_hex.cmp(&b.key_hex));
     Ok(SpaceRecords {
         records,
         state_proof,

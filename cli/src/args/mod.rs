@@ -2,7 +2,7 @@
 
 mod numbers;
 
-use crate::{commands::Command, context::Context, failure::Failure, output::Output};
+use crate::{commands::Command, failure::Failure, nodes::context::Context, output::Output};
 use clap::{CommandFactory, FromArgMatches, Parser};
 use client::CaFile;
 use std::{
@@ -39,7 +39,7 @@ Exit codes: 0 success; 1 error; 2 invalid usage; 3 rejected by the ledger, or no
 #[derive(Debug, Parser)]
 #[command(
     name = "tintype",
-    version = crate::version::TEXT.as_str(),
+    version = crate::output::version::TEXT.as_str(),
     propagate_version = true,
     after_help = FIRST_STEPS,
     max_term_width = 100
@@ -87,7 +87,9 @@ impl Cli {
         // It parses those of a subcommand first, but the order is that of preference.
         let texts = words.iter().filter_map(|word| word.to_str());
         let typed = texts.flat_map(|word| word.trim_start_matches("--node=").split(','));
-        node.sort_by_key(|node| typed.clone().position(|text| text == node));
+        ledger::sorting::by_key(&mut node, |node| {
+            typed.clone().position(|text| text == node)
+        });
         Ok(Self { node, ..cli })
     }
 

@@ -8,7 +8,6 @@ fn the_command_line_is_valid() {
     Cli::command().debug_assert();
 }
 
-/// The example command lines in a help text.
 fn examples(command: &clap::Command) -> Vec<String> {
     let text = command.get_after_help().map(ToString::to_string);
     let text = text.unwrap_or_default();

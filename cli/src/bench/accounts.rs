@@ -2,15 +2,15 @@
 //! funds them, signs their transactions, and checks their final balances.
 
 use crate::{
-    api,
-    context::Context,
     failure::{Failure, Result},
     names::Names,
-    parallel_requests::with_parallel_requests,
-    sender::{Options, sender},
-    table::grouped,
+    nodes::{
+        context::Context,
+        sender::{Options, sender},
+    },
+    output::table::grouped,
 };
-use client::{Client, ProofChecker, get_entries, paths, program_failure};
+use client::{Client, ProofChecker, api, get_entries, paths, program_failure};
 use ledger::{
     codec,
     fees::Fees,
@@ -22,6 +22,7 @@ use ledger::{
     units::{Amount, Height, Nonce},
 };
 use rayon::prelude::*;
+use recovery::parallel_requests::with_parallel_requests;
 use sha2::{Digest, Sha256};
 use std::time::Duration;
 
@@ -122,11 +123,7 @@ pub fn checked_call(context: &Context, program: &str, method: &str) -> Result<Op
         arguments: &[],
     };
     let (client, call) = (context.client()?, call.operation(program));
-    let options = Options {
-        nonce: None,
-        valid_for: None,
-        wait: None,
-    };
+    let options = Options::waiting(None);
     for (_, key, _) in payers(context, &client)?.iter().take(1) {
         let answer = sender(&client, context)?.dry_run_explained(
             key,
@@ -181,7 +178,6 @@ fn lookup(client: &Client, address: &Address) -> Result<Option<api::Account>> {
     }
 }
 
-/// Like [`lookup`], for the accounts of all keys.
 fn lookup_all(client: &Client, keys: &[SecretKey]) -> Result<Vec<Option<api::Account>>> {
     let lookup = |key: &SecretKey| lookup(client, &key.address());
     with_parallel_requests(|| keys.par_iter().map(lookup).collect())?
@@ -224,11 +220,7 @@ fn fund(
             // A node accepts a limited number of pending transactions from one account.
             let can_pay = |(_, amount, deposit): &(_, u64, u64)| amount + deposit <= balance;
             let must_wait = number % PENDING_MAX == 0 || !needs.peek().is_some_and(can_pay);
-            let options = Options {
-                nonce: None,
-                valid_for: None,
-                wait: must_wait.then_some(Duration::from_secs(30)),
-            };
+            let options = Options::waiting(must_wait.then_some(Duration::from_secs(30)));
             sender.send(&key, &operations, options)?;
         }
     }
@@ -252,13 +244,8 @@ pub fn sign(
     let status: api::Status = client.get(paths::STATUS)?;
     let chain = status.chain_id;
     let last_valid = Height(status.height.0.saturating_add(VALID_BLOCKS));
-    let receivers: Vec<Address> = accounts
-        .iter()
-        .cycle()
-        .skip(1)
-        .take(accounts.len())
-        .map(|a| a.address)
-        .collect();
+    let mut receivers: Vec<Address> = accounts.iter().map(|a| a.address).collect();
+    receivers.rotate_left(1);
     accounts
         .par_iter_mut()
         .zip(receivers)
@@ -300,11 +287,7 @@ pub fn check(
             let found: api::Account = client.get(&paths::account(&account.address))?;
             let found = found.account;
             let previous = index.checked_sub(1).unwrap_or(accounts.len() - 1);
-            let (sent_out, received) = (
-                accepted.get(index).copied(),
-                accepted.get(previous).copied(),
-            );
-            let (sent_out, received) = (sent_out.unwrap_or(0), received.unwrap_or(0));
+            let (sent_out, received) = (accepted[index], accepted[previous]);
             let expected = (account.balance + received).checked_sub(sent_out);
             let has_nonce = found.nonce.0 == account.nonce + sent_out;
             Ok(has_nonce && (!knows_balances || Some(found.balance.0) == expected))

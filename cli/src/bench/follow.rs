@@ -1,13 +1,9 @@
 //! Follows the chain like a client: a node's event stream announces new blocks, and the ids of their transactions are fetched.
 
 use super::load::Tracker;
-use crate::{
-    api,
-    failure::{Failure, Result},
-};
-use client::{Client, SeenBlock, WENT_BACK_CODE, paths};
-use ledger::{block::Header, units::Height};
-use serde::Deserialize;
+use crate::failure::{Failure, Result};
+use client::{Client, SeenBlock, WENT_BACK_CODE, api, bulk};
+use ledger::units::Height;
 use std::{
     sync::{
         Arc,
@@ -21,18 +17,10 @@ use std::{
 /// How long to wait for an event before asking the node for its height.
 const EVENT_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// The blocks that were committed during the benchmark.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct ObservedBlocks {
-    pub blocks: u64,
-    /// All transactions in them, including those of other clients.
-    pub transactions: u64,
-}
-
 #[derive(Debug)]
 pub struct Follower {
     stop: Arc<AtomicBool>,
-    thread: JoinHandle<Result<ObservedBlocks>>,
+    thread: JoinHandle<Result<u64>>,
 }
 
 impl Follower {
@@ -60,15 +48,13 @@ impl Follower {
         !self.thread.is_finished()
     }
 
-    /// Stops the thread and returns what it observed.
+    /// Stops the thread and returns the number of blocks that it has seen.
     ///
     /// # Errors
     /// `chain_went_back`: the measurements then describe two histories.
-    pub fn finish(self) -> Result<ObservedBlocks> {
+    pub fn finish(self) -> Result<u64> {
         self.stop.store(true, Ordering::Relaxed);
-        self.thread
-            .join()
-            .unwrap_or_else(|_| Ok(ObservedBlocks::default()))
+        self.thread.join().unwrap_or(Ok(0))
     }
 }
 
@@ -93,8 +79,8 @@ fn fetch(
     stop: &AtomicBool,
     announced: &mpsc::Receiver<Height>,
     tracker: &Tracker,
-) -> Result<ObservedBlocks> {
-    let mut observed = ObservedBlocks::default();
+) -> Result<u64> {
+    let mut blocks = 0;
     while !stop.load(Ordering::Relaxed) {
         let event = announced.recv_timeout(EVENT_TIMEOUT).ok();
         let newest = match event.filter(|height| *height > seen.height) {
@@ -102,19 +88,18 @@ fn fetch(
             None => checked_height(client, &seen)?,
         };
         while seen.height < newest && !stop.load(Ordering::Relaxed) {
-            let Ok(block) = client.get::<BlockIds>(&paths::block(&seen.height.next())) else {
+            let Ok(block) = bulk::block_ids(client, seen.height.next()) else {
                 break;
             };
             if block.header.parent != seen.hash {
                 checked_height(client, &seen)?;
             }
             tracker.record_committed(&block.transactions);
-            observed.blocks += 1;
-            observed.transactions += block.transactions.len() as u64;
+            blocks += 1;
             seen = SeenBlock::from(&block.header);
         }
     }
-    Ok(observed)
+    Ok(blocks)
 }
 
 /// The node's height, or that of `seen` if it does not answer. Fails if the chain went back.
@@ -128,17 +113,11 @@ fn checked_height(client: &Client, seen: &SeenBlock) -> Result<Height> {
     }
 }
 
-/// The part of a block that is needed here.
-#[derive(Deserialize)]
-struct BlockIds {
-    header: Header,
-    transactions: Vec<ledger::hash::TxId>,
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fake_node::{node, status};
+    use crate::nodes::fake_node::{node, status};
+    use client::paths;
     use serde_json::Value;
 
     fn head(height: u64, time: u64) -> Value {

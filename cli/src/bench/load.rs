@@ -5,13 +5,12 @@
 //! committed.
 
 use super::{Plan, accounts::Account};
-use crate::api::TransactionAnswer;
-use client::{Client, paths};
+use client::{Client, api::TransactionAnswer, bulk};
 use ledger::hash::TxId;
 use std::{
     collections::HashMap,
     sync::{
-        Mutex, PoisonError,
+        Mutex, MutexGuard, PoisonError,
         atomic::{AtomicU64, Ordering},
     },
     time::{Duration, Instant},
@@ -29,7 +28,6 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 /// How long to wait if there is nothing to send, or if a node refuses more.
 const RETRY_DELAY: Duration = Duration::from_millis(2);
 
-/// Tracks the status of every transaction.
 #[derive(Debug)]
 pub struct Tracker {
     start: Instant,
@@ -46,6 +44,10 @@ struct Progress {
     committed: AtomicU64,
     /// When each transaction was first due or sent, in microseconds since the start plus 1. 0 means not yet.
     sent_us: Vec<AtomicU64>,
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Tracker {
@@ -83,20 +85,14 @@ impl Tracker {
     /// Records the transactions of a block that was just received.
     pub fn record_committed(&self, ids: &[TxId]) {
         let now = self.now_us();
-        let mut latencies = self
-            .latencies_us
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut latencies = lock(&self.latencies_us);
         for id in ids {
             let Some((account, transaction)) = self.index.get(id) else {
                 continue;
             };
-            let Some(progress) = self.accounts.get(*account as usize) else {
-                continue;
-            };
+            let progress = &self.accounts[*account as usize];
             progress.committed.fetch_add(1, Ordering::Relaxed);
-            let sent = progress.sent_us.get(*transaction as usize);
-            let sent = sent.map_or(0, |at| at.load(Ordering::Relaxed));
+            let sent = progress.sent_us[*transaction as usize].load(Ordering::Relaxed);
             latencies.push(now.saturating_sub(sent.saturating_sub(1)));
             self.last_commit_us.store(now, Ordering::Relaxed);
         }
@@ -107,12 +103,8 @@ impl Tracker {
         self.accepted().saturating_sub(self.committed_total())
     }
 
-    /// Transactions accepted by a node.
     pub fn accepted(&self) -> u64 {
-        self.accounts
-            .iter()
-            .map(|p| p.accepted.load(Ordering::Relaxed))
-            .sum()
+        self.accepted_by_account().iter().sum()
     }
 
     pub fn committed_total(&self) -> u64 {
@@ -122,11 +114,9 @@ impl Tracker {
             .sum()
     }
 
-    /// Accepted transactions of one account.
-    pub fn accepted_of(&self, account: usize) -> u64 {
-        self.accounts
-            .get(account)
-            .map_or(0, |p| p.accepted.load(Ordering::Relaxed))
+    pub fn accepted_by_account(&self) -> Vec<u64> {
+        let accepted = |p: &Progress| p.accepted.load(Ordering::Relaxed);
+        self.accounts.iter().map(accepted).collect()
     }
 
     /// Time from the start to the last block with a transaction of this benchmark.
@@ -136,26 +126,14 @@ impl Tracker {
 
     /// Sorted latencies in microseconds.
     pub fn latencies(&self) -> Vec<u64> {
-        let mut all = self
-            .latencies_us
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone();
+        let mut all = lock(&self.latencies_us).clone();
         all.sort_unstable();
         all
     }
 
     /// How many accounts stopped because a transaction was refused, by error code.
     pub fn rejected(&self) -> HashMap<String, u64> {
-        self.rejected
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone()
-    }
-
-    fn reject(&self, code: &str) {
-        let mut rejected = self.rejected.lock().unwrap_or_else(PoisonError::into_inner);
-        *rejected.entry(code.to_owned()).or_default() += 1;
+        lock(&self.rejected).clone()
     }
 }
 
@@ -172,6 +150,15 @@ struct AccountQueue<'a> {
 impl AccountQueue<'_> {
     fn has_more(&self) -> bool {
         !self.is_stopped && self.next < self.account.transactions.len()
+    }
+
+    /// Returns the index of the next transaction, and records when it was first due or sent. A
+    /// retry does not reset that time.
+    fn take_next(&mut self, at_us: u64) -> usize {
+        let sent = &self.progress.sent_us[self.next];
+        let _ = sent.compare_exchange(0, at_us + 1, Ordering::Relaxed, Ordering::Relaxed);
+        self.next += 1;
+        self.next - 1
     }
 
     fn has_room(&self, in_flight_max: u64) -> bool {
@@ -274,14 +261,10 @@ impl Worker<'_> {
             if batch.len() == REQUEST_TRANSACTIONS_MAX {
                 break;
             }
-            self.cursor = (self.cursor + 1) % self.queues.len().max(1);
-            let Some(queue) = self.queues.get_mut(self.cursor) else {
-                break;
-            };
+            self.cursor = (self.cursor + 1) % self.queues.len();
+            let queue = &mut self.queues[self.cursor];
             while queue.has_room(in_flight_max) && batch.len() < REQUEST_TRANSACTIONS_MAX {
-                record_sent_time(queue.progress, queue.next, now);
-                batch.push((self.cursor, queue.next));
-                queue.next += 1;
+                batch.push((self.cursor, queue.take_next(now)));
             }
         }
         batch
@@ -309,12 +292,7 @@ impl Worker<'_> {
             let Some(position) = self.next_queue() else {
                 break;
             };
-            let Some(queue) = self.queues.get_mut(position) else {
-                break;
-            };
-            record_sent_time(queue.progress, queue.next, due);
-            batch.push((position, queue.next));
-            queue.next += 1;
+            batch.push((position, self.queues[position].take_next(due)));
             *offered += 1;
         }
         batch
@@ -323,11 +301,7 @@ impl Worker<'_> {
     fn next_queue(&mut self) -> Option<usize> {
         for _ in 0..self.queues.len() {
             self.cursor = (self.cursor + 1) % self.queues.len();
-            if self
-                .queues
-                .get(self.cursor)
-                .is_some_and(AccountQueue::has_more)
-            {
+            if self.queues[self.cursor].has_more() {
                 return Some(self.cursor);
             }
         }
@@ -337,15 +311,10 @@ impl Worker<'_> {
     /// Sends a batch. Transactions that the node refused for now are sent again later. Returns whether there were none of these.
     fn send(&mut self, batch: &[(usize, usize)]) -> bool {
         let bytes = |&(queue, index): &(usize, usize)| {
-            let transaction = self.queues.get(queue)?.account.transactions.get(index)?;
-            Some(const_hex::encode(&transaction.1))
+            self.queues[queue].account.transactions[index].1.as_slice()
         };
-        let body: Vec<String> = batch.iter().filter_map(bytes).collect();
-        let answers: Option<Vec<TransactionAnswer>> = self
-            .client
-            .post(paths::TRANSACTIONS, &body, REQUEST_TIMEOUT)
-            .ok();
-        let Some(answers) = answers else {
+        let body: Vec<&[u8]> = batch.iter().map(bytes).collect();
+        let Ok(answers) = bulk::submit(self.client, &body, REQUEST_TIMEOUT) else {
             // It is unknown which transactions arrived, so all are sent again. Those that did arrive are then answered with a used nonce.
             for &(queue, index) in batch {
                 self.rewind(queue, index);
@@ -369,33 +338,19 @@ impl Worker<'_> {
             self.rewind(queue, index);
             return false;
         }
+        let queue = &mut self.queues[queue];
         if !answer.is_rejected() || matches!(code, "stale_nonce" | "nonce_taken") {
-            if let Some(queue) = self.queues.get(queue) {
-                queue
-                    .progress
-                    .accepted
-                    .fetch_max(index as u64 + 1, Ordering::Relaxed);
-            }
-            return true;
-        }
-        self.tracker.reject(code);
-        if let Some(queue) = self.queues.get_mut(queue) {
+            let accepted = &queue.progress.accepted;
+            accepted.fetch_max(index as u64 + 1, Ordering::Relaxed);
+        } else {
+            *lock(&self.tracker.rejected).entry(code.into()).or_default() += 1;
             queue.is_stopped = true;
         }
         true
     }
 
     fn rewind(&mut self, queue: usize, index: usize) {
-        if let Some(queue) = self.queues.get_mut(queue) {
-            queue.next = queue.next.min(index);
-        }
-    }
-}
-
-/// Records when a transaction was first due or sent. A retry does not reset the time.
-fn record_sent_time(progress: &Progress, index: usize, at_us: u64) {
-    if let Some(sent) = progress.sent_us.get(index) {
-        let _ = sent.compare_exchange(0, at_us + 1, Ordering::Relaxed, Ordering::Relaxed);
+        self.queues[queue].next = self.queues[queue].next.min(index);
     }
 }
 

@@ -14,14 +14,13 @@ mod load;
 mod report;
 
 use crate::{
-    api,
-    context::Context,
     failure::{Failure, Result},
-    interrupt::{self, UnfinishedWork},
-    nodes::roots::compare,
+    nodes::{context::Context, roots::compare},
+    output::interrupt::{self, UnfinishedWork},
 };
 use accounts::Account;
 pub use accounts::checked_call;
+use client::api;
 use client::{Client, Readiness, paths};
 use follow::Follower;
 use ledger::{
@@ -32,6 +31,7 @@ use ledger::{
 use load::Tracker;
 use rayon::prelude::*;
 pub use report::Report;
+use report::{Latency, rounded};
 use std::{
     sync::Arc,
     time::{Duration, Instant},
@@ -121,35 +121,37 @@ pub fn run(context: &Context, plan: Plan, call: Option<&Operation>) -> Result<Re
     let head = (&first.get::<api::Status>(paths::STATUS)?).into();
     let follower = Follower::start(first.clone(), head, Arc::clone(&tracker))?;
     let (loaded, ended_early) = send_load(context, &clients, &accounts, &tracker, plan);
-    note(context, "waiting for the last blocks");
+    context.out.tell("waiting for the last blocks");
     wait_for_commits(&tracker, &follower);
-    let observed = follower.finish()?;
-    let accepted: Vec<u64> = (0..accounts.len())
-        .map(|index| tracker.accepted_of(index))
-        .collect();
+    let blocks = follower.finish()?;
+    let accepted = tracker.accepted_by_account();
     // Nodes may have died under the load.
     let answering = |client: &&Client| client.readiness(STATUS_TIMEOUT).is_some();
     let clients: Vec<Client> = clients.iter().filter(answering).cloned().collect();
     let balances_right = accounts::check(&clients, &accounts, &accepted, call.is_none())?;
     let roots = compare(&clients, None)?;
-    Ok(Report::new(&report::Measurements {
-        plan,
-        loaded,
-        ended_early,
-        tracker: &tracker,
-        observed,
-        ceiling: verified as f64 / validators as f64,
+    let (submitted, committed) = (tracker.accepted(), tracker.committed_total());
+    let seconds = tracker.last_commit().max(loaded).as_secs_f64().max(1e-6);
+    let committed_per_second = committed as f64 / seconds;
+    let ceiling = verified as f64 / validators as f64;
+    let offered = submitted as f64 / loaded.as_secs_f64().max(1e-6);
+    Ok(Report {
+        offered_per_second: rounded(plan.rate.map_or(offered, |rate| rate as f64)),
+        submitted,
+        committed,
+        lost: submitted.saturating_sub(committed),
+        seconds: rounded(seconds),
+        committed_per_second: rounded(committed_per_second),
+        latency_ms: Latency::of(&tracker.latencies()),
+        ceiling_per_second: rounded(ceiling),
+        fraction_of_ceiling: rounded(committed_per_second / ceiling.max(1e-6)),
         validators,
         roots_equal: roots.agree,
         balances_right,
-    }))
-}
-
-/// Tells a person what the benchmark does. Programs that read JSON get only the report.
-fn note(context: &Context, text: &str) {
-    if !context.out.is_json() {
-        context.out.note(text);
-    }
+        blocks,
+        refused: tracker.rejected(),
+        ended_early,
+    })
 }
 
 /// Creates and funds the accounts, and signs their transactions for a network that commits at most `ceiling` per second.
@@ -161,13 +163,13 @@ fn prepare_accounts(
 ) -> Result<Vec<Account>> {
     let (each, is_short) = plan.transactions_per_account(ceiling, transactions_max());
     let funding = format!("creating and funding {} accounts", plan.accounts);
-    note(context, &funding);
+    context.out.tell(&funding);
     let mut accounts = accounts::prepare(context, client, plan.accounts, each)?;
     let signed = accounts.len().saturating_mul(each);
-    note(context, &format!("signing {signed} transactions"));
+    context.out.tell(&format!("signing {signed} transactions"));
     if is_short {
         let shortage = "there is not enough free memory to sign more; the load may end early";
-        note(context, shortage);
+        context.out.tell(shortage);
     }
     accounts::sign(client, &mut accounts, each, call)?;
     Ok(accounts)
@@ -183,14 +185,14 @@ fn send_load(
 ) -> (Duration, Option<String>) {
     let (seconds, nodes) = (plan.load.as_secs(), clients.len());
     let sending = format!("sending for {seconds} s through {nodes} nodes");
-    note(context, &sending);
+    context.out.tell(&sending);
     let start = Instant::now();
     load::run(clients, accounts, tracker, plan);
     let loaded = start.elapsed();
     let signed = accounts.iter().map(|a| a.transactions.len()).sum();
     let ended_early = plan.ended_early(loaded, signed, tracker);
     if let Some(why) = &ended_early {
-        note(context, why);
+        context.out.tell(why);
     }
     (loaded, ended_early)
 }
@@ -213,10 +215,7 @@ fn synced_nodes(context: &Context) -> Result<Vec<Client>> {
             only.status(STATUS_TIMEOUT)?;
         }
         let message = "no node is synced";
-        return Err(
-            Failure::new(crate::failure::Exit::Unreachable, "unreachable", message)
-                .help("check the nodes with `tintype status`"),
-        );
+        return Err(Failure::unreachable(message).help("check the nodes with `tintype status`"));
     }
     Ok(ready)
 }
@@ -230,24 +229,17 @@ fn transactions_max() -> u64 {
 
 /// How many signatures all cores of this machine verify per second, in batches and without other load.
 fn verified_per_second() -> u64 {
-    let keys: Vec<SecretKey> = (0..CEILING_BATCH)
-        .map(|index| {
-            let mut seed = [7; 32];
-            seed[..8].copy_from_slice(&(index as u64).to_be_bytes());
-            SecretKey::from_seed(seed)
-        })
-        .collect();
-    let signed: Vec<_> = keys
-        .iter()
-        .map(|key| {
-            let bytes = [3u8; 140];
-            (
-                key.public_key(),
-                bytes,
-                key.sign(Domain::TransactionPayload, &bytes),
-            )
-        })
-        .collect();
+    let bytes = [3u8; 140];
+    let sign = |index: u64| {
+        let mut seed = [7; 32];
+        seed[..8].copy_from_slice(&index.to_be_bytes());
+        let key = SecretKey::from_seed(seed);
+        (
+            key.public_key(),
+            key.sign(Domain::TransactionPayload, &bytes),
+        )
+    };
+    let signed: Vec<_> = (0..CEILING_BATCH as u64).map(sign).collect();
     let start = Instant::now();
     let batches: u64 = (0..rayon::current_num_threads())
         .into_par_iter()
@@ -255,8 +247,8 @@ fn verified_per_second() -> u64 {
             let mut batches = 0;
             while start.elapsed() < CEILING_DURATION {
                 let mut batch = Batch::with_capacity(CEILING_BATCH);
-                for (key, bytes, signature) in &signed {
-                    batch.add(key, Domain::TransactionPayload, bytes, signature);
+                for (key, signature) in &signed {
+                    batch.add(key, Domain::TransactionPayload, &bytes, signature);
                 }
                 batches += u64::from(batch.verify().iter().all(|&is_valid| is_valid));
             }

@@ -1,13 +1,12 @@
 //! The results of a benchmark, and whether they are valid.
 
-use super::{Plan, follow::ObservedBlocks, load::Tracker};
 use crate::{
-    context::Context,
     failure::{Exit, Failure, Result},
-    table::{fields, grouped},
+    nodes::context::Context,
+    output::table::{fields, grouped},
 };
 use serde::Serialize;
-use std::{collections::HashMap, time::Duration};
+use std::collections::HashMap;
 
 #[derive(Clone, Debug, Serialize)]
 pub struct Report {
@@ -41,7 +40,6 @@ pub struct Report {
     pub ended_early: Option<String>,
 }
 
-/// Latency percentiles in milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub struct Latency {
     pub p50: f64,
@@ -51,7 +49,7 @@ pub struct Latency {
 
 impl Latency {
     /// Computes the percentiles of sorted latencies in microseconds.
-    fn of(sorted_us: &[u64]) -> Self {
+    pub(super) fn of(sorted_us: &[u64]) -> Self {
         let at = |percent: usize| {
             let rank = (sorted_us.len() * percent).div_ceil(100).saturating_sub(1);
             sorted_us
@@ -66,66 +64,16 @@ impl Latency {
     }
 }
 
-pub(super) struct Measurements<'a> {
-    pub plan: Plan,
-    pub loaded: Duration,
-    pub ended_early: Option<String>,
-    pub tracker: &'a Tracker,
-    pub observed: ObservedBlocks,
-    pub ceiling: f64,
-    pub validators: usize,
-    pub roots_equal: bool,
-    pub balances_right: bool,
-}
-
 impl Report {
-    pub(super) fn new(measured: &Measurements<'_>) -> Self {
-        let tracker = measured.tracker;
-        let (submitted, committed) = (tracker.accepted(), tracker.committed_total());
-        let seconds = tracker
-            .last_commit()
-            .max(measured.loaded)
-            .as_secs_f64()
-            .max(1e-6);
-        let committed_per_second = committed as f64 / seconds;
-        let offered = match measured.plan.rate {
-            Some(rate) => rate as f64,
-            None => submitted as f64 / measured.loaded.as_secs_f64().max(1e-6),
-        };
-        Self {
-            offered_per_second: rounded(offered),
-            submitted,
-            committed,
-            lost: submitted.saturating_sub(committed),
-            seconds: rounded(seconds),
-            committed_per_second: rounded(committed_per_second),
-            latency_ms: Latency::of(&tracker.latencies()),
-            ceiling_per_second: rounded(measured.ceiling),
-            fraction_of_ceiling: rounded(committed_per_second / measured.ceiling.max(1e-6)),
-            validators: measured.validators,
-            roots_equal: measured.roots_equal,
-            balances_right: measured.balances_right,
-            blocks: measured.observed.blocks,
-            refused: tracker.rejected(),
-            ended_early: measured.ended_early.clone(),
-        }
-    }
-
     /// # Errors
     /// Exit code 4 if transactions were lost, or if state roots or balances are wrong.
     pub fn print(&self, context: &Context) -> Result {
-        match self.failure() {
-            None => {
-                context.out.result(self, || self.text());
-                Ok(())
-            }
-            Some(failure) => {
-                if !context.out.is_json() {
-                    context.out.text(&self.text());
-                }
-                Err(failure.with_details(self))
-            }
+        if let Some(failure) = self.failure() {
+            context.out.text(&self.text());
+            return Err(failure.with_details(self));
         }
+        context.out.result(self, || self.text());
+        Ok(())
     }
 
     /// The failure to report if the results are invalid.
@@ -188,8 +136,7 @@ impl Report {
     }
 }
 
-/// Rounds to three decimals.
-fn rounded(figure: f64) -> f64 {
+pub(super) fn rounded(figure: f64) -> f64 {
     (figure * 1000.0).round() / 1000.0
 }
 
@@ -242,22 +189,9 @@ mod tests {
     #[test]
     fn percentiles_use_the_nearest_rank() {
         let us: Vec<u64> = (1..=100).map(|i| i * 1000).collect();
-        assert_eq!(
-            Latency::of(&us),
-            Latency {
-                p50: 50.0,
-                p90: 90.0,
-                p99: 99.0
-            }
-        );
-        assert_eq!(
-            Latency::of(&[2000]),
-            Latency {
-                p50: 2.0,
-                p90: 2.0,
-                p99: 2.0
-            }
-        );
+        let latency = |p50, p90, p99| Latency { p50, p90, p99 };
+        assert_eq!(Latency::of(&us), latency(50.0, 90.0, 99.0));
+        assert_eq!(Latency::of(&[2000]), latency(2.0, 2.0, 2.0));
         assert_eq!(Latency::of(&[]).p50, 0.0);
     }
 }

@@ -5,14 +5,19 @@
 
 use super::changes::{Change, ChangeState, Progress};
 use crate::{
-    api::{self, TransactionAnswer},
-    context::Context,
     failure::{Exit, Failure, Result},
-    sender::{Options, sender},
-    table::{fields, grouped},
-    transaction_text::pairs,
+    nodes::{
+        context::Context,
+        sender::{Options, sender},
+    },
+    output::table::{fields, grouped},
+    text::transaction::pairs,
 };
-use client::{Client, Explained, paths};
+use client::{
+    Client, Explained,
+    api::{self, TransactionAnswer},
+    paths,
+};
 use ledger::{hash::Address, keys::SecretKey, units::Height};
 use serde::Serialize;
 use std::time::{Duration, Instant};
@@ -209,6 +214,12 @@ pub fn check_not_made(state: &ChangeState, change: &Change) -> Result {
     Err(Failure::new(Exit::Refused, "nothing_to_change", message).help(help))
 }
 
+pub fn not_a_validator(key: &SecretKey) -> Failure {
+    let message = format!("{} is not a validator", key.address().to_bech32());
+    Failure::new(Exit::Refused, "not_a_validator", message)
+        .help("run this command with the --dir or the --key of a validator")
+}
+
 pub fn no_validator_key(context: &Context) -> Failure {
     let message = format!("{} has no key of a validator", context.dir.display());
     Failure::failed("no_validator_key", message)
@@ -245,7 +256,7 @@ pub fn deadline_of(options: Options) -> Instant {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fake_node;
+    use crate::nodes::fake_node;
     use serde_json::json;
     use std::sync::{
         Arc,

@@ -2,26 +2,25 @@
 
 use super::snapshot::{CompletenessArgs, S3_HELP, TrustArgs};
 use crate::{
-    context::Context,
     failure::{Exit, Failure, Result},
-    recovery::{
-        backup::{Backup, BackupProgress},
-        backup_monitor::BackupMonitor,
-        export::{Destination, Exporter},
-        gaps::BlockGap,
-        place::BackupPlace,
-        rehearsal::rehearse,
-        trust::Trust,
-    },
-    table::{fields, grouped},
+    nodes::context::Context,
+    output::table::{fields, grouped},
     testnet::create::now,
 };
 use clap::{Args, Subcommand};
 use ledger::units::Height;
+use recovery::{
+    backup::{Backup, BackupProgress},
+    backup_monitor::BackupMonitor,
+    export::{Destination, Exporter},
+    gaps::BlockGap,
+    place::BackupPlace,
+    rehearsal::rehearse,
+    trust::Trust,
+};
 use serde_json::json;
 use std::net::SocketAddr;
 
-/// `tintype backup`
 #[derive(Debug, Args)]
 #[command(subcommand_negates_reqs = true)]
 pub struct BackupArgs {
@@ -86,52 +85,51 @@ pub fn run(context: &Context, args: &BackupArgs) -> Result {
         exporter: Exporter {
             to: Destination::Objects(place.clone()),
             force: false,
-            out: context.out,
-            judge: &|found| CompletenessArgs::default().check(context, found),
+            observer: &context.out,
+            judge: &|found| Ok(CompletenessArgs::default().check(context, found)?),
         },
         trust: args.trust.resolve(context)?,
         every: args.every,
         keep: args.keep,
-        nodes: &|| context.clients_best_first(),
+        nodes: &|| Ok(context.clients_best_first()?),
         known_nodes: context.selection()?.nodes.len(),
         progress: &|progress| {
             monitor.observe(&progress);
             print(context, &progress);
         },
     };
-    backup.follow_chain(&place)
+    Ok(backup.follow_chain(&place)?)
 }
 
 fn print(context: &Context, progress: &BackupProgress<'_>) {
-    match progress {
+    let (document, text) = match progress {
         BackupProgress::Snapshot(report) => {
             let mut document = json!(report);
             document["kind"] = "snapshot".into();
-            context.out.result(&document, || {
-                format!("stored the snapshot of height {}", report.height)
-            });
+            let text = format!("stored the snapshot of height {}", report.height);
+            (document, text)
         }
         BackupProgress::Blocks { from, last } => {
             let (to, behind_ms) = (last.height, now().0.saturating_sub(last.time.0));
-            let document =
-                json!({"kind": "blocks", "from": from, "to": to, "behind_ms": behind_ms});
-            context.out.result(&document, || {
-                format!("stored the blocks up to height {to}, {behind_ms} ms behind")
-            });
+            (
+                json!({"kind": "blocks", "from": from, "to": to, "behind_ms": behind_ms}),
+                format!("stored the blocks up to height {to}, {behind_ms} ms behind"),
+            )
         }
-        BackupProgress::Gap(gap) => {
-            let document = json!({"kind": "gap", "from": gap.from, "to": gap.to});
-            context.out.result(&document, || gap.to_string());
-        }
+        BackupProgress::Gap(gap) => (
+            json!({"kind": "gap", "from": gap.from, "to": gap.to}),
+            gap.to_string(),
+        ),
         BackupProgress::OlderBlocks(heights) => {
             let (from, to) = (heights.start(), heights.end());
             let document = json!({"kind": "older_blocks", "from": from, "to": to});
-            context.out.result(&document, || {
-                format!("stored the older blocks {from} to {to}")
-            });
+            (document, format!("stored the older blocks {from} to {to}"))
         }
-        BackupProgress::CaughtUp(_) | BackupProgress::Missing(_) | BackupProgress::Failing(..) => {}
-    }
+        BackupProgress::CaughtUp(_) | BackupProgress::Missing(_) | BackupProgress::Failing(..) => {
+            return;
+        }
+    };
+    context.out.result(&document, || text);
 }
 
 /// Fails for a backup that is intact, but can restore only the heights `from` to `to` without a gap.
@@ -163,34 +161,21 @@ fn verify(
         "chain_id": last.chain_id, "root": last.state_root, "time": recovery.time,
         "blocks_from": recovery.past_from,
     });
+    let age = now().0.saturating_sub(recovery.time.0) / 1000;
+    let oldest = recovery.past_from.map(|at| grouped(at.0));
+    let trusted = match trusted {
+        true => "yes",
+        false => "no: set --genesis or --trust",
+    };
     context.out.result(&document, || {
         fields(&[
             ("chain", last.chain_id.to_string()),
             ("from", grouped(from.0)),
             ("to", grouped(last.height.0)),
-            (
-                "oldest block",
-                recovery
-                    .past_from
-                    .map_or_else(|| "none".into(), |at| grouped(at.0)),
-            ),
+            ("oldest block", oldest.unwrap_or_else(|| "none".into())),
             ("state root", last.state_root.to_string()),
-            (
-                "age",
-                format!(
-                    "{} s",
-                    grouped(now().0.saturating_sub(recovery.time.0) / 1000)
-                ),
-            ),
-            (
-                "trusted",
-                if trusted {
-                    "yes"
-                } else {
-                    "no: set --genesis or --trust"
-                }
-                .into(),
-            ),
+            ("age", format!("{} s", grouped(age))),
+            ("trusted", trusted.into()),
             ("complete", if complete { "yes" } else { "no" }.into()),
             ("ok", "yes".into()),
         ])

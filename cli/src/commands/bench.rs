@@ -2,13 +2,12 @@
 
 use crate::{
     bench::{self, Plan},
-    context::Context,
     failure::Result,
+    nodes::context::Context,
 };
 use clap::Args;
 use std::time::Duration;
 
-/// `tintype bench`
 #[derive(Clone, Debug, Args)]
 pub struct BenchArgs {
     /// Duration of the load in seconds

@@ -1,16 +1,14 @@
 //! `tintype diff`: compares the states of two nodes entry by entry, and finds out which one matches the chain.
 
-use crate::proofs::proof_checker;
 use crate::{
-    api,
-    context::Context,
-    differences::Differences,
     failure::{Exit, Failure, Result},
     names::Names,
-    table::short,
+    nodes::{context::Context, proofs::proof_checker},
+    output::table::short,
+    text::differences::Differences,
 };
 use clap::Args;
-use client::{Client, paths};
+use client::{Client, api, paths};
 use ledger::{
     codec,
     hash::StateRoot,
@@ -24,7 +22,6 @@ use std::{cell::Cell, time::Duration};
 
 const STATUS_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// `tintype diff ...`
 #[derive(Debug, Args)]
 pub struct DiffArgs {
     /// Names or URLs of two nodes, here or in --node. One is compared with the node in --dir
@@ -98,9 +95,7 @@ pub fn run(context: &Context, args: &DiffArgs) -> Result {
     let differ = format!("{first} and {second} differ at height {height}");
     let failure = match compared {
         Ok(()) => {
-            if !context.out.is_json() {
-                context.out.text(&report.text());
-            }
+            context.out.text(&report.text());
             Failure::new(Exit::Disagreement, "states_differ", differ)
                 .help("check the blocks of the wrong node with `tintype verify ledger NAME` on its host, then restart it to rebuild its state")
         }

@@ -1,17 +1,16 @@
 //! `tintype doctor`: checks a testnet or a node for common problems. It changes no file of theirs.
 
 use crate::{
-    context::Context,
     failure::{Failure, Result},
-    log_level,
     nodes::{
-        chain_of, remotes,
+        chain_of,
+        context::Context,
+        remotes,
         status::{Poller, State},
     },
-    table::table,
+    output::table::table,
     testnet::{
-        Member, Testnet, copy::copy, create::now, network_config, ports::is_free, process,
-        saved::last_block,
+        Member, Testnet, copy::copy, create::now, network_config, ports::is_free, saved::last_block,
     },
 };
 use ledger::{
@@ -58,21 +57,18 @@ type Finding = std::result::Result<String, (String, String)>;
 
 impl Check {
     fn new(what: impl Into<String>, outcome: Finding) -> Self {
-        let what = what.into();
-        match outcome {
-            Ok(found) => Self {
-                what,
-                ok: true,
-                found,
-                help: String::new(),
-            },
-            Err((found, help)) => Self {
-                what,
-                ok: false,
-                found,
-                help,
-            },
+        let ok = outcome.is_ok();
+        let (found, help) = outcome.map_or_else(|failed| failed, |found| (found, String::new()));
+        Self {
+            what: what.into(),
+            ok,
+            found,
+            help,
         }
+    }
+
+    fn of(member: &Member, what: &str, outcome: Finding) -> Self {
+        Self::new(format!("{}: {what}", member.name), outcome)
     }
 }
 
@@ -93,51 +89,32 @@ pub fn run(context: &Context) -> Result {
     let text = || {
         let row = |c: &Check| {
             let mark = if c.ok { "ok" } else { "FAILED" };
-            let help = if c.help.is_empty() {
-                String::new()
-            } else {
-                format!(": {}", c.help)
-            };
+            let colon = if c.help.is_empty() { "" } else { ": " };
             vec![
                 mark.to_owned(),
                 c.what.clone(),
-                format!("{}{help}", c.found),
+                format!("{}{colon}{}", c.found, c.help),
             ]
         };
-        table(
-            &["STATUS", "CHECK", "RESULT"],
-            &checks.iter().map(row).collect::<Vec<_>>(),
-        )
+        let rows: Vec<_> = checks.iter().map(row).collect();
+        table(&["STATUS", "CHECK", "RESULT"], &rows)
     };
-    if failed == 0 {
+    let Some(first) = checks.iter().find(|check| !check.ok) else {
         context.out.result(&document, text);
         return Ok(());
-    }
-    if !context.out.is_json() {
-        context.out.text(&text());
-    }
+    };
+    context.out.text(&text());
     let message = format!("{failed} of {} checks failed", checks.len());
-    let help = checks
-        .iter()
-        .find(|c| !c.ok)
-        .map(|c| c.help.clone())
-        .unwrap_or_default();
     Err(Failure::failed("unhealthy", message)
-        .help(help)
+        .help(first.help.clone())
         .with_details(&document))
 }
 
 fn members(context: &Context) -> Result<Vec<Member>> {
     let dir = NodeDir::new(&context.dir);
     if dir.config_file().is_file() {
-        let name = context
-            .dir
-            .file_name()
-            .map(|n| n.to_string_lossy().into_owned());
-        return Ok(vec![Member {
-            name: name.unwrap_or_else(|| "node".into()),
-            dir,
-        }]);
+        let name = context.folder_name();
+        return Ok(vec![Member { name, dir }]);
     }
     if node::config::remotes_file(&context.dir).exists() && context.members()?.is_empty() {
         let message = format!("{} has only remotes", context.dir.display());
@@ -197,13 +174,10 @@ fn check_volume(volume: &VolumeUsage) -> Finding {
 fn clock() -> Check {
     let time = now();
     let found = time.to_string();
-    let outcome = if time.0 / 1000 >= CLOCK_MIN_S {
-        Ok(found)
-    } else {
-        Err((
-            found,
-            "set the clock; validators reject blocks with a wrong time".into(),
-        ))
+    let help = "set the clock; validators reject blocks with a wrong time";
+    let outcome = match time.0 / 1000 >= CLOCK_MIN_S {
+        true => Ok(found),
+        false => Err((found, help.into())),
     };
     Check::new("clock", outcome)
 }
@@ -247,59 +221,44 @@ fn stored_block(dir: &NodeDir) -> Option<Header> {
 }
 
 fn node_checks(member: &Member, chain: Option<ChainId>) -> Vec<Check> {
-    let name = &member.name;
+    let check = |what: &str, outcome| Check::of(member, what, outcome);
     let describe = |error: ConfigError| described(error.into());
     // A running node compares its files with its state itself.
-    let is_running = process::running_process(member).is_some();
+    let is_running = member.dir.running().is_some();
     let block = (!is_running).then(|| stored_block(&member.dir)).flatten();
     let mut checks = Vec::new();
-    let key = member
-        .dir
-        .key()
-        .map(|key| key.public_key().to_bech32())
-        .map_err(describe);
-    checks.push(Check::new(format!("{name}: key"), key));
+    let key = member.dir.key().map(|key| key.public_key().to_bech32());
+    checks.push(check("key", key.map_err(describe)));
     let genesis = member.dir.genesis().map_err(describe);
     if let (Ok(genesis), false) = (&genesis, is_running) {
         let problems = problems_of_stopped(&member.dir, genesis, block.as_ref());
         checks.extend(problem_checks(member, problems));
     }
     let genesis = genesis.and_then(|genesis| check_genesis(&genesis, block.as_ref(), chain));
-    checks.push(Check::new(format!("{name}: genesis"), genesis));
-    checks.push(Check::new(
-        format!("{name}: formats"),
-        check_formats(member),
-    ));
+    checks.push(check("genesis", genesis));
+    checks.push(check("formats", check_formats(member)));
     let config = match member.dir.config() {
         Ok(config) => config,
         Err(e) => {
-            checks.push(Check::new(
-                format!("{name}: configuration"),
-                Err(describe(e)),
-            ));
+            checks.push(check("configuration", Err(describe(e))));
             return checks;
         }
     };
-    checks.push(Check::new(
-        format!("{name}: configuration"),
-        check_config(&config),
-    ));
+    checks.push(check("configuration", check_config(&config)));
     if is_running {
         checks.extend(check_running(member));
         // A `/dnsaddr` is a list of peers. The node logs it if it cannot read one.
-        let peers = config
-            .p2p
-            .peers
-            .iter()
-            .filter(|peer| !peer.starts_with("/dnsaddr/"));
-        checks.extend(peers.map(|peer| check_peer(name, peer)));
+        let is_single = |peer: &&String| !peer.starts_with("/dnsaddr/");
+        for peer in config.p2p.peers.iter().filter(is_single) {
+            let address = peer.split("/p2p/").next().unwrap_or(peer);
+            checks.push(check(&format!("peer {address}"), check_peer(peer)));
+        }
     } else {
         checks.extend(check_replaced(member));
-        checks.push(Check::new(format!("{name}: wal"), check_wal(&member.dir)));
+        checks.push(check("wal", check_wal(&member.dir)));
         let ports = network_config::configured_ports(&config);
         let ports = ports.into_iter().flat_map(|p| [p.p2p, p.http]);
-        checks
-            .extend(ports.map(|port| Check::new(format!("{name}: port {port}"), check_port(port))));
+        checks.extend(ports.map(|port| check(&format!("port {port}"), check_port(port))));
     }
     checks
 }
@@ -308,7 +267,7 @@ fn node_checks(member: &Member, chain: Option<ChainId>) -> Vec<Check> {
 fn check_replaced(member: &Member) -> Option<Check> {
     let found = "a restore has replaced this folder's chain".to_owned();
     let help = "use the folder of the restored chain, or start with --resume-replaced".to_owned();
-    let check = Check::new(format!("{}: chain", member.name), Err((found, help)));
+    let check = Check::of(member, "chain", Err((found, help)));
     member.dir.replaced().exists().then_some(check)
 }
 
@@ -346,7 +305,7 @@ fn not_copied(error: std::io::Error) -> (String, String) {
 }
 
 fn check_config(config: &Config) -> Finding {
-    log_level::filter(&config.log_level).map_err(|e| (e.message, e.help.into_owned()))?;
+    crate::log::level::filter(&config.log_level).map_err(described)?;
     let p2p = &config.p2p;
     for text in p2p.listen.iter().chain(&p2p.peers).chain(&p2p.advertise) {
         if let Err(error) = text.parse::<Multiaddr>() {
@@ -363,7 +322,7 @@ fn check_config(config: &Config) -> Finding {
 fn check_formats(member: &Member) -> Finding {
     versions::check_files(&member.dir).map_err(|error| unsupported(&error))?;
     // A running node has checked its indexes itself.
-    if process::running_process(member).is_none() {
+    if member.dir.running().is_none() {
         check_indexes(&member.dir)?;
     }
     Ok("supported".into())
@@ -409,7 +368,7 @@ fn check_running(member: &Member) -> Vec<Check> {
             Err((format!("it is {}", node.state.name()), help.into()))
         }
     };
-    let mut checks = vec![Check::new(format!("{}: API", member.name), found)];
+    let mut checks = vec![Check::of(member, "API", found)];
     let mut problems: Vec<String> = node.alarm.into_iter().chain(node.problems).collect();
     if problems.is_empty() && node.sync.is_none() {
         let text = |seconds| format!("it has had no block for {seconds} s");
@@ -422,7 +381,7 @@ fn check_running(member: &Member) -> Vec<Check> {
 }
 
 fn problem_checks(member: &Member, problems: Vec<String>) -> Vec<Check> {
-    let check = |finding| Check::new(format!("{}: problems", member.name), finding);
+    let check = |finding| Check::of(member, "problems", finding);
     if problems.is_empty() {
         return vec![check(Ok("none".into()))];
     }
@@ -431,31 +390,17 @@ fn problem_checks(member: &Member, problems: Vec<String>) -> Vec<Check> {
     problems.into_iter().map(failed).collect()
 }
 
-fn check_peer(name: &str, peer: &str) -> Check {
-    let mut parts = peer.split('/').skip(1);
-    let host = (parts.next(), parts.next());
-    let what = format!(
-        "{name}: peer {}",
-        peer.split("/p2p/").next().unwrap_or(peer)
-    );
-    let (Some(_), Some(host)) = host else {
-        return Check::new(
-            what,
-            Err(("invalid address".into(), "fix it in tintype.toml".into())),
-        );
+fn check_peer(peer: &str) -> Finding {
+    let failed = |found: &str, help: &str| Err((found.to_owned(), help.to_owned()));
+    let Some(host) = peer.split('/').nth(2) else {
+        return failed("invalid address", "fix it in tintype.toml");
     };
     let address = network_config::tcp_port(peer).map(|port| (host, port));
     let resolved = address.and_then(|a| a.to_socket_addrs().ok()?.next());
-    let outcome = match resolved.map(|a| TcpStream::connect_timeout(&a, DIAL_TIMEOUT)) {
+    let help = "check that the peer is running and its address is correct";
+    match resolved.map(|a| TcpStream::connect_timeout(&a, DIAL_TIMEOUT)) {
         Some(Ok(_)) => Ok("reachable".into()),
-        Some(Err(e)) => Err((
-            e.to_string(),
-            "check that the peer is running and its address is correct".into(),
-        )),
-        None => Err((
-            "unknown host".into(),
-            "fix the address in tintype.toml".into(),
-        )),
-    };
-    Check::new(what, outcome)
+        Some(Err(e)) => failed(&e.to_string(), help),
+        None => failed("unknown host", "fix the address in tintype.toml"),
+    }
 }

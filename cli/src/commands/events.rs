@@ -1,24 +1,25 @@
 //! `tintype events`: follows what happens on the chain. Continues with another node if its node dies.
 
-use super::query::{name_or_prefix, summary};
+use super::query::{NO_FAILED_CALLS, summary};
 use crate::{
-    api::{Alarm, BlockEvent, Event, EventPosition, Receipt},
-    context::Context,
     failure::Result,
     names::Names,
-    table::{counted, grouped, short, visible},
-    transaction_text::event_pairs,
+    nodes::context::Context,
+    output::table::{counted, grouped, short, visible},
+    text::transaction::event_pairs,
 };
 use clap::Args;
-use client::{Follower, WENT_BACK_CODE};
-use ledger::{text::parse_number, units::Height};
+use client::{
+    Follower, WENT_BACK_CODE,
+    api::{Alarm, Event, EventPosition, ExtendedBlockEvent, Receipt},
+};
+use ledger::{meaning::Role, text::parse_number, units::Height};
 use serde_json::{Value, json};
 use std::ops::ControlFlow;
 
 /// The most transactions of a block that are shown as text.
 const SHOWN_MAX: usize = 10;
 
-/// `tintype events`
 #[derive(Clone, Debug, Args)]
 pub struct EventsArgs {
     /// Begin with the block of this height [default: the next one]
@@ -30,7 +31,7 @@ pub struct EventsArgs {
     /// Show only transactions that this account sent or received
     #[arg(long, value_name = "NAME")]
     pub account: Option<String>,
-    /// Show only transactions that changed something in this space, or called its program
+    /// Show only transactions that changed something in this space, and all calls of its program, also failed ones
     #[arg(long, value_name = "NAME")]
     pub space: Option<String>,
     /// With --space: show only changes of records whose keys begin with this text
@@ -56,9 +57,11 @@ pub fn run(context: &Context, args: &EventsArgs) -> Result {
         follower = follower.account(account);
     }
     if let Some(space) = &args.space {
-        follower = follower.space(space, args.key.as_deref());
+        follower = follower
+            .space(space, args.key.as_deref())
+            .failed_calls(args.key.is_none());
     }
-    let running = || {
+    let mut running = || {
         // Nodes may have been restarted with other ports.
         match context.clients() {
             _ if out.is_stdout_closed() => nodes.clear(),
@@ -67,7 +70,7 @@ pub fn run(context: &Context, args: &EventsArgs) -> Result {
         }
         nodes.clone()
     };
-    let followed = follower.run_with_receipts(running, |event, receipts| {
+    let mut show = |event: Event, receipts: Vec<Receipt>| {
         if let Event::Alarm(alarm) = &event
             && alarm.alarm == Alarm::BLOCKS_UNDONE
             && out.is_json()
@@ -82,7 +85,14 @@ pub fn run(context: &Context, args: &EventsArgs) -> Result {
             true => ControlFlow::Break(()),
             false => ControlFlow::Continue(()),
         }
-    });
+    };
+    let mut followed = follower.run_with_receipts(&mut running, &mut show);
+    if matches!(&followed, Err(e) if e.code == "bad_request" && e.message.contains("`failed`")) {
+        out.note(NO_FAILED_CALLS);
+        followed = follower
+            .failed_calls(false)
+            .run_with_receipts(&mut running, &mut show);
+    }
     Ok(followed.map_err(|error| match &*error.code {
         WENT_BACK_CODE => error.help(
             "discard the events of the lost blocks, and run `tintype events` again; --from 1 shows the whole chain",
@@ -93,7 +103,10 @@ pub fn run(context: &Context, args: &EventsArgs) -> Result {
 
 /// The event with the fields `id` and `kind`. Its `transactions` are ids.
 fn document(event: &Event, receipts: &[Receipt]) -> Value {
-    let mut document = json!(event);
+    let mut document = match event {
+        Event::Block(block) => json!(ExtendedBlockEvent::of(block.clone(), receipts.to_vec())),
+        other => json!(other),
+    };
     if let Some(fields) = document.as_object_mut() {
         fields.remove("event");
         fields.insert("kind".into(), event.name().into());
@@ -104,11 +117,6 @@ fn document(event: &Event, receipts: &[Receipt]) -> Value {
             fields.remove("transaction_ids");
             fields.insert("transactions".into(), json!(block.transaction_ids));
             fields.insert("transactions_total".into(), block.transactions.into());
-            fields.extend(
-                receipts
-                    .first()
-                    .map(|_| ("receipts".into(), json!(receipts))),
-            );
         }
     }
     document
@@ -116,7 +124,10 @@ fn document(event: &Event, receipts: &[Receipt]) -> Value {
 
 fn text(event: &Event, receipts: &[Receipt], names: &Names) -> String {
     match event {
-        Event::Block(block) => block_text(block, receipts, names),
+        Event::Block(block) => block_text(
+            &ExtendedBlockEvent::of(block.clone(), receipts.to_vec()),
+            names,
+        ),
         Event::Snapshot(snapshot) => {
             let (height, root) = (grouped(snapshot.height.0), short(&snapshot.root));
             format!("snapshot {height}: state {root}")
@@ -130,23 +141,28 @@ fn text(event: &Event, receipts: &[Receipt], names: &Names) -> String {
     }
 }
 
-fn block_text(block: &BlockEvent, receipts: &[Receipt], names: &Names) -> String {
+fn block_text(event: &ExtendedBlockEvent, names: &Names) -> String {
+    let block = &event.base;
     let mut text = format!(
         "block {} by {}: {}",
         grouped(block.height.0),
-        name_or_prefix(names, &block.proposer),
-        counted(block.transactions, "transaction"),
+        names.name_or_prefix(&block.proposer),
+        counted(event.facts.sent_transactions, "transaction"),
     );
-    let details = block.details.as_deref().unwrap_or_default();
+    // A receipt is shown with its own transaction.
+    let details = event.facts.details.iter().flatten();
+    let details: Vec<_> = details
+        .filter(|one| one.facts.role != Some(Role::Receipts))
+        .collect();
     for detail in details.iter().take(SHOWN_MAX) {
-        let sender = name_or_prefix(names, &detail.content.sender);
+        let sender = names.name_or_prefix(&detail.base.content.sender);
         let line = format!(
             "\n  {}: {}",
             visible(&sender),
             visible(&summary(detail, names))
         );
         text.push_str(&line);
-        let its = receipts.iter().filter(|receipt| receipt.id == detail.id);
+        let its = detail.facts.receipt.iter();
         for (label, event) in its.flat_map(|r| event_pairs(&r.events, move |at| r.event_json(at))) {
             text.push_str(&format!("\n    {label} {}", visible(&event)));
         }

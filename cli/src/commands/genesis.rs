@@ -2,15 +2,13 @@
 
 use super::{init::NodeIdentity, review::confirm_hex};
 use crate::{
-    context::Context,
     failure::{Failure, Result},
-    input,
     names::{
         Names,
         typed::{TypedIdentities, is_address, is_public_key, is_secret},
     },
-    secrets::concealed,
-    table::fields,
+    nodes::context::Context,
+    output::table::fields,
     testnet::create::now,
 };
 use clap::Args;
@@ -19,10 +17,11 @@ use ledger::{
     hash::Address,
     keys::{PublicKey, SecretKey},
     store::disk::write_atomic,
-    text::parse_number,
+    text::{parse_number, secrets::concealed},
     units::{Amount, Power},
 };
 use node::config::{NodeDir, is_stdin};
+use recovery::input;
 use serde_json::json;
 use std::{
     collections::BTreeMap,
@@ -33,7 +32,6 @@ use std::{
 /// Far more than `init --json` prints.
 const IDENTITY_BYTES_MAX: u64 = 64 << 10;
 
-/// `tintype genesis`.
 #[derive(Debug, Args)]
 pub struct GenesisArgs {
     /// Validators: a node's folder, a file with the output of `init --json`, or NAME=PUBLIC_KEY
@@ -52,7 +50,7 @@ pub struct GenesisArgs {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=Generated::COUNT_MAX))]
     pub entries: Option<u64>,
     /// Protocol version that the chain begins with
-    #[arg(long, value_name = "N", default_value_t = PROTOCOL_VERSION, value_parser = crate::version::parse_protocol)]
+    #[arg(long, value_name = "N", default_value_t = PROTOCOL_VERSION, value_parser = crate::output::version::parse_protocol)]
     pub protocol: u32,
     /// Output file; the genesis is also copied to the given node folders
     #[arg(long, default_value = "genesis.json", value_name = "FILE")]

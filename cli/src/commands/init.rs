@@ -2,9 +2,9 @@
 
 use super::settings::{SettingsArgs, host_config};
 use crate::{
-    context::Context,
     failure::{Failure, Result},
-    table::fields,
+    nodes::context::Context,
+    output::table::fields,
     testnet::network_config::peer_id,
 };
 use clap::Args;
@@ -13,7 +13,6 @@ use node::config::{NodeDir, read_genesis};
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 
-/// `tintype init`.
 #[derive(Debug, Args)]
 pub struct InitArgs {
     /// Name of the node [default: name of the folder]
@@ -52,15 +51,7 @@ pub fn run(context: &Context, args: &InitArgs) -> Result {
         let message = format!("{shown} already contains a node");
         return Err(Failure::failed("exists", message).help("choose another --dir"));
     }
-    let folder = context
-        .dir
-        .file_name()
-        .map(|n| n.to_string_lossy().into_owned());
-    let name = args
-        .name
-        .clone()
-        .or(folder)
-        .unwrap_or_else(|| "node".into());
+    let name = args.name.clone().unwrap_or_else(|| context.folder_name());
     let config = args.settings.over(host_config(&name), context.out)?;
     let genesis = args.genesis.as_deref().map(read_genesis).transpose()?;
     let has_genesis = dir.genesis_file().exists();

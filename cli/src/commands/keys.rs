@@ -1,23 +1,22 @@
 //! `tintype keys`: manages the client keys in a testnet's folder.
 
 use crate::{
-    context::Context,
     failure::{Failure, Result},
     names::{Names, is_ambiguous_name},
-    secrets::concealed,
-    table::{fields, table},
+    nodes::context::Context,
+    output::table::{fields, table},
 };
 use clap::Subcommand;
 use ledger::{
     hash::Address,
     keys::{PublicKey, SecretKey},
+    text::secrets::concealed,
 };
 use node::config::{import_key, is_stdin, random_key, read_key, write_key};
 use serde::Serialize;
 use serde_json::json;
 use std::path::{Path, PathBuf};
 
-/// `tintype keys ...`
 #[derive(Debug, Subcommand)]
 pub enum KeysCommand {
     /// Create a key; the first transfer to it creates its account
@@ -138,16 +137,14 @@ fn all(names: &Names) -> Result<Vec<KeyInfo>> {
 fn list(context: &Context, names: &Names) -> Result {
     let keys = all(names)?;
     context.out.result(&json!({"keys": keys}), || {
-        let rows: Vec<Vec<String>> = keys
-            .iter()
-            .map(|k| {
-                vec![
-                    k.name.clone(),
-                    k.address.to_bech32(),
-                    k.public_key.to_bech32(),
-                ]
-            })
-            .collect();
+        let row = |k: &KeyInfo| {
+            vec![
+                k.name.clone(),
+                k.address.to_bech32(),
+                k.public_key.to_bech32(),
+            ]
+        };
+        let rows: Vec<Vec<String>> = keys.iter().map(row).collect();
         table(&["NAME", "ADDRESS", "PUBLIC-KEY"], &rows)
     });
     Ok(())
@@ -182,21 +179,18 @@ fn import(names: &Names, file: &Path) -> Result<SecretKey> {
 
 fn export(context: &Context, names: &Names, name: &str, file: Option<&Path>) -> Result {
     let key = names.secret(name)?;
-    let info = KeyInfo::of(name, &key);
-    let (address, public_key) = (info.address, info.public_key);
+    let mut document = json!(KeyInfo::of(name, &key));
     if let Some(file) = file.filter(|file| !is_stdin(file)) {
         write_key(file, &key)?;
         let file = file.display().to_string();
-        let document =
-            json!({"name": name, "address": address, "public_key": public_key, "file": file});
+        document["file"] = json!(file);
         context.out.result(&document, || {
             format!("exported {name} to {file}; anyone who can read this file can sign as {name}")
         });
         return Ok(());
     }
     let seed = hex::encode(key.seed());
-    let document =
-        json!({"name": name, "address": address, "public_key": public_key, "seed": seed});
+    document["seed"] = json!(seed);
     context.out.result(&document, || seed.clone());
     Ok(())
 }

@@ -2,8 +2,8 @@
 //! completion script and as man pages.
 
 use crate::{
-    context::Context,
     failure::{Failure, Result},
+    nodes::context::Context,
 };
 use clap::{Args, Command};
 use clap_complete::Shell;

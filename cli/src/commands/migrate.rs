@@ -5,22 +5,21 @@ use super::{
     snapshot::{CompletenessArgs, TrustArgs},
 };
 use crate::{
-    context::Context,
     failure::{Failure, Result},
-    recovery::{
-        RecoveryOptions,
-        replay::recover,
-        restore_report::{REPORT_FILE, RestoreReport},
-        workspace::Workspace,
-    },
-    table::counted,
+    nodes::context::Context,
+    output::table::counted,
     testnet::{ORIGINALS, create::Migration},
 };
 use clap::Args;
 use ledger::units::Height;
+use recovery::{
+    RecoveryOptions,
+    replay::recover,
+    restore_report::{REPORT_FILE, RestoreReport},
+    workspace::Workspace,
+};
 use serde_json::Value;
 
-/// `tintype migrate`
 #[derive(Debug, Args)]
 pub struct MigrateArgs {
     /// Also read blocks from these folders of other nodes, if they got further. None is changed

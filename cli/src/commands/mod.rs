@@ -14,6 +14,7 @@ pub mod init;
 pub mod keys;
 pub mod manual;
 pub mod migrate;
+mod module_file;
 pub mod node;
 pub mod parameter;
 pub mod picture;
@@ -31,7 +32,7 @@ mod upgrade;
 pub mod validator;
 pub mod verify;
 
-use crate::{context::Context, failure::Result};
+use crate::{failure::Result, nodes::context::Context};
 use backup::BackupArgs;
 use bench::BenchArgs;
 use clap::Subcommand;

@@ -1,16 +1,17 @@
 //! `tintype remote`: names the nodes on other hosts, in the file `remotes.json` of `--dir`.
 
 use crate::{
-    context::Context,
     failure::{Exit, Failure, Result},
-    nodes::{KnownNode, REMOTE_TIMEOUT, local_nodes, remotes},
-    secrets::concealed,
-    table::{or_dash, short, table},
+    nodes::{KnownNode, REMOTE_TIMEOUT, context::Context, local_nodes, remotes},
+    output::table::{or_dash, short, table},
     testnet::{Testnet, create::make_dir, lock::lock_testnet},
 };
 use clap::Subcommand;
 use client::{Client, is_node_address, paths};
-use ledger::{genesis::Genesis, hash::ChainId, keys::PublicKey, store::disk::write_atomic};
+use ledger::{
+    genesis::Genesis, hash::ChainId, keys::PublicKey, store::disk::write_atomic,
+    text::secrets::concealed,
+};
 use node::config::{ConfigError, NodeDir, Remote, check_remotes, write_remotes};
 use serde_json::{Value, json};
 use std::{path::Path, time::Duration};
@@ -18,7 +19,6 @@ use std::{path::Path, time::Duration};
 /// A genesis with many accounts has megabytes.
 const GENESIS_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// `tintype remote ...`
 #[derive(Debug, Subcommand)]
 pub enum RemoteCommand {
     /// Name a node. If it answers, it must run the chain of this folder
@@ -73,7 +73,7 @@ fn add(context: &Context, name: &str, url: &str, chain_id: Option<ChainId>) -> R
         // Hosts are set up one after the other.
         Err(failure) if failure.code == "unreachable" && wants_genesis.is_none() => {
             let note = format!("warning: {failure}; its chain is checked when it answers");
-            context.out.note(&crate::table::visible(&note));
+            context.out.note(&crate::output::table::visible(&note));
         }
         Err(failure) => return Err(failure),
     }

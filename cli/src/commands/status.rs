@@ -1,9 +1,9 @@
 //! `tintype status`: shows the nodes of a network, and says with its exit code whether all is well.
 
 use crate::{
-    context::Context,
     failure::{Exit, Failure, Result},
     nodes::{
+        context::Context,
         none_answers,
         status::{NetworkStatus, NodeStatus, Poller, State},
         view,
@@ -14,7 +14,6 @@ use std::time::{Duration, Instant};
 
 const WAIT_INTERVAL: Duration = Duration::from_millis(250);
 
-/// `tintype status`
 #[derive(Debug, Args)]
 pub struct StatusArgs {
     /// Names or URLs of nodes, as with --node [default: the nodes in --dir, and its remotes]
@@ -37,8 +36,7 @@ pub fn run(context: &Context, args: &StatusArgs) -> Result {
     let (out, given) = (context.out, [&args.nodes[..], &context.nodes].concat());
     let mut poller = Poller::of(&context.dir, given);
     if args.watch {
-        let footer = "Press Ctrl-C to exit; the nodes keep running";
-        return view::watch(out, &mut poller, footer, || out.is_stdout_closed());
+        return view::watch_until_closed(out, &mut poller);
     }
     let mut poller = poller.patient();
     let check = if args.ready {
@@ -102,7 +100,7 @@ fn check_answers(status: &NetworkStatus) -> Result {
     if status.nodes.iter().all(|node| node.state != State::Running) {
         let failures = status.nodes.iter().map(|node| {
             let message = format!("{} is {}", node.name, node.state.name());
-            let unknown = || Failure::new(Exit::Unreachable, "unreachable", message);
+            let unknown = || Failure::unreachable(message);
             node.failure.clone().unwrap_or_else(unknown)
         });
         return Err(none_answers(&failures.collect::<Vec<_>>()));
@@ -134,7 +132,7 @@ fn troubles(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fake_node::{node, status};
+    use crate::nodes::fake_node::{node, status};
     use serde_json::{Value, json};
 
     /// The codes without and with `--ready`, for a healthy node and one with these fields.

@@ -2,12 +2,15 @@
 
 use super::changes::quorum_text;
 use crate::{
-    api::{Upgrade, UpgradeValidator},
-    context::Context,
     failure::{Exit, Failure, Result},
     names::{Names, short_address},
+    nodes::context::Context,
 };
-use client::{Client, paths};
+use client::{
+    Client,
+    api::{Upgrade, UpgradeValidator},
+    paths,
+};
 use ledger::units::Power;
 use std::time::Duration;
 
@@ -33,13 +36,13 @@ pub fn best_informed(context: &Context) -> Result<(Client, Upgrade)> {
     let best = answers
         .rev()
         .max_by_key(|answer| answer.as_ref().ok().map(rank));
-    let none = || Failure::new(Exit::Unreachable, "unreachable", "no node is running");
+    let none = || Failure::unreachable("no node is running");
     let (client, mut upgrade) = best.ok_or_else(none)??;
     let names = Names::of(&context.dir);
     for validator in &mut upgrade.validators {
         validator.name = (validator.name.take()).or_else(|| names.name_of(&validator.address));
     }
-    upgrade.validators.sort_by_key(name);
+    ledger::sorting::by_key(&mut upgrade.validators, name);
     Ok((client, upgrade))
 }
 
@@ -73,20 +76,16 @@ pub fn has_approved(validator: &UpgradeValidator, version: u32) -> bool {
     validator.approvals.iter().any(|a| a.protocol == version)
 }
 
-/// The voting power that has approved a version.
-pub fn approved_power(upgrade: &Upgrade, version: u32) -> u64 {
-    let approving = upgrade
-        .validators
-        .iter()
-        .filter(|v| has_approved(v, version));
-    approving.fold(0, |sum, v| v.power.0.saturating_add(sum))
+/// The voting power of the validators that count.
+pub fn power_of(upgrade: &Upgrade, counts: &dyn Fn(&UpgradeValidator) -> bool) -> Power {
+    let counted = upgrade.validators.iter().filter(|v| counts(v));
+    Power(counted.fold(0, |sum, v| v.power.0.saturating_add(sum)))
 }
 
 /// Who approves and how many must, such as `2 (paris, rome); 3 of 4 needed`.
 pub fn tally(upgrade: &Upgrade, approves: impl Fn(&UpgradeValidator) -> bool) -> String {
-    let approving = || upgrade.validators.iter().filter(|v| approves(v));
-    let power = Power(approving().fold(0, |sum, v| v.power.0.saturating_add(sum)));
-    let mut who: Vec<String> = approving().map(name).collect();
+    let approving = upgrade.validators.iter().filter(|v| approves(v));
+    let mut who: Vec<String> = approving.map(name).collect();
     who.sort();
     let who = if who.is_empty() {
         "none".into()
@@ -94,5 +93,5 @@ pub fn tally(upgrade: &Upgrade, approves: impl Fn(&UpgradeValidator) -> bool) ->
         who.join(", ")
     };
     let all: Vec<Power> = upgrade.validators.iter().map(|v| v.power).collect();
-    quorum_text(power, &who, &all)
+    quorum_text(power_of(upgrade, &approves), &who, &all)
 }

@@ -7,13 +7,12 @@ use crate::{
     failure::{Exit, Failure, Result},
     names::{is_ambiguous_name, typed::TypedIdentities},
     output::Output,
-    secrets::concealed,
 };
 use clap::Subcommand;
 use ledger::{
     hash::Address,
     keys::PublicKey,
-    text::Identity,
+    text::{Identity, secrets::concealed},
     units::Power,
     validator_change::{ValidatorChange, ValidatorChangeError, is_validator_name},
 };

@@ -5,15 +5,16 @@
 
 pub mod typed;
 
-use crate::failure::{Exit, Failure, Result};
-use crate::secrets::concealed;
-use crate::testnet::{Testnet, create::IMPERSONATOR, looks_like_address};
+use crate::{
+    failure::{Exit, Failure, Result},
+    testnet::{Member, Testnet, create::IMPERSONATOR, looks_like_address},
+};
 use ledger::{
     hash::Address,
     hash_prefix::PREFIX_DIGITS_MIN,
     keys::{PublicKey, SecretKey},
     state::ValidatorNames,
-    text::{Identity, IdentityError, without_hex_prefix},
+    text::{Identity, IdentityError, secrets::concealed, without_hex_prefix},
 };
 use node::config::{NodeDir, is_name, read_key};
 use std::{
@@ -67,9 +68,15 @@ impl Names {
         Self { validators, ..self }
     }
 
+    /// An account in a table: its name, or else the first characters of its address.
+    pub fn name_or_prefix(&self, address: &Address) -> String {
+        self.name_of(address)
+            .unwrap_or_else(|| short_address(address))
+    }
+
     /// A list of nodes for people: their names, or the first digits of their addresses.
     pub fn list(&self, nodes: &[Address]) -> String {
-        let shown = |node: &Address| self.name_of(node).unwrap_or_else(|| short_address(node));
+        let shown = |node| self.name_or_prefix(node);
         match nodes {
             [] => "none".to_owned(),
             nodes => nodes.iter().map(shown).collect::<Vec<_>>().join(", "),
@@ -329,27 +336,15 @@ impl Names {
         let mut known = BTreeMap::new();
         if let Ok(genesis) = self.testnet.genesis() {
             known.extend(genesis.accounts.into_iter().map(|a| (a.name, a.address)));
-            known.extend(
-                genesis
-                    .validators
-                    .into_iter()
-                    .map(|v| (v.name, v.public_key.address())),
-            );
+            let validators = genesis.validators.into_iter();
+            known.extend(validators.map(|v| (v.name, v.public_key.address())));
         }
         let single = NodeDir::new(self.testnet.dir());
         if let (Ok(config), Ok(key)) = (single.config(), single.key()) {
             known.entry(config.name).or_insert(key.address());
         }
-        if self.testnet.dir().is_dir() {
-            for member in self.testnet.members()? {
-                known.extend(
-                    member
-                        .dir
-                        .key()
-                        .ok()
-                        .map(|key| (member.name, key.address())),
-                );
-            }
+        for Member { name, dir } in self.testnet.members()? {
+            known.extend(dir.key().ok().map(|key| (name, key.address())));
         }
         for name in self.client_keys()? {
             let key = read_key(&self.testnet.keys_dir().join(&name));

@@ -13,7 +13,6 @@ use ledger::{
 };
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The addresses and keys of one command.
 pub struct TypedIdentities<'a> {
     pub names: &'a Names,
     unchecked: BTreeSet<[u8; 32]>,

@@ -47,11 +47,7 @@ impl NodeProbe {
 }
 
 /// Nobody waits for the thread once other nodes have been chosen.
-pub(super) fn start_probe(
-    index: usize,
-    node: &KnownNode,
-    answer: &Sender<(usize, Result<NodeProbe>)>,
-) {
+fn start_probe(index: usize, node: &KnownNode, answer: &Sender<(usize, Result<NodeProbe>)>) {
     let (node, answer) = (node.clone(), answer.clone());
     std::thread::spawn(move || {
         let probe = NodeProbe::of(&node);
@@ -113,8 +109,16 @@ impl Selection {
         }
         let probes = self.probe_all();
         let mut answering = self.of_one_chain(chain_of(&self.dir)?, &probes)?;
-        answering.sort_by_key(|probe| probe.readiness);
+        ledger::sorting::by_key(&mut answering, |probe| probe.readiness);
         Ok(answering.iter().map(|probe| probe.client.clone()).collect())
+    }
+
+    pub(super) fn start_probes(&self) -> Receiver<(usize, Result<NodeProbe>)> {
+        let (answer, answers) = mpsc::channel();
+        for (index, node) in self.nodes.iter().enumerate() {
+            start_probe(index, node, &answer);
+        }
+        answers
     }
 
     /// Asks all at once. A node in [`SILENT`] gets only a short time, unless no other answers.
@@ -123,11 +127,7 @@ impl Selection {
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
             .clone();
-        let (answer, answers) = mpsc::channel();
-        for (index, node) in self.nodes.iter().enumerate() {
-            start_probe(index, node, &answer);
-        }
-        drop(answer);
+        let answers = self.start_probes();
         let (started, mut probes) = (Instant::now(), BTreeMap::new());
         loop {
             let is_done = |(index, node): (usize, &KnownNode)| {
@@ -232,7 +232,7 @@ impl Selection {
             ),
         };
         let message = format!("no node in {dir} is responding");
-        Failure::new(Exit::Unreachable, "unreachable", message).help(help)
+        Failure::unreachable(message).help(help)
     }
 }
 

@@ -9,8 +9,13 @@
 //! address in the folder's `run.json`. No URL that a user types or stores gets the token.
 
 mod choice;
+pub mod context;
+#[cfg(test)]
+pub(crate) mod fake_node;
+pub mod proofs;
 mod readers;
 pub mod roots;
+pub mod sender;
 pub mod status;
 #[cfg(test)]
 mod tests;
@@ -20,11 +25,10 @@ pub use choice::{best_client, none_answers};
 
 use crate::{
     failure::{Exit, Failure, Result},
-    secrets::concealed,
-    testnet::{Member, Testnet, not_running, process},
+    testnet::{Member, Testnet, not_running},
 };
 use client::{Client, is_node_address};
-use ledger::hash::ChainId;
+use ledger::{hash::ChainId, text::secrets::concealed};
 use node::config::{ConfigError, NodeDir, Remote, read_remotes, remotes_file};
 use std::{
     path::{Path, PathBuf},
@@ -216,7 +220,7 @@ pub fn chain_of(dir: &Path) -> Result<Option<ChainId>> {
 
 /// A client for the node's API, if the node is running.
 pub fn running_client(member: &Member) -> Option<Client> {
-    let info = process::running_process(member)?;
+    let info = member.dir.running()?;
     let client = Client::new(&member.name, &info.http).without_proxy();
     Some(client.with_token(member.dir.token()))
 }
@@ -231,14 +235,16 @@ fn is_same_url(a: &str, b: &str) -> bool {
 }
 
 /// Asks all at once, so that nodes that do not answer take the time of one.
-fn ask_all<N: Sync, T: Send>(nodes: &[N], ask: impl Fn(&N) -> T + Sync) -> Vec<T> {
+pub(crate) fn ask_all<N: Sync, T: Send>(nodes: &[N], ask: impl Fn(&N) -> T + Sync) -> Vec<T> {
+    let (mut answers, ask): (Vec<Option<T>>, _) = (nodes.iter().map(|_| None).collect(), &ask);
     std::thread::scope(|scope| {
-        let threads: Vec<_> = nodes.iter().map(|n| scope.spawn(|| ask(n))).collect();
-        let answers = threads.into_iter().map(|thread| thread.join());
-        answers
-            .map(|answer| answer.unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
-            .collect()
-    })
+        for (node, answer) in nodes.iter().zip(&mut answers) {
+            // With a box, the code that starts a thread is compiled once for all callers.
+            let job: Box<dyn FnOnce() + Send> = Box::new(move || *answer = Some(ask(node)));
+            scope.spawn(job);
+        }
+    });
+    answers.into_iter().flatten().collect()
 }
 
 /// What to say of a node that runs `found`.

@@ -6,7 +6,7 @@
 
 use super::{
     LOCAL_TIMEOUT, Selection, chain_of,
-    choice::{HEAD_START, NodeProbe, start_probe},
+    choice::{HEAD_START, NodeProbe},
 };
 use crate::{failure::Result, testnet::Testnet};
 use client::{CATCH_UP_TIMEOUT, Client, ProofChecker, Readiness};
@@ -14,7 +14,7 @@ use ledger::{hash::ChainId, units::Height};
 use std::{
     cmp::Reverse,
     collections::BTreeMap,
-    sync::mpsc::{self, Receiver},
+    sync::mpsc::Receiver,
     time::{Duration, Instant},
 };
 
@@ -33,7 +33,7 @@ impl Selection {
             return Ok(Box::new(std::iter::once(node.client()?)));
         }
         let (mut found, late) = self.probe()?;
-        found.sort_by_key(|probe| probe.readiness);
+        ledger::sorting::by_key(&mut found, |probe| probe.readiness);
         if let Some(newer) = self.newer_than_first(&found) {
             found[..=newer].rotate_right(1);
         }
@@ -69,11 +69,7 @@ impl Selection {
     fn probe(&self) -> Result<(Vec<NodeProbe>, Probes)> {
         let own = self.has_remotes().then(|| chain_of(&self.dir));
         let own = own.transpose()?;
-        let (answer, answers) = mpsc::channel();
-        for (index, node) in self.nodes.iter().enumerate() {
-            start_probe(index, node, &answer);
-        }
-        drop(answer);
+        let answers = self.start_probes();
         let (started, mut probes) = (Instant::now(), BTreeMap::new());
         loop {
             let limit = match self.has_preferred(&probes, own) {
@@ -119,7 +115,7 @@ impl Selection {
         let first = found.first()?;
         let mut newer: Vec<_> = found.iter().enumerate().collect();
         newer.retain(|(_, other)| other.height > first.height);
-        newer.sort_by_key(|(_, other)| Reverse(other.height));
+        ledger::sorting::by_key(&mut newer, |(_, other)| Reverse(other.height));
         let (deadline, mut height) = (Instant::now() + HEAD_START, first.height);
         let highest = newer.first()?.1.height;
         while height < highest && Instant::now() < deadline {

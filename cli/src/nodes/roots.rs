@@ -4,14 +4,13 @@ use super::{
     KnownNode, REMOTE_TIMEOUT, Selection, ask_all, chain_of, none_answers, other_chain_text,
 };
 use crate::{
-    api,
     failure::{Failure, Result},
-    secrets::without_passwords,
     testnet::process::{ProcessState, process_state},
 };
-use client::{Client, paths};
+use client::{Client, api, paths};
 use ledger::{
     hash::{ChainId, StateRoot},
+    text::secrets::without_passwords,
     units::Height,
 };
 use serde::Serialize;
@@ -218,7 +217,6 @@ fn compare_at(answering: &[(Client, api::Status)], height: Height) -> Result<Roo
     })
 }
 
-/// The common state root, if all are equal.
 pub(super) fn common_root(roots: &[StateRoot]) -> Option<StateRoot> {
     let first = roots.first()?;
     roots.iter().all(|root| root == first).then_some(*first)
@@ -227,7 +225,7 @@ pub(super) fn common_root(roots: &[StateRoot]) -> Option<StateRoot> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fake_node::{node, status};
+    use crate::nodes::fake_node::{node, status};
     use serde_json::json;
     use std::ops::RangeInclusive;
 

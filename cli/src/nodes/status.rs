@@ -4,18 +4,21 @@ use super::{
     KnownNode, Selection, ask_all, chain_of, local_nodes, other_chain_text, roots::common_root,
 };
 use crate::{
-    api::{self, Absence, Origin, StatusDocument, SyncProgress},
     failure::{Failure, Result},
-    secrets::without_passwords,
     testnet::{
         Member, Testnet,
         create::now,
         process::{ProcessState, process_state},
     },
 };
-use client::{Client, is_node_address, paths};
+use client::{
+    Client,
+    api::{self, Absence, Origin, StatusDocument, SyncProgress},
+    is_node_address, paths,
+};
 use ledger::{
     hash::{BlockHash, ChainId, StateRoot},
+    text::secrets::without_passwords,
     units::Height,
 };
 use node::runtime::{ANOTHER_ROOT, ClockOffset};
@@ -56,7 +59,6 @@ pub struct Agreement {
     pub nodes: usize,
 }
 
-/// A node's latest snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct SnapshotHead {
     pub height: Height,
@@ -109,6 +111,8 @@ pub struct NodeStatus {
     pub block_hash: Option<BlockHash>,
     /// The number of transactions in that block.
     pub transactions: u64,
+    /// Those that users sent, without reports and receipts. Older programs do not say.
+    pub sent_transactions: Option<u64>,
     /// The state root after that block.
     pub state_root: Option<StateRoot>,
     pub snapshot: Option<SnapshotHead>,
@@ -181,6 +185,7 @@ impl NodeStatus {
             Ok(answer) => {
                 let measure = |clock| ClockOffset::measure(clock, asked, now());
                 let offset = answer.clock.and_then(measure).filter(|o| o.is_too_large());
+                self.sent_transactions = answer.last_block_sent_transactions;
                 self.fill(answer.status, answer.absence);
                 let own = "that of the machine that runs this command";
                 self.problems

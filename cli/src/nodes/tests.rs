@@ -1,7 +1,7 @@
 //! Checks which nodes a command uses.
 
 use super::*;
-use crate::fake_node::{node, status};
+use crate::nodes::fake_node::{node, status};
 use node::config::{Config, write_remotes};
 use serde_json::json;
 use tempfile::TempDir;

@@ -20,7 +20,7 @@ pub fn share(from: &Path, to: &Path) -> io::Result<()> {
 fn copy_with(
     from: &Path,
     to: &Path,
-    copy_file: &(impl Fn(&Path, &Path) -> io::Result<()> + Sync),
+    copy_file: &(dyn Fn(&Path, &Path) -> io::Result<()> + Sync),
 ) -> io::Result<()> {
     if from.is_dir() {
         fs::create_dir_all(to)?;
@@ -31,7 +31,7 @@ fn copy_with(
         }
         let copy =
             |entry: &fs::DirEntry| copy_with(&entry.path(), &to.join(entry.file_name()), copy_file);
-        entries.par_iter().try_for_each(copy)?;
+        for_each(&entries, &copy)?;
     } else if from.exists() {
         if let Some(folder) = to.parent() {
             fs::create_dir_all(folder)?;
@@ -41,13 +41,18 @@ fn copy_with(
     Ok(())
 }
 
+fn for_each(
+    entries: &[fs::DirEntry],
+    work: &(dyn Fn(&fs::DirEntry) -> io::Result<()> + Sync),
+) -> io::Result<()> {
+    entries.par_iter().try_for_each(work)
+}
+
 /// Makes a file or a folder durable, with all that it contains.
 pub fn sync_tree(path: &Path) -> io::Result<()> {
     if path.is_dir() {
         let entries: Vec<fs::DirEntry> = fs::read_dir(path)?.collect::<io::Result<_>>()?;
-        entries
-            .par_iter()
-            .try_for_each(|entry| sync_tree(&entry.path()))?;
+        for_each(&entries, &|entry| sync_tree(&entry.path()))?;
     }
     fs::File::open(path)?.sync_all()
 }

@@ -1,25 +1,23 @@
 //! Starts nodes, one or all together.
 
 use super::{Member, Testnet, create, lock, network_config, ports, process, saved, twin};
-use crate::{failure::Result, output::Output, recovery::replaced};
-use node::{config::RunInfo, versions};
+use crate::{failure::Result, output::Output};
+use node::versions;
 use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
+use recovery::replaced;
 use std::{
-    path::PathBuf,
+    path::Path,
     process::Child,
     time::{Duration, Instant},
 };
 
 /// The node processes started by this process.
 #[derive(Debug, Default)]
-pub struct Children {
-    children: Vec<Child>,
-}
+pub struct Children(Vec<Child>);
 
 impl Children {
-    /// Reaps the processes that have ended.
     pub fn reap(&mut self) {
-        self.children
+        self.0
             .retain_mut(|child| !matches!(child.try_wait(), Ok(Some(_))));
     }
 }
@@ -39,9 +37,9 @@ pub fn start(
     out: Output,
     testnet: &Testnet,
     members: &[Member],
-    launcher_lock: Option<&PathBuf>,
+    launcher_lock: Option<&Path>,
     is_interrupted: &dyn Fn() -> bool,
-) -> Result<(Children, Vec<RunInfo>)> {
+) -> Result<Children> {
     process::wait_for_killed(members);
     let mut attempts = 1;
     loop {
@@ -62,14 +60,19 @@ pub fn start(
     }
 }
 
-/// Starts one node while the launcher may run in another terminal.
-pub fn start_one(out: Output, testnet: &Testnet, member: &Member) -> Result {
+/// Starts nodes while the launcher may run in another terminal.
+pub fn start_again(out: Output, testnet: &Testnet, members: &[Member]) -> Result {
     // `None` unless a launcher runs in the foreground.
     let launcher_lock = lock::holder(testnet)?.map(|_| testnet.lock_file());
+    start(out, testnet, members, launcher_lock.as_deref(), &|| false).map(drop)
+}
+
+/// Like [`start_again`], for a node whose files have not been checked.
+pub fn start_one(out: Output, testnet: &Testnet, member: &Member) -> Result {
     let members = std::slice::from_ref(member);
     check_versions(members)?;
     restore_missing_files(out, testnet, members)?;
-    start(out, testnet, members, launcher_lock.as_ref(), &|| false).map(drop)
+    start_again(out, testnet, members)
 }
 
 /// Fails if a newer program wrote the data of one of these nodes, or a restore has replaced it.
@@ -99,43 +102,36 @@ fn start_once(
     out: Output,
     testnet: &Testnet,
     members: &[Member],
-    launcher_lock: Option<&PathBuf>,
+    launcher_lock: Option<&Path>,
     is_interrupted: &dyn Fn() -> bool,
-) -> Result<(Children, Vec<RunInfo>)> {
+) -> Result<Children> {
     let _lock = ports::lock_port_selection(OTHER_LAUNCHERS_TIMEOUT);
     // Otherwise the ports of a running node would be changed.
     members.iter().try_for_each(process::check_stopped)?;
     assign_ports(out, testnet, members)?;
     saved::spread_mark(testnet.genesis()?.chain_id(), &testnet.members()?)?;
-    let mut children = Children::default();
-    let started = members.iter().try_for_each(|member| {
-        children
-            .children
-            .push(process::spawn(member, launcher_lock.map(PathBuf::as_path))?);
-        Ok(())
-    });
-    let running = started.and_then(|()| {
-        let pairs = members.iter().zip(&mut children.children);
-        pairs
-            .map(|(member, child)| process::wait_started(member, child, is_interrupted))
-            .collect::<Result<Vec<RunInfo>>>()
-    });
-    match running {
-        Ok(infos) => Ok((children, infos)),
-        Err(failure) => {
-            // A node that another command started meanwhile keeps running.
-            let is_child = |pid: u32| children.children.iter().any(|child| child.id() == pid);
-            let mut own = members.to_vec();
-            own.retain(|member| member.dir.process().is_some_and(|p| is_child(p.pid)));
-            process::stop_all(&own, &|| false);
-            // Kills the processes that had not locked their folders yet.
-            for child in &mut children.children {
-                let _ = child.kill();
-                let _ = child.wait();
-            }
-            Err(failure)
+    let mut children = Vec::new();
+    let mut start_all = || -> Result {
+        for member in members {
+            children.push(process::spawn(member, launcher_lock)?);
         }
+        let mut pairs = members.iter().zip(&mut children);
+        pairs.try_for_each(|(member, child)| process::wait_started(member, child, is_interrupted))
+    };
+    let Err(failure) = start_all() else {
+        return Ok(Children(children));
+    };
+    // A node that another command started meanwhile keeps running.
+    let is_child = |pid: u32| children.iter().any(|child| child.id() == pid);
+    let mut own = members.to_vec();
+    own.retain(|member| member.dir.process().is_some_and(|p| is_child(p.pid)));
+    process::stop_all(&own, &|| false);
+    // Kills the processes that had not locked their folders yet.
+    for child in &mut children {
+        let _ = child.kill();
+        let _ = child.wait();
     }
+    Err(failure)
 }
 
 /// Makes sure that the nodes to start have free ports, and updates the peer lists of all nodes.

@@ -31,7 +31,6 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(20);
 #[derive(Debug)]
 pub struct LauncherLock(#[allow(dead_code, reason = "only held until it is dropped")] File);
 
-/// The process that holds the launcher lock.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Holder {
     pub pid: u32,
@@ -125,7 +124,6 @@ pub(super) fn lock_within(file: &File, limit: Duration) -> std::result::Result<(
     }
 }
 
-/// The current holder of the launcher lock.
 pub fn holder(testnet: &Testnet) -> Result<Option<Holder>> {
     let path = testnet.lock_file();
     if !path.exists() {
@@ -168,7 +166,7 @@ fn already_running(testnet: &Testnet) -> Failure {
     )
 }
 
-fn open(path: &Path) -> Result<File> {
+pub(super) fn open(path: &Path) -> Result<File> {
     OpenOptions::new()
         .read(true)
         .write(true)

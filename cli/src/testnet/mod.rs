@@ -24,18 +24,15 @@ pub mod readiness;
 pub mod saved;
 pub mod twin;
 
-use crate::{
-    failure::{Exit, Failure, Result},
-    recovery::restore_report::REPORT_FILE,
-};
+use crate::failure::{Exit, Failure, Result};
 use ledger::genesis::Genesis;
 use node::config::{ConfigError, NodeDir, read_genesis};
+use recovery::restore_report::REPORT_FILE;
 use std::{
     fs, io,
     path::{Path, PathBuf},
 };
 
-/// The staging folder in a testnet's folder.
 const STAGING: &str = ".new";
 /// Where a migration keeps the original files.
 pub const ORIGINALS: &str = "protocol-2";
@@ -139,7 +136,7 @@ impl Testnet {
                 members.push(Member { name, dir });
             }
         }
-        members.sort_by_key(|m| natural_sort_key(&m.name));
+        ledger::sorting::by_key(&mut members, |m| natural_sort_key(&m.name));
         Ok(members)
     }
 
@@ -172,7 +169,7 @@ impl Testnet {
     pub fn wipe(&self) -> Result {
         let mut entries = self.entries()?;
         // The genesis first: if this is interrupted, the rest is not mistaken for a complete testnet.
-        entries.sort_by_key(|(name, _)| name != "genesis.json");
+        ledger::sorting::by_key(&mut entries, |(name, _)| name != "genesis.json");
         for (name, path) in entries {
             if !is_testnet_entry(&path)
                 || matches!(
@@ -182,12 +179,7 @@ impl Testnet {
             {
                 continue;
             }
-            let removed = if path.is_dir() {
-                fs::remove_dir_all(&path)
-            } else {
-                fs::remove_file(&path)
-            };
-            removed.map_err(|e| Failure::io("cannot remove", &path, &e))?;
+            remove(&path)?;
         }
         Ok(())
     }
@@ -196,18 +188,26 @@ impl Testnet {
         if !self.dir.is_dir() {
             return Ok(Vec::new());
         }
-        let read = || {
-            fs::read_dir(&self.dir)?
-                .map(|entry| {
-                    let entry = entry?;
-                    Ok((
-                        entry.file_name().to_string_lossy().into_owned(),
-                        entry.path(),
-                    ))
-                })
-                .collect::<io::Result<Vec<_>>>()
+        let named = |entry: io::Result<fs::DirEntry>| {
+            entry.map(|e| (e.file_name().to_string_lossy().into_owned(), e.path()))
         };
-        read().map_err(|e| Failure::io("cannot read", &self.dir, &e))
+        fs::read_dir(&self.dir)
+            .and_then(|entries| entries.map(named).collect())
+            .map_err(|e| Failure::io("cannot read", &self.dir, &e))
+    }
+}
+
+/// Removes a file or a folder, if it exists.
+fn remove(path: &Path) -> Result {
+    let removed = match path.is_dir() {
+        true => fs::remove_dir_all(path),
+        false => fs::remove_file(path),
+    };
+    match removed {
+        Err(e) if e.kind() != io::ErrorKind::NotFound => {
+            Err(Failure::io("cannot remove", path, &e))
+        }
+        _ => Ok(()),
     }
 }
 

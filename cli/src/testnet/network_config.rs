@@ -4,10 +4,8 @@ use super::{
     Member, Testnet, lock,
     ports::{self, Ports},
 };
-use crate::{
-    api::NetworkNode,
-    failure::{Failure, Result},
-};
+use crate::failure::{Failure, Result};
+use client::api::NetworkNode;
 use ledger::keys::PublicKey;
 use node::config::{Config, write_testnet_nodes};
 use std::{
@@ -23,7 +21,6 @@ pub fn peer_id(key: &PublicKey) -> String {
     bs58::encode(bytes).into_string()
 }
 
-/// The multiaddress of a node.
 fn address(port: u16, key: &PublicKey) -> String {
     format!("/ip4/127.0.0.1/tcp/{port}/p2p/{}", peer_id(key))
 }
@@ -58,7 +55,6 @@ pub fn reserved_ports(testnet: &Testnet) -> Result<BTreeSet<u16>> {
     Ok(ports)
 }
 
-/// Writes the ports to a node's configuration.
 pub fn set_ports(member: &Member, ports: Ports) -> Result {
     let mut config = member.dir.config()?;
     config.p2p.listen = vec![format!("/ip4/127.0.0.1/tcp/{}", ports.p2p)];
@@ -158,7 +154,6 @@ pub(super) fn move_to_free_ports(testnet: &Testnet) -> Result {
     moves.try_for_each(|(member, pair)| set_ports(member, pair))
 }
 
-/// Whether the node's configured ports are free.
 pub fn has_free_ports(member: &Member) -> Result<bool> {
     Ok(configured_ports(&member.dir.config()?).is_some_and(Ports::are_free))
 }

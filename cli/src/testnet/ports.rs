@@ -42,12 +42,7 @@ pub fn is_free(port: u16) -> bool {
 pub fn lock_port_selection(limit: Duration) -> Option<File> {
     let uid = rustix::process::getuid().as_raw();
     let path = std::env::temp_dir().join(format!("tintype-ports-{uid}.lock"));
-    let file = File::options()
-        .write(true)
-        .create(true)
-        .truncate(false)
-        .open(path)
-        .ok()?;
+    let file = super::lock::open(&path).ok()?;
     lock_within(&file, limit).ok().map(|()| file)
 }
 

@@ -10,7 +10,7 @@
 //!
 //! Nodes outside the testnet keep the abandoned blocks. A [`LoadMark`] makes its nodes ignore them.
 
-use super::{Member, Testnet, copy::copy};
+use super::{Member, Testnet, copy::copy, remove};
 use crate::failure::{Failure, Result};
 use ledger::{
     block::{CommittedBlock, Header},
@@ -34,7 +34,6 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// The folder of the saved copies.
 pub const SAVED: &str = "saved";
 /// A copy that is being written. It becomes visible when it is complete.
 const INCOMPLETE: &str = ".new";
@@ -249,7 +248,6 @@ pub fn find(testnet: &Testnet, name: &str) -> Result<SavedTestnet> {
         })
 }
 
-/// All saved copies, by name.
 pub fn list(testnet: &Testnet) -> Result<Vec<SavedTestnet>> {
     let folder = testnet.dir().join(SAVED);
     let entries = match fs::read_dir(&folder) {
@@ -258,7 +256,7 @@ pub fn list(testnet: &Testnet) -> Result<Vec<SavedTestnet>> {
     };
     let complete = entries.flatten().filter(|e| e.file_name() != INCOMPLETE);
     let mut all: Vec<SavedTestnet> = complete.filter_map(|e| read(&e.path())).collect();
-    all.sort_by(|a, b| a.name.cmp(&b.name));
+    ledger::sorting::by(&mut all, |a, b| a.name.cmp(&b.name));
     Ok(all)
 }
 
@@ -279,15 +277,4 @@ fn copy_data(from: &NodeDir, to: &NodeDir) -> Result {
         copy(from, &to).map_err(|e| Failure::io("cannot copy", from, &e))?;
     }
     Ok(())
-}
-
-fn remove(path: &Path) -> Result {
-    let removed = match path.is_dir() {
-        true => fs::remove_dir_all(path),
-        false => fs::remove_file(path),
-    };
-    match removed {
-        Err(e) if e.kind() != ErrorKind::NotFound => Err(Failure::io("cannot remove", path, &e)),
-        _ => Ok(()),
-    }
 }

@@ -24,6 +24,11 @@ use std::{slice, sync::Arc};
 /// A response: the HTTP status and the document.
 type Response = (u16, Value);
 
+pub fn error(status: u16, code: &str, message: &str) -> Response {
+    let error = json!({"code": code, "message": message, "help": ""});
+    (status, json!({"error": error}))
+}
+
 pub struct Chain {
     pub genesis: Genesis,
     pub alice: SecretKey,
@@ -165,10 +170,7 @@ impl Chain {
                 (200, status)
             }
             // This chain has not reached a snapshot height yet.
-            ["pictures"] => (
-                404,
-                json!({"error": {"code": "not_found", "message": "", "help": ""}}),
-            ),
+            ["pictures"] => error(404, "not_found", ""),
             other => panic!("{other:?}"),
         }
     }
@@ -192,15 +194,16 @@ impl Chain {
         view.entry::<E>(name).unwrap()
     }
 
-    fn absent(state_proof: &api::StateProof) -> Response {
-        let error = json!({"code": "not_found", "message": "there is none", "help": ""});
-        (404, json!({"error": error, "absence": state_proof}))
+    pub fn absent(state_proof: &Value) -> Response {
+        let mut response = error(404, "not_found", "there is none");
+        response.1["absence"] = state_proof.clone();
+        response
     }
 
     fn account(&self, address: Address, at: usize) -> Response {
         let state_proof = self.state_proof(&Key::Account(address), at);
         let Some(account) = self.entry::<entries::Account>(&address, at) else {
-            return Self::absent(&state_proof);
+            return Self::absent(&json!(state_proof));
         };
         let answer = api::Account {
             account: api::ListedAccount::new(Some("alice".into()), address, &account),
@@ -214,7 +217,7 @@ impl Chain {
         let name = (space.to_owned(), key.as_bytes().to_vec());
         let state_proof = self.state_proof(&entries::Record::key(&name), at);
         let Some(record) = self.entry::<entries::Record>(&name, at) else {
-            return Self::absent(&state_proof);
+            return Self::absent(&json!(state_proof));
         };
         let answer = api::Record {
             space: space.into(),
@@ -286,8 +289,7 @@ impl Chain {
 
     fn root(&self, at: usize) -> Response {
         let Some(state) = self.states.get(at) else {
-            let error = json!({"code": "future_height", "message": "not reached", "help": ""});
-            return (404, json!({"error": error}));
+            return error(404, "future_height", "not reached");
         };
         let root = state.root();
         (200, json!({"name": "node", "height": at, "root": root}))
@@ -302,14 +304,12 @@ impl Chain {
         let place = |name: &str| -> Place { named(name).parse().unwrap() };
         let state = &self.states[at];
         let (tree, height, state_root) = (state.tree(), state.height(), state.root());
+        let mut answer = json!({"height": height, "state_root": state_root});
         if what == "parts" {
             let below = Prefix::new(place("prefix"), named("bits").parse().unwrap()).unwrap();
             let parts = tree.subtree(&below).map(|subtree| subtree.parts(4));
-            let parts_hex = hex::encode(codec::encode(&parts.unwrap_or_default()));
-            return (
-                200,
-                json!({"height": height, "state_root": state_root, "parts_hex": parts_hex}),
-            );
+            answer["parts_hex"] = hex::encode(codec::encode(&parts.unwrap_or_default())).into();
+            return (200, answer);
         }
         let (from, to) = (place("from"), place("to"));
         let limits = PageLimits {
@@ -317,11 +317,8 @@ impl Chain {
             bytes: 100,
         };
         let proof = tree.prove_range(PlaceRange { from, to }, limits);
-        let proof = hex::encode(codec::encode(&proof));
-        (
-            200,
-            json!({"height": height, "state_root": state_root, "proof": proof}),
-        )
+        answer["proof"] = hex::encode(codec::encode(&proof)).into();
+        (200, answer)
     }
 
     fn transaction(&self, id: &str) -> Response {

@@ -2,9 +2,18 @@
 //! data.
 
 use super::{Chain, World};
+use crate::chain::error;
+use harness::program::assert_has;
 use ledger::{hash::Hash, state::tree::Part};
 use serde_json::{Value, json};
 use std::sync::Arc;
+
+impl World {
+    fn diff_fails(&self, left: &str, right: &str, exit: i32, code: &str) -> Value {
+        let line = format!("diff {left} {right}");
+        self.program().fails(&line, exit, code)
+    }
+}
 
 /// A chain whose last state does not match its last header.
 fn corrupted_chain() -> Arc<Chain> {
@@ -19,16 +28,9 @@ fn two_states_are_compared_down_to_their_entries() {
     let (honest, diverged) = (world.honest(), corrupted_chain().serve(|_, _| {}));
     let (exit, report) = world.run(&format!("diff {honest} {}", world.honest()));
     assert_eq!((exit, &report["equal"]), (0, &json!(true)), "{report}");
-    assert_eq!(
-        (&report["height"], &report["entries"]),
-        (&json!(2), &json!([]))
-    );
+    assert_has(&report, &json!({"height": 2, "entries": []}));
 
-    let (exit, report) = world.run(&format!("diff {honest} {diverged}"));
-    assert_eq!(
-        (exit, &report["error"]["code"]),
-        (4, &json!("states_differ"))
-    );
+    let report = world.diff_fails(&honest, &diverged, 4, "states_differ");
     let counts = ["added", "removed", "changed"].map(|name| report[name].as_u64());
     assert_eq!(counts, [Some(1), Some(0), Some(1)], "{report}");
     assert_eq!(report["certified"], report["left"]["root"], "{report}");
@@ -56,15 +58,10 @@ fn a_difference_is_reported_even_if_the_states_are_pruned() {
     let world = World::new();
     let pruned_node = corrupted_chain().serve(|target, response| {
         if target.starts_with("/v1/states/") {
-            let error = json!({"code": "pruned", "message": "it is gone", "help": ""});
-            *response = (410, json!({"error": error}));
+            *response = error(410, "pruned", "it is gone");
         }
     });
-    let (exit, report) = world.run(&format!("diff {} {pruned_node}", world.honest()));
-    assert_eq!(
-        (exit, &report["error"]["code"]),
-        (4, &json!("states_differ"))
-    );
+    let report = world.diff_fails(&world.honest(), &pruned_node, 4, "states_differ");
     let message = report["error"]["message"].as_str().unwrap();
     assert!(message.contains("it is gone"), "{message}");
 }
@@ -93,16 +90,13 @@ fn inconsistent_data_is_detected() {
         tampering("/roots", |answer| answer["root"] = "ab".repeat(32).into()),
     ];
     for dishonest in dishonest_nodes {
-        let (exit, report) = world.run(&format!("diff {honest} {dishonest}"));
-        let code = &report["error"]["code"];
-        assert_eq!((exit, code), (4, &json!("verification_failed")), "{report}");
+        let report = world.diff_fails(&honest, &dishonest, 4, "verification_failed");
         let message = report["error"]["message"].as_str().unwrap();
         assert!(message.contains(&dishonest), "{message}");
     }
     let other = world.with_values(&[("/chain_id", "cd".repeat(32).into())]);
     for height in ["", " --height 2"] {
-        let (exit, report) = world.run(&format!("diff {honest} {other}{height}"));
-        assert_eq!((exit, &report["error"]["code"]), (1, &json!("other_chain")));
+        world.diff_fails(&honest, &format!("{other}{height}"), 1, "other_chain");
     }
 }
 
@@ -139,10 +133,6 @@ fn a_starting_node_is_not_ready() {
             answer["state_root"] = Value::Null;
         }
     });
-    for nodes in [[&world.honest(), &starting], [&starting, &world.honest()]] {
-        let [left, right] = nodes;
-        let (exit, report) = world.run(&format!("diff {left} {right}"));
-        let code = &report["error"]["code"];
-        assert_eq!((exit, code), (1, &json!("not_ready")), "{report}");
-    }
+    world.diff_fails(&world.honest(), &starting, 1, "not_ready");
+    world.diff_fails(&starting, &world.honest(), 1, "not_ready");
 }

@@ -9,12 +9,13 @@
 
 mod chain;
 mod comparing;
-#[path = "../../src/fake_node/server.rs"]
+#[path = "../../src/nodes/fake_node/server.rs"]
 mod server;
 
-use chain::Chain;
+use chain::{Chain, error};
+use harness::program::{Program, split_args, with_json};
 use serde_json::{Value, json};
-use std::{process::Command, sync::Arc};
+use std::sync::Arc;
 use tempfile::TempDir;
 
 /// A folder with a chain's genesis, and fake nodes of this chain.
@@ -73,17 +74,15 @@ impl World {
         self.run(&format!("verify answer {}", file.display()))
     }
 
+    fn program(&self) -> Program {
+        Program::new(env!("CARGO_BIN_EXE_tintype"), self.dir.path())
+    }
+
     fn run(&self, line: &str) -> (i32, Value) {
-        let output = Command::new(env!("CARGO_BIN_EXE_tintype"))
-            .env("TINTYPE_DIR", self.dir.path())
-            .args(line.split(' '))
-            .arg("--json")
-            .output()
-            .unwrap();
-        let text = String::from_utf8(output.stdout).unwrap();
-        let document =
-            serde_json::from_str(&text).unwrap_or_else(|e| panic!("{line}: {e}: {text}"));
-        (output.status.code().unwrap(), document)
+        let output = self.program().run(&with_json(&split_args(line)));
+        let document = serde_json::from_str(&output.stdout);
+        let document = document.unwrap_or_else(|e| panic!("{line}: {e}: {output:?}"));
+        (output.exit_code.unwrap(), document)
     }
 
     #[track_caller]
@@ -95,9 +94,8 @@ impl World {
 
     #[track_caller]
     fn refused(&self, node: &str, line: &str, code: &str) -> Value {
-        let (exit, document) = self.query(node, line);
-        let found = (exit, &document["error"]["code"]);
-        assert_eq!(found, (4, &code.into()), "{line}: {document}");
+        let query = format!("query --node {node} {line}");
+        let document = self.program().fails(&query, 4, code);
         assert!(document.get("balance").is_none(), "{line}: {document}");
         document
     }
@@ -278,8 +276,7 @@ fn an_unproven_answer_is_shown_only_with_unverified() {
 fn absence_must_be_proven_too() {
     let world = World::new();
     let denies = world.chain.serve(|_, response| {
-        let error = json!({"code": "not_found", "message": "there is none", "help": ""});
-        *response = (404, json!({"error": error}));
+        *response = error(404, "not_found", "there is none");
     });
     world.refused(&denies, "account alice", "unverified");
     let (exit, document) = world.query(&denies, "account alice --unverified");
@@ -290,8 +287,7 @@ fn absence_must_be_proven_too() {
     );
     // The node denies an account, but sends the proof that it exists.
     let denies = world.chain.serve(|_, response| {
-        let error = json!({"code": "not_found", "message": "there is none", "help": ""});
-        *response = (404, json!({"error": error, "absence": response.1}));
+        *response = Chain::absent(&response.1);
     });
     world.refused(&denies, "account alice", "verification_failed");
 }
@@ -304,8 +300,7 @@ fn a_transaction_without_its_block_is_unverified() {
     let line = format!("tx {applied}");
     let pruned = |target: &str, response: &mut (u16, Value)| {
         if target.starts_with("/v1/blocks/") {
-            let error = json!({"code": "pruned", "message": "not kept", "help": ""});
-            *response = (404, json!({"error": error}));
+            *response = error(404, "pruned", "not kept");
         }
     };
     let node = world.chain.serve(pruned);

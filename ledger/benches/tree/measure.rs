@@ -22,7 +22,6 @@ pub fn filled(entries: u64) -> (Tree, u64) {
     (tree, resident_bytes().saturating_sub(before))
 }
 
-/// Converts updates to changes of the tree.
 pub fn changes(updates: &[([u8; 32], Value)]) -> Vec<Change<'_>> {
     updates
         .iter()

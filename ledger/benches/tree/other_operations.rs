@@ -6,12 +6,9 @@ use crate::workload::{Random, key};
 use ledger::state::tree::{Place, Subtree, Tree, fold_split};
 use std::hint::black_box;
 
-/// The chunk size of snapshots.
 const CHUNK_BYTES_MAX: u64 = 256 * 1024;
-/// The number of reads and proofs in one round.
 const READS: u64 = 10_000;
 
-/// Runs all measurements on a tree with `entries` entries.
 pub fn measure(entries: u64) {
     let (old, _) = filled(entries);
     let mut new = old.clone();

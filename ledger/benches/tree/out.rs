@@ -5,7 +5,6 @@ use std::io::Write;
 /// Names a file to which each measurement is appended as a line of JSON.
 const OUT: &str = "TINTYPE_BENCH_OUT";
 
-/// Appends a measurement.
 pub fn append(line: &str) {
     let Some(path) = std::env::var_os(OUT) else {
         return;

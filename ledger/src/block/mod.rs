@@ -212,7 +212,6 @@ pub enum BlockError {
     },
 }
 
-/// The hash of a list of transaction ids, in order.
 pub fn transaction_ids_hash(ids: impl IntoIterator<Item = TxId>) -> TransactionIdsHash {
     let hasher = Hasher::new(Domain::TransactionIds);
     ids.into_iter().fold(hasher, Hasher::chain).finish().into()

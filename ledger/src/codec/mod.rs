@@ -6,6 +6,7 @@
 //! Allocations are bounded by the input: at most 16 times its length for a text or byte string that claims to be longer, at most
 //! 1 MiB for a list. Only this module uses bincode, so it can be replaced without a change to the formats.
 
+use bincode::{BorrowDecode, de::BorrowDecoder, error::DecodeError, serde::BorrowCompat};
 use serde::{Serialize, de::DeserializeOwned};
 
 /// The most bytes that an encoded value may have. This is more than any block, chunk or manifest needs.
@@ -14,26 +15,40 @@ pub const ENCODED_BYTES_MAX: usize = 32 << 20;
 /// The initial capacity for encoding. Most values fit.
 const BYTES_EXPECTED: usize = 256;
 
-fn config<const BYTES_MAX: usize>() -> impl bincode::config::Config {
+fn config() -> impl bincode::config::Config {
     bincode::config::standard()
         .with_big_endian()
         .with_fixed_int_encoding()
-        .with_limit::<BYTES_MAX>()
+        .with_limit::<ENCODED_BYTES_MAX>()
 }
 
 /// Decodes a value from the start of `bytes` and returns how many bytes it took.
 ///
-/// bincode allocates as much as the length prefix of a text or byte string claims, up to a limit that must be known at compile
-/// time. With a single limit, a message of 24 bytes could allocate 32 MiB. So this uses the smallest of a few limits that `bytes`
-/// fit into. The limit never rejects a valid value, because no value takes more than its bytes.
-fn read<T: DeserializeOwned>(bytes: &[u8]) -> Result<(T, usize), bincode::error::DecodeError> {
-    use bincode::serde::decode_from_slice as read;
-    match bytes.len() {
-        ..=0x400 => read(bytes, config::<0x400>()),
-        0x401..=0x4000 => read(bytes, config::<0x4000>()),
-        0x4001..=0x4_0000 => read(bytes, config::<0x4_0000>()),
-        0x4_0001..=0x40_0000 => read(bytes, config::<0x40_0000>()),
-        _ => read(bytes, config::<ENCODED_BYTES_MAX>()),
+/// bincode allocates as much as the length prefix of a text or byte string claims, up to a limit.
+/// With a single limit, a message of 24 bytes could allocate 32 MiB. So this uses the smallest of a
+/// few limits that `bytes` fit into. The limit never rejects a valid value, because no value takes
+/// more than its bytes.
+fn read<T: DeserializeOwned>(bytes: &[u8]) -> Result<(T, usize), DecodeError> {
+    let mut limits = [0x400, 0x4000, 0x4_0000, 0x40_0000].into_iter();
+    let limit = limits
+        .find(|limit| bytes.len() <= *limit)
+        .unwrap_or(ENCODED_BYTES_MAX);
+    let (Limited(value), read) =
+        bincode::borrow_decode_from_slice_with_context(bytes, config(), limit)?;
+    Ok((value, read))
+}
+
+/// Decodes within the limit that is the decoder's context, by first using up the rest of the
+/// largest one. bincode's own limit is part of a type, so each would compile every decoder again.
+struct Limited<T>(T);
+
+impl<'de, T: DeserializeOwned> BorrowDecode<'de, usize> for Limited<T> {
+    fn borrow_decode<D: BorrowDecoder<'de, Context = usize>>(
+        decoder: &mut D,
+    ) -> Result<Self, DecodeError> {
+        let excess = ENCODED_BYTES_MAX - *decoder.context();
+        decoder.claim_bytes_read(excess)?;
+        BorrowCompat::borrow_decode(decoder).map(|BorrowCompat(value)| Self(value))
     }
 }
 
@@ -51,8 +66,8 @@ pub enum CodecError {
 }
 
 /// Converts an error of bincode, without the name of its variant where it has a message.
-fn malformed(error: bincode::error::DecodeError) -> CodecError {
-    use bincode::error::DecodeError as E;
+fn malformed(error: DecodeError) -> CodecError {
+    use DecodeError as E;
     CodecError::Malformed(match error {
         E::OtherString(why) => why,
         E::Other(why) => why.to_owned(),
@@ -84,8 +99,7 @@ fn encode_expecting<T: Serialize + ?Sized>(value: &T, expected: usize) -> Vec<u8
         clippy::expect_used,
         reason = "writing our own types to memory cannot fail"
     )]
-    bincode::serde::encode_into_writer(value, writer, config::<ENCODED_BYTES_MAX>())
-        .expect("own types encode");
+    bincode::serde::encode_into_writer(value, writer, config()).expect("own types encode");
     bytes
 }
 

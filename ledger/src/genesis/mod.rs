@@ -23,11 +23,8 @@ pub struct Parameters {
     pub block_bytes_max: u64,
     /// The most bytes that a transaction may have.
     pub transaction_bytes_max: u64,
-    /// The most operations that a transaction may have.
     pub operations_max: u32,
-    /// The most bytes that the key of a record may have.
     pub key_bytes_max: u32,
-    /// The most bytes that the value of a record may have.
     pub value_bytes_max: u32,
     /// The most spaces and records that an account may own.
     pub entries_per_account_max: u64,
@@ -99,7 +96,6 @@ impl Parameters {
     }
 }
 
-/// An account with an initial balance.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct GenesisAccount {
@@ -126,7 +122,6 @@ pub struct GenesisValidator {
 pub struct Generated {
     /// Determines the keys and the values.
     pub seed: u64,
-    /// The number of records.
     pub count: u64,
 }
 
@@ -165,7 +160,6 @@ impl Generated {
     }
 }
 
-/// The content of a genesis file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Genesis {
@@ -201,7 +195,6 @@ pub struct Predecessor {
     pub impersonator: Option<Address>,
 }
 
-/// Why a genesis is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum GenesisError {
     #[error("not a valid genesis: {0}")]

@@ -6,7 +6,7 @@
 //! `ed25519-zebra`, which has no cache of keys: decompressing a key is a third of a batch's work.
 
 use super::{PublicKey, Signature, domain_tag};
-use crate::hash::Domain;
+use crate::{hash::Domain, parallel::prelude::*};
 use curve25519_dalek::{
     EdwardsPoint, Scalar,
     constants::ED25519_BASEPOINT_POINT,
@@ -15,7 +15,6 @@ use curve25519_dalek::{
 };
 use hashlink::LruCache;
 use rand_core::{OsRng, RngCore};
-use rayon::prelude::*;
 use sha2::{Digest, Sha512};
 use std::{
     collections::BTreeMap,

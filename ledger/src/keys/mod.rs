@@ -95,7 +95,6 @@ impl PublicKey {
         crate::text::Identity::PublicKey(self.0).to_string()
     }
 
-    /// The address of the account that this key controls.
     pub fn address(&self) -> Address {
         Hasher::new(Domain::Address).chain(self.0).finish().into()
     }

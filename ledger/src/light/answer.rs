@@ -23,7 +23,6 @@ use crate::{
 /// The most bytes that the encoded proof of one entry may have: the path down the tree and the largest entry.
 pub const PROOF_BYTES_MAX: usize = 1 << 20;
 
-/// The verified root of a state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct VerifiedState {
     height: Height,

@@ -49,7 +49,6 @@ impl Clock {
     };
 }
 
-/// The result of [`follow`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FollowReport {
     /// The target, verified.

@@ -73,7 +73,6 @@ pub enum LightError {
         height: Height,
         /// The power of the trusted validators who signed.
         signed: Power,
-        /// The power of all trusted validators.
         total: Power,
     },
 }

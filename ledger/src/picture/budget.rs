@@ -16,7 +16,6 @@ const REPORTABLE_MIN: u64 = 8;
 /// The room for reports in the blocks after a snapshot height.
 #[derive(Clone, Copy, Debug)]
 pub struct ReportBudget {
-    /// The size of a full page.
     pub page_bytes: u64,
     bytes_per_block: u64,
     /// The blocks for which the picture of a regular snapshot is open.

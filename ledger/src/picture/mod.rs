@@ -18,6 +18,7 @@ pub use budget::{REPORTS_BLOCK_SHARE, ReportBudget};
 use crate::{
     codec,
     hash::{Address, Domain, Hash, TxId, fixed_bytes, hash},
+    sorting,
     units::Height,
     validators::ValidatorSet,
 };
@@ -67,7 +68,6 @@ impl TxIdPrefix {
 /// block. All lists are sorted.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WaitingReport {
-    /// The snapshot height.
     pub height: Height,
     /// The number of the page. The first is 0.
     pub page: u32,
@@ -131,7 +131,6 @@ pub struct ReportPages {
     pub is_validator: bool,
     /// The transactions that contain the pages, in order.
     pub pages: Vec<TxId>,
-    /// Whether the last page is there.
     pub is_complete: bool,
 }
 
@@ -158,7 +157,6 @@ impl ReportPages {
 /// The reports for one snapshot height.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Picture {
-    /// The snapshot height.
     pub height: Height,
     /// An entry for each validator who votes on the next block, and for other nodes that have reported for this picture or an earlier one,
     /// sorted by address.
@@ -184,7 +182,6 @@ pub enum ReportError {
     Page { found: u32, expected: u32 },
 }
 
-/// The most pages of a report.
 pub const fn pages_max(is_validator: bool) -> usize {
     if is_validator { REPORT_PAGES_MAX } else { 1 }
 }
@@ -196,7 +193,7 @@ impl Picture {
         let others = others.map(|node| ReportPages::new(*node, false));
         let validators = validators.iter().map(|v| ReportPages::new(v.address, true));
         let mut reports: Vec<ReportPages> = validators.chain(others).collect();
-        reports.sort_by_key(|report| report.node);
+        sorting::by_key(&mut reports, |report| report.node);
         Self { height, reports }
     }
 
@@ -340,7 +337,6 @@ impl Pictures {
         picture.map(|e| e.absent.clone()).unwrap_or_default()
     }
 
-    /// Opens the first picture.
     pub fn first(height: Height, validators: &ValidatorSet) -> Self {
         Self {
             newest: Picture::new(height, validators, &[]),
@@ -394,7 +390,6 @@ pub struct PicturePart {
     pub node: Address,
     pub is_validator: bool,
     pub is_complete: bool,
-    /// See [`WaitingReport::from_clients`].
     pub from_clients: BTreeSet<TxId>,
     pub from_other_nodes: BTreeSet<TxId>,
     pub from_validators: BTreeSet<TxIdPrefix>,

@@ -2,32 +2,17 @@
 //!
 //! A program owns the space of its name, and an account that has no key. [`vm`] runs its code, and
 //! the block proves what a call returned in a [`receipt`].
-//!
-//! A program's operations are writes to the space without a name, which older protocols forbid. So
-//! every client can decode them. Only one spelling of each is valid:
-//!
-//! | key | value |
-//! |---|---|
-//! | `deploy/NAME` | the code |
-//! | `call/NAME/METHOD/AMOUNT` | the arguments |
-//! | `renounce/NAME` | empty |
-//!
-//! ```
-//! use ledger::{program::Action, units::Amount};
-//!
-//! let call = Action::Call { method: "add", amount: Amount(0), arguments: br#"{"by": 2}"# };
-//! assert_eq!(call.operation("counter").program_action(), Some(("counter", call)));
-//! ```
 
 pub mod limits;
 pub mod receipt;
 #[cfg(test)]
 mod tests;
+#[cfg(feature = "execute")]
 pub mod vm;
 
 use crate::{
     hash::{Address, Domain, Hash, Hasher},
-    transaction::{Operation, SPACE_NAME_BYTES_MAX, Transaction, TransactionError},
+    transaction::{SPACE_NAME_BYTES_MAX, TransactionError},
     units::Amount,
 };
 use limits::{ARGUMENTS_BYTES_MAX, CODE_BYTES_MAX, NAME_BYTES_MAX};
@@ -58,24 +43,6 @@ pub enum Action<'a> {
 }
 
 impl Action<'_> {
-    pub fn operation(&self, program: &str) -> Operation {
-        let (key, value) = match *self {
-            Self::Deploy { code } => (format!("deploy/{program}"), code),
-            Self::Call {
-                method,
-                amount,
-                arguments,
-            } => (format!("call/{program}/{method}/{amount}"), arguments),
-            Self::Renounce => (format!("renounce/{program}"), &[][..]),
-        };
-        Operation::Put {
-            space: String::new(),
-            key: key.into_bytes(),
-            value: value.to_vec(),
-            expected: None,
-        }
-    }
-
     /// Checks what needs no state. `index` is the operation's position in its transaction.
     pub fn check(&self, program: &str, index: usize) -> Result<(), TransactionError> {
         let (what, found, max) = match self {
@@ -103,46 +70,6 @@ impl Action<'_> {
                 max,
             }),
         }
-    }
-}
-
-impl Operation {
-    /// The program that this operation is about, and what it does. See [`Action::check`].
-    pub fn program_action(&self) -> Option<(&str, Action<'_>)> {
-        let Self::Put {
-            space,
-            key,
-            value,
-            expected: None,
-        } = self
-        else {
-            return None;
-        };
-        let text = space.is_empty().then(|| std::str::from_utf8(key).ok())??;
-        match text.split_once('/')? {
-            ("deploy", program) => Some((program, Action::Deploy { code: value })),
-            ("renounce", program) if value.is_empty() => Some((program, Action::Renounce)),
-            ("call", rest) => {
-                let (rest, digits) = rest.rsplit_once('/')?;
-                let (program, method) = rest.split_once('/')?;
-                let is_canonical = digits == "0" || !digits.starts_with(['0', '+']);
-                let call = Action::Call {
-                    method,
-                    amount: digits.parse().ok().filter(|_| is_canonical)?,
-                    arguments: value,
-                };
-                Some((program, call))
-            }
-            _ => None,
-        }
-    }
-}
-
-impl Transaction {
-    /// Whether it deploys, calls or renounces a program. Then it uses fuel, and gets a receipt.
-    pub fn uses_programs(&self) -> bool {
-        let mut operations = self.operations.iter();
-        operations.any(|operation| operation.program_action().is_some())
     }
 }
 

@@ -17,7 +17,6 @@ use crate::{
 };
 use serde::{Deserialize, Serialize};
 
-/// Identifies an entry.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Key {
     Parameters,
@@ -34,12 +33,10 @@ pub enum Key {
     },
     /// The proposed changes that a validator was the first to approve.
     OpenChanges(Address),
-    /// The pictures of the waiting transactions.
     Pictures,
     Impersonator,
 }
 
-/// The most bytes that an encoded key may have.
 pub const KEY_BYTES_MAX: usize = 1 << 10;
 
 /// The number of leading bits that the places of all records of a space share: 8 for the kind and 56 of the space's hash.
@@ -65,7 +62,6 @@ impl Key {
         }
     }
 
-    /// The encoding that the leaf stores.
     pub fn encode(&self) -> Vec<u8> {
         codec::encode(self)
     }
@@ -145,7 +141,6 @@ fn space_prefix(space: &str) -> [u8; 7] {
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Account {
-    /// The amount that the account can spend.
     pub balance: Amount,
     /// The number of transactions that the account has made.
     pub nonce: Nonce,

@@ -18,10 +18,9 @@ use super::{
 use crate::{
     genesis::{Generated, GenesisError},
     hash::Address,
+    parallel::prelude::*,
     units::{Amount, Height, Version},
 };
-use rayon::iter::{IntoParallelIterator, ParallelIterator};
-use rayon::slice::ParallelSliceMut;
 
 /// The approximate number of records in a group. They take some megabytes.
 const GROUP_RECORDS: u64 = 16 << 10;
@@ -32,7 +31,7 @@ pub(super) fn tree(generated: Generated, writer: Address) -> Result<Tree, Genesi
         .into_par_iter()
         .map(|number| (sort_key(&place(&generated, number)), number))
         .collect();
-    numbered.par_sort_unstable();
+    numbered.par_sort_unstable_by(Ord::cmp);
     let bits = (generated.count / GROUP_RECORDS).checked_ilog2();
     let group = |sort_key: u64| bits.map_or(0, |bits| sort_key.checked_shr(64 - bits).unwrap_or(0));
     let groups: Vec<&[(u64, u64)]> = numbered
@@ -48,7 +47,6 @@ pub(super) fn tree(generated: Generated, writer: Address) -> Result<Tree, Genesi
     Tree::join(&subtrees).map_err(|_| GenesisError::GeneratedTwice)
 }
 
-/// Builds the subtree of one group.
 fn build_group(
     generated: &Generated,
     writer: Address,

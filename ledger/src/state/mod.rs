@@ -5,6 +5,7 @@
 //! change.
 
 pub mod entries;
+#[cfg(feature = "execute")]
 mod execute;
 mod generated;
 pub mod key_order;
@@ -18,13 +19,16 @@ pub mod tree;
 mod view;
 
 pub use crate::outcome::{Code, Outcome};
+#[cfg(feature = "execute")]
 pub use execute::{
     EntryChange, ExecutedBlock, Execution, FailedOperation, Inadmissible, InvalidBlock, Preview,
     Trial,
 };
 pub use read::UnreadableEntry;
 pub use reserved::ValidatorNames;
-pub use subjects::{block_subjects, subjects, subjects_with_receipt};
+pub use subjects::{
+    block_subjects, failed_calls, is_failed_calls, subjects, subjects_with_receipt,
+};
 pub use view::{StateView, ViewError};
 
 use crate::{
@@ -33,6 +37,7 @@ use crate::{
     fees::Fees,
     genesis::{Generated, Genesis, GenesisError, Parameters},
     hash::{Address, StateRoot},
+    meaning::Meaning,
     picture::{self, Pictures, WaitingReport},
     program::NEEDS_PROTOCOL,
     protocol::{Rules, UnsupportedProtocol},
@@ -266,21 +271,23 @@ fn check_limits(
     parameters: &Parameters,
 ) -> Result<(), TransactionError> {
     for (index, operation) in transaction.operations.iter().enumerate() {
-        match operation.program_action() {
-            Some((program, action)) if rules.runs_programs => action.check(program, index)?,
-            Some(_) => {
+        match operation.meaning() {
+            Meaning::Program { program, action } if rules.runs_programs => {
+                action.check(program, index)?;
+            }
+            Meaning::Program { .. } => {
                 let in_force = rules.version;
                 return Err(TransactionError::Malformed(format!(
                     "{NEEDS_PROTOCOL}, and the chain uses {in_force}"
                 )));
             }
-            None => {}
+            _ => {}
         }
     }
-    transaction.check_limits_except(parameters, |operation| {
-        let is_new = || operation.program_action().is_some() || operation.approved_fees().is_some();
-        rules.runs_programs && is_new()
-            || rules.names_validators && operation.validator_change().is_some()
+    transaction.check_limits_except(parameters, |operation| match operation.meaning() {
+        Meaning::Program { .. } | Meaning::ApproveFees(_) => rules.runs_programs,
+        Meaning::ApproveValidator(_) => rules.names_validators,
+        _ => false,
     })
 }
 

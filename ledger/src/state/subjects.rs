@@ -3,48 +3,64 @@
 use super::{Outcome, entries::Key};
 use crate::{
     block::CommittedBlock,
+    meaning::Meaning,
     program::{
         Action, address_of,
         receipt::{BlockReceipts, Receipt},
     },
-    transaction::{Operation, SignedTransaction, Transaction},
+    transaction::{SPACE_NAME_BYTES_MAX, SignedTransaction, Transaction},
 };
 use std::collections::BTreeSet;
 
+const FAILED_CALLS: &str = "failed/";
+
 /// The entries that a transaction is about: its sender and, if it was applied, whoever it transferred something to, and the spaces and
-/// records that it changed.
+/// records that it changed. If it has failed, it is among the [`failed_calls`] of its programs.
 pub fn subjects(transaction: &Transaction, outcome: &Outcome) -> BTreeSet<Key> {
     let sender = Key::Account(transaction.sender.address());
     let mut subjects = BTreeSet::from([sender]);
-    if *outcome != Outcome::APPLIED || transaction.approved_protocol().is_some() {
+    if *outcome != Outcome::APPLIED {
+        for operation in &transaction.operations {
+            if let Meaning::Program { program, .. } = operation.meaning() {
+                subjects.insert(failed_calls(program));
+            }
+        }
         return subjects;
     }
     for operation in &transaction.operations {
-        match operation {
-            Operation::Transfer { to: account, .. } | Operation::ActAs { account } => {
-                subjects.insert(Key::Account(*account));
+        match operation.meaning() {
+            Meaning::Transfer { to: account, .. } | Meaning::ActAs { account } => {
+                subjects.insert(Key::Account(account));
             }
-            Operation::CreateSpace { space, .. } | Operation::SetWriters { space, .. } => {
-                subjects.insert(Key::Space(space.clone()));
+            Meaning::CreateSpace { space, .. } | Meaning::SetWriters { space, .. } => {
+                subjects.insert(Key::Space(space.into()));
             }
-            // Otherwise it is an approval, or a page of receipts.
-            Operation::Put { space, .. } if space.is_empty() => {
-                if let Some((program, action)) = operation.program_action() {
-                    subjects.insert(Key::Space(program.to_owned()));
-                    if !matches!(action, Action::Call { amount, .. } if amount.0 == 0) {
-                        subjects.insert(Key::Account(address_of(program)));
-                    }
+            Meaning::Program { program, action } => {
+                subjects.insert(Key::Space(program.into()));
+                if !matches!(action, Action::Call { amount, .. } if amount.0 == 0) {
+                    subjects.insert(Key::Account(address_of(program)));
                 }
             }
-            Operation::Put { space, key, .. } | Operation::Delete { space, key, .. } => {
-                subjects.insert(Key::Space(space.clone()));
-                let (space, key) = (space.clone(), key.clone());
+            Meaning::Put { space, key, .. } | Meaning::Delete { space, key, .. } => {
+                subjects.insert(Key::Space(space.into()));
+                let (space, key) = (space.into(), key.into());
                 subjects.insert(Key::Record { space, key });
             }
-            Operation::Approve { .. } | Operation::ReportWaiting(_) | Operation::TakeSnapshot => {}
+            _ => {}
         }
     }
     subjects
+}
+
+/// The subject of the failed transactions that call, deploy or renounce a program. It is no entry of
+/// the state: its name is too long for a space.
+pub fn failed_calls(program: &str) -> Key {
+    Key::Space(format!("{FAILED_CALLS}{}", address_of(program)))
+}
+
+/// Whether [`failed_calls`] has made this subject.
+pub fn is_failed_calls(subject: &Key) -> bool {
+    matches!(subject, Key::Space(name) if name.len() > SPACE_NAME_BYTES_MAX && name.starts_with(FAILED_CALLS))
 }
 
 /// Like [`subjects`], with the accounts that its programs paid and the records that they changed.

@@ -11,7 +11,6 @@ pub enum StoreError {
     Io {
         /// The action that failed, as in "cannot ... PATH".
         doing: &'static str,
-        /// The file or folder.
         path: PathBuf,
         source: io::Error,
     },
@@ -32,7 +31,6 @@ pub enum StoreError {
     )]
     Damaged {
         path: PathBuf,
-        /// The offset of the damaged record.
         offset: u64,
         /// The index of the record in the file, from 0. It is also 0 if the file header is damaged.
         record: u64,
@@ -59,7 +57,6 @@ pub enum StoreError {
     )]
     NewerIndex { path: PathBuf, found: NewerData },
 
-    /// Another process has the lock of the folder.
     #[error(
         "another node is running in the folder {}; stop it, or use another folder", .path.display()
     )]
@@ -77,7 +74,6 @@ pub enum StoreError {
         found: Height,
     },
 
-    /// The file or folder to be created already exists.
     #[error("{} already exists; use another folder, or remove it if you are sure", .path.display())]
     Exists { path: PathBuf },
 

@@ -26,7 +26,6 @@ const PREPENDED_SEGMENT: u8 = 3;
 /// to be read at once.
 pub const PAYLOAD_BYTES_MAX: u32 = 32 << 20;
 
-/// The content of a record file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub(super) enum FileKind {
@@ -34,7 +33,6 @@ pub(super) enum FileKind {
     Wal = 2,
 }
 
-/// The content of a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub(super) enum RecordKind {
@@ -173,7 +171,6 @@ impl FileHeader {
         })
     }
 
-    /// Reads the header of an open file.
     pub(super) fn read(file: &File, path: &Path, kind: FileKind) -> Result<Self> {
         let mut bytes = [0; FILE_HEADER_LEN];
         let found = file.metadata().at("read the length of", path)?.len();

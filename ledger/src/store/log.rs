@@ -248,7 +248,6 @@ impl Log {
         Pruner::new(self.reader.clone())
     }
 
-    /// Returns a reader for other threads.
     pub fn reader(&self) -> LogReader {
         self.reader.clone()
     }
@@ -262,7 +261,6 @@ impl Log {
         self.reader.last()
     }
 
-    /// The height of the last durable block.
     pub fn durable(&self) -> Option<Height> {
         self.durable
     }

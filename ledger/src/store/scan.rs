@@ -11,10 +11,8 @@ use std::io::{BufRead, BufReader, Read, Seek, SeekFrom};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
-/// The size of the read buffer.
 const READ_BYTES: usize = 256 << 10;
 
-/// A complete record found by a scan.
 pub(super) struct Record<'a> {
     pub number: u64,
     pub offset: u64,
@@ -55,13 +53,11 @@ pub struct TornTail {
     pub offset: u64,
     /// The number of complete records before it.
     pub records: u64,
-    /// The number of bytes in the tail.
     pub bytes: u64,
     /// What is wrong with its first record.
     pub what: String,
 }
 
-/// The result of a scan.
 #[derive(Debug)]
 pub(super) struct ScanResult {
     pub header: FileHeader,
@@ -69,7 +65,6 @@ pub(super) struct ScanResult {
     pub len: u64,
     /// The largest length that any record says was durable.
     pub durable_len: u64,
-    /// The torn tail, if there is one.
     pub torn_tail: Option<TornTail>,
 }
 
@@ -230,12 +225,10 @@ pub(super) fn offsets(file: &File, path: &Path, header: &FileHeader, end: u64) -
     Ok(offsets)
 }
 
-/// The position of a record in a file.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RecordPosition {
     pub salt: u64,
     pub offset: u64,
-    /// The end of the records in the file.
     pub end: u64,
 }
 

@@ -10,7 +10,6 @@ use std::path::{Path, PathBuf};
 const NAME_DIGITS: usize = 20;
 const NAME_END: &str = ".log";
 
-/// The path of the segment whose first height is `first`.
 pub(super) fn segment_path(dir: &Path, first: u64) -> PathBuf {
     dir.join(format!("{first:0width$}{NAME_END}", width = NAME_DIGITS))
 }

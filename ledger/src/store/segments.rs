@@ -27,7 +27,6 @@ const HASH_BYTES: usize = 32;
 pub struct Location {
     /// The first height of the segment, which is also its name.
     pub segment: Height,
-    /// The offset of the record.
     pub offset: u64,
     /// The length of the record, header included.
     pub bytes: u64,
@@ -45,9 +44,7 @@ pub struct BlockRecord {
 /// What [`Log::open`](super::Log::open) found.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OpenReport {
-    /// The height of the first block.
     pub first: Option<Height>,
-    /// The height of the last block.
     pub last: Option<Height>,
     /// The number of files.
     pub segments: usize,
@@ -94,7 +91,6 @@ pub(super) struct Segments {
 }
 
 impl Segments {
-    /// The height of the first block.
     pub fn first(&self) -> Option<u64> {
         match (self.old.first(), &self.last) {
             (Some(old), _) => Some(old.first),
@@ -109,7 +105,6 @@ impl Segments {
         Some(first.saturating_add(table.offsets.len() as u64))
     }
 
-    /// The height of the last block.
     pub fn last(&self) -> Option<u64> {
         self.first().and(self.next()?.checked_sub(1))
     }

@@ -15,6 +15,9 @@
 //! assert_eq!(text::parse_number("1,000,005"), Ok(1_000_005));
 //! ```
 
+pub mod secrets;
+pub mod shown;
+
 use bech32::{Bech32m, Hrp, primitives::decode::CheckedHrpstring};
 use serde::{Deserialize, Deserializer, de};
 use std::fmt;

@@ -96,7 +96,6 @@ impl ValidatorSet {
         self.validators.get(index)
     }
 
-    /// The power of all validators together.
     pub const fn total(&self) -> Power {
         self.total
     }

@@ -3,9 +3,9 @@
 use crate::samples::{CHAIN, genesis, key, next_block, voters};
 use ledger::{
     state::{Code, Execution, Outcome, State},
-    test_chain::validator_set,
-    transaction::{Operation, Transaction},
-    units::{Amount, Height},
+    test_chain::{self, validator_set},
+    transaction::Operation,
+    units::Amount,
     untrusted::Untrusted,
 };
 use std::collections::BTreeMap;
@@ -13,23 +13,19 @@ use std::collections::BTreeMap;
 /// The next block, in which the account of key 21 transfers `amount` from the account of key 20 to that of key 22, whose keys it does not have.
 fn transfer_as_another(state: &State, amount: u64) -> (State, Outcome) {
     let sender = key(21);
-    let transaction = Transaction {
-        chain: CHAIN,
-        sender: sender.public_key(),
-        nonce: state.account(&sender.address()).unwrap().nonce,
-        last_valid: Height(u64::MAX),
-        operations: vec![
-            Operation::ActAs {
-                account: key(20).address(),
-            },
-            Operation::Transfer {
-                to: key(22).address(),
-                amount: Amount(amount),
-            },
-        ],
-    };
+    let operations = vec![
+        Operation::ActAs {
+            account: key(20).address(),
+        },
+        Operation::Transfer {
+            to: key(22).address(),
+            amount: Amount(amount),
+        },
+    ];
     let mut execution = Execution::new(state);
-    let signed = Untrusted::new(transaction.sign(&sender));
+    let nonce = state.account(&sender.address()).unwrap().nonce.0;
+    let signed = test_chain::signed(CHAIN, &sender, nonce, u64::MAX, operations);
+    let signed = Untrusted::new(signed);
     let outcome = execution.apply(&signed.verify(&CHAIN).unwrap()).unwrap();
     (execution.finish().state, outcome)
 }

@@ -5,7 +5,8 @@ use ledger::{
     genesis::{Genesis, Parameters},
     picture::{ReportError, WaitingReport},
     state::{Execution, Inadmissible, Outcome, State},
-    transaction::{Operation, Transaction, VerifiedTransaction},
+    test_chain,
+    transaction::{Operation, VerifiedTransaction},
     units::{Height, Nonce},
     untrusted::Untrusted,
 };
@@ -70,15 +71,9 @@ fn report(from: u8, height: u64) -> VerifiedTransaction {
         is_last: true,
         ..WaitingReport::default()
     };
-    let transaction = Transaction {
-        chain: CHAIN,
-        sender: key(from).public_key(),
-        nonce: Nonce(0),
-        last_valid: Height(u64::MAX),
-        operations: vec![Operation::ReportWaiting(report)],
-    };
-    let signed = Untrusted::new(transaction.sign(&key(from)));
-    signed.verify(&CHAIN).unwrap()
+    let operations = vec![Operation::ReportWaiting(report)];
+    let signed = test_chain::signed(CHAIN, &key(from), 0, u64::MAX, operations);
+    Untrusted::new(signed).verify(&CHAIN).unwrap()
 }
 
 #[test]

@@ -13,8 +13,8 @@ use ledger::{
     picture::{TxIdPrefix, WaitingReport},
     state::{Execution, Outcome, State},
     test_chain::{self, alice, keys},
-    transaction::{Operation, Proposal, SignedTransaction, Transaction},
-    units::{Amount, Height, Nonce, Power, Round, TimestampMs, Version},
+    transaction::{Operation, Proposal, SignedTransaction},
+    units::{Amount, Height, Power, Round, TimestampMs, Version},
     untrusted::Untrusted,
     validators::{Validator, ValidatorSet},
 };
@@ -89,14 +89,7 @@ pub fn operations() -> Vec<Operation> {
 }
 
 pub fn transaction(operations: Vec<Operation>) -> SignedTransaction {
-    let unsigned = Transaction {
-        chain: CHAIN,
-        sender: key(1).public_key(),
-        nonce: Nonce(258),
-        last_valid: Height(1000),
-        operations,
-    };
-    unsigned.sign(&key(1))
+    test_chain::signed(CHAIN, &key(1), 258, 1000, operations)
 }
 
 pub fn envelope() -> Envelope {
@@ -184,14 +177,9 @@ pub fn next_block(parent: &State, sent: &[(u8, Operation)]) -> (State, Vec<Outco
     for (sender, operation) in sent {
         let key = key(*sender);
         let account = parent.account(&key.address()).expect("an account");
-        let transaction = Transaction {
-            chain: CHAIN,
-            sender: key.public_key(),
-            nonce: account.nonce,
-            last_valid: Height(u64::MAX),
-            operations: vec![operation.clone()],
-        };
-        let signed = Untrusted::new(transaction.sign(&key));
+        let operations = vec![operation.clone()];
+        let signed = test_chain::signed(CHAIN, &key, account.nonce.0, u64::MAX, operations);
+        let signed = Untrusted::new(signed);
         let verified = signed.verify(&CHAIN).expect("well signed");
         outcomes.push(execution.apply(&verified).expect("admissible"));
     }

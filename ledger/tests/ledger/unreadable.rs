@@ -7,8 +7,9 @@ use ledger::{
         entries::{Account, Key},
         tree::{Change, Op},
     },
-    transaction::{Operation, Transaction},
-    units::{Amount, Height, Nonce},
+    test_chain,
+    transaction::Operation,
+    units::{Amount, Height},
     untrusted::Untrusted,
 };
 
@@ -36,16 +37,9 @@ fn an_unreadable_account_is_not_absent() {
     let viewed = StateView::from(state.clone()).entry::<Account>(&to);
     assert!(matches!(viewed, Err(ViewError::Unreadable(_))));
     for sender in [key(20), key(30)] {
-        let transaction = Transaction {
-            chain: CHAIN,
-            sender: sender.public_key(),
-            nonce: Nonce(0),
-            last_valid: Height(9),
-            operations: vec![Operation::Transfer { to, amount }],
-        };
-        let verified = Untrusted::new(transaction.sign(&sender))
-            .verify(&CHAIN)
-            .unwrap();
+        let operations = vec![Operation::Transfer { to, amount }];
+        let signed = test_chain::signed(CHAIN, &sender, 0, 9, operations);
+        let verified = Untrusted::new(signed).verify(&CHAIN).unwrap();
         let mut execution = Execution::new(&state);
         assert_eq!(
             execution.apply(&verified),

@@ -7,10 +7,10 @@ use ledger::{
     units::{Height, Power, TimestampMs},
 };
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 /// The state of the node, and what it knows about absent validators.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct StatusWithAbsence {
     #[serde(flatten)]
     pub status: Status,
@@ -19,7 +19,8 @@ pub struct StatusWithAbsence {
 }
 
 /// The state of the node, what it knows about absent validators, and its time.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[non_exhaustive]
 pub struct StatusDocument {
     #[serde(flatten)]
@@ -28,8 +29,12 @@ pub struct StatusDocument {
     pub absence: Absence,
     /// The time on the node's clock, in milliseconds since 1970. Older programs do not give it.
     #[serde(default)]
-    #[schema(value_type = Option<u64>)]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
     pub clock: Option<TimestampMs>,
+    /// Number of transactions in the last block that somebody has sent: all but reports of nodes
+    /// and pages of receipts. It is missing until a node has committed a block since its start.
+    #[serde(default)]
+    pub last_block_sent_transactions: Option<u64>,
 }
 
 impl StatusDocument {
@@ -38,12 +43,14 @@ impl StatusDocument {
             status,
             absence,
             clock: Some(clock),
+            last_block_sent_transactions: None,
         }
     }
 }
 
 /// Who is absent, and what else may fail. Both fields are null if the node does not know.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Absence {
     /// The validators that do not vote, ordered by address; null if the node does not know.
     #[serde(default)]
@@ -54,71 +61,75 @@ pub struct Absence {
 }
 
 /// A validator whose votes do not arrive, not even late.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct AbsentValidator {
     /// The validator's name, if it has one.
     pub name: Option<String>,
-    #[schema(value_type = String)]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub address: Address,
-    #[schema(value_type = String)]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub public_key: PublicKey,
-    #[schema(value_type = u64)]
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub power: Power,
     /// The height of its last vote; null if none was seen since the observer started.
-    #[schema(value_type = Option<u64>)]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
     pub last_vote_height: Option<Height>,
     /// The first height at which its vote was missed.
-    #[schema(value_type = u64)]
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub absent_since_height: Height,
     /// When its vote was first missed, in milliseconds since the Unix epoch.
-    #[schema(value_type = u64)]
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub absent_since: TimestampMs,
 }
 
 /// How much more may fail while blocks go on.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct FaultTolerance {
     /// The voting power of all validators.
-    #[schema(value_type = u64)]
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub total_power: Power,
     /// The voting power of the absent ones.
-    #[schema(value_type = u64)]
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub absent_power: Power,
     /// How much more power may fail. Negative if so much is absent that no block becomes final.
     pub spare_power: i64,
     /// How many more validators may fail, whichever they are.
     pub spare_validators: u64,
     /// `votes` if this node has watched the votes, `reports` if validators have told it.
-    #[schema(example = "votes")]
+    #[cfg_attr(feature = "schema", schema(example = "votes"))]
     pub source: String,
 }
 
 /// The outages that a node has observed.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Outages {
     /// Newest first, at most 1,000.
     pub outages: Vec<Outage>,
 }
 
 /// A time in which a validator was absent.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Outage {
     /// The validator's name, if it has one.
     pub name: Option<String>,
-    #[schema(value_type = String)]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub address: Address,
-    #[schema(value_type = String)]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub public_key: PublicKey,
     /// The first height at which its vote was missed.
-    #[schema(value_type = u64)]
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub from_height: Height,
     /// The height at which it was seen to be back or removed; null while the outage lasts.
-    #[schema(value_type = Option<u64>)]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
     pub to_height: Option<Height>,
     /// The beginning, in milliseconds since the Unix epoch.
-    #[schema(value_type = u64)]
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub from: TimestampMs,
     /// The end, in milliseconds since the Unix epoch; null while the outage lasts.
-    #[schema(value_type = Option<u64>)]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
     pub to: Option<TimestampMs>,
 }

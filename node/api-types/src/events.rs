@@ -8,13 +8,14 @@ use ledger::{
 };
 use serde::{Deserialize, Serialize};
 use std::{fmt, str::FromStr};
-use utoipa::ToSchema;
 
 /// An event of `/v1/events`. The field `event` is also the name of the server-sent event.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(tag = "event", rename_all = "snake_case")]
 pub enum Event {
     /// A block became final.
+    #[cfg_attr(feature = "schema", schema(value_type = super::ExtendedBlockEvent))]
     Block(BlockEvent),
     /// A snapshot was written to disk.
     Snapshot(Snapshot),
@@ -27,23 +28,24 @@ pub enum Event {
 }
 
 /// A block that became final.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct BlockEvent {
-    #[schema(value_type = u64)]
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub height: Height,
     /// The round it was decided in.
-    #[schema(value_type = u32)]
+    #[cfg_attr(feature = "schema", schema(value_type = u32))]
     pub round: Round,
-    #[schema(value_type = String)]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub hash: BlockHash,
     /// The state root after the block.
-    #[schema(value_type = String)]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub state_root: StateRoot,
     /// Address of the proposer.
-    #[schema(value_type = String)]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub proposer: Address,
     /// The proposer's clock, in milliseconds since the Unix epoch.
-    #[schema(value_type = u64)]
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub time: TimestampMs,
     /// Number of transactions in the block.
     pub transactions: u64,
@@ -52,10 +54,11 @@ pub struct BlockEvent {
     pub reports: u64,
     /// Ids of the transactions, in order. With a filter, only those that it selects.
     #[serde(default)]
-    #[schema(value_type = Vec<String>)]
+    #[cfg_attr(feature = "schema", schema(value_type = Vec<String>))]
     pub transaction_ids: Vec<TxId>,
     /// What these transactions do. Only with a filter or `?details=true`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<Vec<super::ExtendedDetail>>))]
     pub details: Option<Vec<TransactionDetail>>,
 }
 
@@ -78,24 +81,25 @@ impl BlockEvent {
 }
 
 /// A problem that an operator must look at.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Alarm {
     /// `diverged`, `peer_differs`, `equivocation`, `votes_missing`, `not_voting`, `stands_still`, `clock_wrong`,
     /// `cannot_follow`, `needs_upgrade`
     /// or `validator_absent`. `validator_back` is no problem: it says that an absence has ended.
     /// `blocks_undone` begins a stream that continues after a height whose block a restore has replaced.
     pub alarm: String,
-    #[schema(value_type = u64)]
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub height: Height,
     /// Describes the problem and what to do.
     pub message: String,
     /// The state root that this node computed or compared with, if any.
     #[serde(rename = "here")]
-    #[schema(value_type = Option<String>)]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
     pub own_root: Option<StateRoot>,
     /// The certified state root, or the one that the peer attests, if any.
     #[serde(rename = "theirs")]
-    #[schema(value_type = Option<String>)]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
     pub other_root: Option<StateRoot>,
     /// What the alarm is about: a block, a peer's key, a validator's address, or a height.
     pub subject: String,
@@ -151,7 +155,8 @@ impl FromStr for EventPosition {
 }
 
 /// Some events were dropped.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Lagged {
     /// Number of dropped events.
     pub missed: u64,

@@ -2,10 +2,10 @@
 
 use super::{SpaceRecord, StateProof};
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 /// Records of a space, sorted by the bytes of their keys.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct RecordRange {
     pub space: String,
     pub records: Vec<ProvenRecord>,
@@ -20,7 +20,8 @@ pub struct RecordRange {
     pub state_proof: StateProof,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct ProvenRecord {
     #[serde(flatten)]
     pub record: SpaceRecord,

@@ -5,6 +5,7 @@
 
 mod absence;
 mod events;
+mod facts;
 mod key_range;
 mod lists;
 mod network;
@@ -25,6 +26,9 @@ pub use absence::{
     Absence, AbsentValidator, FaultTolerance, Outage, Outages, StatusDocument, StatusWithAbsence,
 };
 pub use events::{Alarm, BlockEvent, Event, EventPosition, Lagged};
+pub use facts::{
+    BlockEventFacts, BlockFacts, ErrorFacts, Extended, PlacedAction, TransactionFacts, TypedAction,
+};
 pub use key_range::{ProvenRecord, RecordRange};
 pub use lists::{Accounts, ListedAccount, ListedSpace, SpaceSummary, Spaces};
 pub use network::{ChartSample, Charts, Network, NetworkNode};
@@ -56,16 +60,26 @@ use ledger::{
     validators::ValidatorSet,
 };
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
+
+// The documents as nodes send them.
+pub type ExtendedAnswer = Extended<TransactionAnswer, TransactionFacts>;
+pub type ExtendedDryRun = Extended<DryRun, TransactionFacts>;
+pub type ExtendedDetail = Extended<TransactionDetail, TransactionFacts>;
+pub type ExtendedBlock = Extended<Block, BlockFacts>;
+pub type ExtendedBlockEvent = Extended<BlockEvent, BlockEventFacts>;
+pub type ExtendedError = Extended<ErrorBody, ErrorFacts>;
 
 /// Raw bytes, in the description of the API.
-#[derive(Clone, Debug, ToSchema)]
-#[schema(value_type = String, format = Binary)]
+#[derive(Clone, Debug)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[cfg_attr(feature = "schema", schema(value_type = String, format = Binary))]
 pub struct Bytes(pub Vec<u8>);
 
 /// The answer to a failed request.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct ErrorDocument {
+    #[cfg_attr(feature = "schema", schema(value_type = ExtendedError))]
     pub error: ErrorBody,
     /// With `?proof=true`: the proof that the requested entry does not exist.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -73,10 +87,11 @@ pub struct ErrorDocument {
 }
 
 /// An error, for programs and for people.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct ErrorBody {
     /// A stable `snake_case` code.
-    #[schema(example = "not_found")]
+    #[cfg_attr(feature = "schema", schema(example = "not_found"))]
     pub code: String,
     /// What went wrong.
     pub message: String,
@@ -85,34 +100,37 @@ pub struct ErrorBody {
 }
 
 /// The process is running.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Health {
     /// Always `ok`.
-    #[schema(example = "ok")]
+    #[cfg_attr(feature = "schema", schema(example = "ok"))]
     pub status: String,
 }
 
 /// The node follows the chain.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Ready {
     /// Always `true`: a node that is not ready answers with an error.
     pub ready: bool,
     /// The last committed height.
-    #[schema(value_type = u64)]
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub height: Height,
 }
 
 /// The state of the node.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Status {
     /// The node's name in its configuration.
     pub name: String,
     /// Version of the program.
     pub version: String,
     /// The node's public key.
-    #[schema(value_type = String)]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub public_key: PublicKey,
-    #[schema(value_type = String)]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub chain_id: ChainId,
     pub chain_name: String,
     /// Whether the node is a validator of the next height.
@@ -122,21 +140,21 @@ pub struct Status {
     /// Whether the node follows the chain.
     pub ready: bool,
     /// The last committed height.
-    #[schema(value_type = u64)]
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub height: Height,
     /// Hash of the last committed block; null at genesis.
-    #[schema(value_type = Option<String>)]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
     pub block_hash: Option<BlockHash>,
     /// Time of the last committed block, in milliseconds since the Unix epoch; null at genesis.
-    #[schema(value_type = Option<u64>)]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
     pub block_time: Option<TimestampMs>,
     /// State root after the last committed block; null while the node has no state yet.
-    #[schema(value_type = Option<String>)]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
     pub state_root: Option<StateRoot>,
     /// Transactions in the last committed block.
     pub last_block_transactions: u64,
     /// Height of the first block that the node has.
-    #[schema(value_type = Option<u64>)]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
     pub earliest_block: Option<Height>,
     /// Progress of fetching older blocks; null on a node that does not fetch them.
     #[serde(default)]
@@ -161,11 +179,11 @@ pub struct Status {
     pub alarm: Option<String>,
     /// The first height at which another node has a different state. `tintype diff` shows the difference.
     #[serde(default)]
-    #[schema(value_type = Option<u64>)]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
     pub disputed: Option<Height>,
     /// The round in which validators try to agree on the next block. Each failed attempt begins a new one.
     #[serde(default)]
-    #[schema(value_type = u32)]
+    #[cfg_attr(feature = "schema", schema(value_type = u32))]
     pub round: Round,
     /// Seconds since the last block became final, if this is longer than an idle chain pauses. `problems` says why.
     pub stands_still_seconds: Option<u64>,
@@ -183,7 +201,8 @@ pub struct Status {
 
 /// How many recent certificates by other validators include this validator's vote. Some never do, because a certificate needs only the
 /// votes of a quorum.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct VotesIncluded {
     /// Number of certificates checked, at most 100.
     pub certificates: u64,
@@ -196,13 +215,14 @@ pub struct VotesIncluded {
 /// The proof is the canonical encoding of a `Proof` in hex, or of a `RangeProof` for a list. It leads to `state_root`, which is part of
 /// `header`, whose hash is signed in `certificate`. A client that knows the validators of this height can check all of this without
 /// trusting the node.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct StateProof {
     /// Height of the state.
-    #[schema(value_type = u64)]
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub height: Height,
     /// Root of the state.
-    #[schema(value_type = String)]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub state_root: StateRoot,
     /// Whether the answering node has a certificate for this root. A client that checks the proof replaces this with its own result.
     pub verified: bool,
@@ -211,27 +231,29 @@ pub struct StateProof {
     pub proof: Option<String>,
     /// The header of this height, except at genesis. Only with `?proof=true`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Option<Object>)]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<Object>))]
     pub header: Option<Header>,
     /// The certificate of the header. Only with `?proof=true`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Option<Object>)]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<Object>))]
     pub certificate: Option<Certificate>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Account {
     #[serde(flatten)]
     pub account: ListedAccount,
     /// Nonce for the next transaction. Counts transactions that are pending on this node.
-    #[schema(value_type = u64)]
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub next_nonce: Nonce,
     /// The state that this answer comes from.
     #[serde(flatten)]
     pub state_proof: StateProof,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Record {
     pub space: String,
     #[serde(flatten)]
@@ -241,18 +263,19 @@ pub struct Record {
     pub state_proof: StateProof,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Space {
     pub space: String,
     #[serde(flatten)]
     pub summary: SpaceSummary,
     /// Deposit that the owner paid.
-    #[schema(value_type = u64)]
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub deposit: Amount,
     /// Size of its records in bytes.
     pub bytes: u64,
     /// Root of the subtree with the records; null if there are none.
-    #[schema(value_type = Option<String>)]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
     pub records_root: Option<Hash>,
     /// The state that this answer comes from.
     #[serde(flatten)]
@@ -264,12 +287,13 @@ pub struct Space {
 ///
 /// With `?proof=true` the proof is the canonical encoding of a `RangeProof` in hex. It proves that these are the records after `?after=`,
 /// and that none is missing between them.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Records {
     pub space: String,
     pub records: Vec<SpaceRecord>,
     /// Use this as `?after=`, with the same `?height=`, to get the next page; null on the last page.
-    #[schema(value_type = Option<String>)]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
     pub next_after: Option<Place>,
     /// The state that this answer comes from.
     #[serde(flatten)]
@@ -277,7 +301,8 @@ pub struct Records {
 }
 
 /// A record without the name of its space.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct SpaceRecord {
     /// The key as text. Invalid UTF-8 is replaced.
     pub key: String,
@@ -287,16 +312,16 @@ pub struct SpaceRecord {
     pub value: Option<String>,
     /// The value in hex.
     pub value_hex: String,
-    #[schema(value_type = u64)]
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub version: Version,
     /// Address of the account that wrote the record.
-    #[schema(value_type = String)]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub writer: Address,
     /// Height of the block that wrote the record.
-    #[schema(value_type = u64)]
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub written_at: Height,
     /// Deposit that the writer paid. It is returned when the record is deleted.
-    #[schema(value_type = u64)]
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub deposit: Amount,
 }
 
@@ -316,104 +341,111 @@ impl SpaceRecord {
 }
 
 /// A block header with everything that a light client needs to verify it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct LightBlock {
-    #[schema(value_type = u64)]
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub height: Height,
-    #[schema(value_type = String)]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub hash: BlockHash,
-    #[schema(value_type = Object)]
+    #[cfg_attr(feature = "schema", schema(value_type = Object))]
     pub header: Header,
     /// The certificate that makes the block final.
-    #[schema(value_type = Object)]
+    #[cfg_attr(feature = "schema", schema(value_type = Object))]
     pub certificate: Certificate,
     /// The validators whose hash is in the header, with address, key and power.
-    #[schema(value_type = Vec<Object>)]
+    #[cfg_attr(feature = "schema", schema(value_type = Vec<Object>))]
     pub validators: ValidatorSet,
 }
 
 /// The validators that vote on the block of a height.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Validators {
     /// The validators, ordered by address.
     pub validators: Vec<Validator>,
     /// Sum of their voting power.
-    #[schema(value_type = u64)]
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub total_power: Power,
     /// The state that this answer comes from.
     #[serde(flatten)]
     pub state_proof: StateProof,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct ChainParameters {
     /// The parameters by name.
-    #[schema(value_type = Object)]
+    #[cfg_attr(feature = "schema", schema(value_type = Object))]
     pub parameters: Parameters,
     /// The state that this answer comes from.
     #[serde(flatten)]
     pub state_proof: StateProof,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Validator {
     /// The validator's name in the genesis, if it has one.
     pub name: Option<String>,
-    #[schema(value_type = String)]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub address: Address,
-    #[schema(value_type = String)]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub public_key: PublicKey,
     /// Voting power.
-    #[schema(value_type = u64)]
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub power: Power,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Block {
-    #[schema(value_type = u64)]
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub height: Height,
-    #[schema(value_type = String)]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub hash: BlockHash,
     /// Hash of the previous block.
-    #[schema(value_type = String)]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub parent: BlockHash,
     /// The proposer's clock, in milliseconds since the Unix epoch.
-    #[schema(value_type = u64)]
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub time: TimestampMs,
     /// The round in which the block was first proposed.
-    #[schema(value_type = u32)]
+    #[cfg_attr(feature = "schema", schema(value_type = u32))]
     pub round: Round,
     /// Address of the proposer.
-    #[schema(value_type = String)]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub proposer: Address,
     /// State root after the block.
-    #[schema(value_type = String)]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub state_root: StateRoot,
     /// Ids of the transactions, in order.
-    #[schema(value_type = Vec<String>)]
+    #[cfg_attr(feature = "schema", schema(value_type = Vec<String>))]
     pub transactions: Vec<TxId>,
     /// Outcome codes of the transactions, in the same order. The header's `transactions_root` covers the ids and outcomes.
     #[serde(default)]
-    #[schema(value_type = Option<Vec<String>>)]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<Vec<String>>))]
     pub outcomes: Option<Vec<Code>>,
     /// The transactions with their contents. Only with `?details=true`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<Vec<ExtendedDetail>>))]
     pub transactions_detail: Option<Vec<TransactionDetail>>,
     /// The complete header. Its hash is the block's hash.
-    #[schema(value_type = Object)]
+    #[cfg_attr(feature = "schema", schema(value_type = Object))]
     pub header: Header,
     /// The certificate that makes the block final.
-    #[schema(value_type = Object)]
+    #[cfg_attr(feature = "schema", schema(value_type = Object))]
     pub certificate: Certificate,
 }
 
 /// The state root after a height, as this node computed it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Root {
     /// Name of the node.
     pub name: String,
-    #[schema(value_type = u64)]
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub height: Height,
-    #[schema(value_type = String)]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub root: StateRoot,
 }

@@ -7,14 +7,14 @@ use ledger::{
     units::{Amount, Nonce},
 };
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 /// A page of the accounts of the chain, in the order of their places in the state tree.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Accounts {
     pub accounts: Vec<ListedAccount>,
     /// Use this as `?after=`, with the same `?height=`, to get the next page; null on the last page.
-    #[schema(value_type = Option<String>)]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
     pub next_after: Option<Place>,
     /// The state that this answer comes from.
     #[serde(flatten)]
@@ -22,21 +22,22 @@ pub struct Accounts {
 }
 
 /// An account without the state that it comes from.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct ListedAccount {
     /// The account's name in the genesis, if it has one.
     pub name: Option<String>,
-    #[schema(value_type = String)]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub address: Address,
-    #[schema(value_type = u64)]
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub balance: Amount,
     /// Number of transactions that the account has made.
-    #[schema(value_type = u64)]
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub nonce: Nonce,
     /// Number of spaces and records that the account owns.
     pub entries: u64,
     /// Deposit paid when a transfer created the account.
-    #[schema(value_type = u64)]
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub deposit: Amount,
 }
 
@@ -60,18 +61,20 @@ impl ListedAccount {
 }
 
 /// A page of the spaces of the chain, in the order of their places in the state tree.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Spaces {
     pub spaces: Vec<ListedSpace>,
     /// Use this as `?after=`, with the same `?height=`, to get the next page; null on the last page.
-    #[schema(value_type = Option<String>)]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
     pub next_after: Option<Place>,
     /// The state that this answer comes from.
     #[serde(flatten)]
     pub state_proof: StateProof,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct ListedSpace {
     pub name: String,
     #[serde(flatten)]
@@ -79,13 +82,14 @@ pub struct ListedSpace {
 }
 
 /// Who can write to a space, and how much is in it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct SpaceSummary {
     /// Address of the account that created the space.
-    #[schema(value_type = String)]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub owner: Address,
     /// Addresses of other accounts that can write to the space.
-    #[schema(value_type = Vec<String>)]
+    #[cfg_attr(feature = "schema", schema(value_type = Vec<String>))]
     pub writers: Vec<Address>,
     /// Number of changes made in the space so far.
     pub changes: u64,

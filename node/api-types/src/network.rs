@@ -6,26 +6,27 @@ use ledger::{
     units::{Height, TimestampMs},
 };
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 /// The nodes of a testnet, and those that the operator named with `tintype remote add`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Network {
     pub nodes: Vec<NetworkNode>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct NetworkNode {
     pub name: String,
     /// Address of its API, such as `http://127.0.0.1:26001`. It can have a path.
     pub http: String,
     /// `None` in the lists of older testnets, and for a remote that did not answer when it was added.
     #[serde(default)]
-    #[schema(value_type = Option<String>)]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
     pub public_key: Option<PublicKey>,
     /// Address of the account of this key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Option<String>)]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
     pub address: Option<Address>,
     /// Whether this node is connected to the other one. `None` if it does not know.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -33,7 +34,8 @@ pub struct NetworkNode {
 }
 
 /// Figures of the last hour.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Charts {
     /// Time from one sample to the next.
     pub interval_ms: u64,
@@ -41,12 +43,13 @@ pub struct Charts {
     pub samples: Vec<ChartSample>,
 }
 
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct ChartSample {
     /// In milliseconds since the Unix epoch.
-    #[schema(value_type = u64)]
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub time: TimestampMs,
-    #[schema(value_type = u64)]
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub height: Height,
     /// Number of transactions committed since the sample before.
     pub transactions: u64,

@@ -11,17 +11,17 @@ use ledger::{
     units::{Amount, Height, Nonce, Power, TimestampMs, Version},
 };
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 /// An operation of a transaction.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(tag = "kind", rename_all = "snake_case")]
 pub enum Operation {
     /// Transfers an amount to another account.
     Transfer {
-        #[schema(value_type = String)]
+        #[cfg_attr(feature = "schema", schema(value_type = String))]
         to: Address,
-        #[schema(value_type = u64)]
+        #[cfg_attr(feature = "schema", schema(value_type = u64))]
         amount: Amount,
     },
     /// Creates a space, which the sender owns.
@@ -29,14 +29,14 @@ pub enum Operation {
         space: String,
         /// Accounts that can write besides the owner.
         #[serde(default)]
-        #[schema(value_type = Vec<String>)]
+        #[cfg_attr(feature = "schema", schema(value_type = Vec<String>))]
         writers: Vec<Address>,
     },
     /// Replaces the writers of a space.
     SetWriters {
         space: String,
         /// Accounts that can write besides the owner.
-        #[schema(value_type = Vec<String>)]
+        #[cfg_attr(feature = "schema", schema(value_type = Vec<String>))]
         writers: Vec<Address>,
     },
     /// Creates a record, or replaces its value.
@@ -52,7 +52,7 @@ pub enum Operation {
         value_hex: Option<String>,
         /// The version that the record must have; 0 if there must be none.
         #[serde(default)]
-        #[schema(value_type = Option<u64>)]
+        #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
         if_version: Option<Version>,
     },
     /// Deletes a record, and returns its deposit to whoever paid it.
@@ -62,24 +62,24 @@ pub enum Operation {
         key: RecordKey,
         /// The version that the record must have.
         #[serde(default)]
-        #[schema(value_type = Option<u64>)]
+        #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
         if_version: Option<Version>,
     },
     /// Approves a new validator, or another voting power. Power 0 removes a validator.
     ApproveValidator {
-        #[schema(value_type = String)]
+        #[cfg_attr(feature = "schema", schema(value_type = String))]
         public_key: PublicKey,
-        #[schema(value_type = u64)]
+        #[cfg_attr(feature = "schema", schema(value_type = u64))]
         power: Power,
     },
     /// Approves other parameters of the chain.
     ApproveParameters {
-        #[schema(value_type = Object)]
+        #[cfg_attr(feature = "schema", schema(value_type = Object))]
         parameters: Parameters,
     },
     /// Reports the transactions that waited with a node at a snapshot height.
     ReportWaiting {
-        #[schema(value_type = u64)]
+        #[cfg_attr(feature = "schema", schema(value_type = u64))]
         height: Height,
         /// Number of transactions on this page of the report.
         transactions: u64,
@@ -88,13 +88,14 @@ pub enum Operation {
     TakeSnapshot,
     /// Lets the following operations act as another account, on a fork that allows it.
     ActAs {
-        #[schema(value_type = String)]
+        #[cfg_attr(feature = "schema", schema(value_type = String))]
         account: Address,
     },
 }
 
 /// The key of a record. In a transaction to send, one of the two forms is enough.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct RecordKey {
     /// The key as text. Invalid UTF-8 is replaced.
     #[serde(default)]
@@ -171,18 +172,19 @@ impl From<&transaction::Operation> for Operation {
 }
 
 /// What a transaction does. All fields are missing in answers about a transaction that the node does not have.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct TransactionContent {
     /// Address of the account that signed it.
-    #[schema(value_type = String, required = false)]
+    #[cfg_attr(feature = "schema", schema(value_type = String, required = false))]
     pub sender: Address,
     /// The number of transactions that the sender had made before.
-    #[schema(value_type = u64, required = false)]
+    #[cfg_attr(feature = "schema", schema(value_type = u64, required = false))]
     pub nonce: Nonce,
-    #[schema(required = false)]
+    #[cfg_attr(feature = "schema", schema(required = false))]
     pub operations: Vec<Operation>,
     /// The canonical encoding of the signed transaction in hex. Its hash is the id, so the other fields can be checked with it.
-    #[schema(required = false)]
+    #[cfg_attr(feature = "schema", schema(required = false))]
     pub transaction: String,
 }
 
@@ -228,35 +230,38 @@ impl TransactionContent {
 }
 
 /// A transaction in a block.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct TransactionDetail {
-    #[schema(value_type = String)]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub id: TxId,
-    #[schema(value_type = u64)]
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub height: Height,
     /// Position in the block, from 0.
     pub index: u32,
     /// The block's time, in milliseconds since the Unix epoch.
-    #[schema(value_type = u64)]
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub time: TimestampMs,
     /// `applied`, or the code that says why it failed.
-    #[schema(value_type = String)]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub outcome: Code,
     #[serde(flatten)]
     pub content: TransactionContent,
 }
 
 /// A part of the history of an account, a space or a record.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct History {
     /// The transactions, newest first.
+    #[cfg_attr(feature = "schema", schema(value_type = Vec<super::ExtendedDetail>))]
     pub transactions: Vec<TransactionDetail>,
     /// Use this as `?before=` to get the next page; null on the last page.
     pub next: Option<String>,
     /// Height of the first block that the history covers.
-    #[schema(value_type = u64)]
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub from_height: Height,
     /// Height of the last block that the history covers. Under load this can be older than the latest one.
-    #[schema(value_type = u64)]
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub to_height: Height,
 }

@@ -7,13 +7,13 @@ use ledger::{
     units::Height,
 };
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 /// The pictures that the state certifies.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct PictureList {
     /// The newest picture, and the heights and hashes of earlier ones.
-    #[schema(value_type = Object)]
+    #[cfg_attr(feature = "schema", schema(value_type = Object))]
     pub pictures: Pictures,
     /// The state that this answer comes from.
     #[serde(flatten)]
@@ -21,25 +21,26 @@ pub struct PictureList {
 }
 
 /// The transactions that waited in the network at a snapshot height.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Picture {
-    #[schema(value_type = u64)]
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub height: Height,
     /// Whether every node that was expected to has reported: the validators, and those that have reported before.
     pub complete: bool,
     /// The nodes whose reports are missing or incomplete.
-    #[schema(value_type = Vec<String>)]
+    #[cfg_attr(feature = "schema", schema(value_type = Vec<String>))]
     pub missing: Vec<Address>,
     /// All transactions that waited anywhere.
-    #[schema(value_type = Vec<String>)]
+    #[cfg_attr(feature = "schema", schema(value_type = Vec<String>))]
     pub waiting: Vec<TxId>,
     /// The nodes that have reported.
     pub parts: Vec<NodePart>,
     /// The transactions that one node had accepted, and another did not have yet: `from`, `to` and the ids in `transactions`.
-    #[schema(value_type = Vec<Object>)]
+    #[cfg_attr(feature = "schema", schema(value_type = Vec<Object>))]
     pub in_flight: Vec<InFlight>,
     /// The picture as the state certifies it.
-    #[schema(value_type = Object)]
+    #[cfg_attr(feature = "schema", schema(value_type = Object))]
     pub certified: picture::Picture,
     /// The nodes' reports: signed transactions in hex. Only with `?proof=true`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -47,16 +48,18 @@ pub struct Picture {
 }
 
 /// The transactions of a picture, as far as the node has them.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct PictureTransactions {
     /// Signed transactions in hex.
     pub transactions: Vec<String>,
 }
 
 /// What waited with one node.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct NodePart {
-    #[schema(value_type = String)]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub node: Address,
     pub is_validator: bool,
     /// The number of transactions that waited with it.

@@ -4,6 +4,7 @@ use super::BlockEvent;
 use ledger::{
     hash::{Address, StateRoot, TxId},
     program::receipt,
+    transaction::SignedTransaction,
     units::{Amount, Height},
 };
 use serde::{
@@ -11,21 +12,21 @@ use serde::{
     de::{DeserializeOwned, IgnoredAny},
 };
 use serde_json::Value;
-use utoipa::ToSchema;
 
 /// serde_json reads 127 levels of nesting, and an answer puts up to five around a program's JSON.
 const DEPTH_MAX: usize = 120;
 
 /// What the programs in a transaction did.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[non_exhaustive]
 pub struct Receipt {
     /// Id of the transaction.
-    #[schema(value_type = String)]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub id: TxId,
     pub fuel: u64,
     /// What the sender paid for bytes and fuel.
-    #[schema(value_type = u64)]
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub fee: Amount,
     /// What the last call returned; null if nothing.
     pub result: Value,
@@ -36,7 +37,7 @@ pub struct Receipt {
     /// Why a program failed; null if none did.
     pub error: Option<ProgramError>,
     /// Id of the transaction at the end of the block that has this receipt, and proves it. Null in a dry run.
-    #[schema(value_type = Option<String>)]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
     pub page: Option<TxId>,
     /// Present only if a result or an event is not shown as the program wrote it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -46,7 +47,8 @@ pub struct Receipt {
 /// The program's own JSON text for the results and events that are shown in another form. An
 /// integer beyond 64 bits is shown as a string of its digits, and JSON that is nested more than 120
 /// levels deep as its text. Null stands for one that is shown as it is.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[non_exhaustive]
 pub struct ExactJson {
     /// One for each call.
@@ -106,19 +108,21 @@ macro_rules! exact_readers {
 
 exact_readers!(Receipt, QueryResult);
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[non_exhaustive]
 pub struct CallResult {
     pub program: String,
     pub result: Value,
     /// Addresses of the accounts that it paid.
-    #[schema(value_type = Vec<String>)]
+    #[cfg_attr(feature = "schema", schema(value_type = Vec<String>))]
     pub paid: Vec<Address>,
     /// Keys of the records that it wrote or deleted.
     pub written: Vec<String>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[non_exhaustive]
 pub struct ProgramEvent {
     pub program: String,
@@ -126,7 +130,8 @@ pub struct ProgramEvent {
     pub data: Value,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[non_exhaustive]
 pub struct ProgramError {
     /// `refused` by the program itself, `out_of_fuel`, `limit`, `trap`, `not_found`, `invalid_code` or `not_the_owner`.
@@ -173,6 +178,21 @@ impl Receipt {
         }
     }
 
+    /// The receipts of those transactions of a block that are at these positions, and have one.
+    pub fn all_in(transactions: &[SignedTransaction], indexes: &[u32]) -> Vec<Self> {
+        let all = receipt::BlockReceipts::of(transactions);
+        // Hashing a page for each of its receipts would take long.
+        let mut last_page = None;
+        let of = |&index: &u32| {
+            let (receipt, at) = all.with_page(index)?;
+            let known = last_page.filter(|(known, _)| *known == at);
+            let (_, page) = *last_page.insert(known.unwrap_or_else(|| (at, transactions[at].id())));
+            let id = transactions.get(index as usize)?.id();
+            Some(Self::new(id, receipt, Some(page)))
+        };
+        indexes.iter().filter_map(of).collect()
+    }
+
     /// Like [`Self::result_json`], for the result of each call.
     pub fn results_json(&self) -> impl Iterator<Item = String> {
         self.calls.iter().enumerate().map(|(index, call)| {
@@ -185,8 +205,12 @@ impl Receipt {
 
 /// A text stays a text if it is not JSON.
 fn json_or_text(text: &str) -> Value {
-    let json = readable(text);
-    serde_json::from_str(json.as_deref().unwrap_or(text)).unwrap_or_else(|_| text.into())
+    exact_json(text).unwrap_or_else(|| text.into())
+}
+
+/// Reads a program's JSON without rounding an integer. `None` if the text is not JSON.
+pub(crate) fn exact_json(text: &str) -> Option<Value> {
+    serde_json::from_str(readable(text).as_deref().unwrap_or(text)).ok()
 }
 
 /// Rewrites JSON that a [`Value`] would round, or that is too deep for one. `None` for other texts.
@@ -229,16 +253,17 @@ fn string_length(text: &str) -> usize {
 }
 
 /// What a method returns without changing anything. This is the word of the node: no proof covers it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[non_exhaustive]
 pub struct QueryResult {
     pub result: Value,
     pub fuel: u64,
     pub events: Vec<ProgramEvent>,
     /// Height of the state that the method has read.
-    #[schema(value_type = u64)]
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub height: Height,
-    #[schema(value_type = String)]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub state_root: StateRoot,
     /// Why the method failed; null if it did not.
     pub error: Option<ProgramError>,

@@ -5,18 +5,18 @@ use ledger::{
     units::Height,
 };
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 /// A snapshot on the node's disk.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Snapshot {
-    #[schema(value_type = u64)]
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub height: Height,
     /// Root of the state in the snapshot.
-    #[schema(value_type = String)]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub root: StateRoot,
     /// Id of the manifest.
-    #[schema(value_type = String)]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub manifest: Hash,
     /// Number of entries.
     pub entries: u64,
@@ -29,15 +29,17 @@ pub struct Snapshot {
 }
 
 /// All snapshots on the node's disk.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Snapshots {
     /// The snapshots, newest first.
     pub snapshots: Vec<Snapshot>,
 }
 
 /// The whole answer of `/v1/snapshots`. [`Snapshots`] reads only its list.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[schema(as = Snapshots, description = "All snapshots on the node's disk.")]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[cfg_attr(feature = "schema", schema(as = Snapshots, description = "All snapshots on the node's disk."))]
 #[non_exhaustive]
 pub struct SnapshotList {
     /// The snapshots, newest first.
@@ -54,16 +56,18 @@ impl SnapshotList {
 }
 
 /// A snapshot that a node could not write.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct FailedSnapshot {
-    #[schema(value_type = u64)]
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub height: Height,
     /// The error, for people.
     pub cause: String,
 }
 
 /// A snapshot with its manifest.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct SnapshotDetail {
     /// The snapshot as in `/v1/snapshots`.
     #[serde(flatten)]

@@ -2,20 +2,17 @@
 
 use ledger::{
     codec,
-    state::{
-        self,
-        entries::{Account, Key, Record, Space},
-    },
+    state::entries::{Account, Key, Record, Space},
 };
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
-use utoipa::ToSchema;
 
 /// The most bytes that the value of an entry may have.
 const VALUE_BYTES_MAX: usize = 1 << 20;
 
 /// An entry of the state before and after a change.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct EntryChange {
     /// `account`, `space`, `record` and so on.
     pub kind: String,
@@ -27,8 +24,9 @@ pub struct EntryChange {
     pub after: Value,
 }
 
-impl From<&state::EntryChange> for EntryChange {
-    fn from(change: &state::EntryChange) -> Self {
+#[cfg(feature = "execute")]
+impl From<&ledger::state::EntryChange> for EntryChange {
+    fn from(change: &ledger::state::EntryChange) -> Self {
         let (kind, key) = entry_name(&change.key);
         let content = |value: &Option<Vec<u8>>| {
             let value = value.as_ref();

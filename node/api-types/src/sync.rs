@@ -2,26 +2,27 @@
 
 use ledger::{keys::PublicKey, units::Height};
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 /// Progress of fetching older blocks.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Backfill {
     /// The first block that the node has; null if it has none yet.
-    #[schema(value_type = Option<u64>)]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
     pub earliest: Option<Height>,
     /// The first block that it will have in the end.
-    #[schema(value_type = u64)]
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub target: Height,
 }
 
 /// Progress of a sync.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct SyncProgress {
     /// `snapshot` or `blocks`.
     pub mode: String,
     /// The height to reach.
-    #[schema(value_type = u64)]
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub height: Height,
     /// Number of chunks verified and stored.
     pub chunks_done: u64,
@@ -41,7 +42,7 @@ pub struct SyncProgress {
     pub peers: u64,
     /// Public keys of the nodes that sent chunks. The node's own key stands for chunks that it already had.
     #[serde(default)]
-    #[schema(value_type = Vec<String>)]
+    #[cfg_attr(feature = "schema", schema(value_type = Vec<String>))]
     pub senders: Vec<PublicKey>,
     /// Which of `senders` sent each chunk; null for a missing one. The chunks are in the order of the state. If there are many, this is an
     /// even sample of them.
@@ -50,12 +51,13 @@ pub struct SyncProgress {
 }
 
 /// The state that a node started from, and why.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Origin {
     /// `folder` (its own data), `snapshot` (fetched from peers) or `genesis` (executes every block).
     pub from: String,
     /// Height of that state.
-    #[schema(value_type = u64)]
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub height: Height,
     /// Explains the choice.
     pub why: String,

@@ -6,10 +6,10 @@ use ledger::{
     units::Height,
 };
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 /// The status of a transaction.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum TransactionStatusKind {
     /// In a block, and executed successfully.
@@ -26,10 +26,11 @@ pub enum TransactionStatusKind {
 }
 
 /// What happened to a transaction.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct TransactionAnswer {
     /// Id of the transaction; null if the bytes could not be decoded.
-    #[schema(value_type = Option<String>)]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
     pub id: Option<TxId>,
     pub status: TransactionStatusKind,
     /// Error code if it failed or its status is unknown, else null.
@@ -41,16 +42,16 @@ pub struct TransactionAnswer {
     pub help: Option<String>,
     /// The transaction that used the same nonce, if this one failed because of it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Option<String>)]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
     pub replaced_by: Option<TxId>,
     /// Height of its block.
-    #[schema(value_type = Option<u64>)]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
     pub height: Option<Height>,
     /// Hash of its block.
-    #[schema(value_type = Option<String>)]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
     pub block_hash: Option<BlockHash>,
     /// State root after its block.
-    #[schema(value_type = Option<String>)]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
     pub state_root: Option<StateRoot>,
     /// Its position in the block, from 0.
     pub index: Option<u32>,
@@ -78,18 +79,21 @@ impl TransactionAnswer {
 }
 
 /// Transactions that wait for a block.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct PendingTransactions {
     /// The newest ones, with what they do.
+    #[cfg_attr(feature = "schema", schema(value_type = Vec<super::ExtendedAnswer>))]
     pub transactions: Vec<TransactionAnswer>,
     /// The number of all transactions that wait at this node.
     pub total: u64,
 }
 
 /// What a transaction would do in the next block.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct DryRun {
-    #[schema(value_type = String)]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub id: TxId,
     /// `would_commit` or `would_fail`.
     pub status: String,
@@ -104,7 +108,8 @@ pub struct DryRun {
     pub changes: Vec<EntryChange>,
 }
 
-/// A [`TransactionAnswer`] or a [`DryRun`] with more fields in the same JSON object.
+/// A [`TransactionAnswer`] or a [`DryRun`] with more fields in the same JSON object. It is here for
+/// released programs: nodes answer with [`Extended`](super::Extended).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct WithFailedOperation<T> {
@@ -140,7 +145,8 @@ impl<T> From<T> for WithFailedOperation<T> {
 }
 
 /// A transaction to submit.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Submission {
     /// The canonical encoding of the signed transaction, in hex or base64.

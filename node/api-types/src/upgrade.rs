@@ -5,43 +5,44 @@ use ledger::{
     units::{Height, Power},
 };
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 /// The protocol version in force, and how far an upgrade is. This is the word of one node.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Upgrade {
-    #[schema(value_type = String)]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub chain_id: ChainId,
     /// The last committed height.
-    #[schema(value_type = u64)]
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub height: Height,
     /// The version in force at that height.
     pub protocol: u32,
     /// The highest version that the answering node supports.
     pub supports: u32,
     /// The voting power that must approve a version.
-    #[schema(value_type = u64)]
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub power_needed: Power,
     /// The validators of the next block.
     pub validators: Vec<UpgradeValidator>,
     /// The addresses of the answering node and of the nodes that are connected to it.
     #[serde(default)]
-    #[schema(value_type = Vec<String>)]
+    #[cfg_attr(feature = "schema", schema(value_type = Vec<String>))]
     pub connected: Vec<Address>,
     /// Those of them that have recent blocks, and so could vote.
     #[serde(default)]
-    #[schema(value_type = Vec<String>)]
+    #[cfg_attr(feature = "schema", schema(value_type = Vec<String>))]
     pub following: Vec<Address>,
 }
 
 /// What a validator runs, and what it has approved.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct UpgradeValidator {
     /// The validator's name in the genesis, if it has one.
     pub name: Option<String>,
-    #[schema(value_type = String)]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub address: Address,
-    #[schema(value_type = u64)]
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub power: Power,
     /// The version of its program; null if it is not connected to the answering node.
     pub version: Option<String>,
@@ -53,14 +54,15 @@ pub struct UpgradeValidator {
 }
 
 /// An approval that waits for a quorum.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct UpgradeApproval {
     /// The id of its transaction.
-    #[schema(value_type = String)]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub id: TxId,
     /// The version that it approves.
     pub protocol: u32,
     /// The last height at which it counts.
-    #[schema(value_type = u64)]
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub last_valid: Height,
 }

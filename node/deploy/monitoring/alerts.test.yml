@@ -15,7 +15,7 @@ tests:
           - exp_labels: {job: tintype, validator: oslo, address: tt1, severity: warning}
             exp_annotations:
               summary: Validator oslo does not vote
-              runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypevalidatorabsent
+              runbook_url: docs/monitoring.md#tintypevalidatorabsent
 
   - interval: 1m
     input_series:
@@ -30,7 +30,7 @@ tests:
           - exp_labels: {job: tintype, severity: critical}
             exp_annotations:
               summary: One more failure can stop the chain tintype
-              runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypenosparevalidator
+              runbook_url: docs/monitoring.md#tintypenosparevalidator
 
   - interval: 1m
     input_series:
@@ -43,7 +43,7 @@ tests:
           - exp_labels: {job: tintype, severity: critical}
             exp_annotations:
               summary: Too many validators of tintype are absent for a block to become final
-              runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypequorumlost
+              runbook_url: docs/monitoring.md#tintypequorumlost
 
   - interval: 1m
     input_series:
@@ -60,7 +60,7 @@ tests:
           - exp_labels: {job: tintype, severity: critical}
             exp_annotations:
               summary: No node of tintype gets blocks
-              runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypechainstalled
+              runbook_url: docs/monitoring.md#tintypechainstalled
 
   - interval: 1m
     input_series:
@@ -75,7 +75,7 @@ tests:
           - exp_labels: {job: tintype, validator: oslo, address: tt1, severity: warning}
             exp_annotations:
               summary: Validator oslo misses more than half of its votes
-              runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypevalidatormissesvotes
+              runbook_url: docs/monitoring.md#tintypevalidatormissesvotes
 
   - interval: 1m
     input_series:
@@ -89,7 +89,7 @@ tests:
           - exp_labels: {job: tintype, instance: a, severity: warning}
             exp_annotations:
               summary: a is a validator, but does not vote
-              runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypevalidatornotvoting
+              runbook_url: docs/monitoring.md#tintypevalidatornotvoting
 
   - interval: 1m
     input_series:
@@ -103,7 +103,7 @@ tests:
           - exp_labels: {job: tintype, severity: warning}
             exp_annotations:
               summary: No node of tintype knows which validators are absent
-              runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypeabsenceunknown
+              runbook_url: docs/monitoring.md#tintypeabsenceunknown
 
   - interval: 1m
     input_series:
@@ -117,7 +117,7 @@ tests:
           - exp_labels: {job: tintype, instance: a, severity: critical}
             exp_annotations:
               summary: a does not answer
-              runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypenodedown
+              runbook_url: docs/monitoring.md#tintypenodedown
 
   - interval: 1m
     input_series:
@@ -130,7 +130,7 @@ tests:
           - exp_labels: {job: tintype, instance: a, severity: warning}
             exp_annotations:
               summary: a is more than 100 blocks behind
-              runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypenodebehind
+              runbook_url: docs/monitoring.md#tintypenodebehind
 
   - interval: 1m
     input_series:
@@ -143,7 +143,7 @@ tests:
           - exp_labels: {job: tintype, instance: a, severity: warning}
             exp_annotations:
               summary: a does not follow the chain
-              runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypenodenotready
+              runbook_url: docs/monitoring.md#tintypenodenotready
 
   - interval: 1m
     input_series:
@@ -156,7 +156,7 @@ tests:
           - exp_labels: {job: tintype, instance: a, severity: critical}
             exp_annotations:
               summary: a computes another state than the chain
-              runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypediverged
+              runbook_url: docs/monitoring.md#tintypediverged
 
   - interval: 1m
     input_series:
@@ -169,7 +169,7 @@ tests:
           - exp_labels: {job: tintype, instance: a, severity: critical}
             exp_annotations:
               summary: A validator has signed another state root than a
-              runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintyperootsdiffer
+              runbook_url: docs/monitoring.md#tintyperootsdiffer
 
   - interval: 1m
     input_series:
@@ -183,7 +183,7 @@ tests:
           - exp_labels: {job: tintype, instance: a, severity: critical}
             exp_annotations:
               summary: a has evidence that a validator signed conflicting messages
-              runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypedoublesigning
+              runbook_url: docs/monitoring.md#tintypedoublesigning
 
   - interval: 1m
     input_series:
@@ -196,7 +196,7 @@ tests:
           - exp_labels: {job: tintype, instance: a, severity: warning}
             exp_annotations:
               summary: The clock of a or of a validator is wrong
-              runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypeclockwrong
+              runbook_url: docs/monitoring.md#tintypeclockwrong
 
   - interval: 1m
     input_series:
@@ -211,7 +211,7 @@ tests:
           - exp_labels: {job: tintype, instance: a, severity: warning}
             exp_annotations:
               summary: The votes of a do not count
-              runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypevotesdonotcount
+              runbook_url: docs/monitoring.md#tintypevotesdonotcount
 
   - interval: 1m
     input_series:
@@ -224,7 +224,7 @@ tests:
           - exp_labels: {job: tintype, instance: a, severity: critical}
             exp_annotations:
               summary: The program of a is too old for the chain
-              runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypeneedsupgrade
+              runbook_url: docs/monitoring.md#tintypeneedsupgrade
 
   - interval: 1m
     input_series:
@@ -237,7 +237,7 @@ tests:
           - exp_labels: {job: tintype, instance: a, severity: warning}
             exp_annotations:
               summary: A background job of a fails
-              runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypejobfailing
+              runbook_url: docs/monitoring.md#tintypejobfailing
 
   - interval: 1m
     input_series:
@@ -251,7 +251,7 @@ tests:
           - exp_labels: {job: tintype, instance: a, volume: node, severity: critical}
             exp_annotations:
               summary: The volume node of a is almost full
-              runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypedisklow
+              runbook_url: docs/monitoring.md#tintypedisklow
 
   - interval: 1m
     input_series:
@@ -264,7 +264,7 @@ tests:
           - exp_labels: {job: tintype, instance: a, volume: node, severity: warning}
             exp_annotations:
               summary: The volume node of a will be full within four days
-              runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypediskfilling
+              runbook_url: docs/monitoring.md#tintypediskfilling
 
   - interval: 1m
     input_series:
@@ -279,7 +279,7 @@ tests:
           - exp_labels: {job: tintype, instance: a, folder: wal, severity: warning}
             exp_annotations:
               summary: Syncs of wal on a are slow
-              runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypediskslow
+              runbook_url: docs/monitoring.md#tintypediskslow
 
   - interval: 1m
     input_series:
@@ -292,7 +292,7 @@ tests:
           - exp_labels: {job: tintype, instance: a, severity: critical}
             exp_annotations:
               summary: The backup a does not follow the chain
-              runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypebackupfailing
+              runbook_url: docs/monitoring.md#tintypebackupfailing
 
   - interval: 1m
     input_series:
@@ -305,4 +305,4 @@ tests:
           - exp_labels: {job: tintype, instance: a, severity: warning}
             exp_annotations:
               summary: The backup a lacks blocks
-              runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypebackupincomplete
+              runbook_url: docs/monitoring.md#tintypebackupincomplete

@@ -1,4 +1,5 @@
 # Prometheus alerts for Tintype. They expect one job for each chain, as in prometheus.yml.
+# Each runbook_url is a page of the manual. Put the address of your copy in front of it to get links.
 # Test changes with `promtool test rules alerts.test.yml`.
 groups:
   - name: tintype
@@ -8,7 +9,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Validator {{ $labels.validator }} does not vote"
-          runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypevalidatorabsent
+          runbook_url: docs/monitoring.md#tintypevalidatorabsent
 
       - alert: TintypeNoSpareValidator
         expr: |
@@ -19,14 +20,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "One more failure can stop the chain {{ $labels.job }}"
-          runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypenosparevalidator
+          runbook_url: docs/monitoring.md#tintypenosparevalidator
 
       - alert: TintypeQuorumLost
         expr: min by (job) (tintype_spare_power) < 0
         labels: {severity: critical}
         annotations:
           summary: "Too many validators of {{ $labels.job }} are absent for a block to become final"
-          runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypequorumlost
+          runbook_url: docs/monitoring.md#tintypequorumlost
 
       - alert: TintypeChainStalled
         expr: |
@@ -36,7 +37,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "No node of {{ $labels.job }} gets blocks"
-          runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypechainstalled
+          runbook_url: docs/monitoring.md#tintypechainstalled
 
       - alert: TintypeValidatorMissesVotes
         expr: |
@@ -49,7 +50,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Validator {{ $labels.validator }} misses more than half of its votes"
-          runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypevalidatormissesvotes
+          runbook_url: docs/monitoring.md#tintypevalidatormissesvotes
 
       - alert: TintypeValidatorNotVoting
         expr: tintype_validator == 1 and tintype_voting == 0
@@ -57,7 +58,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is a validator, but does not vote"
-          runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypevalidatornotvoting
+          runbook_url: docs/monitoring.md#tintypevalidatornotvoting
 
       - alert: TintypeAbsenceUnknown
         expr: max by (job) (tintype_absence_known) == 0
@@ -65,7 +66,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "No node of {{ $labels.job }} knows which validators are absent"
-          runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypeabsenceunknown
+          runbook_url: docs/monitoring.md#tintypeabsenceunknown
 
       - alert: TintypeNodeDown
         expr: up{job=~"tintype.*"} == 0
@@ -73,7 +74,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} does not answer"
-          runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypenodedown
+          runbook_url: docs/monitoring.md#tintypenodedown
 
       - alert: TintypeNodeBehind
         expr: tintype_blocks_behind > 100
@@ -81,7 +82,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is more than 100 blocks behind"
-          runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypenodebehind
+          runbook_url: docs/monitoring.md#tintypenodebehind
 
       - alert: TintypeNodeNotReady
         expr: tintype_ready == 0
@@ -89,28 +90,28 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} does not follow the chain"
-          runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypenodenotready
+          runbook_url: docs/monitoring.md#tintypenodenotready
 
       - alert: TintypeDiverged
         expr: tintype_diverged == 1
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} computes another state than the chain"
-          runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypediverged
+          runbook_url: docs/monitoring.md#tintypediverged
 
       - alert: TintypeRootsDiffer
         expr: tintype_roots_differing > 0
         labels: {severity: critical}
         annotations:
           summary: "A validator has signed another state root than {{ $labels.instance }}"
-          runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintyperootsdiffer
+          runbook_url: docs/monitoring.md#tintyperootsdiffer
 
       - alert: TintypeDoubleSigning
         expr: tintype_double_signers > 0
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has evidence that a validator signed conflicting messages"
-          runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypedoublesigning
+          runbook_url: docs/monitoring.md#tintypedoublesigning
 
       - alert: TintypeClockWrong
         expr: tintype_clocks_wrong > 0
@@ -118,7 +119,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The clock of {{ $labels.instance }} or of a validator is wrong"
-          runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypeclockwrong
+          runbook_url: docs/monitoring.md#tintypeclockwrong
 
       - alert: TintypeVotesDoNotCount
         expr: tintype_votes_included == 0 and tintype_votes_checked >= 50
@@ -126,14 +127,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The votes of {{ $labels.instance }} do not count"
-          runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypevotesdonotcount
+          runbook_url: docs/monitoring.md#tintypevotesdonotcount
 
       - alert: TintypeNeedsUpgrade
         expr: tintype_needs_upgrade == 1
         labels: {severity: critical}
         annotations:
           summary: "The program of {{ $labels.instance }} is too old for the chain"
-          runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypeneedsupgrade
+          runbook_url: docs/monitoring.md#tintypeneedsupgrade
 
       - alert: TintypeJobFailing
         expr: tintype_jobs_failing > 0
@@ -141,7 +142,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A background job of {{ $labels.instance }} fails"
-          runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypejobfailing
+          runbook_url: docs/monitoring.md#tintypejobfailing
 
       - alert: TintypeBackupFailing
         expr: tintype_backup_ready == 0
@@ -149,7 +150,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The backup {{ $labels.instance }} does not follow the chain"
-          runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypebackupfailing
+          runbook_url: docs/monitoring.md#tintypebackupfailing
 
       - alert: TintypeBackupIncomplete
         expr: tintype_backup_missing_blocks > 0 and delta(tintype_backup_missing_blocks[10m]) >= 0
@@ -157,7 +158,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The backup {{ $labels.instance }} lacks blocks"
-          runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypebackupincomplete
+          runbook_url: docs/monitoring.md#tintypebackupincomplete
 
       - alert: TintypeDiskLow
         expr: tintype_disk_free_bytes < tintype_disk_reserve_bytes
@@ -165,7 +166,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The volume {{ $labels.volume }} of {{ $labels.instance }} is almost full"
-          runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypedisklow
+          runbook_url: docs/monitoring.md#tintypedisklow
 
       - alert: TintypeDiskFilling
         expr: predict_linear(tintype_disk_free_bytes[6h], 4 * 86400) < 0
@@ -173,7 +174,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The volume {{ $labels.volume }} of {{ $labels.instance }} will be full within four days"
-          runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypediskfilling
+          runbook_url: docs/monitoring.md#tintypediskfilling
 
       - alert: TintypeDiskSlow
         expr: histogram_quantile(0.99, rate(tintype_fsync_seconds_bucket[5m])) > 0.25
@@ -181,4 +182,4 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Syncs of {{ $labels.folder }} on {{ $labels.instance }} are slow"
-          runbook_url: https://github.com/tintype/tintype/blob/main/docs/monitoring.md#tintypediskslow
+          runbook_url: docs/monitoring.md#tintypediskslow

@@ -1,57 +1,58 @@
 //! Blocks, light blocks and state roots.
 
 use super::{
-    Api,
-    error::{ApiError, ApiResult},
-    extract::{self, DetailsQuery, HASH_DIGITS, LightQuery, NoQuery, Path, Query},
+    error::{ApiError, ApiResult, Json},
+    extract::{self, Call, DetailsQuery, HASH_DIGITS, LightQuery, NoQuery},
     past,
-    types::{self, TransactionContent, TransactionDetail},
+    types::{
+        self, BlockFacts, ExtendedBlock, ExtendedDetail, Receipt, TransactionContent,
+        TransactionDetail,
+    },
 };
 use crate::handle::{Backend, BlockName, ReadError, light_block_or_later};
-use axum::{Json, extract::State};
 use ledger::{block::CommittedBlock, state::legacy::transaction_id, units::Height};
 
 #[utoipa::path(get, path = types::paths::BLOCK, tag = "chain", summary = "Show a block",
     params(("name" = String, Path, description = "A height, 8 or more hex digits of a hash, or `latest`", pattern = "^([0-9]+|latest|(0[xX])?[0-9a-fA-F]{8,64})$"), DetailsQuery),
     responses(
-        (status = 200, description = "The block", body = types::Block),
+        (status = 200, description = "The block", body = ExtendedBlock),
         (status = "4XX", description = "The request is invalid, nothing was found, or the node no longer keeps it", body = types::ErrorDocument),
     ))]
-pub(super) async fn block(
-    State(api): State<Api>,
-    Path(name): Path,
-    Query(DetailsQuery { details }): Query<DetailsQuery>,
-) -> ApiResult<types::Block> {
-    api.read(move |node| {
-        let committed = named(&name, |name| past::block(node, name));
-        let committed = committed.map_err(|error| with_searched_blocks(node, &name, error))?;
-        let details = details.then(|| all_details(&committed).collect());
-        let CommittedBlock {
-            block,
-            certificate,
-            outcomes,
-        } = committed;
-        let header = block.header;
-        Ok(Json(types::Block {
-            height: header.height,
-            hash: header.hash(),
-            parent: header.parent,
-            time: header.time,
-            round: header.round,
-            proposer: header.proposer,
-            state_root: header.state_root,
-            transactions: block
-                .transactions
-                .iter()
-                .map(|signed| transaction_id(header.protocol_version, signed))
-                .collect(),
-            outcomes: Some(outcomes.iter().map(|outcome| outcome.code).collect()),
-            transactions_detail: details,
-            header,
-            certificate,
-        }))
-    })
-    .await
+pub(super) fn block(node: &dyn Backend, call: &Call) -> ApiResult<ExtendedBlock> {
+    let (name, DetailsQuery { details }) = call.named()?;
+    let committed = named(name, |name| past::block(node, name));
+    let committed = committed.map_err(|error| with_searched_blocks(node, name, error))?;
+    let all = &committed.block.transactions;
+    let mut facts = BlockFacts::default();
+    let sent = all.iter().filter(|one| !one.transaction.is_made_by_node());
+    facts.sent_transactions = sent.count() as u64;
+    let indexes = || Vec::from_iter((0..).take(all.len()));
+    facts.transactions_detail = details.then(|| extended_details(&committed, &indexes()));
+    let CommittedBlock {
+        block,
+        certificate,
+        outcomes,
+    } = committed;
+    let header = block.header;
+    let block = types::Block {
+        height: header.height,
+        hash: header.hash(),
+        parent: header.parent,
+        time: header.time,
+        round: header.round,
+        proposer: header.proposer,
+        state_root: header.state_root,
+        transactions: block
+            .transactions
+            .iter()
+            .map(|signed| transaction_id(header.protocol_version, signed))
+            .collect(),
+        outcomes: Some(outcomes.iter().map(|outcome| outcome.code).collect()),
+        transactions_detail: None,
+        header,
+        certificate,
+    };
+    Ok(Json(ExtendedBlock::new(block, facts)))
 }
 
 /// A node that does not know a hash may lack its block.
@@ -71,13 +72,15 @@ fn with_searched_blocks(node: &dyn Backend, name: &str, error: ApiError) -> ApiE
     }
 }
 
-/// Describes all transactions of a block, in order.
-pub(super) fn all_details(block: &CommittedBlock) -> impl Iterator<Item = TransactionDetail> {
-    let count = u32::try_from(block.outcomes.len()).unwrap_or(u32::MAX);
-    (0..count).filter_map(|index| detail(block, index))
+/// Describes the transactions at these positions in a block, with their facts and receipts.
+pub(super) fn extended_details(block: &CommittedBlock, indexes: &[u32]) -> Vec<ExtendedDetail> {
+    let details = indexes.iter().filter_map(|index| detail(block, *index));
+    ExtendedDetail::all(
+        details.collect(),
+        Receipt::all_in(&block.block.transactions, indexes),
+    )
 }
 
-/// Describes the transaction at a position in a block.
 pub(super) fn detail(block: &CommittedBlock, index: u32) -> Option<TransactionDetail> {
     let at = usize::try_from(index).ok()?;
     let signed = block.block.transactions.get(at)?;
@@ -129,26 +132,20 @@ fn named<T>(name: &str, find: impl Fn(&BlockName) -> Result<T, ReadError>) -> Re
         (status = 200, description = "What a light client needs to verify the block's header", body = types::LightBlock),
         (status = "4XX", description = "The request is invalid, nothing was found, or the node no longer keeps it", body = types::ErrorDocument),
     ))]
-pub(super) async fn light(
-    State(api): State<Api>,
-    Path(name): Path,
-    Query(LightQuery { or_later }): Query<LightQuery>,
-) -> ApiResult<types::LightBlock> {
-    api.read(move |node| {
-        past::check_begun(node)?;
-        let block = named(&name, |name| match name {
-            BlockName::Height(height) if or_later => light_block_or_later(node, *height),
-            name => node.light_block(name),
-        })?;
-        Ok(Json(types::LightBlock {
-            height: block.header.height,
-            hash: block.header.hash(),
-            header: block.header,
-            certificate: block.certificate,
-            validators: block.validators,
-        }))
-    })
-    .await
+pub(super) fn light(node: &dyn Backend, call: &Call) -> ApiResult<types::LightBlock> {
+    let (name, LightQuery { or_later }) = call.named()?;
+    past::check_begun(node)?;
+    let block = named(name, |name| match name {
+        BlockName::Height(height) if or_later => light_block_or_later(node, *height),
+        name => node.light_block(name),
+    })?;
+    Ok(Json(types::LightBlock {
+        height: block.header.height,
+        hash: block.header.hash(),
+        header: block.header,
+        certificate: block.certificate,
+        validators: block.validators,
+    }))
 }
 
 #[utoipa::path(get, path = types::paths::ROOT, tag = "chain", summary = "Show the state root of a height",
@@ -157,16 +154,9 @@ pub(super) async fn light(
         (status = 200, description = "The state root after that height, as this node has it", body = types::Root),
         (status = "4XX", description = "The request is invalid, the height is not reached, or the node no longer keeps it", body = types::ErrorDocument),
     ))]
-pub(super) async fn root(
-    State(api): State<Api>,
-    Path(height): Path,
-    Query(NoQuery {}): Query<NoQuery>,
-) -> ApiResult<types::Root> {
-    let height = extract::height(&height)?;
-    api.read(move |node| {
-        let root = node.root(height)?;
-        let name = node.status().name;
-        Ok(Json(types::Root { name, height, root }))
-    })
-    .await
+pub(super) fn root(node: &dyn Backend, call: &Call) -> ApiResult<types::Root> {
+    let (height, NoQuery {}) = call.at_height()?;
+    let root = node.root(height)?;
+    let name = node.status().name;
+    Ok(Json(types::Root { name, height, root }))
 }

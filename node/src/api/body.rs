@@ -28,11 +28,8 @@ use serde::{
 };
 use std::fmt;
 
-/// Largest JSON body, in bytes.
 pub(super) const JSON_BYTES_MAX: usize = 4 << 20;
-/// Largest binary body, in bytes.
 pub(super) const BINARY_BYTES_MAX: usize = 8 << 20;
-/// Most transactions in one request.
 pub(super) const TRANSACTIONS_MAX: usize = 10_000;
 
 /// A decoded transaction, not yet verified, or why it could not be decoded.
@@ -44,7 +41,6 @@ pub(super) struct BodyMemory {
     _active: ActiveRequest,
 }
 
-/// The transactions of a body.
 pub(super) enum RequestTransactions {
     /// One transaction: the response is its answer.
     One(Box<DecodeResult>),
@@ -187,7 +183,6 @@ fn decode_text(text: &str) -> DecodeResult {
     SignedTransaction::decode(&bytes)
 }
 
-/// The texts in a JSON body.
 enum TransactionTexts {
     One(String),
     /// Texts past the limit are counted but not kept, so `count` may be larger than the number of texts.

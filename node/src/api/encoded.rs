@@ -1,13 +1,11 @@
 //! Blocks and pictured transactions in their canonical encoding, a page at a time, for backups.
 
 use super::{
-    Api,
     error::ApiError,
-    extract::{self, BodiesQuery, NoQuery, Path, Query},
-    types,
+    extract::{BodiesQuery, Call, NoQuery},
+    past, types,
 };
-use crate::handle::{BlockName, ReadError};
-use axum::{extract::State, http::header, response::IntoResponse};
+use crate::handle::{Backend, BlockName, ReadError};
 use ledger::codec;
 
 /// A page gets no further item once it has this many bytes.
@@ -20,26 +18,15 @@ const PAGE_BLOCKS_MAX: u64 = 256;
         (status = 200, description = "An encoded list of committed blocks, empty if there is none yet: see docs/formats.md", body = types::Bytes, content_type = "application/octet-stream"),
         (status = "4XX", description = "The request is invalid, or the node no longer keeps the block", body = types::ErrorDocument),
     ))]
-pub(super) async fn blocks(
-    State(api): State<Api>,
-    Path(from): Path,
-    Query(NoQuery {}): Query<NoQuery>,
-) -> Result<impl IntoResponse, ApiError> {
-    let from = extract::height(&from)?;
-    let page = api.read(move |node| {
-        let blocks = (0..PAGE_BLOCKS_MAX)
-            .map(|n| super::past::block(node, &BlockName::Height(from.after(n))));
-        let blocks = blocks.take_while(|block| !matches!(block, Err(ReadError::Future { .. })));
-        // A page ends before a hole.
-        let blocks = blocks
-            .enumerate()
-            .take_while(|(n, block)| *n == 0 || !matches!(block, Err(ReadError::Pruned { .. })));
-        page(blocks.map(|(_, block)| Ok(codec::encode(&block?))))
-    });
-    Ok((
-        [(header::CONTENT_TYPE, "application/octet-stream")],
-        page.await?,
-    ))
+pub(super) fn blocks(node: &dyn Backend, call: &Call) -> Result<Vec<u8>, ApiError> {
+    let (from, NoQuery {}) = call.at_height()?;
+    let blocks = (0..PAGE_BLOCKS_MAX).map(|n| past::block(node, &BlockName::Height(from.after(n))));
+    let blocks = blocks.take_while(|block| !matches!(block, Err(ReadError::Future { .. })));
+    // A page ends before a hole.
+    let blocks = blocks
+        .enumerate()
+        .take_while(|(n, block)| *n == 0 || !matches!(block, Err(ReadError::Pruned { .. })));
+    page(blocks.map(|(_, block)| Ok(codec::encode(&block?))))
 }
 
 #[utoipa::path(get, path = types::paths::PICTURE_BODIES, tag = "snapshots", summary = "Download the transactions of a picture that are in no block",
@@ -48,23 +35,10 @@ pub(super) async fn blocks(
         (status = 200, description = "An encoded list of signed transactions, ordered by id. The last page is empty", body = types::Bytes, content_type = "application/octet-stream"),
         (status = "4XX", description = "The request is invalid", body = types::ErrorDocument),
     ))]
-pub(super) async fn bodies(
-    State(api): State<Api>,
-    Path(height): Path,
-    Query(BodiesQuery { after }): Query<BodiesQuery>,
-) -> Result<impl IntoResponse, ApiError> {
-    let height = extract::height(&height)?;
-    let page = api.read(move |node| {
-        let kept = node.pictured(height, after.unwrap_or_default());
-        page(
-            kept.iter()
-                .map(|transaction| Ok(codec::encode(transaction.signed()))),
-        )
-    });
-    Ok((
-        [(header::CONTENT_TYPE, "application/octet-stream")],
-        page.await?,
-    ))
+pub(super) fn bodies(node: &dyn Backend, call: &Call) -> Result<Vec<u8>, ApiError> {
+    let (height, BodiesQuery { after }) = call.at_height()?;
+    let kept = node.pictured(height, after.unwrap_or_default());
+    page(kept.iter().map(|one| Ok(codec::encode(one.signed()))))
 }
 
 /// Encodes the first of some encoded items as a list.

@@ -2,33 +2,53 @@
 
 use super::{
     codes::{self, ErrorCode},
-    types::{ErrorBody, ErrorDocument, StateProof},
+    types::{ErrorBody, ErrorFacts, ExtendedError, StateProof, TransactionStatusKind},
 };
 use crate::handle::{ReadError, Refusal};
 use axum::{
-    Json,
     http::{HeaderValue, StatusCode, header},
     response::{IntoResponse, Response},
 };
 use ledger::{
+    hash::TxId,
     program::vm::OutOfMemory,
     state::{ViewError, tree::NotStored},
     units::Height,
 };
 
 /// A failed request: the status and the document it is answered with.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct ApiError {
     status: StatusCode,
-    document: Box<ErrorDocument>,
-    /// The released type of the document has no room for these fields of its `error`.
-    further: Vec<(&'static str, serde_json::Value)>,
+    document: Box<SentError>,
 }
 
-pub(super) const FIRST_HEIGHT_SEARCHED: &str = "first_height_searched";
+/// [`ErrorDocument`](super::types::ErrorDocument), with the fields that it has no room for.
+#[derive(Clone, Debug, serde::Serialize)]
+struct SentError {
+    error: ExtendedError,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    absence: Option<StateProof>,
+}
 
-/// The result of a handler that answers with JSON.
 pub(super) type ApiResult<T> = Result<Json<T>, ApiError>;
+
+/// Unlike axum's, it writes to a `Vec`, as the events and the node's files do. So the code that
+/// writes a document is compiled once.
+pub(super) struct Json<T>(pub T);
+
+impl<T: serde::Serialize> IntoResponse for Json<T> {
+    fn into_response(self) -> Response {
+        json_response(serde_json::to_vec(&self.0))
+    }
+}
+
+fn json_response(text: serde_json::Result<Vec<u8>>) -> Response {
+    match text {
+        Ok(text) => ([(header::CONTENT_TYPE, "application/json")], text).into_response(),
+        Err(_) => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
+    }
+}
 
 impl ApiError {
     pub(super) fn new(
@@ -45,11 +65,10 @@ impl ApiError {
         };
         Self {
             status,
-            document: Box::new(ErrorDocument {
-                error,
+            document: Box::new(SentError {
+                error: ExtendedError::new(error, ErrorFacts::default()),
                 absence: None,
             }),
-            further: Vec::new(),
         }
     }
 
@@ -84,7 +103,6 @@ impl ApiError {
         Self::new(StatusCode::SERVICE_UNAVAILABLE, "not_ready", message, help)
     }
 
-    /// The node itself failed.
     pub(super) fn internal(message: impl Into<String>) -> Self {
         let help = "check the node's log and its disk";
         let status = StatusCode::INTERNAL_SERVER_ERROR;
@@ -92,26 +110,30 @@ impl ApiError {
     }
 
     pub(super) fn is_not_found(&self) -> bool {
-        self.document.error.code == "not_found"
+        self.document.error.base.code == "not_found"
     }
 
     pub(super) fn with_help(mut self, help: String) -> Self {
-        self.document.error.help = help;
+        self.document.error.base.help = help;
         self
     }
 
-    pub(super) fn with_first_height_searched(self, height: Height) -> Self {
-        self.with_field(FIRST_HEIGHT_SEARCHED, &height)
+    pub(super) fn with_first_height_searched(mut self, height: Height) -> Self {
+        self.document.error.facts.first_height_searched = Some(height);
+        self
     }
 
-    pub(super) fn with_field(mut self, name: &'static str, value: &impl serde::Serialize) -> Self {
-        self.further.push((name, serde_json::json!(value)));
+    /// Says that a transaction may be committed in spite of this error.
+    pub(super) fn with_undecided(mut self, id: Option<TxId>, last_valid: Option<Height>) -> Self {
+        let facts = &mut self.document.error.facts;
+        (facts.id, facts.last_valid) = (id, last_valid);
+        facts.status = Some(TransactionStatusKind::Unknown);
         self
     }
 
     /// Adds a proof that the requested entry does not exist.
     pub(super) fn with_absence(mut self, state_proof: StateProof) -> Self {
-        self.document.absence = Some(Box::new(state_proof));
+        self.document.absence = Some(state_proof);
         self
     }
 }
@@ -194,15 +216,7 @@ impl IntoResponse for ApiError {
             self.status,
             StatusCode::SERVICE_UNAVAILABLE | StatusCode::TOO_MANY_REQUESTS
         );
-        let mut response = if self.further.is_empty() {
-            (self.status, Json(self.document)).into_response()
-        } else {
-            let mut document = serde_json::json!(self.document);
-            for (name, value) in self.further {
-                document["error"][name] = value;
-            }
-            (self.status, Json(document)).into_response()
-        };
+        let mut response = (self.status, Json(self.document)).into_response();
         let headers = response.headers_mut();
         if can_retry {
             headers.insert(header::RETRY_AFTER, HeaderValue::from_static("1"));

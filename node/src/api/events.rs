@@ -14,9 +14,8 @@ use super::{
     error::ApiError,
     extract::{EventsQuery, Query, parameter_bytes},
     past,
-    programs::receipts,
     slots::{ActiveRequest, Client, Slot},
-    types::{self, BlockEvent, BlockWithReceipts, EventPosition},
+    types::{self, BlockEvent, EventPosition, Extended, ExtendedBlockEvent, Receipt},
 };
 use crate::handle::{Backend, BlockName, ReadError};
 use axum::{
@@ -31,7 +30,7 @@ use futures_util::{StreamExt, stream};
 use ledger::{
     block::CommittedBlock,
     hash::Address,
-    state::{block_subjects, entries::Key, legacy::transaction_id},
+    state::{block_subjects, entries::Key, failed_calls, legacy::transaction_id},
     units::Height,
 };
 use std::{collections::BTreeSet, convert::Infallible, sync::Arc, time::Duration};
@@ -67,7 +66,10 @@ impl Filter {
     /// Whether the client asked for a transaction with these subjects.
     fn selects(&self, subjects: &BTreeSet<Key>) -> bool {
         let is_in_space = |space: &String| match &self.key_prefix {
-            None => subjects.contains(&Key::Space(space.clone())),
+            None => {
+                subjects.contains(&Key::Space(space.clone()))
+                    || self.query.failed && subjects.contains(&failed_calls(space))
+            }
             Some(prefix) => subjects.iter().any(|subject| match subject {
                 Key::Record { space: its, key } => its == space && key.starts_with(prefix),
                 _ => false,
@@ -78,7 +80,7 @@ impl Filter {
     }
 
     /// The event for a block. `None` if the client did not ask for any of its transactions.
-    fn event(&self, committed: &CommittedBlock) -> Option<BlockWithReceipts> {
+    fn event(&self, committed: &CommittedBlock) -> Option<ExtendedBlockEvent> {
         let (header, all) = (&committed.block.header, &committed.block.transactions);
         let mut selected: Vec<u32> = (0..).take(all.len()).collect();
         if self.has_filter() {
@@ -98,14 +100,13 @@ impl Filter {
             ..BlockEvent::new(header, committed.certificate.round, ids.collect())
         };
         let receipts = match self.has_details() {
-            true => receipts(committed, selected),
+            true => Receipt::all_in(all, &selected),
             false => Vec::new(),
         };
-        Some(BlockWithReceipts { block, receipts })
+        Some(ExtendedBlockEvent::of(block, receipts))
     }
 }
 
-/// The state of one event stream.
 struct Listener {
     api: Api,
     filter: Arc<Filter>,
@@ -301,7 +302,7 @@ impl Listener {
                     }
                     Err(broadcast::error::RecvError::Closed) => return None,
                 };
-                self.select(event).as_ref().and_then(encode)
+                self.select(event).and_then(encode)
             };
             if event.is_some() {
                 return event;
@@ -337,28 +338,32 @@ async fn read_event(
     let filter = Arc::clone(filter);
     api.read(move |node| {
         let event = filter.event(&past::block(node, &BlockName::Height(height))?);
-        Ok(event.and_then(|block| encode_as("block", Some(height), &block)))
+        Ok(event.and_then(encode_block))
     })
     .await
 }
 
-fn encode(event: &types::Event) -> Option<Event> {
-    let id = match event {
-        types::Event::Block(block) => Some(block.height),
-        _ => None,
-    };
-    encode_as(event.name(), id, event)
+fn encode(event: types::Event) -> Option<Event> {
+    match event {
+        types::Event::Block(block) => encode_block(ExtendedBlockEvent::of(block, Vec::new())),
+        other => encode_as(other.name(), None, &other),
+    }
+}
+
+fn encode_block(block: ExtendedBlockEvent) -> Option<Event> {
+    let height = block.base.height;
+    let event = Extended::new(types::Event::Block(block.base), block.facts);
+    encode_as(event.base.name(), Some(height), &event)
 }
 
 fn encode_as(name: &str, id: Option<Height>, event: &impl serde::Serialize) -> Option<Event> {
+    let text = serde_json::to_string(event);
+    let text = text.inspect_err(|error| tracing::warn!(%error, name, "failed to encode an event"));
     let mut encoded = Event::default().event(name);
     if let Some(height) = id {
         encoded = encoded.id(height.to_string());
     }
-    encoded
-        .json_data(event)
-        .inspect_err(|error| tracing::warn!(%error, name, "failed to encode an event"))
-        .ok()
+    Some(encoded.data(text.ok()?))
 }
 
 #[cfg(test)]

@@ -12,9 +12,8 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use flate2::{Compression, write::GzEncoder};
-use ledger::units::TimestampMs;
+use ledger::{sorting, units::TimestampMs};
 use std::{
-    collections::{BTreeMap, BTreeSet},
     io::Write,
     sync::LazyLock,
     time::{Duration, SystemTime, UNIX_EPOCH},
@@ -31,25 +30,15 @@ const INLINE_SCRIPT: &str = "sha256-JF8BtRXqEQE3RWTP/8YVm/G0vx8yoPkQ1MzUArndXMY=
 /// See [`is_recent`].
 const RECENT: Duration = Duration::from_secs(3);
 
-struct File {
-    content: &'static [u8],
-    compressed: Vec<u8>,
-}
-
-/// Compressed at the first request.
-static COMPRESSED: LazyLock<BTreeMap<&str, File>> = LazyLock::new(|| {
-    let file = |(path, content): &(&'static str, &'static [u8])| {
+/// In the order of [`FILES`]. Compressed at the first request.
+static COMPRESSED: LazyLock<Vec<Vec<u8>>> = LazyLock::new(|| {
+    let compress = |(_, content): &(&str, &[u8])| {
         let mut encoder = GzEncoder::new(Vec::new(), Compression::best());
         // Writing to memory cannot fail. If it did, browsers would get an incomplete file and say so.
         let _ = encoder.write_all(content);
-        let compressed = encoder.finish().unwrap_or_default();
-        let file = File {
-            content,
-            compressed,
-        };
-        (*path, file)
+        encoder.finish().unwrap_or_default()
     };
-    FILES.iter().map(file).collect()
+    FILES.iter().map(compress).collect()
 });
 
 /// Answers `/` with the page, and paths under `/explorer/` and `/client/` with its files.
@@ -59,7 +48,8 @@ pub(super) async fn file(
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
     let path = if uri.path() == "/" { PAGE } else { uri.path() };
-    let Some(file) = COMPRESSED.get(path) else {
+    let mut files = FILES.iter().zip(&*COMPRESSED);
+    let Some((&(_, content), compressed)) = files.find(|((name, _), _)| *name == path) else {
         let message = format!("there is no file {}", super::extract::shortened(path));
         return Err(ApiError::not_found(message, "open the page `/`"));
     };
@@ -71,12 +61,12 @@ pub(super) async fn file(
     let mut response = match path {
         PAGE if uri.path() == PAGE => {
             // Its links are relative to `/`.
-            let page = page_with_news(&api, file.content).await;
+            let page = page_with_news(&api, content).await;
             page.replace("=\"explorer/", "=\"").into_response()
         }
-        PAGE => page_with_news(&api, file.content).await.into_response(),
-        _ if is_compressed => file.compressed.as_slice().into_response(),
-        _ => file.content.into_response(),
+        PAGE => page_with_news(&api, content).await.into_response(),
+        _ if is_compressed => compressed.as_slice().into_response(),
+        _ => content.into_response(),
     };
     let headers = response.headers_mut();
     if is_compressed {
@@ -131,10 +121,12 @@ fn content_type(path: &str) -> &'static str {
 /// open.
 fn content_policy(api: &Api) -> String {
     let listed = &api.config.testnet;
-    let mut sources = BTreeSet::from(["'self'".to_owned()]);
+    let mut sources = vec!["'self'".to_owned()];
     sources.extend(listed.is_testnet().then(|| "http://127.0.0.1:*".to_owned()));
     sources.extend(listed.remote_origins().iter().map(|origin| source(origin)));
-    let sources = Vec::from_iter(sources).join(" ");
+    sorting::by(&mut sources, Ord::cmp);
+    sources.dedup();
+    let sources = sources.join(" ");
     format!(
         "default-src 'none'; script-src 'self' '{INLINE_SCRIPT}'; worker-src 'self'; \
          style-src 'self'; img-src 'self' data:; connect-src {sources}; frame-ancestors 'none'; \

@@ -1,6 +1,6 @@
 //! Extractors for requests. Every invalid part of a request yields an error document that says what is valid.
 
-use super::error::ApiError;
+use super::{Api, error::ApiError};
 use axum::{
     extract::{FromRequestParts, RawPathParams},
     http::{Uri, request::Parts},
@@ -12,6 +12,8 @@ use utoipa::IntoParams;
 
 /// Fewest hex digits of a prefix that can name a block, transaction or account.
 const PREFIX_DIGITS_MIN: usize = 8;
+/// Longest name in a path, in bytes. The chain's own limits can be lower.
+const NAME_BYTES_MAX: usize = 256;
 /// Hex digits of a whole hash.
 pub(super) const HASH_DIGITS: usize = 64;
 
@@ -22,11 +24,15 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequestParts<S> for Query<T> {
     type Rejection = ApiError;
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, ApiError> {
-        let help = "see /openapi.json for the parameters of this path";
-        axum::extract::Query::try_from_uri(&parts.uri)
-            .map(|axum::extract::Query(query)| Self(query))
-            .map_err(|e| ApiError::bad_request(without_secrets(&e.body_text()), help))
+        query(&parts.uri).map(Self)
     }
+}
+
+fn query<T: DeserializeOwned>(uri: &Uri) -> Result<T, ApiError> {
+    let help = "see /openapi.json for the parameters of this path";
+    axum::extract::Query::try_from_uri(uri)
+        .map(|axum::extract::Query(query)| query)
+        .map_err(|e| ApiError::bad_request(without_secrets(&e.body_text()), help))
 }
 
 /// The single variable part of a path.
@@ -47,8 +53,52 @@ impl<S: Send + Sync> FromRequestParts<S> for Path {
     }
 }
 
+/// A request whose handler only reads, and runs on a blocking thread.
+pub(super) struct Call {
+    pub api: Api,
+    pub uri: Uri,
+    pub path: Result<Path, ApiError>,
+}
+
+impl Call {
+    pub fn query<T: DeserializeOwned>(&self) -> Result<T, ApiError> {
+        query(&self.uri)
+    }
+
+    /// The first variable part of the path, and the query.
+    pub fn named<T: DeserializeOwned>(&self) -> Result<(&str, T), ApiError> {
+        let Path(name) = self.path.as_ref().map_err(Clone::clone)?;
+        Ok((name, self.query()?))
+    }
+
+    pub fn at_height<T: DeserializeOwned>(&self) -> Result<(Height, T), ApiError> {
+        let (name, query) = self.named()?;
+        Ok((height(name)?, query))
+    }
+
+    /// The space in a path below `/v1/spaces/`, and the query.
+    pub fn in_space<T: DeserializeOwned>(&self) -> Result<(String, T), ApiError> {
+        let (query, bytes) = (self.query()?, segment(&self.uri, 2));
+        let fits = (1..=NAME_BYTES_MAX).contains(&bytes.len());
+        let name = String::from_utf8(bytes).ok().filter(|_| fits);
+        let message = "the name of the space is empty, too long or not UTF-8";
+        let wrong = || ApiError::bad_request(message, "give the percent-encoded name of a space");
+        Ok((name.ok_or_else(wrong)?, query))
+    }
+
+    pub fn record_key(&self) -> Result<Vec<u8>, ApiError> {
+        let key = segment(&self.uri, 4);
+        if (1..=NAME_BYTES_MAX).contains(&key.len()) {
+            return Ok(key);
+        }
+        let message = format!("a record's key must have 1 to {NAME_BYTES_MAX} bytes");
+        let help = "percent-encode the key in the path";
+        Err(ApiError::bad_request(message, help))
+    }
+}
+
 /// Which state to read.
-#[derive(Clone, Copy, Debug, Default, Deserialize, IntoParams)]
+#[derive(Clone, Copy, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub(super) struct StateQuery {
@@ -57,12 +107,11 @@ pub(super) struct StateQuery {
     pub height: Option<Height>,
     /// Include a proof of the answer.
     #[serde(default)]
-    #[param(required = false)]
     pub proof: bool,
 }
 
 /// One page of a list of records.
-#[derive(Clone, Copy, Debug, Default, Deserialize, IntoParams)]
+#[derive(Clone, Copy, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub(super) struct PageQuery {
@@ -71,7 +120,6 @@ pub(super) struct PageQuery {
     pub height: Option<Height>,
     /// Include a proof of the answer.
     #[serde(default)]
-    #[param(required = false)]
     pub proof: bool,
     /// Only records after this place: `next_after` of the previous page.
     #[param(value_type = Option<String>, pattern = "^(0[xX])?[0-9a-fA-F]{64}$")]
@@ -82,7 +130,7 @@ pub(super) struct PageQuery {
 }
 
 /// A page of a history.
-#[derive(Clone, Debug, Default, Deserialize, IntoParams)]
+#[derive(Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub(super) struct HistoryQuery {
@@ -94,10 +142,13 @@ pub(super) struct HistoryQuery {
     /// On a restored chain, continue with the carried transactions and the predecessor's blocks.
     #[serde(default)]
     pub past: bool,
+    /// Only for a space: also the failed transactions that call, deploy or renounce its program.
+    #[serde(default)]
+    pub failed: bool,
 }
 
 /// Which transactions of a picture to send.
-#[derive(Clone, Copy, Debug, Default, Deserialize, IntoParams)]
+#[derive(Clone, Copy, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub(super) struct BodiesQuery {
@@ -107,7 +158,7 @@ pub(super) struct BodiesQuery {
 }
 
 /// Which pending transactions to list.
-#[derive(Clone, Copy, Debug, Default, Deserialize, IntoParams)]
+#[derive(Clone, Copy, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub(super) struct PendingQuery {
@@ -120,7 +171,7 @@ pub(super) struct PendingQuery {
 }
 
 /// Which events to send.
-#[derive(Clone, Debug, Default, Deserialize, IntoParams)]
+#[derive(Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub(super) struct EventsQuery {
@@ -138,46 +189,45 @@ pub(super) struct EventsQuery {
     pub space: Option<String>,
     /// With `space`: only changes of records whose keys begin with this. Bytes that are no text are written as %XX.
     pub key: Option<String>,
+    /// With `space` and without `key`: also the failed transactions that call, deploy or renounce its program.
+    #[serde(default)]
+    pub failed: bool,
     /// Include what each transaction does. Always true with `account` or `space`.
     #[serde(default)]
-    #[param(required = false)]
     pub details: bool,
 }
 
 /// Whether to describe transactions.
-#[derive(Clone, Copy, Debug, Default, Deserialize, IntoParams)]
+#[derive(Clone, Copy, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub(super) struct DetailsQuery {
     /// Include what each transaction does.
     #[serde(default)]
-    #[param(required = false)]
     pub details: bool,
 }
 
-#[derive(Clone, Copy, Debug, Default, Deserialize, IntoParams)]
+#[derive(Clone, Copy, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub(super) struct LightQuery {
     /// If the height is pruned, answer with the next header that the node has.
     #[serde(default)]
-    #[param(required = false)]
     pub or_later: bool,
 }
 
 /// Whether to send a transaction, or only to say what it would do.
-#[derive(Clone, Copy, Debug, Default, Deserialize, IntoParams)]
+#[derive(Clone, Copy, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub(super) struct SubmitQuery {
     /// Send nothing, and answer what the single transaction would do in the next block.
     #[serde(default)]
-    #[param(required = false)]
     pub dry_run: bool,
 }
 
 /// A subtree of the state, named by a prefix of its places.
-#[derive(Clone, Copy, Debug, Default, Deserialize, IntoParams)]
+#[derive(Clone, Copy, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub(super) struct PrefixQuery {
@@ -186,12 +236,12 @@ pub(super) struct PrefixQuery {
     pub prefix: Option<Place>,
     /// Length of the prefix in bits.
     #[serde(default)]
-    #[param(required = false, maximum = 256)]
+    #[param(maximum = 256)]
     pub bits: u16,
 }
 
 /// An inclusive range of places in the state.
-#[derive(Clone, Copy, Debug, Deserialize, IntoParams)]
+#[derive(Clone, Copy, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub(super) struct RangeQuery {
@@ -204,7 +254,7 @@ pub(super) struct RangeQuery {
 }
 
 /// How long to wait for a transaction.
-#[derive(Clone, Copy, Debug, Default, Deserialize, IntoParams)]
+#[derive(Clone, Copy, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub(super) struct WaitQuery {
@@ -214,7 +264,7 @@ pub(super) struct WaitQuery {
 }
 
 /// For paths without parameters: any parameter is an error.
-#[derive(Clone, Copy, Debug, Default, Deserialize)]
+#[derive(Clone, Copy, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct NoQuery {}
 

@@ -1,25 +1,35 @@
 //! The transactions of an account, a space or a record, newest first.
 
 use super::{
-    Api,
-    blocks::detail,
-    error::{ApiError, ApiResult},
-    extract::{self, HistoryQuery, Path, Query, shortened},
-    past,
-    query::{self, record_key, space_name},
-    types::{self, TransactionDetail},
+    blocks::extended_details,
+    error::{ApiError, ApiResult, Json},
+    extract::{Call, HistoryQuery, shortened},
+    past, query,
+    types::{self, ExtendedDetail},
 };
-use crate::handle::{Backend, BlockName, Position};
-use axum::{Json, extract::State, http::Uri};
-use ledger::state::entries::Key;
+use crate::handle::{Backend, BlockName, HistoryPage, Position};
+use ledger::{
+    sorting,
+    state::{entries::Key, failed_calls},
+    units::Height,
+};
 
-/// Transactions on a page by default.
 const TRANSACTIONS_DEFAULT: u64 = 20;
 /// Most transactions on a page. Each may need a block to be read.
 const TRANSACTIONS_MAX: u64 = 100;
-/// A page ends once its transactions have this many hex digits. The JSON of a transaction can be
+/// A page ends once its transactions have this many hex digits and bytes of receipts.
+/// The JSON of a transaction can be
 /// five times as long as its digits, and clients read at most 64 MiB.
 const PAGE_DIGITS_MAX: usize = 8 << 20;
+
+/// [`types::History`], with the fields that its released items have no room for.
+#[derive(serde::Serialize)]
+pub(super) struct Page {
+    transactions: Vec<ExtendedDetail>,
+    next: Option<String>,
+    from_height: Height,
+    to_height: Height,
+}
 
 #[utoipa::path(get, path = types::paths::ACCOUNT_HISTORY, tag = "transactions", summary = "Show what an account sent and received",
     params(("address" = String, Path, description = "The address, as for the account itself", pattern = "^((0[xX])?[0-9a-fA-F]{8,64}|[tT]{2}1[0-9a-zA-Z]{58})$"), HistoryQuery),
@@ -27,13 +37,10 @@ const PAGE_DIGITS_MAX: usize = 8 << 20;
         (status = 200, description = "The transactions that the account sent, and the transfers that it received", body = types::History),
         (status = "4XX", description = "The request is invalid, or the node keeps no history", body = types::ErrorDocument),
     ))]
-pub(super) async fn account(
-    State(api): State<Api>,
-    Path(address): Path,
-    Query(page): Query<HistoryQuery>,
-) -> ApiResult<types::History> {
-    let address = query::address(api.node.genesis(), &address)?;
-    history(&api, Key::Account(address), page).await
+pub(super) fn account(node: &dyn Backend, call: &Call) -> ApiResult<Page> {
+    let (address, page) = call.named()?;
+    let address = query::address(node.genesis(), address)?;
+    history(node, &Key::Account(address), &page)
 }
 
 #[utoipa::path(get, path = types::paths::SPACE_HISTORY, tag = "transactions", summary = "Show who changed what in a space",
@@ -42,13 +49,9 @@ pub(super) async fn account(
         (status = 200, description = "The transactions that changed something in the space", body = types::History),
         (status = "4XX", description = "The request is invalid, or the node keeps no history", body = types::ErrorDocument),
     ))]
-pub(super) async fn space(
-    State(api): State<Api>,
-    uri: Uri,
-    Query(page): Query<HistoryQuery>,
-) -> ApiResult<types::History> {
-    let space = space_name(extract::segment(&uri, 2))?;
-    history(&api, Key::Space(space), page).await
+pub(super) fn space(node: &dyn Backend, call: &Call) -> ApiResult<Page> {
+    let (space, page) = call.in_space()?;
+    history(node, &Key::Space(space), &page)
 }
 
 #[utoipa::path(get, path = types::paths::RECORD_HISTORY, tag = "transactions", summary = "Show who changed a record",
@@ -58,17 +61,13 @@ pub(super) async fn space(
         (status = 200, description = "The transactions that wrote or deleted the record", body = types::History),
         (status = "4XX", description = "The request is invalid, or the node keeps no history", body = types::ErrorDocument),
     ))]
-pub(super) async fn record(
-    State(api): State<Api>,
-    uri: Uri,
-    Query(page): Query<HistoryQuery>,
-) -> ApiResult<types::History> {
-    let space = space_name(extract::segment(&uri, 2))?;
-    let key = record_key(extract::segment(&uri, 4))?;
-    history(&api, Key::Record { space, key }, page).await
+pub(super) fn record(node: &dyn Backend, call: &Call) -> ApiResult<Page> {
+    let (space, page) = call.in_space()?;
+    let key = call.record_key()?;
+    history(node, &Key::Record { space, key }, &page)
 }
 
-async fn history(api: &Api, subject: Key, page: HistoryQuery) -> ApiResult<types::History> {
+fn history(node: &dyn Backend, subject: &Key, page: &HistoryQuery) -> ApiResult<Page> {
     let limit = page.limit.unwrap_or(TRANSACTIONS_DEFAULT);
     if !(1..=TRANSACTIONS_MAX).contains(&limit) {
         let message = format!("a page cannot have {limit} transactions");
@@ -76,34 +75,46 @@ async fn history(api: &Api, subject: Key, page: HistoryQuery) -> ApiResult<types
         return Err(ApiError::bad_request(message, help));
     }
     let before = page.before.as_deref().map(parse_position).transpose()?;
-    api.read(move |node| {
-        let limit = usize::try_from(limit).unwrap_or(usize::MAX);
-        let wants_past = page.past;
-        let mut page = node.history(&subject, before, limit)?;
-        if wants_past {
-            past::extend_history(
-                node,
-                &mut page,
-                &subject,
-                before.unwrap_or(Position::LAST),
-                limit,
-            )?;
+
+    let limit = usize::try_from(limit).unwrap_or(usize::MAX);
+    let read = |subject: &Key| {
+        let mut found = node.chain()?.history(subject, before, limit)?;
+        if page.past {
+            let before = before.unwrap_or(Position::LAST);
+            past::extend_history(node, &mut found, subject, before, limit)?;
         }
-        let transactions = details(node, &page.positions)?;
-        let is_cut = |last: &Position| page.positions.last() != Some(last);
-        let last = transactions.last().map(|last| Position {
-            height: last.height,
-            index: last.index,
-        });
-        let next = last.filter(is_cut).or(page.next);
-        Ok(Json(types::History {
-            transactions,
-            next: next.map(|at| format!("{}-{}", at.height, at.index)),
-            from_height: page.from,
-            to_height: page.to,
-        }))
-    })
-    .await
+        Ok::<_, ApiError>(found)
+    };
+    let page = match subject {
+        Key::Space(name) if page.failed => merge(read(subject)?, read(&failed_calls(name))?, limit),
+        _ => read(subject)?,
+    };
+    let transactions = details(node, &page.positions)?;
+    let is_cut = |last: &Position| page.positions.last() != Some(last);
+    let last = transactions.last().map(|last| Position {
+        height: last.base.height,
+        index: last.base.index,
+    });
+    let next = last.filter(is_cut).or(page.next);
+    Ok(Json(Page {
+        transactions,
+        next: next.map(|at| format!("{}-{}", at.height, at.index)),
+        from_height: page.from,
+        to_height: page.to,
+    }))
+}
+
+/// One page of two histories. It covers the blocks that both cover.
+fn merge(mut page: HistoryPage, other: HistoryPage, limit: usize) -> HistoryPage {
+    (page.from, page.to) = (page.from.max(other.from), page.to.min(other.to));
+    let cut = page.next.max(other.next);
+    page.positions.extend(other.positions);
+    page.positions.retain(|at| Some(*at) >= cut);
+    sorting::by(&mut page.positions, |a, b| b.cmp(a));
+    let has_more = page.positions.len() > limit;
+    page.positions.truncate(limit);
+    page.next = page.positions.last().copied().filter(|_| has_more).or(cut);
+    page
 }
 
 fn parse_position(text: &str) -> Result<Position, ApiError> {
@@ -122,15 +133,19 @@ fn parse_position(text: &str) -> Result<Position, ApiError> {
 
 /// Reads the transactions at these positions, as far as they fit on a page. Neighbours from one
 /// block need a single read.
-fn details(node: &dyn Backend, positions: &[Position]) -> Result<Vec<TransactionDetail>, ApiError> {
+fn details(node: &dyn Backend, positions: &[Position]) -> Result<Vec<ExtendedDetail>, ApiError> {
     let (mut details, mut digits) = (Vec::with_capacity(positions.len()), 0);
     for of_block in positions.chunk_by(|a, b| a.height == b.height) {
         let Some(first) = of_block.first() else {
             continue;
         };
         let block = past::block(node, &BlockName::Height(first.height))?;
-        for detail in of_block.iter().filter_map(|at| detail(&block, at.index)) {
-            digits += detail.content.transaction.len();
+        let indexes: Vec<u32> = of_block.iter().map(|at| at.index).collect();
+        for detail in extended_details(&block, &indexes) {
+            let receipt = detail.facts.receipt.iter();
+            let receipt =
+                receipt.map(|receipt| serde_json::to_vec(receipt).map_or(0, |text| text.len()));
+            digits += detail.base.content.transaction.len() + receipt.sum::<usize>();
             details.push(detail);
             if digits >= PAGE_DIGITS_MAX {
                 return Ok(details);

@@ -4,14 +4,13 @@
 //! request before, so a node that nobody asks does no work.
 
 use super::{
-    Api,
-    error::{ApiError, ApiResult},
-    extract::{self, PageQuery, Query, shortened},
-    query::{found_or_error, space_name, state_at, state_proof},
+    error::{ApiError, ApiResult, Json},
+    extract::{self, Call, PageQuery, shortened},
+    query::{NO_SPACE_HELP, existing},
     records::{page_limits, state_query},
     types::{self, ProvenRecord, RecordRange},
 };
-use axum::{Json, extract::State, http::Uri};
+use crate::handle::Backend;
 use hashlink::LruCache;
 use ledger::{
     codec,
@@ -46,7 +45,7 @@ impl KeyOrders {
     }
 }
 
-#[derive(Clone, Debug, Default, Deserialize, utoipa::IntoParams)]
+#[derive(Deserialize, utoipa::IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 #[expect(dead_code, reason = "the keys are read from the query as bytes")]
@@ -59,7 +58,6 @@ pub(super) struct KeyRangeQuery {
     to_key: Option<String>,
     /// Begin with the highest key.
     #[serde(default)]
-    #[param(required = false)]
     reverse: bool,
     /// Most records on the page, by default 100. A page may have fewer although more records follow.
     #[param(minimum = 1, maximum = 1000)]
@@ -69,7 +67,6 @@ pub(super) struct KeyRangeQuery {
     height: Option<Height>,
     /// Include a proof of each record.
     #[serde(default)]
-    #[param(required = false)]
     proof: bool,
 }
 
@@ -79,12 +76,8 @@ pub(super) struct KeyRangeQuery {
         (status = 200, description = "The first records of the range", body = RecordRange),
         (status = "4XX", description = "The request is invalid, nothing was found, or the node no longer keeps it", body = types::ErrorDocument),
     ))]
-pub(super) async fn list(
-    State(api): State<Api>,
-    uri: Uri,
-    Query(query): Query<KeyRangeQuery>,
-) -> ApiResult<RecordRange> {
-    let space = space_name(extract::segment(&uri, 2))?;
+pub(super) fn list(node: &dyn Backend, call: &Call) -> ApiResult<RecordRange> {
+    let (space, query) = call.in_space::<KeyRangeQuery>()?;
     let page = PageQuery {
         height: query.height,
         proof: query.proof,
@@ -92,50 +85,37 @@ pub(super) async fn list(
         limit: query.limit,
     };
     let (limits, at) = (page_limits(&page)?, state_query(&page));
-    let bytes = |name| extract::parameter_bytes(uri.query()?, name);
+    let bytes = |name| extract::parameter_bytes(call.uri.query()?, name);
     let range = KeyRange {
         prefix: bytes("prefix").unwrap_or_default(),
         from: bytes("from_key"),
         to: bytes("to_key"),
         reverse: query.reverse,
     };
-    let orders = Arc::clone(&api.key_orders);
-    api.read(move |node| {
-        let state = state_at(node, at)?;
-        let state_proof = state_proof(node, &state, &Key::Space(space.clone()), at)?;
-        found_or_error(
-            state.entry::<Space>(&space)?,
-            || format!("space {:?}", shortened(&space)),
-            "check the name, and whether the space was created after that height",
-            &state_proof,
-            at,
-        )?;
-        let (subtree, sorted) = (
-            state.tree().subtree(&Key::space_subtree(&space))?,
-            orders.of(&space),
-        );
-        let mut sorted = sorted.lock().unwrap_or_else(PoisonError::into_inner);
-        sorted.update(&space, subtree);
-        let keys = sorted.first(
-            &range,
-            usize::try_from(limits.entries + 1).unwrap_or(usize::MAX),
-        );
-        drop(sorted);
-        let records = read(&state, &space, &keys, limits, at.proof)?;
-        let next = keys.get(records.len());
-        if next.is_some() {
-            node.keep_for_reader(state.height());
-        }
-        Ok(Json(RecordRange {
-            space,
-            records,
-            next: next.map(|key| String::from_utf8_lossy(key).into_owned()),
-            next_hex: next.map(hex::encode),
-            complete: false,
-            state_proof,
-        }))
-    })
-    .await
+    let what = || format!("space {:?}", shortened(&space));
+    let (_, state, state_proof) = existing::<Space>(node, at, &space, &what, NO_SPACE_HELP)?;
+    let subtree = state.tree().subtree(&Key::space_subtree(&space))?;
+    let sorted = call.api.key_orders.of(&space);
+    let mut sorted = sorted.lock().unwrap_or_else(PoisonError::into_inner);
+    sorted.update(&space, subtree);
+    let keys = sorted.first(
+        &range,
+        usize::try_from(limits.entries + 1).unwrap_or(usize::MAX),
+    );
+    drop(sorted);
+    let records = read(&state, &space, &keys, limits, at.proof)?;
+    let next = keys.get(records.len());
+    if next.is_some() {
+        node.keep_for_reader(state.height());
+    }
+    Ok(Json(RecordRange {
+        space,
+        records,
+        next: next.map(|key| String::from_utf8_lossy(key).into_owned()),
+        next_hex: next.map(hex::encode),
+        complete: false,
+        state_proof,
+    }))
 }
 
 /// The records of as many keys as fit on a page, and at least one.

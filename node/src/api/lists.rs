@@ -1,15 +1,13 @@
 //! The accounts and the spaces of the chain in pages. Each page can have its own proof.
 
 use super::{
-    Api,
-    error::{ApiError, ApiResult},
-    extract::{PageQuery, Query},
-    query::{state_at, state_proof_with},
+    error::{ApiError, ApiResult, Json},
+    extract::{Call, PageQuery},
+    query::state_proof_with,
     records::{page_limits, state_query},
     types::{self, StateProof},
 };
 use crate::handle::Backend;
-use axum::{Json, extract::State};
 use ledger::{
     codec,
     state::{
@@ -27,57 +25,47 @@ const ENTRY_BYTES_MAX: usize = 1 << 20;
     (status = 200, description = "A page of the accounts", body = types::Accounts),
     (status = "4XX", description = "The request is invalid, or the node does not keep this state", body = types::ErrorDocument),
 ))]
-pub(super) async fn accounts(
-    State(api): State<Api>,
-    Query(page): Query<PageQuery>,
-) -> ApiResult<types::Accounts> {
-    api.read(move |node| {
-        let page = read_page(node, Key::accounts_subtree(), page)?;
-        let known = node.genesis().accounts.iter();
-        let known: HashMap<_, _> = known.map(|known| (known.address, &known.name)).collect();
-        let account = |(key, account): (Key, Account)| {
-            let Key::Account(address) = key else {
-                return None;
-            };
-            let name = known.get(&address).map(|name| (*name).clone());
-            Some(types::ListedAccount::new(name, address, &account))
+pub(super) fn accounts(node: &dyn Backend, call: &Call) -> ApiResult<types::Accounts> {
+    let page = call.query()?;
+    let page = read_page(node, Key::accounts_subtree(), page)?;
+    let known = node.genesis().accounts.iter();
+    let known: HashMap<_, _> = known.map(|known| (known.address, &known.name)).collect();
+    let account = |(key, account): (Key, Account)| {
+        let Key::Account(address) = key else {
+            return None;
         };
-        Ok(Json(types::Accounts {
-            accounts: page.entries.into_iter().filter_map(account).collect(),
-            next_after: page.next_after,
-            state_proof: page.state_proof,
-        }))
-    })
-    .await
+        let name = known.get(&address).map(|name| (*name).clone());
+        Some(types::ListedAccount::new(name, address, &account))
+    };
+    Ok(Json(types::Accounts {
+        accounts: page.entries.into_iter().filter_map(account).collect(),
+        next_after: page.next_after,
+        state_proof: page.state_proof,
+    }))
 }
 
 #[utoipa::path(get, path = types::paths::SPACES, tag = "state", summary = "List the spaces", params(PageQuery), responses(
     (status = 200, description = "A page of the spaces", body = types::Spaces),
     (status = "4XX", description = "The request is invalid, or the node does not keep this state", body = types::ErrorDocument),
 ))]
-pub(super) async fn spaces(
-    State(api): State<Api>,
-    Query(page): Query<PageQuery>,
-) -> ApiResult<types::Spaces> {
-    api.read(move |node| {
-        let page = read_page::<Space>(node, Key::spaces_subtree(), page)?;
-        let mut spaces = Vec::with_capacity(page.entries.len());
-        for (key, space) in page.entries {
-            let Key::Space(name) = key else {
-                continue;
-            };
-            let records = page.state.tree().subtree(&Key::space_subtree(&name))?;
-            let records = records.map(|r| r.totals().entries).unwrap_or_default();
-            let summary = types::SpaceSummary::new(&space, records);
-            spaces.push(types::ListedSpace { name, summary });
-        }
-        Ok(Json(types::Spaces {
-            spaces,
-            next_after: page.next_after,
-            state_proof: page.state_proof,
-        }))
-    })
-    .await
+pub(super) fn spaces(node: &dyn Backend, call: &Call) -> ApiResult<types::Spaces> {
+    let page = call.query()?;
+    let page = read_page::<Space>(node, Key::spaces_subtree(), page)?;
+    let mut spaces = Vec::with_capacity(page.entries.len());
+    for (key, space) in page.entries {
+        let Key::Space(name) = key else {
+            continue;
+        };
+        let records = page.state.tree().subtree(&Key::space_subtree(&name))?;
+        let records = records.map(|r| r.totals().entries).unwrap_or_default();
+        let summary = types::SpaceSummary::new(&space, records);
+        spaces.push(types::ListedSpace { name, summary });
+    }
+    Ok(Json(types::Spaces {
+        spaces,
+        next_after: page.next_after,
+        state_proof: page.state_proof,
+    }))
 }
 
 struct Page<E> {
@@ -87,21 +75,20 @@ struct Page<E> {
     state_proof: StateProof,
 }
 
-/// Reads a page of the entries in a subtree.
 fn read_page<E: Entry>(
     node: &dyn Backend,
     subtree: Prefix,
     page: PageQuery,
 ) -> Result<Page<E>, ApiError> {
     let (limits, at) = (page_limits(&page)?, state_query(&page));
-    let state = state_at(node, at)?;
+    let state = node.state(at.height)?;
     let all = PlaceRange::from(subtree);
     let range = page.after.map_or(Some(all), |place| all.after(&place));
     let range = range.ok_or_else(|| {
         let message = "`after` is not a place in this list";
         ApiError::bad_request(message, "use `next_after` of a page of the same list")
     })?;
-    let internal = |why: String| ApiError::internal(why);
+    let internal = ApiError::internal;
     let proof = state.tree().prove_range(range, limits)?;
     let proven = proof.verify(state.root(), range);
     let proven = proven.map_err(|e| internal(e.to_string()))?;

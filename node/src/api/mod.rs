@@ -19,7 +19,7 @@
 mod abandoned;
 mod blocks;
 mod body;
-mod caught_up;
+
 mod codes;
 mod encoded;
 mod error;
@@ -46,6 +46,7 @@ mod server;
 mod slots;
 mod snapshots;
 mod states;
+mod submit;
 #[cfg(test)]
 mod tests;
 mod transactions;
@@ -57,6 +58,7 @@ pub use server::serve;
 use crate::{
     config::TestnetNodes,
     handle::{Backend, Handle},
+    tasks,
 };
 use error::ApiError;
 use std::{fmt, sync::Arc};
@@ -90,7 +92,6 @@ impl fmt::Debug for ApiConfig {
 struct Api {
     node: Handle,
     config: Arc<ApiConfig>,
-    /// Whether the API listens on a loopback address.
     loopback: bool,
     limits: Arc<guard::Limits>,
     key_orders: Arc<key_range::KeyOrders>,
@@ -121,7 +122,7 @@ impl Api {
         read: impl FnOnce(&dyn Backend) -> Result<T, ApiError> + Send + 'static,
     ) -> Result<T, ApiError> {
         let node = self.node.clone();
-        tokio::task::spawn_blocking(move || read(node.as_ref()))
+        tasks::spawn_blocking(move || read(node.as_ref()))
             .await
             .unwrap_or_else(|e| Err(ApiError::internal(format!("the request failed: {e}"))))
     }

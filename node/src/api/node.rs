@@ -2,13 +2,18 @@
 
 use super::{
     Api,
-    error::{ApiError, ApiResult},
-    extract::{NoQuery, Query},
+    error::{ApiError, ApiResult, Json},
+    extract::{Call, NoQuery},
     types,
 };
-use axum::{Json, extract::State, http::header, response::IntoResponse};
+use crate::handle::Backend;
+use axum::{
+    extract::State,
+    http::header,
+    response::{IntoResponse, Response},
+};
 use ledger::units::TimestampMs;
-use std::{sync::Arc, time::SystemTime};
+use std::time::SystemTime;
 
 #[utoipa::path(get, path = "/health", tag = "node", summary = "Check that the process runs", responses(
     (status = 200, description = "The process is running", body = types::Health),
@@ -23,8 +28,8 @@ pub(super) async fn health() -> Json<types::Health> {
     (status = 200, description = "The node follows the chain", body = types::Ready),
     (status = 503, description = "The node does not follow the chain; the message says why", body = types::ErrorDocument),
 ))]
-pub(super) async fn ready(State(api): State<Api>) -> ApiResult<types::Ready> {
-    let status = api.read(|node| Ok(node.status())).await?;
+pub(super) fn ready(node: &dyn Backend, _: &Call) -> ApiResult<types::Ready> {
+    let status = node.status();
     if status.ready {
         let height = status.height;
         return Ok(Json(types::Ready {
@@ -35,8 +40,28 @@ pub(super) async fn ready(State(api): State<Api>) -> ApiResult<types::Ready> {
     Err(ApiError::not_ready(why_not_ready(&status)))
 }
 
-/// Explains why a node does not follow the chain.
-pub(super) fn why_not_ready(status: &types::Status) -> String {
+#[utoipa::path(get, path = "/caught-up", tag = "node", summary = "Check that the node is as far as its peers", responses(
+    (status = 200, description = "The node follows the chain, or waits with its peers for a quorum", body = types::Health),
+    (status = 503, description = "The node is behind, has no peer, or disagrees with the chain", body = types::ErrorDocument),
+))]
+pub(super) fn caught_up(node: &dyn Backend, _: &Call) -> ApiResult<types::Health> {
+    // The probe for restarting nodes one by one. `/ready` fails on all nodes while the chain lacks
+    // a quorum. A rolling update that waits for it would stop at the first node, even if the
+    // update is what gives the chain its quorum back.
+    let status = node.status();
+    let waits_for_quorum = status.stands_still_seconds.is_some()
+        && status.peers > 0
+        && status.sync.is_none()
+        && status.alarm.is_none();
+    if !status.ready && !waits_for_quorum {
+        return Err(ApiError::not_ready(why_not_ready(&status)));
+    }
+    Ok(Json(types::Health {
+        status: "ok".into(),
+    }))
+}
+
+fn why_not_ready(status: &types::Status) -> String {
     let height = status.height;
     let is_snapshot = |sync: &types::SyncProgress| sync.mode == "snapshot";
     if let (None, Some(seconds)) = (&status.alarm, status.stands_still_seconds)
@@ -70,68 +95,54 @@ pub(super) fn why_not_ready(status: &types::Status) -> String {
 #[utoipa::path(get, path = "/metrics", tag = "node", summary = "Show metrics for Prometheus", responses(
     (status = 200, description = "All metrics in the Prometheus text format", body = String, content_type = "text/plain"),
 ))]
-pub(super) async fn metrics(State(api): State<Api>) -> Result<impl IntoResponse, ApiError> {
-    let text = api.read(|node| Ok(node.metrics())).await?;
+pub(super) fn metrics(node: &dyn Backend, _: &Call) -> Result<Response, ApiError> {
     let kind = "text/plain; version=0.0.4; charset=utf-8";
-    Ok(([(header::CONTENT_TYPE, kind)], text))
+    Ok(([(header::CONTENT_TYPE, kind)], node.metrics()).into_response())
 }
 
 #[utoipa::path(get, path = types::paths::STATUS, tag = "node", summary = "Show the state of the node", responses(
     (status = 200, description = "The state of the node", body = types::StatusDocument),
 ))]
-pub(super) async fn status(
-    State(api): State<Api>,
-    Query(NoQuery {}): Query<NoQuery>,
-) -> ApiResult<types::StatusDocument> {
-    let read = api.read(|node| Ok((node.status(), node.absence())));
-    let (status, absence) = read.await?;
+pub(super) fn status(node: &dyn Backend, call: &Call) -> ApiResult<types::StatusDocument> {
+    let NoQuery {} = call.query()?;
+    let (status, absence) = (node.status(), node.absence());
     let since = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
     let clock = TimestampMs(u64::try_from(since.as_millis()).unwrap_or(u64::MAX));
-    Ok(Json(types::StatusDocument::new(status, absence, clock)))
+    let mut document = types::StatusDocument::new(status, absence, clock);
+    document.last_block_sent_transactions = node.sent_transactions(document.status.height);
+    Ok(Json(document))
 }
 
 #[utoipa::path(get, path = types::paths::OUTAGES, tag = "node", summary = "List the times in which validators were absent", responses(
     (status = 200, description = "The outages that this node has observed, newest first", body = types::Outages),
 ))]
-pub(super) async fn outages(
-    State(api): State<Api>,
-    Query(NoQuery {}): Query<NoQuery>,
-) -> ApiResult<types::Outages> {
-    api.read(|node| Ok(Json(node.outages()))).await
+pub(super) fn outages(node: &dyn Backend, call: &Call) -> ApiResult<types::Outages> {
+    let NoQuery {} = call.query()?;
+    Ok(Json(node.outages()))
 }
 
 #[utoipa::path(get, path = types::paths::NETWORK, tag = "node", summary = "List the other nodes", responses(
     (status = 200, description = "The nodes of a testnet, and the node's remotes. Their pages can use this API", body = types::Network),
 ))]
-pub(super) async fn network(
-    State(api): State<Api>,
-    Query(NoQuery {}): Query<NoQuery>,
-) -> ApiResult<types::Network> {
-    let testnet = Arc::clone(&api.config.testnet);
-    let nodes = api.read(move |node| {
-        let mut nodes = testnet.nodes().to_vec();
-        for other in &mut nodes {
-            other.address = other.public_key.map(|key| key.address());
-            other.connected = other.public_key.and_then(|key| node.is_connected(&key));
-        }
-        Ok(nodes)
-    });
-    Ok(Json(types::Network {
-        nodes: nodes.await?,
-    }))
+pub(super) fn network(node: &dyn Backend, call: &Call) -> ApiResult<types::Network> {
+    let NoQuery {} = call.query()?;
+    let mut nodes = call.api.config.testnet.nodes().to_vec();
+    for other in &mut nodes {
+        other.address = other.public_key.map(|key| key.address());
+        other.connected = other.public_key.and_then(|key| node.is_connected(&key));
+    }
+    Ok(Json(types::Network { nodes }))
 }
 
 #[utoipa::path(get, path = types::paths::CHARTS, tag = "node", summary = "Show figures of the last hour", responses(
     (status = 200, description = "Figures of the last hour", body = types::Charts),
 ))]
-pub(super) async fn charts(
-    State(api): State<Api>,
-    Query(NoQuery {}): Query<NoQuery>,
-) -> ApiResult<types::Charts> {
+pub(super) fn charts(node: &dyn Backend, call: &Call) -> ApiResult<types::Charts> {
+    let NoQuery {} = call.query()?;
     let interval = crate::handle::CHART_INTERVAL.as_millis();
     Ok(Json(types::Charts {
         interval_ms: u64::try_from(interval).unwrap_or(u64::MAX),
-        samples: api.node.charts(),
+        samples: node.charts(),
     }))
 }
 

@@ -14,7 +14,6 @@ const REQUEST_PRIVATE: HeaderName =
     HeaderName::from_static("access-control-request-private-network");
 const ALLOW_PRIVATE: HeaderName = HeaderName::from_static("access-control-allow-private-network");
 
-/// Whether the list allows this origin.
 pub(super) fn is_listed(list: &[String], origin: &str) -> bool {
     let is_same = |listed: &String| listed == "*" || listed.eq_ignore_ascii_case(origin);
     origin != "null" && list.iter().any(is_same)

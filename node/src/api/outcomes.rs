@@ -1,27 +1,23 @@
 //! Says what became of a transaction in a block: its code, its message, and which operation failed.
 
 use super::{
-    Api, codes,
-    error::FIRST_HEIGHT_SEARCHED,
-    programs::receipts,
+    Api,
+    codes::{self, ErrorCode},
     slots::Client,
-    types::{Receipt, TransactionAnswer, TransactionStatusKind, WithFailedOperation},
+    types::{
+        ExtendedAnswer, Receipt, TransactionAnswer, TransactionContent, TransactionFacts,
+        TransactionStatusKind,
+    },
 };
-use crate::handle::{BlockName, Inclusion, Position};
+use crate::handle::{BlockName, Inclusion, Position, Refusal};
 use ledger::{
     block::CommittedBlock,
     hash::TxId,
-    program::receipt::PROGRAM_FAILED,
+    meaning::Reason,
     state::{Code, FailedOperation, Outcome},
-    transaction::{Operation, outcome_message},
+    transaction::{Operation, SignedTransaction, TransactionError, outcome_message},
     units::Height,
 };
-use utoipa::openapi::{
-    ArrayBuilder, ObjectBuilder, OpenApi, Ref, RefOr, Schema,
-    schema::{SchemaType, Type},
-};
-
-pub(super) type Answer = WithFailedOperation<TransactionAnswer>;
 
 pub(super) fn pending(id: TxId) -> TransactionAnswer {
     TransactionAnswer {
@@ -41,12 +37,22 @@ pub(super) fn pending(id: TxId) -> TransactionAnswer {
 }
 
 /// Adds to the answer about a pending or unknown transaction how long it can be committed.
-pub(super) fn until(mut answer: TransactionAnswer, last_valid: Height) -> Answer {
+pub(super) fn until(mut answer: TransactionAnswer, last_valid: Height) -> ExtendedAnswer {
     let message = &answer.message;
     answer.message = format!("{message}; it may still be committed until height {last_valid}");
-    let mut answer = Answer::from(answer);
-    answer.last_valid = Some(last_valid);
+    let mut answer = ExtendedAnswer::from(answer);
+    answer.facts.last_valid = Some(last_valid);
     answer
+}
+
+/// The answer about a pending transaction, with what it does.
+pub(super) fn pending_with_content(id: TxId, signed: &SignedTransaction) -> ExtendedAnswer {
+    let mut found = until(pending(id), signed.transaction.last_valid);
+    found.base.content = Some(TransactionContent::from(signed));
+    let last_valid = found.facts.last_valid;
+    found.facts = TransactionFacts::of(&signed.transaction, None, None);
+    found.facts.last_valid = last_valid;
+    found
 }
 
 /// The message about an outcome, and the position of the operation that failed. `operations` are
@@ -69,7 +75,7 @@ pub(super) fn in_block(
     committed: &Inclusion,
     failed: Option<FailedOperation>,
     operations: &[Operation],
-) -> Answer {
+) -> ExtendedAnswer {
     let why = codes::outcome(committed.outcome.code);
     let status = match why {
         None => TransactionStatusKind::Committed,
@@ -87,14 +93,21 @@ pub(super) fn in_block(
         index: Some(committed.index),
         ..pending(id)
     };
-    Answer::new(answer, failed_operation)
+    let mut found = ExtendedAnswer::from(answer);
+    found.facts.failed_operation = failed_operation;
+    found
 }
 
 /// The operation at which a transaction failed, if it did and the node remembers it.
 pub(super) fn remembered(api: &Api, committed: &Inclusion) -> Option<FailedOperation> {
     let Inclusion { height, index, .. } = *committed;
     let has_failed = committed.outcome.code != Code::Applied;
-    has_failed.then(|| api.node.failed_operation(Position { height, index }))?
+    has_failed.then(|| {
+        api.node
+            .chain()
+            .ok()?
+            .failed_operation(Position { height, index })
+    })?
 }
 
 /// The message and the help for a transaction whose program has failed.
@@ -121,31 +134,38 @@ pub(super) fn with_block(
     committed: &Inclusion,
     failed: Option<FailedOperation>,
     block: &CommittedBlock,
-) -> Answer {
+) -> ExtendedAnswer {
     let signed = block.block.transactions.get(committed.index as usize);
     let operations = signed.map(|signed| &signed.transaction.operations[..]);
     let mut found = in_block(id, committed, failed, operations.unwrap_or_default());
-    if signed.is_some_and(|signed| signed.transaction.uses_programs()) {
-        found.receipt = receipts(block, [committed.index]).pop();
-    }
-    if let Some((message, help)) = found
-        .receipt
-        .as_ref()
-        .and_then(|r| explain_receipt(r, failed))
-    {
-        (found.answer.message, found.answer.help) = (message, Some(help));
+    if let Some(SignedTransaction { transaction, .. }) = signed {
+        let receipt = transaction
+            .uses_programs()
+            .then(|| Receipt::all_in(&block.block.transactions, &[committed.index]).pop())
+            .flatten();
+        if let Some((message, help)) = receipt.as_ref().and_then(|r| explain_receipt(r, failed)) {
+            (found.base.message, found.base.help) = (message, Some(help));
+        }
+        let failed_operation = found.facts.failed_operation;
+        found.facts = TransactionFacts::of(transaction, Some(committed.outcome.code), receipt);
+        found.facts.failed_operation = failed_operation;
     }
     found
 }
 
 /// Like [`in_block`], but reads the block if only that has the amount that the sender lacked, the
 /// number of operations, or a program's message.
-pub(super) async fn look_up(api: &Api, client: &Client, id: TxId, committed: &Inclusion) -> Answer {
+pub(super) async fn look_up(
+    api: &Api,
+    client: &Client,
+    id: TxId,
+    committed: &Inclusion,
+) -> ExtendedAnswer {
     let failed = remembered(api, committed);
     let needs_block = match committed.outcome.code {
         Code::Applied => false,
-        Code::InsufficientBalance | PROGRAM_FAILED => true,
-        _ => failed.is_none(),
+        Code::InsufficientBalance => true,
+        code => failed.is_none() || code == Reason::Program.code(),
     };
     if !needs_block {
         return in_block(id, committed, failed, &[]);
@@ -153,63 +173,55 @@ pub(super) async fn look_up(api: &Api, client: &Client, id: TxId, committed: &In
     let _permits = api.limits.begin_request(client.address).await;
     let committed = *committed;
     let found = api.read(move |node| {
-        let block = node.block(&BlockName::Height(committed.height))?;
+        let block = node.chain()?.block(&BlockName::Height(committed.height))?;
         Ok(with_block(id, &committed, failed, &block))
     });
     let found = found.await;
     found.unwrap_or_else(|_| in_block(id, &committed, failed, &[]))
 }
 
-/// Adds the fields about outcomes that released types have no room for to their schemas.
-pub(super) fn describe_added_fields(document: &mut OpenApi) {
-    let failed = "Position of the operation that failed, from 0. Missing if none did, or if the node \
-                  does not know which: it remembers this only for blocks that it has executed since \
-                  its start.";
-    let searched = "With `not_found` for a transaction: no block from this height on has it. An \
-                    earlier one may.";
-    let last_valid = "The last height at which a pending or unknown transaction can be committed.";
-    let text = |description: &str| -> RefOr<Schema> {
-        let field = ObjectBuilder::new().schema_type(Type::String);
-        field.description(Some(description)).into()
-    };
-    let number = |description: &str| -> RefOr<Schema> {
-        let kind = SchemaType::from_iter([Type::Integer, Type::Null]);
-        let field = ObjectBuilder::new().schema_type(kind).minimum(Some(0));
-        field.description(Some(description)).into()
-    };
-    let receipt = || Ref::from_schema_name("Receipt");
-    let receipts = ArrayBuilder::new().items(receipt());
-    let receipts = receipts.description(Some("The receipts of the transactions in `details`."));
-    let schemas = &mut document.components.get_or_insert_default().schemas;
-    for (schema, name, field) in [
-        ("TransactionAnswer", "failed_operation", number(failed)),
-        ("DryRun", "failed_operation", number(failed)),
-        ("ErrorBody", FIRST_HEIGHT_SEARCHED, number(searched)),
-        ("TransactionAnswer", "last_valid", number(last_valid)),
-        ("ErrorBody", "last_valid", number(last_valid)),
-        (
-            "ErrorBody",
-            "id",
-            text("The transaction that may be committed."),
-        ),
-        (
-            "ErrorBody",
-            "status",
-            text("`unknown` if the transaction may be committed."),
-        ),
-        ("TransactionAnswer", "receipt", receipt().into()),
-        ("DryRun", "receipt", receipt().into()),
-        ("BlockEvent", "receipts", receipts.into()),
-    ] {
-        let parts = match schemas.get_mut(schema) {
-            Some(RefOr::T(Schema::AllOf(all))) => all.items.iter_mut().collect(),
-            whole => Vec::from_iter(whole),
-        };
-        for part in parts {
-            if let RefOr::T(Schema::Object(object)) = part {
-                let properties = &mut object.properties;
-                properties.insert(name.into(), field.clone());
-            }
+/// The answer about a transaction that this node has refused or dropped. `id` is `None` if the bytes
+/// could not be decoded. `open_until` is its last valid height, if a node may have it all the same.
+pub(super) fn refused(
+    api: &Api,
+    id: Option<TxId>,
+    why: &Refusal,
+    open_until: Option<Height>,
+) -> ExtendedAnswer {
+    let ErrorCode { code, help, .. } = codes::refusal(why);
+    // An answer that it failed would invite the client to send a second one.
+    let (status, help) = match (why, open_until) {
+        (Refusal::NonceUsedElsewhere { .. } | Refusal::NotStored(_), _) => {
+            (TransactionStatusKind::Unknown, help)
         }
+        (_, Some(_)) => (TransactionStatusKind::Unknown, codes::UNDECIDED),
+        (_, None) => (TransactionStatusKind::Failed, help),
+    };
+    let answer = TransactionAnswer {
+        id,
+        status,
+        code: Some(code.into()),
+        message: why.to_string(),
+        help: Some(help_after_restore(api, why).unwrap_or_else(|| help.into())),
+        replaced_by: why.nonce_taken_by(),
+        ..pending(TxId::default())
+    };
+    match open_until {
+        Some(last_valid) => until(answer, last_valid),
+        None => answer.into(),
     }
+}
+
+/// What a client should do that still uses the chain id from before a restore. `None` for all other refusals.
+fn help_after_restore(api: &Api, refusal: &Refusal) -> Option<String> {
+    let Refusal::Invalid(TransactionError::WrongChain { found, .. }) = refusal else {
+        return None;
+    };
+    let before = api.node.genesis().continues.as_ref();
+    let before = before.filter(|before| before.chain_id == *found)?;
+    Some(format!(
+        "this chain continues that one after height {}, and may have applied the transaction already. Look at the account first: only if its \
+         nonce is not above the transaction's, sign it again, with the `chain_id` from /v1/status",
+        before.height
+    ))
 }

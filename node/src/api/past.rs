@@ -1,13 +1,11 @@
 //! Extends the lookups of blocks, transactions and histories to the [past](crate::past).
 
 use super::{
-    Api,
-    error::ApiResult,
-    extract::{NoQuery, Query},
+    error::{ApiResult, Json},
+    extract::{Call, NoQuery},
     types,
 };
 use crate::handle::{Backend, BlockName, HistoryPage, Position, ReadError};
-use axum::{Json, extract::State};
 use ledger::{block::CommittedBlock, state::entries::Key, units::Height};
 use std::io;
 
@@ -16,32 +14,27 @@ use std::io;
         (status = 200, description = "These heights, and those that restores have undone", body = types::PastHeights),
         (status = "4XX", description = "The request is invalid, or the node keeps no blocks", body = types::ErrorDocument),
     ))]
-pub(super) async fn heights(
-    State(api): State<Api>,
-    Query(NoQuery {}): Query<NoQuery>,
-) -> ApiResult<types::PastHeights> {
-    api.read(|node| {
-        check_begun(node)?;
-        let mut heights = types::PastHeights::default();
-        if let Some(past) = node.past() {
-            heights.blocks = past.ranges().iter().map(Into::into).collect();
-            heights.undone = past.undone().iter().map(Into::into).collect();
-        }
-        let first = match node.block(&BlockName::Height(Height(1))) {
-            Ok(_) | Err(ReadError::Future { .. } | ReadError::Failed(_)) => Height(1),
-            Err(ReadError::Pruned { earliest }) => earliest,
-            Err(why) => return Err(why.into()),
-        };
-        let log = first
-            ..=node
-                .head()
-                .map_or(Height::GENESIS, |head| head.header.height);
-        if !log.is_empty() {
-            heights.blocks.push((&log).into());
-        }
-        Ok(Json(heights))
-    })
-    .await
+pub(super) fn heights(node: &dyn Backend, call: &Call) -> ApiResult<types::PastHeights> {
+    let NoQuery {} = call.query()?;
+    check_begun(node)?;
+    let mut heights = types::PastHeights::default();
+    if let Some(past) = node.past() {
+        heights.blocks = past.ranges().iter().map(Into::into).collect();
+        heights.undone = past.undone().iter().map(Into::into).collect();
+    }
+    let first = match node.chain()?.block(&BlockName::Height(Height(1))) {
+        Ok(_) | Err(ReadError::Future { .. } | ReadError::Failed(_)) => Height(1),
+        Err(ReadError::Pruned { earliest }) => earliest,
+        Err(why) => return Err(why.into()),
+    };
+    let log = first
+        ..=node
+            .head()
+            .map_or(Height::GENESIS, |head| head.header.height);
+    if !log.is_empty() {
+        heights.blocks.push((&log).into());
+    }
+    Ok(Json(heights))
 }
 
 /// Until a quorum has signed the first block of a restored chain, nothing of it is final.
@@ -57,7 +50,7 @@ pub(super) fn check_begun(node: &dyn Backend) -> Result<(), ReadError> {
 /// A block of the log or of the past.
 pub(super) fn block(node: &dyn Backend, name: &BlockName) -> Result<CommittedBlock, ReadError> {
     check_begun(node)?;
-    let own = node.block(name);
+    let own = node.chain()?.block(name);
     let Some(past) = node.past() else {
         return own;
     };
@@ -94,7 +87,7 @@ pub(super) fn transaction(
     let found = only(digits, past.find_transactions(&prefix))?;
     if found.is_some()
         && digits.len() < super::extract::HASH_DIGITS
-        && node.transaction_id(digits).is_ok()
+        && node.chain()?.transaction_id(digits).is_ok()
     {
         return Err(ReadError::Ambiguous(digits.to_owned()));
     }

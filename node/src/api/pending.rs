@@ -2,12 +2,12 @@
 
 use super::{
     Api,
-    error::{ApiError, ApiResult},
+    error::{ApiError, ApiResult, Json},
     extract::{PendingQuery, Query},
-    outcomes::{Answer, pending, until},
-    types::{self, TransactionContent},
+    outcomes::pending_with_content,
+    types::{self, ExtendedAnswer},
 };
-use axum::{Json, extract::State};
+use axum::extract::State;
 use ledger::{
     hash::TxId,
     state::{Outcome, entries::Key, subjects},
@@ -23,7 +23,7 @@ const LIST_MAX: u64 = 100;
 /// [`types::PendingTransactions`], with the fields that its released items have no room for.
 #[derive(serde::Serialize)]
 pub(super) struct Listed {
-    transactions: Vec<Answer>,
+    transactions: Vec<ExtendedAnswer>,
     total: u64,
 }
 
@@ -57,11 +57,7 @@ pub(super) async fn list(
         account.is_none_or(|account| subjects.contains(&Key::Account(account)))
     };
     let newest_first = ids.iter().filter_map(|id| found.get(id));
-    let answer = |signed: &SignedTransaction| {
-        let mut found = until(pending(signed.id()), signed.transaction.last_valid);
-        found.answer.content = Some(TransactionContent::from(signed));
-        found
-    };
+    let answer = |signed: &SignedTransaction| pending_with_content(signed.id(), signed);
     let wanted = newest_first.filter(is_wanted).take(limit);
     Ok(Json(Listed {
         transactions: wanted.map(answer).collect(),

@@ -9,6 +9,7 @@ use crate::handle::{Backend, BlockName, ReadError, TransactionStatus};
 use ledger::{
     hash::TxId,
     picture::{PicturePart, TxIdPrefix, listed_by_prefix, waiting},
+    sorting,
     transaction::SignedTransaction,
     units::Height,
 };
@@ -72,7 +73,12 @@ impl BodySearch {
 
     fn read_block(&mut self, node: &dyn Backend, height: Height) -> Result<(), ReadError> {
         if !(self.ids.is_empty() && self.prefixes.is_empty()) {
-            self.keep_listed(node.block(&BlockName::Height(height))?.block.transactions);
+            self.keep_listed(
+                node.chain()?
+                    .block(&BlockName::Height(height))?
+                    .block
+                    .transactions,
+            );
         }
         Ok(())
     }
@@ -91,10 +97,11 @@ impl BodySearch {
         if last == head {
             return Ok(());
         }
-        let later: BTreeSet<Height> = parts
-            .iter()
-            .flat_map(|part| self.blocks_after(node, part, last))
-            .collect();
+        let later: BTreeSet<Height> = sorting::collect(
+            parts
+                .iter()
+                .flat_map(|part| self.blocks_after(node, part, last)),
+        );
         later
             .into_iter()
             .try_for_each(|height| self.read_block(node, height))
@@ -110,7 +117,7 @@ impl BodySearch {
         let ids = part.from_clients.union(&part.from_other_nodes);
         let ids = ids.filter(|id| self.ids.contains(id)).map(|id| Ok(*id));
         let prefixes = part.from_validators.intersection(&self.prefixes);
-        let by_prefix = prefixes.map(|prefix| node.transaction_id(&prefix.to_string()));
+        let by_prefix = prefixes.map(|prefix| node.chain()?.transaction_id(&prefix.to_string()));
         let (mut heights, mut misses) = (BTreeSet::new(), 0);
         for id in ids.chain(by_prefix) {
             match id.map(|id| node.transaction(&id)) {

@@ -2,47 +2,35 @@
 
 use super::{
     Api,
-    error::{ApiError, ApiResult},
-    extract::{self, NoQuery, Path, Query, StateQuery},
+    error::{ApiError, ApiResult, Json},
+    extract::{self, Call, NoQuery, Path, Query, StateQuery},
     picture_bodies,
-    query::{found_or_error, state_at, state_proof},
+    query::existing,
     types,
 };
 use crate::handle::{Backend, BlockName, ReadError};
-use axum::{Json, extract::State};
+use axum::extract::State;
 use ledger::{
     codec,
     picture::{Picture, PicturePart, Pictures},
-    state::entries::Key,
+    sorting,
     transaction::SignedTransaction,
     units::Height,
 };
-use std::collections::BTreeSet;
 
 #[utoipa::path(get, path = types::paths::PICTURES, tag = "snapshots", summary = "List the pictures of waiting transactions", params(StateQuery), responses(
     (status = 200, description = "The pictures that the state certifies", body = types::PictureList),
     (status = "4XX", description = "The request is invalid, or there is no picture yet", body = types::ErrorDocument),
 ))]
-pub(super) async fn list(
-    State(api): State<Api>,
-    Query(at): Query<StateQuery>,
-) -> ApiResult<types::PictureList> {
-    api.read(move |node| {
-        let state = state_at(node, at)?;
-        let state_proof = state_proof(node, &state, &Key::Pictures, at)?;
-        let pictures = found_or_error(
-            state.entry::<Pictures>(&())?,
-            || "picture".into(),
-            "nodes take the first one at the first snapshot height",
-            &state_proof,
-            at,
-        )?;
-        Ok(Json(types::PictureList {
-            pictures,
-            state_proof,
-        }))
-    })
-    .await
+pub(super) fn list(node: &dyn Backend, call: &Call) -> ApiResult<types::PictureList> {
+    let at = call.query()?;
+    let help = "nodes take the first one at the first snapshot height";
+    let (pictures, _, state_proof) =
+        existing::<Pictures>(node, at, &(), &|| "picture".into(), help)?;
+    Ok(Json(types::PictureList {
+        pictures,
+        state_proof,
+    }))
 }
 
 #[utoipa::path(get, path = types::paths::PICTURE, tag = "snapshots", summary = "Show what waited in the network at a snapshot height",
@@ -51,23 +39,16 @@ pub(super) async fn list(
         (status = 200, description = "The transactions that waited at this height. With `proof=true`, also the nodes' reports", body = types::Picture),
         (status = "4XX", description = "The request is invalid, or the node does not have this picture", body = types::ErrorDocument),
     ))]
-pub(super) async fn show(
-    State(api): State<Api>,
-    Path(height): Path,
-    Query(at): Query<StateQuery>,
-) -> ApiResult<types::Picture> {
-    let height = extract::height(&height)?;
-    api.read(move |node| {
-        let (picture, reports) = read_picture(node, height)?;
-        let parts = parts(&picture, &reports)?;
-        let encoded = |signed: &SignedTransaction| hex::encode(codec::encode(signed));
-        let reports = match at.proof {
-            true => reports.iter().map(encoded).collect(),
-            false => Vec::new(),
-        };
-        Ok(Json(types::Picture::new(picture, &parts, reports)))
-    })
-    .await
+pub(super) fn show(node: &dyn Backend, call: &Call) -> ApiResult<types::Picture> {
+    let (height, at) = call.at_height::<StateQuery>()?;
+    let (picture, reports) = read_picture(node, height)?;
+    let parts = parts(&picture, &reports)?;
+
+    let reports = match at.proof {
+        true => reports.iter().map(encoded).collect(),
+        false => Vec::new(),
+    };
+    Ok(Json(types::Picture::new(picture, &parts, reports)))
 }
 
 #[utoipa::path(get, path = types::paths::PICTURE_TRANSACTIONS, tag = "snapshots", summary = "Download the transactions of a picture",
@@ -89,10 +70,14 @@ pub(super) async fn transactions(
         })
         .await?;
     let found = picture_bodies::find(&api, parts, height).await?;
-    let encoded = |signed: &SignedTransaction| hex::encode(codec::encode(signed));
+
     Ok(Json(types::PictureTransactions {
         transactions: found.iter().map(encoded).collect(),
     }))
+}
+
+fn encoded(signed: &SignedTransaction) -> String {
+    hex::encode(codec::encode(signed))
 }
 
 fn parts(picture: &Picture, reports: &[SignedTransaction]) -> Result<Vec<PicturePart>, ApiError> {
@@ -100,7 +85,7 @@ fn parts(picture: &Picture, reports: &[SignedTransaction]) -> Result<Vec<Picture
         let report = signed.transaction.report()?;
         Some((signed.id(), report.clone()))
     });
-    let parts = picture.parts(&pages.collect());
+    let parts = picture.parts(&sorting::collect(pages));
     parts.ok_or_else(|| ApiError::internal("a report of the picture is missing".to_owned()))
 }
 
@@ -110,7 +95,7 @@ fn read_picture(
     height: Height,
 ) -> Result<(Picture, Vec<SignedTransaction>), ApiError> {
     let pictures = node.state(None)?.entry::<Pictures>(&())?;
-    let heights: BTreeSet<Height> = pictures.iter().flat_map(Pictures::heights).collect();
+    let heights = Vec::from_iter(pictures.iter().flat_map(Pictures::heights));
     let Some(pictures) = pictures.filter(|_| heights.contains(&height)) else {
         return Err(ApiError::not_found(
             format!("there is no picture of height {height}"),
@@ -125,12 +110,12 @@ fn read_picture(
     let mut picture = Picture::new(height, &validators.ok_or_else(unknown)?, &absent);
     let latest = node.head().map(|head| head.header.height);
     // The block of the next snapshot height is the last that may contain reports.
-    let next = heights.range(height.next()..).next().copied();
+    let next = heights.into_iter().filter(|later| *later > height).min();
     let closes_after = picture.closes_after().min(next.unwrap_or(Height(u64::MAX)));
     let last = closes_after.min(latest.unwrap_or_default());
     let (mut reports, mut at) = (Vec::new(), height.next());
     while at <= last && !pictures.contains(&picture) {
-        let block = node.block(&BlockName::Height(at))?.block;
+        let block = node.chain()?.block(&BlockName::Height(at))?.block;
         for signed in block.transactions {
             let sender = signed.transaction.sender.address();
             let report = signed.transaction.report();

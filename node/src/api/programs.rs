@@ -1,22 +1,21 @@
-//! Queries of programs, and the receipts in blocks.
+//! Queries of programs.
 
 use super::{
     Api,
-    error::{ApiError, ApiResult},
+    error::{ApiError, ApiResult, Json},
     extract::{self, Query},
-    types::{self, QueryResult, Receipt},
+    types::{self, QueryResult},
 };
-use axum::{Json, extract::State, http::Uri};
+use axum::{extract::State, http::Uri};
 use ledger::{
-    block::CommittedBlock,
     hash::Address,
-    program::{Action, receipt::BlockReceipts, vm::trial},
+    program::{Action, vm::trial},
     units::Amount,
 };
 use serde::Deserialize;
 use tokio::sync::OwnedSemaphorePermit;
 
-#[derive(Clone, Debug, Default, Deserialize, utoipa::IntoParams)]
+#[derive(Deserialize, utoipa::IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub(super) struct MethodQuery {
@@ -51,7 +50,7 @@ pub(super) async fn query(
         .map_err(|why| ApiError::bad_request(why.to_string(), help))?;
     let turn = take_turn(&api).await;
     api.read(move |node| {
-        let (state, time) = node.state_for_programs()?;
+        let (state, time) = node.chain()?.state_for_programs()?;
         let caller = caller.unwrap_or_default();
         let receipt =
             trial(|| state.query((&program, &method), arguments.as_bytes(), caller, time))?;
@@ -70,23 +69,4 @@ pub(super) async fn query(
 /// a client who leaves does not end the turn.
 pub(super) async fn take_turn(api: &Api) -> Option<OwnedSemaphorePermit> {
     api.limits.programs.clone().acquire_owned().await.ok()
-}
-
-/// The receipts of those transactions at these positions that have one.
-pub(super) fn receipts(
-    committed: &CommittedBlock,
-    indexes: impl IntoIterator<Item = u32>,
-) -> Vec<Receipt> {
-    let transactions = &committed.block.transactions;
-    let all = BlockReceipts::of(transactions);
-    // Hashing a page for each of its receipts would take long.
-    let mut last_page = None;
-    let of = |index: u32| {
-        let (receipt, at) = all.with_page(index)?;
-        let known = last_page.filter(|(known, _)| *known == at);
-        let (_, page) = *last_page.insert(known.unwrap_or_else(|| (at, transactions[at].id())));
-        let id = transactions.get(index as usize)?.id();
-        Some(Receipt::new(id, receipt, Some(page)))
-    };
-    indexes.into_iter().filter_map(of).collect()
 }

@@ -1,13 +1,11 @@
 //! Accounts, spaces, records, validators and parameters, at the latest or a given height, with proofs.
 
 use super::{
-    Api,
-    error::{ApiError, ApiResult},
-    extract::{self, Path, Query, StateQuery, shortened},
+    error::{ApiError, ApiResult, Json},
+    extract::{self, Call, StateQuery, shortened},
     types::{self, StateProof},
 };
 use crate::handle::{Backend, BlockName, ReadError};
-use axum::{Json, extract::State, http::Uri};
 use ledger::{
     block::CertifiedHeader,
     codec,
@@ -15,18 +13,11 @@ use ledger::{
     hash::Address,
     state::{
         StateView,
-        entries::{self, Key},
+        entries::{self, Entry, Key},
     },
     text::{self, IdentityError},
     units::Height,
 };
-
-/// Longest name in a path, in bytes. The chain's own limits can be lower.
-const NAME_BYTES_MAX: usize = 256;
-
-pub(super) fn state_at(node: &dyn Backend, at: StateQuery) -> Result<StateView, ApiError> {
-    Ok(node.state(at.height)?)
-}
 
 /// The certified header of a height, if the node has it.
 fn certified(node: &dyn Backend, height: Height) -> Option<CertifiedHeader> {
@@ -39,7 +30,7 @@ fn certified(node: &dyn Backend, height: Height) -> Option<CertifiedHeader> {
         header,
         certificate,
     };
-    match node.block(&name) {
+    match node.chain().and_then(|chain| chain.block(&name)) {
         Ok(committed) => Some(certified(committed.block.header, committed.certificate)),
         // A node that follows only some spaces has headers without blocks.
         Err(_) => {
@@ -50,7 +41,7 @@ fn certified(node: &dyn Backend, height: Height) -> Option<CertifiedHeader> {
 }
 
 /// Describes `state` as the source of an answer about `key`, with a proof of that entry if the client wants one.
-pub(super) fn state_proof(
+fn state_proof(
     node: &dyn Backend,
     state: &StateView,
     key: &Key,
@@ -90,24 +81,30 @@ pub(super) fn state_proof_with(
     state_proof
 }
 
-/// Returns the entry, or the error `not_found`. If the client wants proofs, the error carries the proof of absence.
-pub(super) fn found_or_error<T>(
-    found: Option<T>,
-    what: impl FnOnce() -> String,
-    help: &str,
-    state_proof: &StateProof,
+/// Returns an entry with its state, or the error `not_found`. If the client wants proofs, the error carries the proof of absence.
+pub(super) fn existing<E: Entry>(
+    node: &dyn Backend,
     at: StateQuery,
-) -> Result<T, ApiError> {
-    found.ok_or_else(|| {
-        let message = format!("there is no {} at height {}", what(), state_proof.height);
-        let error = ApiError::not_found(message, help);
-        if at.proof {
-            error.with_absence(state_proof.clone())
-        } else {
-            error
-        }
+    name: &E::Name,
+    what: &dyn Fn() -> String,
+    help: &str,
+) -> Result<(E, StateView, StateProof), ApiError> {
+    let state = node.state(at.height)?;
+    let state_proof = state_proof(node, &state, &E::key(name), at)?;
+    if let Some(entry) = state.entry(name)? {
+        return Ok((entry, state, state_proof));
+    }
+    let message = format!("there is no {} at height {}", what(), state_proof.height);
+    let error = ApiError::not_found(message, help);
+    Err(if at.proof {
+        error.with_absence(state_proof)
+    } else {
+        error
     })
 }
+
+pub(super) const NO_SPACE_HELP: &str =
+    "check the name, and whether the space was created after that height";
 
 #[utoipa::path(get, path = types::paths::ACCOUNT, tag = "state", summary = "Show an account",
     params(("address" = String, Path, description = "The address, as `tt1...` or in hex. For an account or validator of the genesis, its first 8 or more digits are enough", pattern = "^((0[xX])?[0-9a-fA-F]{8,64}|[tT]{2}1[0-9a-zA-Z]{58})$"), StateQuery),
@@ -115,31 +112,19 @@ pub(super) fn found_or_error<T>(
         (status = 200, description = "The account", body = types::Account),
         (status = "4XX", description = "The request is invalid, nothing was found, or the node no longer keeps it", body = types::ErrorDocument),
     ))]
-pub(super) async fn account(
-    State(api): State<Api>,
-    Path(name): Path,
-    Query(at): Query<StateQuery>,
-) -> ApiResult<types::Account> {
-    api.read(move |node| {
-        let address = address(node.genesis(), &name)?;
-        let state = state_at(node, at)?;
-        let state_proof = state_proof(node, &state, &Key::Account(address), at)?;
-        let account = found_or_error(
-            state.entry::<entries::Account>(&address)?,
-            || format!("account {}", address.to_bech32()),
-            "check the address; an account exists once something was transferred to it",
-            &state_proof,
-            at,
-        )?;
-        let mut known = node.genesis().accounts.iter();
-        let name = known.find(|a| a.address == address).map(|a| a.name.clone());
-        Ok(Json(types::Account {
-            next_nonce: node.next_nonce(&address).max(account.nonce),
-            account: types::ListedAccount::new(name, address, &account),
-            state_proof,
-        }))
-    })
-    .await
+pub(super) fn account(node: &dyn Backend, call: &Call) -> ApiResult<types::Account> {
+    let (name, at) = call.named()?;
+    let address = address(node.genesis(), name)?;
+    let what = || format!("account {}", address.to_bech32());
+    let help = "check the address; an account exists once something was transferred to it";
+    let (account, _, state_proof) = existing::<entries::Account>(node, at, &address, &what, help)?;
+    let mut known = node.genesis().accounts.iter();
+    let name = known.find(|a| a.address == address).map(|a| a.name.clone());
+    Ok(Json(types::Account {
+        next_nonce: node.next_nonce(&address).max(account.nonce),
+        account: types::ListedAccount::new(name, address, &account),
+        state_proof,
+    }))
 }
 
 /// Reads an address in any form. A prefix of its hex digits is looked up in the genesis only, because the state cannot be searched by prefix.
@@ -154,19 +139,15 @@ pub(super) fn address(genesis: &Genesis, name: &str) -> Result<Address, ApiError
     };
     let accounts = genesis.accounts.iter().map(|a| a.address);
     let validators = genesis.validators.iter().map(|v| v.public_key.address());
-    let mut matches: Vec<Address> = accounts
-        .chain(validators)
-        .filter(|address| address.to_string().starts_with(&digits))
-        .collect();
-    matches.sort_unstable();
-    matches.dedup();
-    match matches.as_slice() {
-        [one] => Ok(*one),
-        [] => Err(ApiError::not_found(
+    let all = accounts.chain(validators);
+    let matches = Vec::from_iter(all.filter(|address| address.to_string().starts_with(&digits)));
+    match matches.first() {
+        Some(one) if matches.iter().all(|other| other == one) => Ok(*one),
+        Some(_) => Err(ReadError::Ambiguous(digits).into()),
+        None => Err(ApiError::not_found(
             format!("no account of the genesis starts with {digits}"),
             "give all 64 digits of the address",
         )),
-        _ => Err(ReadError::Ambiguous(digits).into()),
     }
 }
 
@@ -177,55 +158,19 @@ pub(super) fn address(genesis: &Genesis, name: &str) -> Result<Address, ApiError
         (status = 200, description = "The record", body = types::Record),
         (status = "4XX", description = "The request is invalid, nothing was found, or the node no longer keeps it", body = types::ErrorDocument),
     ))]
-pub(super) async fn record(
-    State(api): State<Api>,
-    uri: Uri,
-    Query(at): Query<StateQuery>,
-) -> ApiResult<types::Record> {
-    let space = space_name(extract::segment(&uri, 2))?;
-    let key = record_key(extract::segment(&uri, 4))?;
-    api.read(move |node| {
-        let state = state_at(node, at)?;
-        let name = (space, key);
-        let place = <entries::Record as entries::Entry>::key(&name);
-        let state_proof = state_proof(node, &state, &place, at)?;
-        let found = state.entry::<entries::Record>(&name)?;
-        let (space, key) = name;
-        let readable = String::from_utf8_lossy(&key);
-        let record = found_or_error(
-            found,
-            || format!("record {:?} in space {space:?}", shortened(&readable)),
-            "check the space and the key; the key must be percent-encoded in the path",
-            &state_proof,
-            at,
-        )?;
-        Ok(Json(types::Record {
-            space,
-            record: types::SpaceRecord::new(&key, record),
-            state_proof,
-        }))
-    })
-    .await
-}
-
-pub(super) fn record_key(key: Vec<u8>) -> Result<Vec<u8>, ApiError> {
-    if (1..=NAME_BYTES_MAX).contains(&key.len()) {
-        return Ok(key);
-    }
-    let message = format!("a record's key must have 1 to {NAME_BYTES_MAX} bytes");
-    Err(ApiError::bad_request(
-        message,
-        "percent-encode the key in the path",
-    ))
-}
-
-pub(super) fn space_name(bytes: Vec<u8>) -> Result<String, ApiError> {
-    let fits = (1..=NAME_BYTES_MAX).contains(&bytes.len());
-    let name = String::from_utf8(bytes).ok().filter(|_| fits);
-    name.ok_or_else(|| {
-        let message = "the name of the space is empty, too long or not UTF-8";
-        ApiError::bad_request(message, "give the percent-encoded name of a space")
-    })
+pub(super) fn record(node: &dyn Backend, call: &Call) -> ApiResult<types::Record> {
+    let (space, at) = call.in_space()?;
+    let name = (space, call.record_key()?);
+    let readable = String::from_utf8_lossy(&name.1);
+    let what = || format!("record {:?} in space {:?}", shortened(&readable), name.0);
+    let help = "check the space and the key; the key must be percent-encoded in the path";
+    let (record, _, state_proof) = existing::<entries::Record>(node, at, &name, &what, help)?;
+    let (space, key) = name;
+    Ok(Json(types::Record {
+        space,
+        record: types::SpaceRecord::new(&key, record),
+        state_proof,
+    }))
 }
 
 #[utoipa::path(get, path = types::paths::SPACE, tag = "state", summary = "Show a space",
@@ -234,81 +179,58 @@ pub(super) fn space_name(bytes: Vec<u8>) -> Result<String, ApiError> {
         (status = 200, description = "The space", body = types::Space),
         (status = "4XX", description = "The request is invalid, nothing was found, or the node no longer keeps it", body = types::ErrorDocument),
     ))]
-pub(super) async fn space(
-    State(api): State<Api>,
-    uri: Uri,
-    Query(at): Query<StateQuery>,
-) -> ApiResult<types::Space> {
-    let name = space_name(extract::segment(&uri, 2))?;
-    api.read(move |node| {
-        let state = state_at(node, at)?;
-        let state_proof = state_proof(node, &state, &Key::Space(name.clone()), at)?;
-        let space = found_or_error(
-            state.entry::<entries::Space>(&name)?,
-            || format!("space {name:?}"),
-            "check the name, and whether the space was created after that height",
-            &state_proof,
-            at,
-        )?;
-        let subtree = state.tree().subtree(&Key::space_subtree(&name))?;
-        let totals = subtree.as_ref().map(|s| s.totals()).unwrap_or_default();
-        Ok(Json(types::Space {
-            space: name,
-            summary: types::SpaceSummary::new(&space, totals.entries),
-            deposit: space.deposit,
-            bytes: totals.bytes,
-            records_root: subtree.map(|s| s.hash()),
-            state_proof,
-        }))
-    })
-    .await
+pub(super) fn space(node: &dyn Backend, call: &Call) -> ApiResult<types::Space> {
+    let (name, at) = call.in_space()?;
+    let what = || format!("space {name:?}");
+    let (space, state, state_proof) =
+        existing::<entries::Space>(node, at, &name, &what, NO_SPACE_HELP)?;
+    let subtree = state.tree().subtree(&Key::space_subtree(&name))?;
+    let totals = subtree.as_ref().map(|s| s.totals()).unwrap_or_default();
+    Ok(Json(types::Space {
+        space: name,
+        summary: types::SpaceSummary::new(&space, totals.entries),
+        deposit: space.deposit,
+        bytes: totals.bytes,
+        records_root: subtree.map(|s| s.hash()),
+        state_proof,
+    }))
 }
 
 #[utoipa::path(get, path = types::paths::VALIDATORS, tag = "state", summary = "List the validators", params(StateQuery), responses(
     (status = 200, description = "The validators that vote on the block of this height", body = types::Validators),
     (status = "4XX", description = "The request is invalid, or the node does not keep this state", body = types::ErrorDocument),
 ))]
-pub(super) async fn validators(
-    State(api): State<Api>,
-    Query(at): Query<StateQuery>,
-) -> ApiResult<types::Validators> {
-    api.read(move |node| {
-        let state = state_at(node, at)?;
-        let sets = state.entry::<entries::ValidatorSets>(&())?;
-        let set = &sets.ok_or_else(|| missing("validators"))?.current;
-        let names = state.validator_names(node.genesis())?;
-        let validators = set.iter().map(|validator| types::Validator {
-            name: names.get(&validator.address).map(str::to_owned),
-            address: validator.address,
-            public_key: validator.public_key,
-            power: validator.power,
-        });
-        Ok(Json(types::Validators {
-            validators: validators.collect(),
-            total_power: set.total(),
-            state_proof: state_proof(node, &state, &Key::Validators, at)?,
-        }))
-    })
-    .await
+pub(super) fn validators(node: &dyn Backend, call: &Call) -> ApiResult<types::Validators> {
+    let at: StateQuery = call.query()?;
+    let state = node.state(at.height)?;
+    let sets = state.entry::<entries::ValidatorSets>(&())?;
+    let set = &sets.ok_or_else(|| missing("validators"))?.current;
+    let names = state.validator_names(node.genesis())?;
+    let validators = set.iter().map(|validator| types::Validator {
+        name: names.get(&validator.address).map(str::to_owned),
+        address: validator.address,
+        public_key: validator.public_key,
+        power: validator.power,
+    });
+    Ok(Json(types::Validators {
+        validators: validators.collect(),
+        total_power: set.total(),
+        state_proof: state_proof(node, &state, &Key::Validators, at)?,
+    }))
 }
 
 #[utoipa::path(get, path = types::paths::PARAMETERS, tag = "state", summary = "Show the chain's parameters", params(StateQuery), responses(
     (status = 200, description = "The chain's parameters after the block of this height", body = types::ChainParameters),
     (status = "4XX", description = "The request is invalid, or the node does not keep this state", body = types::ErrorDocument),
 ))]
-pub(super) async fn parameters(
-    State(api): State<Api>,
-    Query(at): Query<StateQuery>,
-) -> ApiResult<types::ChainParameters> {
-    api.read(move |node| {
-        let state = state_at(node, at)?;
-        let parameters = state.entry::<Parameters>(&())?;
-        Ok(Json(types::ChainParameters {
-            parameters: parameters.ok_or_else(|| missing("parameters"))?,
-            state_proof: state_proof(node, &state, &Key::Parameters, at)?,
-        }))
-    })
-    .await
+pub(super) fn parameters(node: &dyn Backend, call: &Call) -> ApiResult<types::ChainParameters> {
+    let at: StateQuery = call.query()?;
+    let state = node.state(at.height)?;
+    let parameters = state.entry::<Parameters>(&())?;
+    Ok(Json(types::ChainParameters {
+        parameters: parameters.ok_or_else(|| missing("parameters"))?,
+        state_proof: state_proof(node, &state, &Key::Parameters, at)?,
+    }))
 }
 
 /// An error for an entry that every valid state has.

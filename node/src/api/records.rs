@@ -1,30 +1,23 @@
 //! The records of a space in pages. Each page can have its own proof.
 
 use super::{
-    Api,
-    error::{ApiError, ApiResult},
-    extract::{self, PageQuery, Query, StateQuery, shortened},
-    query::{found_or_error, space_name, state_at, state_proof, state_proof_with},
+    error::{ApiError, ApiResult, Json},
+    extract::{Call, PageQuery, StateQuery, shortened},
+    query::{NO_SPACE_HELP, existing, state_proof_with},
     types,
 };
-use axum::{Json, extract::State, http::Uri};
+use crate::handle::Backend;
 use ledger::{
     codec,
     light::{RecordsPage, read_records, records_range},
-    state::{
-        entries::{Key, Space},
-        tree::PageLimits,
-    },
+    state::{entries::Space, tree::PageLimits},
 };
 
-/// Entries on a page by default.
 const ENTRIES_DEFAULT: u64 = 100;
-/// Most entries on a page.
 const ENTRIES_MAX: u64 = 1_000;
 /// Most bytes of keys and values on a page. A single larger record still gets a page.
 const BYTES_MAX: u64 = 1 << 20;
 
-/// How much a page may have.
 pub(super) fn page_limits(page: &PageQuery) -> Result<PageLimits, ApiError> {
     let entries = page.limit.unwrap_or(ENTRIES_DEFAULT);
     if !(1..=ENTRIES_MAX).contains(&entries) {
@@ -51,46 +44,33 @@ pub(super) const fn state_query(page: &PageQuery) -> StateQuery {
         (status = 200, description = "A page of the space's records", body = types::Records),
         (status = "4XX", description = "The request is invalid, nothing was found, or the node no longer keeps it", body = types::ErrorDocument),
     ))]
-pub(super) async fn list(
-    State(api): State<Api>,
-    uri: Uri,
-    Query(page): Query<PageQuery>,
-) -> ApiResult<types::Records> {
-    let name = space_name(extract::segment(&uri, 2))?;
+pub(super) fn list(node: &dyn Backend, call: &Call) -> ApiResult<types::Records> {
+    let (name, page) = call.in_space::<PageQuery>()?;
     let (limits, at) = (page_limits(&page)?, state_query(&page));
-    api.read(move |node| {
-        let state = state_at(node, at)?;
-        found_or_error(
-            state.entry::<Space>(&name)?,
-            || format!("space {:?}", shortened(&name)),
-            "check the name, and whether the space was created after that height",
-            &state_proof(node, &state, &Key::Space(name.clone()), at)?,
-            at,
-        )?;
-        let range = records_range(&name, page.after.as_ref()).ok_or_else(|| {
-            let message = "`after` is not a place in this space";
-            ApiError::bad_request(message, "use `next_after` of a page of the same space")
-        })?;
-        let proof = state.tree().prove_range(range, limits)?;
-        let proven = proof.verify(state.root(), range);
-        let proven = proven.map_err(|e| ApiError::internal(e.to_string()))?;
-        let RecordsPage {
-            records,
-            next_after,
-        } = read_records(&name, &proven).map_err(|e| ApiError::internal(e.to_string()))?;
-        if next_after.is_some() {
-            node.keep_for_reader(state.height());
-        }
-        let proof = at.proof.then(|| codec::encode(&proof));
-        Ok(Json(types::Records {
-            records: records
-                .into_iter()
-                .map(|(key, record)| types::SpaceRecord::new(&key, record))
-                .collect(),
-            next_after,
-            state_proof: state_proof_with(node, &state, proof),
-            space: name,
-        }))
-    })
-    .await
+    let what = || format!("space {:?}", shortened(&name));
+    let (_, state, _) = existing::<Space>(node, at, &name, &what, NO_SPACE_HELP)?;
+    let range = records_range(&name, page.after.as_ref()).ok_or_else(|| {
+        let message = "`after` is not a place in this space";
+        ApiError::bad_request(message, "use `next_after` of a page of the same space")
+    })?;
+    let proof = state.tree().prove_range(range, limits)?;
+    let proven = proof.verify(state.root(), range);
+    let proven = proven.map_err(|e| ApiError::internal(e.to_string()))?;
+    let RecordsPage {
+        records,
+        next_after,
+    } = read_records(&name, &proven).map_err(|e| ApiError::internal(e.to_string()))?;
+    if next_after.is_some() {
+        node.keep_for_reader(state.height());
+    }
+    let proof = at.proof.then(|| codec::encode(&proof));
+    Ok(Json(types::Records {
+        records: records
+            .into_iter()
+            .map(|(key, record)| types::SpaceRecord::new(&key, record))
+            .collect(),
+        next_after,
+        state_proof: state_proof_with(node, &state, proof),
+        space: name,
+    }))
 }

@@ -1,23 +1,30 @@
 //! The routes of the API, and the OpenAPI document that describes them.
 
 use super::{
-    Api, blocks, encoded, error::ApiError, events, explorer, guard, history, key_range, lists,
-    node, outcomes, pending, pictures, programs, query, records, snapshots, states, transactions,
-    types, upgrade,
+    Api, blocks, encoded,
+    error::ApiError,
+    events, explorer,
+    extract::{Call, Path},
+    guard, history, key_range, lists, node, past, pending, pictures, programs, query, records,
+    snapshots, states, submit, transactions,
+    types::{self, paths},
+    upgrade,
 };
+use crate::handle::Backend;
 use axum::{
     Extension, Router,
-    http::{StatusCode, header},
+    extract::State,
+    http::{StatusCode, Uri, header},
     middleware::{from_fn, from_fn_with_state},
-    response::IntoResponse,
-    routing::get,
+    response::{IntoResponse, Response},
+    routing::{MethodRouter, get, post},
 };
 use std::sync::Arc;
 use utoipa::{
     Modify, OpenApi,
     openapi::security::{HttpAuthScheme, HttpBuilder, SecurityScheme},
 };
-use utoipa_axum::{router::OpenApiRouter, routes};
+use utoipa_axum::router::OpenApiRouter;
 
 /// The parts of the OpenAPI document that do not describe a single path.
 #[derive(OpenApi)]
@@ -26,7 +33,7 @@ use utoipa_axum::{router::OpenApiRouter, routes};
         title = "Tintype node",
         description = "A P2P BFT ledger node: submit transactions, read the state with proofs, follow blocks and snapshots.",
     ),
-    components(schemas(types::ErrorDocument, types::Event, types::DryRun, types::Receipt, types::Submission)),
+    components(schemas(types::ErrorDocument, types::Event, types::ExtendedDryRun, types::Submission)),
     modifiers(&ApiToken),
     tags(
         (name = "node", description = "The node itself"),
@@ -69,57 +76,92 @@ fn name_operations(document: &mut utoipa::openapi::OpenApi) {
     }
 }
 
-fn reading_routes() -> OpenApiRouter<Api> {
-    OpenApiRouter::new()
-        .routes(routes!(openapi))
-        .routes(routes!(node::status))
-        .routes(routes!(node::genesis))
-        .routes(routes!(node::network))
-        .routes(routes!(node::charts))
-        .routes(routes!(node::outages))
-        .routes(routes!(lists::accounts))
-        .routes(routes!(query::account))
-        .routes(routes!(history::account))
-        .routes(routes!(lists::spaces))
-        .routes(routes!(query::space))
-        .routes(routes!(records::list))
-        .routes(routes!(key_range::list))
-        .routes(routes!(query::record))
-        .routes(routes!(programs::query))
-        .routes(routes!(history::space))
-        .routes(routes!(history::record))
-        .routes(routes!(query::validators))
-        .routes(routes!(query::parameters))
-        .routes(routes!(upgrade::show))
-        .routes(routes!(blocks::block))
-        .routes(routes!(blocks::light))
-        .routes(routes!(blocks::root))
-        .routes(routes!(snapshots::show))
-        .routes(routes!(pictures::list))
-        .routes(routes!(pictures::show))
-        .routes(routes!(pictures::transactions))
-        .routes(routes!(encoded::bodies))
-        .routes(routes!(encoded::blocks))
-        .routes(routes!(super::past::heights))
-        .routes(routes!(snapshots::chunk))
-        .routes(routes!(pending::list))
-        .routes(routes!(states::parts))
-        .routes(routes!(states::entries))
+/// Routes each path to its handler, and documents it by the handler's attribute `utoipa::path`.
+macro_rules! routes {
+    ($($path:expr => $method:ident($($handler:ident)::+),)*) => {{
+        #[derive(OpenApi)]
+        #[openapi(paths($($($handler)::+),*))]
+        struct Paths;
+        OpenApiRouter::<Api>::with_openapi(Paths::openapi())$(.route($path, $method($($handler)::+)))*
+    }};
 }
 
-/// Builds the router. Each handler's attribute `utoipa::path` defines its path and its documentation.
+type Reader = Arc<dyn Fn(&dyn Backend, &Call) -> Response + Send + Sync>;
+
+/// Answers GET with a handler that runs on a blocking thread, because it may read from disk.
+fn read<T: IntoResponse + 'static>(handler: fn(&dyn Backend, &Call) -> T) -> MethodRouter<Api> {
+    route_reader(Arc::new(move |node, call| {
+        handler(node, call).into_response()
+    }))
+}
+
+/// Axum compiles a stack of services for each type of handler, so all readers share this one.
+fn route_reader(reader: Reader) -> MethodRouter<Api> {
+    get(
+        |State(api): State<Api>, uri: Uri, path: Result<Path, ApiError>| async move {
+            let call = Call {
+                api: api.clone(),
+                uri,
+                path,
+            };
+            api.read(move |node| Ok(reader(node, &call))).await
+        },
+    )
+}
+
+fn reading_routes() -> OpenApiRouter<Api> {
+    routes! {
+        "/openapi.json" => get(openapi),
+        paths::STATUS => read(node::status),
+        paths::GENESIS => get(node::genesis),
+        paths::NETWORK => read(node::network),
+        paths::CHARTS => read(node::charts),
+        paths::OUTAGES => read(node::outages),
+        paths::ACCOUNTS => read(lists::accounts),
+        paths::ACCOUNT => read(query::account),
+        paths::ACCOUNT_HISTORY => read(history::account),
+        paths::SPACES => read(lists::spaces),
+        paths::SPACE => read(query::space),
+        paths::RECORDS => read(records::list),
+        paths::RECORD_RANGE => read(key_range::list),
+        paths::RECORD => read(query::record),
+        paths::PROGRAM_QUERY => get(programs::query),
+        paths::SPACE_HISTORY => read(history::space),
+        paths::RECORD_HISTORY => read(history::record),
+        paths::VALIDATORS => read(query::validators),
+        paths::PARAMETERS => read(query::parameters),
+        paths::UPGRADE => read(upgrade::show),
+        paths::BLOCK => read(blocks::block),
+        paths::LIGHT => read(blocks::light),
+        paths::ROOT => read(blocks::root),
+        paths::SNAPSHOT => read(snapshots::show),
+        paths::PICTURES => read(pictures::list),
+        paths::PICTURE => read(pictures::show),
+        paths::PICTURE_TRANSACTIONS => get(pictures::transactions),
+        paths::PICTURE_BODIES => read(encoded::bodies),
+        paths::LOG => read(encoded::blocks),
+        paths::PAST => read(past::heights),
+        paths::CHUNK => read(snapshots::chunk),
+        paths::TRANSACTIONS => get(pending::list),
+        paths::STATE_PARTS => read(states::parts),
+        paths::STATE_ENTRIES => read(states::entries),
+    }
+}
+
 pub(super) fn router(api: Api) -> Router {
-    let probes = OpenApiRouter::new()
-        .routes(routes!(node::health))
-        .routes(routes!(node::ready))
-        .routes(routes!(super::caught_up::caught_up))
-        .routes(routes!(node::metrics))
-        .route_layer(from_fn_with_state(api.clone(), guard::limit_probes));
+    let probes = routes! {
+        "/health" => get(node::health),
+        "/ready" => read(node::ready),
+        "/caught-up" => read(node::caught_up),
+        "/metrics" => read(node::metrics),
+    }
+    .route_layer(from_fn_with_state(api.clone(), guard::limit_probes));
     // A body may arrive slowly, and must not count as a request in progress until it is complete.
-    let submit = OpenApiRouter::new()
-        .routes(routes!(transactions::submit))
-        .routes(routes!(upgrade::approve))
-        .route_layer(from_fn(guard::limit_time));
+    let submit = routes! {
+        paths::TRANSACTIONS => post(submit::submit),
+        paths::UPGRADE => post(upgrade::approve),
+    }
+    .route_layer(from_fn(guard::limit_time));
     let limited =
         reading_routes().route_layer(from_fn_with_state(api.clone(), guard::limit_requests));
     let page = Router::new()
@@ -128,10 +170,12 @@ pub(super) fn router(api: Api) -> Router {
         .route("/client/{*file}", get(explorer::file))
         .route_layer(from_fn_with_state(api.clone(), guard::limit_requests));
     // These handlers have limits of their own, because their requests can last long.
-    let long_lived = OpenApiRouter::new()
-        .routes(routes!(transactions::lookup))
-        .routes(routes!(snapshots::list, snapshots::take))
-        .routes(routes!(events::events));
+    let long_lived = routes! {
+        paths::TRANSACTION => get(transactions::lookup),
+        paths::SNAPSHOTS => read(snapshots::list),
+        paths::SNAPSHOTS => post(snapshots::take),
+        paths::EVENTS => get(events::events),
+    };
     let (router, mut description) = OpenApiRouter::with_openapi(Description::openapi())
         .merge(probes)
         .merge(submit)
@@ -139,7 +183,6 @@ pub(super) fn router(api: Api) -> Router {
         .merge(long_lived)
         .split_for_parts();
     name_operations(&mut description);
-    outcomes::describe_added_fields(&mut description);
     router
         .merge(page)
         .fallback(unknown_path)
@@ -154,7 +197,7 @@ pub(super) fn router(api: Api) -> Router {
         .with_state(api)
 }
 
-async fn unknown_path(uri: axum::http::Uri) -> ApiError {
+async fn unknown_path(uri: Uri) -> ApiError {
     let path = super::extract::shortened(uri.path());
     ApiError::not_found(
         format!("there is no path {path}"),
@@ -162,7 +205,7 @@ async fn unknown_path(uri: axum::http::Uri) -> ApiError {
     )
 }
 
-async fn wrong_method(method: axum::http::Method, uri: axum::http::Uri) -> ApiError {
+async fn wrong_method(method: axum::http::Method, uri: Uri) -> ApiError {
     let path = super::extract::shortened(uri.path());
     ApiError::new(
         StatusCode::METHOD_NOT_ALLOWED,
@@ -176,7 +219,7 @@ async fn wrong_method(method: axum::http::Method, uri: axum::http::Uri) -> ApiEr
 async fn error_documents(
     request: axum::extract::Request,
     next: axum::middleware::Next,
-) -> axum::response::Response {
+) -> Response {
     let response = next.run(request).await;
     let status = response.status();
     let is_text = |value: &axum::http::HeaderValue| !value.as_bytes().starts_with(b"application/");

@@ -4,7 +4,7 @@ use super::{
     Api, ApiConfig, proxied, routes,
     slots::{Client, SlotPool, limit_address},
 };
-use crate::handle::Handle;
+use crate::{handle::Handle, tasks};
 use hyper::{
     server::conn::http1,
     service::{Service, service_fn},
@@ -21,7 +21,6 @@ use tokio::{net::TcpListener, sync::watch};
 pub(super) const CONNECTIONS_MAX: u64 = if cfg!(test) { 32 } else { 1024 };
 /// Largest head of a request, in bytes, and size of the buffer it is read into.
 const HEAD_BYTES_MAX: usize = 32 << 10;
-/// Most header lines in a request.
 const HEADERS_MAX: usize = 64;
 /// Longest time until a connection has sent a complete head. It includes the pause after the previous request.
 const HEAD_TIME_MAX: Duration = Duration::from_secs(75);
@@ -90,7 +89,7 @@ pub async fn serve(
         });
         let connection = http.serve_connection(TokioIo::new(stream), answer);
         let connection = graceful.watch(connection);
-        tokio::spawn(async move {
+        tasks::spawn(async move {
             tokio::select! {
                 ended = connection => if let Err(error) = ended {
                     tracing::debug!(%error, "an HTTP connection ended early");

@@ -2,31 +2,23 @@
 
 use super::{
     Api,
-    error::{ApiError, ApiResult},
-    extract::{self, NoQuery, Path, Query},
+    error::{ApiError, ApiResult, Json},
+    extract::{self, Call, NoQuery},
     guard, types,
 };
-use crate::handle::ReadError;
-use axum::{
-    Json,
-    extract::State,
-    http::{HeaderMap, Uri, header},
-    response::IntoResponse,
+use crate::{
+    handle::{Backend, ReadError},
+    tasks,
 };
+use axum::{extract::State, http::HeaderMap};
 use ledger::hash::Hash;
 
 #[utoipa::path(get, path = types::paths::SNAPSHOTS, tag = "snapshots", summary = "List the snapshots on the node's disk", responses(
     (status = 200, description = "All snapshots on this node, newest first", body = types::SnapshotList),
 ))]
-pub(super) async fn list(
-    State(api): State<Api>,
-    Query(NoQuery {}): Query<NoQuery>,
-) -> ApiResult<types::SnapshotList> {
-    api.read(|node| {
-        let list = types::SnapshotList::new(node.snapshots(), node.failed_snapshot());
-        Ok(Json(list))
-    })
-    .await
+pub(super) fn list(node: &dyn Backend, call: &Call) -> ApiResult<types::SnapshotList> {
+    let NoQuery {} = call.query()?;
+    Ok(Json(node.snapshots()))
 }
 
 #[utoipa::path(get, path = types::paths::SNAPSHOT, tag = "snapshots", summary = "Show a snapshot with its manifest",
@@ -35,25 +27,18 @@ pub(super) async fn list(
         (status = 200, description = "The snapshot with its manifest", body = types::SnapshotDetail),
         (status = "4XX", description = "The request is invalid, or the snapshot was not found", body = types::ErrorDocument),
     ))]
-pub(super) async fn show(
-    State(api): State<Api>,
-    Path(height): Path,
-    Query(NoQuery {}): Query<NoQuery>,
-) -> ApiResult<types::SnapshotDetail> {
-    let height = extract::height(&height)?;
-    api.read(move |node| {
-        let all = node.snapshots();
-        let Some(snapshot) = all.iter().find(|s| s.height == height) else {
-            let help = "see /v1/snapshots for the available heights";
-            let message = format!("this node has no snapshot of height {height}");
-            return Err(ApiError::not_found(message, help));
-        };
-        Ok(Json(types::SnapshotDetail {
-            snapshot: snapshot.clone(),
-            manifest_hex: hex::encode(node.manifest(height)?),
-        }))
-    })
-    .await
+pub(super) fn show(node: &dyn Backend, call: &Call) -> ApiResult<types::SnapshotDetail> {
+    let (height, NoQuery {}) = call.at_height()?;
+    let all = node.snapshots().snapshots;
+    let Some(snapshot) = all.iter().find(|s| s.height == height) else {
+        let help = "see /v1/snapshots for the available heights";
+        let message = format!("this node has no snapshot of height {height}");
+        return Err(ApiError::not_found(message, help));
+    };
+    Ok(Json(types::SnapshotDetail {
+        snapshot: snapshot.clone(),
+        manifest_hex: hex::encode(node.manifest(height)?),
+    }))
 }
 
 #[utoipa::path(get, path = types::paths::CHUNK, tag = "snapshots", summary = "Download a chunk of a snapshot",
@@ -66,21 +51,15 @@ pub(super) async fn show(
             content_type = "application/octet-stream"),
         (status = "4XX", description = "The request is invalid, or the snapshot was not found", body = types::ErrorDocument),
     ))]
-pub(super) async fn chunk(
-    State(api): State<Api>,
-    Path(height): Path,
-    uri: Uri,
-    Query(NoQuery {}): Query<NoQuery>,
-) -> Result<impl IntoResponse, ApiError> {
-    let height = extract::height(&height)?;
-    let id = extract::segment(&uri, 4);
+pub(super) fn chunk(node: &dyn Backend, call: &Call) -> Result<Vec<u8>, ApiError> {
+    let (height, NoQuery {}) = call.at_height()?;
+    let id = extract::segment(&call.uri, 4);
     let id = String::from_utf8_lossy(&id);
     let id: Hash = id.parse().map_err(|_| {
         let message = format!("{:?} is not a hash", extract::shortened(&id));
         ApiError::bad_request(message, "give all 64 hex digits")
     })?;
-    let bytes = api.read(move |node| Ok(node.chunk(height, id)?)).await?;
-    Ok(([(header::CONTENT_TYPE, "application/octet-stream")], bytes))
+    Ok(node.chunk(height, id)?)
 }
 
 #[utoipa::path(post, path = types::paths::SNAPSHOTS, tag = "snapshots", summary = "Take a snapshot of this node's newest state",
@@ -96,8 +75,8 @@ pub(super) async fn take(State(api): State<Api>, headers: HeaderMap) -> ApiResul
     let permit = guard::try_acquire(&api.limits.snapshots, "snapshots")?;
     let node = api.node.clone();
     // Continues if the client disconnects. An async task, not a thread, so that a stopping node need not wait for it.
-    let taken = tokio::spawn(async move {
-        let taken = node.take_snapshot().await;
+    let taken = tasks::spawn(async move {
+        let taken = node.chain()?.take_snapshot().await;
         drop(permit);
         taken
     });

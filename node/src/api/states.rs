@@ -1,14 +1,12 @@
 //! Recent states by their places, so that the states of two nodes can be compared (`snapshot::state_diff`).
 
 use super::{
-    Api,
-    error::{ApiError, ApiResult},
-    extract::{self, Path, PrefixQuery, Query, RangeQuery},
+    error::{ApiError, ApiResult, Json},
+    extract::{Call, PrefixQuery, RangeQuery},
     types,
 };
 use crate::handle::{Backend, ReadError};
 use ::snapshot::state_diff::PARTS_PER_ANSWER;
-use axum::{Json, extract::State};
 use ledger::{
     codec,
     state::{
@@ -18,7 +16,6 @@ use ledger::{
     units::Height,
 };
 
-/// Limits of one answer.
 const PAGE: PageLimits = PageLimits {
     entries: 1_000,
     bytes: 1 << 20,
@@ -38,29 +35,22 @@ fn kept_state(node: &dyn Backend, height: Height) -> Result<StateView, ReadError
         (status = 200, description = "The subtree below the prefix as a few parts with their hashes", body = types::StateParts),
         (status = "4XX", description = "The request is invalid, or the node does not keep this state", body = types::ErrorDocument),
     ))]
-pub(super) async fn parts(
-    State(api): State<Api>,
-    Path(height): Path,
-    Query(PrefixQuery { prefix, bits }): Query<PrefixQuery>,
-) -> ApiResult<types::StateParts> {
-    let height = extract::height(&height)?;
+pub(super) fn parts(node: &dyn Backend, call: &Call) -> ApiResult<types::StateParts> {
+    let (height, PrefixQuery { prefix, bits }) = call.at_height()?;
     let below = Prefix::new(prefix.unwrap_or_default(), bits).map_err(|e| {
         let help = "give the prefix as 64 hex digits, zero after the first `bits` bits";
         ApiError::bad_request(e.to_string(), help)
     })?;
-    api.read(move |node| {
-        let state = kept_state(node, height)?;
-        let below = state.tree().subtree(&below)?;
-        let parts = below
-            .as_ref()
-            .map(|subtree: &Subtree| subtree.parts(PARTS_PER_ANSWER));
-        Ok(Json(types::StateParts {
-            height,
-            state_root: state.root(),
-            parts_hex: hex::encode(codec::encode(&parts.unwrap_or_default())),
-        }))
-    })
-    .await
+    let state = kept_state(node, height)?;
+    let below = state.tree().subtree(&below)?;
+    let parts = below
+        .as_ref()
+        .map(|subtree: &Subtree| subtree.parts(PARTS_PER_ANSWER));
+    Ok(Json(types::StateParts {
+        height,
+        state_root: state.root(),
+        parts_hex: hex::encode(codec::encode(&parts.unwrap_or_default())),
+    }))
 }
 
 #[utoipa::path(get, path = types::paths::STATE_ENTRIES, tag = "state", summary = "List the entries in a range of places",
@@ -69,24 +59,17 @@ pub(super) async fn parts(
         (status = 200, description = "The first entries of the range, with their proof", body = types::StateRange),
         (status = "4XX", description = "The request is invalid, or the node does not keep this state", body = types::ErrorDocument),
     ))]
-pub(super) async fn entries(
-    State(api): State<Api>,
-    Path(height): Path,
-    Query(RangeQuery { from, to }): Query<RangeQuery>,
-) -> ApiResult<types::StateRange> {
-    let height = extract::height(&height)?;
+pub(super) fn entries(node: &dyn Backend, call: &Call) -> ApiResult<types::StateRange> {
+    let (height, RangeQuery { from, to }) = call.at_height()?;
     if from > to {
         let message = "`from` is greater than `to`";
         return Err(ApiError::bad_request(message, "swap `from` and `to`"));
     }
-    api.read(move |node| {
-        let state = kept_state(node, height)?;
-        let proof = state.tree().prove_range(PlaceRange { from, to }, PAGE)?;
-        Ok(Json(types::StateRange {
-            height,
-            state_root: state.root(),
-            proof: hex::encode(codec::encode(&proof)),
-        }))
-    })
-    .await
+    let state = kept_state(node, height)?;
+    let proof = state.tree().prove_range(PlaceRange { from, to }, PAGE)?;
+    Ok(Json(types::StateRange {
+        height,
+        state_root: state.root(),
+        proof: hex::encode(codec::encode(&proof)),
+    }))
 }

@@ -3,23 +3,21 @@
 use super::{
     Api,
     body::{self, RequestTransactions},
-    error::{ApiError, ApiResult},
+    error::{ApiError, ApiResult, Json},
+    extract::Call,
     slots::Client,
     types,
 };
-use crate::handle::Refusal;
-use axum::{
-    Json,
-    extract::{Request, State},
-};
+use crate::handle::{Backend, Refusal};
+use axum::extract::{Request, State};
 
 #[utoipa::path(get, path = types::paths::UPGRADE, tag = "chain", summary = "Show the protocol version, and who supports and approves a newer one", responses(
     (status = 200, description = "What this node knows", body = types::Upgrade),
     (status = "4XX", description = "The node follows only some spaces", body = types::ErrorDocument),
     (status = 503, description = "The node has no state yet, or lacks the chain's protocol", body = types::ErrorDocument),
 ))]
-pub(super) async fn show(State(api): State<Api>) -> ApiResult<types::Upgrade> {
-    api.read(|node| Ok(Json(node.upgrade()?))).await
+pub(super) fn show(node: &dyn Backend, _: &Call) -> ApiResult<types::Upgrade> {
+    Ok(Json(node.chain()?.upgrade()?))
 }
 
 #[utoipa::path(post, path = types::paths::UPGRADE, tag = "chain", summary = "Submit a validator's approval of an upgrade",
@@ -45,9 +43,10 @@ pub(super) async fn approve(
     let approval = decoded.map_err(|why| ApiError::from(&Refusal::Invalid(why)))?;
     let _permits = api.limits.begin_request(client.address).await;
     api.read(move |node| {
-        node.approve_upgrade(approval)
+        node.submitter()
+            .and_then(|submitter| submitter.approve_upgrade(approval))
             .map_err(|why| ApiError::from(&why))?;
-        Ok(Json(node.upgrade()?))
+        Ok(Json(node.chain()?.upgrade()?))
     })
     .await
 }

@@ -63,20 +63,17 @@ pub enum AuditError {
     /// The folder's configuration or genesis cannot be read.
     #[error(transparent)]
     Config(#[from] ConfigError),
-    /// The genesis is invalid.
     #[error("invalid genesis: {0}")]
     Genesis(String),
     /// Reading from disk failed. Damaged data is not an error but a [`Fault`].
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// The folder of the snapshots cannot be read.
     #[error(transparent)]
     Snapshots(#[from] snapshot::store::StoreError),
     #[error("the node prunes its blocks faster than they are checked: stop it, and try again")]
     Outrun,
 }
 
-/// The result of an audit.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Report {
     /// Number of valid blocks, counted from the start of the log.

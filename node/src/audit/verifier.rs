@@ -4,6 +4,7 @@ use ledger::{
     block::{Block, CommittedBlock, Header, rules::HeaderContext},
     certificate::Certificate,
     hash::{BlockHash, ChainId, Hash, ValidatorSetHash},
+    sorting,
     state::{Execution, State},
     store::BlockRecord,
     units::{Height, TimestampMs},
@@ -111,10 +112,7 @@ impl ChainVerifier {
             previous: Previous::Unknown,
             state: None,
             executed_from: None,
-            known_sets: known_sets
-                .into_iter()
-                .map(|set| (set.hash(), set))
-                .collect(),
+            known_sets: sorting::collect(known_sets.into_iter().map(|set| (set.hash(), set))),
             blocks_not_executed: 0,
             blocks_with_unknown_validators: 0,
             first_parent_unknown: false,
@@ -133,7 +131,6 @@ impl ChainVerifier {
         self.state.is_some()
     }
 
-    /// The first height that was executed, if any was.
     pub(super) fn executed_from(&self) -> Option<Height> {
         self.executed_from.filter(|from| *from < self.next)
     }

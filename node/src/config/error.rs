@@ -21,7 +21,6 @@ pub enum ConfigError {
         line: usize,
         message: String,
     },
-    /// A value is out of range.
     #[error("{path}: {field} is {value}, but must be {wanted}")]
     Value {
         path: PathBuf,
@@ -31,18 +30,14 @@ pub enum ConfigError {
         /// Describes the valid values.
         wanted: &'static str,
     },
-    /// Other users can read the key file.
     #[error("other users can read {path} (mode {mode:o}): {advice}")]
     KeyExposed {
         path: PathBuf,
-        /// The permissions of the file.
         mode: u32,
-        /// What to do about it.
         advice: String,
     },
     #[error("{path} is not a key file: {why}")]
     KeyMalformed { path: PathBuf, why: KeyFormatError },
-    /// The genesis is invalid.
     #[error("{path}: {source}")]
     Genesis { path: PathBuf, source: GenesisError },
 }

@@ -39,8 +39,6 @@ impl NodeDir {
         }
     }
 
-    /// # Errors
-    /// If the file cannot be written.
     pub fn write_load_mark(&self, mark: &LoadMark) -> Result<(), ConfigError> {
         let path = self.load_mark_file();
         let text = serde_json::to_vec(mark).map_err(|e| ConfigError::io(&path, e.into()))?;

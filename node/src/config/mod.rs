@@ -40,13 +40,11 @@ use std::{
 };
 pub use testnet_nodes::{TestnetNodes, write_testnet_nodes};
 
-/// Most spaces that a node can follow.
 pub const SPACES_MAX: usize = 1_000;
 /// Longest entry of `sync.spaces`, in bytes. No space has so long a name, but releases accept it.
 const FOLLOWED_NAME_BYTES_MAX: usize = 256;
 /// A smaller limit for the size of snapshots was probably meant in another unit.
 const PLAUSIBLE_BYTES_MIN: u64 = 1_000;
-/// Longest name of a node, in bytes.
 pub const NODE_NAME_BYTES_MAX: usize = 64;
 
 /// The settings in `tintype.toml`.
@@ -88,7 +86,6 @@ const fn default_history() -> bool {
     true
 }
 
-/// How a node writes its log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum LogFormat {
@@ -108,7 +105,6 @@ impl LogFormat {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct P2p {
-    /// Multiaddresses on which the node listens.
     pub listen: Vec<String>,
     /// Multiaddresses of peers. The node connects to them, and reconnects when a connection is lost.
     pub peers: Vec<String>,
@@ -230,7 +226,6 @@ pub struct Sync {
     pub spaces: Vec<String>,
 }
 
-/// How a node catches up.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum SyncMode {
@@ -262,9 +257,6 @@ impl Config {
     }
 
     /// Parses and checks a configuration. `path` is only used in errors.
-    ///
-    /// # Errors
-    /// [`ConfigError`] names the line or the value.
     pub fn parse(text: &str, path: &Path) -> Result<Self, ConfigError> {
         let config: Self = toml::from_str(text).map_err(|e| ConfigError::Malformed {
             path: path.to_owned(),
@@ -275,10 +267,6 @@ impl Config {
         Ok(config)
     }
 
-    /// Formats the configuration as TOML.
-    ///
-    /// # Errors
-    /// If a value cannot be expressed in TOML.
     pub fn to_toml(&self, path: &Path) -> Result<String, ConfigError> {
         toml::to_string(self).map_err(|e| ConfigError::Value {
             path: path.to_owned(),
@@ -322,9 +310,6 @@ impl Config {
     }
 
     /// Checks that all values are in range. `path` is only used in errors.
-    ///
-    /// # Errors
-    /// [`ConfigError::Value`] names the value and what is valid.
     pub fn check(&self, path: &Path) -> Result<(), ConfigError> {
         let wrong = |field, value: String, wanted| {
             let path = path.to_owned();

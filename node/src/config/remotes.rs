@@ -48,9 +48,6 @@ pub fn remotes_file(dir: &Path) -> PathBuf {
 }
 
 /// The remotes of a folder, in the order of the file. None if there is no file.
-///
-/// # Errors
-/// [`ConfigError`] names the file, and the line or value.
 pub fn read_remotes(dir: &Path) -> Result<Vec<Remote>, ConfigError> {
     let path = remotes_file(dir);
     let text = match read_bytes(&path, FILE_BYTES_MAX).and_then(decode_text) {
@@ -88,9 +85,6 @@ pub fn write_remotes(dir: &Path, remotes: Vec<Remote>) -> Result<(), ConfigError
 }
 
 /// `path` is only used in errors.
-///
-/// # Errors
-/// [`ConfigError::Value`] names the value and what is valid.
 pub fn check_remotes(remotes: &[Remote], path: &Path) -> Result<(), ConfigError> {
     let wrong = |field, value: &str, wanted| {
         Err(ConfigError::Value {

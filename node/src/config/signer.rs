@@ -12,8 +12,6 @@ impl NodeDir {
         self.path().join("signer")
     }
 
-    /// # Errors
-    /// If the file cannot be written.
     pub fn write_signer(&self, key: &SecretKey) -> Result<(), ConfigError> {
         let line = format!("{}\n", key.public_key().to_bech32());
         Ok(write_atomic(&self.signer_file(), line.as_bytes())?)

@@ -12,9 +12,6 @@ const WANTED: &str = "a size such as 1GiB, 500 MB, or a number of bytes";
 
 /// Reads a size such as `1GiB`, `1.5 GB` or `1_000_000`. As in Kubernetes, `G` and `GB` count in
 /// thousands, and `Gi` and `GiB` in 1,024s. Case does not matter.
-///
-/// # Errors
-/// A sentence that says what is wrong.
 pub fn parse_bytes(text: &str) -> Result<u64, String> {
     let text = text.trim();
     let (number, unit) = text.split_at(text.find(char::is_alphabetic).unwrap_or(text.len()));

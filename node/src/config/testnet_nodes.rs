@@ -121,9 +121,6 @@ fn read_nodes(file: &Path) -> Vec<NetworkNode> {
 }
 
 /// Writes the file that the nodes of a testnet read.
-///
-/// # Errors
-/// If it cannot be written.
 pub fn write_testnet_nodes(file: &Path, nodes: &[NetworkNode]) -> Result<(), ConfigError> {
     let text = serde_json::to_vec(nodes).map_err(|e| ConfigError::io(file, io::Error::other(e)))?;
     Ok(write_atomic(file, &text)?)

@@ -47,6 +47,11 @@ impl IndexKey {
         Self::new(3, &hash(Domain::Place, &subject.encode()).0)
     }
 
+    /// The key of one entry, which says that the index has the failed calls of programs.
+    pub fn has_failed_calls() -> Self {
+        Self::new(4, &[])
+    }
+
     /// A short key is padded with ones, so it sorts after all keys that begin with it.
     pub fn entry(&self, (number, index): (u64, u32)) -> IndexEntry {
         let mut entry = [0xff; 28];
@@ -105,10 +110,15 @@ impl IndexRun {
             if !entry.starts_with(&key.0) {
                 break;
             }
-            found.push(codec::decode_first(&entry[KEY_BYTES..]).map_err(|e| frames::damaged(&e))?);
+            found.push(value(&entry)?);
         }
         Ok(found)
     }
+}
+
+/// The height or offset, and the index.
+pub fn value(entry: &IndexEntry) -> io::Result<(u64, u32)> {
+    codec::decode_first(&entry[KEY_BYTES..]).map_err(|e| frames::damaged(&e))
 }
 
 fn read_entry(file: &File, at: u64) -> io::Result<IndexEntry> {

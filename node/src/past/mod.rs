@@ -11,15 +11,17 @@ mod writer;
 
 pub use writer::PastWriter;
 
-use index::{IndexKey, IndexRun};
+use index::{IndexEntry, IndexKey, IndexRun};
 use ledger::{
     block::CommittedBlock,
     hash::{Hash, ValidatorSetHash},
     hash_prefix::HashPrefix,
     light::LightBlock,
     newer::NewerData,
-    state::{entries::Key, legacy},
+    protocol::Rules,
+    state::{entries::Key, is_failed_calls, legacy, subjects},
     store::frames,
+    transaction::SignedTransaction,
     units::Height,
     validators::ValidatorSet,
 };
@@ -30,6 +32,7 @@ use std::{
     io::{self, BufReader, Seek, SeekFrom},
     ops::RangeInclusive,
     path::{Path, PathBuf},
+    sync::{Mutex, PoisonError},
 };
 
 const FORMAT: u32 = 1;
@@ -51,7 +54,6 @@ struct PastSummary {
     validators: KnownValidators,
 }
 
-/// The folder `past` of a node.
 #[derive(Debug)]
 pub struct Past {
     dir: PathBuf,
@@ -59,6 +61,8 @@ pub struct Past {
     /// Oldest blocks first.
     runs: Vec<IndexRun>,
     undone: Vec<RangeInclusive<Height>>,
+    /// What [`Self::search_failed_calls`] has found. It is a small part of the size of the blocks.
+    failed_calls: Mutex<Option<Vec<IndexEntry>>>,
 }
 
 impl Past {
@@ -85,6 +89,7 @@ impl Past {
             summary,
             runs,
             undone,
+            failed_calls: Mutex::default(),
         }))
     }
 
@@ -210,7 +215,42 @@ impl Past {
         before: (u64, u32),
         limit: usize,
     ) -> io::Result<Vec<(u64, u32)>> {
-        self.find(&IndexKey::subject(subject), before, limit)
+        let key = IndexKey::subject(subject);
+        let marks = || self.find(&IndexKey::has_failed_calls(), (u64::MAX, 0), 1);
+        if !is_failed_calls(subject) || !marks()?.is_empty() {
+            return self.find(&key, before, limit);
+        }
+        let mut known = self
+            .failed_calls
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        let entries = match &mut *known {
+            Some(entries) => entries,
+            unknown => unknown.insert(self.search_failed_calls()?),
+        };
+        let range = key.entry((0, 0))..key.entry(before);
+        let found = entries.iter().rev().filter(|entry| range.contains(*entry));
+        found.take(limit).map(index::value).collect()
+    }
+
+    /// The entries that an index of release d95cb58 lacks, oldest first. Reads all blocks.
+    fn search_failed_calls(&self) -> io::Result<Vec<IndexEntry>> {
+        let mut entries = Vec::new();
+        let rules = Rules::of(self.first_block()?.header.protocol_version);
+        if !rules.is_ok_and(|rules| rules.runs_programs) {
+            return Ok(entries);
+        }
+        let mut file = BufReader::new(File::open(self.dir.join(BLOCKS))?);
+        for height in self.ranges().iter().flat_map(|r| r.start().0..=r.end().0) {
+            let committed: CommittedBlock = frames::read(&mut file)?;
+            for (index, outcome) in (0..).zip(&committed.outcomes) {
+                let signed: SignedTransaction = frames::read(&mut file)?;
+                let all = subjects(&signed.transaction, outcome);
+                let failed = all.iter().filter(|subject| is_failed_calls(subject));
+                entries.extend(failed.map(|key| IndexKey::subject(key).entry((height, index))));
+            }
+        }
+        Ok(entries)
     }
 
     fn find(

@@ -39,7 +39,7 @@ impl PastWriter {
             dir: dir.to_owned(),
             blocks: BufWriter::new(File::create(dir.join(BLOCKS))?),
             offset: 0,
-            entries: Vec::new(),
+            entries: vec![IndexKey::has_failed_calls().entry((0, 0))],
             summary: PastSummary::default(),
         })
     }

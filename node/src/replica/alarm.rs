@@ -27,9 +27,7 @@ pub enum Alarm {
         /// The peer's node key.
         peer: PublicKey,
         height: Height,
-        /// This node's state root.
         own_root: StateRoot,
-        /// The peer's state root.
         other_root: StateRoot,
     },
     /// A validator has signed two conflicting messages.
@@ -95,7 +93,6 @@ pub enum Alarm {
 }
 
 impl Alarm {
-    /// Every name that [`Self::name`] returns.
     pub const NAMES: [&str; 10] = [
         "diverged",
         "peer_differs",

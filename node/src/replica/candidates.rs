@@ -9,7 +9,9 @@ use ledger::{
     block::Block,
     certificate::BlockProposal,
     hash::{Address, BlockHash, TxId},
+    meaning::Role,
     program::receipt::PAGES_BYTES_MAX,
+    sorting,
     state::ExecutedBlock,
     transaction::VerifiedTransaction,
     units::Round,
@@ -277,7 +279,6 @@ impl Candidates {
         self.complete.contains_key(hash) || self.is_incomplete(hash)
     }
 
-    /// Whether a block lacks transactions.
     pub(super) fn is_incomplete(&self, hash: &BlockHash) -> bool {
         self.incomplete.contains_key(hash)
     }
@@ -323,13 +324,16 @@ impl Candidates {
         let approvals = incomplete
             .have
             .values()
-            .filter(|t| t.approved_protocol().is_some());
+            .filter(|t| t.role() == Role::Upgrade);
         let free: u64 = approvals
             .take(VALIDATORS_MAX)
             .map(|t| t.encoded_bytes())
             .sum();
         // So have its receipts.
-        let pages = incomplete.have.values().filter(|t| t.is_receipts_page());
+        let pages = incomplete
+            .have
+            .values()
+            .filter(|t| t.role() == Role::Receipts);
         let of_pages: u64 = pages.map(|t| t.encoded_bytes()).sum();
         if incomplete.have_bytes - free - of_pages.min(PAGES_BYTES_MAX as u64) <= bytes_max {
             return None;
@@ -370,7 +374,7 @@ impl Candidates {
         let mut rounds: Vec<Round> = complete
             .chain(self.incomplete.values().map(|i| i.round))
             .collect();
-        rounds.sort_unstable();
+        sorting::by(&mut rounds, Ord::cmp);
         let extra = |of_round: &[Round]| of_round.len().saturating_sub(BLOCKS_PER_ROUND_MAX);
         rounds.last().is_none_or(|last| is_within_reach(*last))
             && rounds.chunk_by(Round::eq).map(extra).sum::<usize>() <= extra_max

@@ -50,7 +50,6 @@ pub struct Config {
     pub signatures: SignatureCache,
 }
 
-/// What a replica starts from.
 #[derive(Clone, Debug)]
 pub struct Start {
     /// The state after the last committed block.
@@ -69,7 +68,6 @@ pub struct Start {
 /// A timer and its purpose. Outdated timers do nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
-    /// A timer of the consensus library.
     Consensus(TimerId),
     /// Ends the pause before this height.
     Idle(Height),
@@ -91,10 +89,8 @@ pub enum Timer {
     Fuel,
 }
 
-/// An input of a replica.
 #[derive(Clone, Debug)]
 pub enum Input {
-    /// A timer has expired.
     Timer(Timer),
     Message {
         /// The peer that forwarded the message.
@@ -125,7 +121,6 @@ pub enum Input {
     },
     /// All approvals of upgrades that this node has. The caller stores them and repeats this input.
     UpgradeApprovals(ApprovalPool),
-    /// A peer has disconnected.
     PeerDisconnected(PublicKey),
     /// Committed blocks that were requested. The caller has verified the transactions' signatures, and that the bodies match the headers
     /// ([`ledger::untrusted::Untrusted::verify_body`]).
@@ -174,7 +169,6 @@ pub enum Effect {
         from: PublicKey,
         /// The height of the first block.
         height: Height,
-        /// The maximum number of blocks.
         max: u32,
     },
     /// Gossip these transactions of this node's clients. It had committed the snapshot height `epoch` last when it accepted them.

@@ -12,6 +12,7 @@ use ledger::{
     },
     hash::{Address as LedgerAddress, BlockHash, ChainId},
     keys::{PublicKey, Signature},
+    sorting,
     units::{Height as LedgerHeight, Round as LedgerRound},
     validators::{Validator as LedgerValidator, ValidatorSet as LedgerSet},
 };
@@ -375,7 +376,7 @@ pub fn to_ledger_certificate(certificate: &core::CommitCertificate<Chain>) -> Op
             signature: s.signature,
         })
         .collect();
-    signatures.sort_by_key(|s| s.validator);
+    sorting::by_key(&mut signatures, |s| s.validator);
     signatures.dedup_by_key(|s| s.validator);
     Some(Certificate {
         height: certificate.height.0,

@@ -18,7 +18,6 @@ const HEIGHTS_MAX: usize = 64;
 /// Votes that are kept for each validator and height: the first ones that arrive.
 const VOTES_MAX: usize = 8;
 
-/// The votes of one height, and its validators.
 #[derive(Debug)]
 struct HeightVotes {
     validators: ValidatorSet,

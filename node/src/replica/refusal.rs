@@ -22,13 +22,11 @@ pub enum Refusal {
         nonce: Nonce,
         /// The next free nonce.
         next: Nonce,
-        /// The pending transaction.
         by: TxId,
     },
     #[error("nonce {nonce} of this account was used by transaction {by}; the next is {next}")]
     NonceUsed {
         nonce: Nonce,
-        /// The committed transaction.
         by: TxId,
         /// The next free nonce.
         next: Nonce,

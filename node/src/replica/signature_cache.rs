@@ -16,7 +16,6 @@ use std::{
 /// Signatures that are remembered. If there are more, all are forgotten.
 const REMEMBERED_MAX: usize = 1 << 14;
 
-/// The hash of what was signed, the key and the signature.
 type CacheEntry = (Hash, PublicKey, Signature);
 
 /// Valid signatures of one chain. Clones share them. The cache saves time, and changes no result.
@@ -34,7 +33,6 @@ impl SignatureCache {
         }
     }
 
-    /// Whether a signature is valid.
     pub fn is_valid(&self, content: Content, key: &PublicKey, signature: &Signature) -> bool {
         let Some((entry, domain, bytes)) = self.entry(content, key, signature) else {
             return false;

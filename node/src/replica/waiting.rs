@@ -12,13 +12,10 @@ use ledger::{
 pub enum ConsensusStep {
     /// Waiting for the proposer's block.
     Proposal,
-    /// Waiting for a quorum of prevotes.
     Prevotes,
-    /// Waiting for a quorum of precommits.
     Precommits,
 }
 
-/// What the current height waits for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WaitingFor {
     pub height: Height,
@@ -28,7 +25,6 @@ pub struct WaitingFor {
     pub missing: Vec<Address>,
     /// The power of the validators whose message has arrived.
     pub power_present: Power,
-    /// The power that is needed to end the step.
     pub power_needed: Power,
 }
 

@@ -15,7 +15,6 @@ pub enum NodeError {
     Config(#[from] ConfigError),
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// The genesis is invalid.
     #[error("the genesis: {0}")]
     Genesis(String),
     /// A block in the log cannot be decoded or executed.
@@ -32,7 +31,6 @@ pub enum NodeError {
         offset: u64,
         what: String,
     },
-    /// The block log belongs to another chain.
     #[error(
         "the ledger belongs to chain {found}, but genesis.json defines chain {expected}: put back the genesis.json that this folder was made with, or use another folder"
     )]
@@ -54,13 +52,10 @@ pub enum NodeError {
     Replica(#[from] replica::ConsensusError),
     #[error(transparent)]
     Snapshots(#[from] ::snapshot::store::StoreError),
-    /// Fetching a state has failed.
     #[error("cannot fetch a snapshot: {0}; start the node again to resume")]
     Sync(String),
-    /// This node cannot follow single spaces.
     #[error("this node cannot follow spaces only: {0}")]
     Spaces(String),
-    /// No peer has provided the block that the operator trusts.
     #[error(
         "no peer provided the trusted block {checkpoint}: {why}; check its height and hash, and that a peer has this block"
     )]
@@ -82,10 +77,8 @@ pub enum NodeError {
     /// A thread panicked, which is a bug.
     #[error("{0} has crashed; the log above says why. This is a bug, please report it")]
     Crashed(&'static str),
-    /// The operating system has refused a resource.
     #[error("{what}: {source}")]
     OperatingSystem {
-        /// What has failed.
         what: &'static str,
         source: std::io::Error,
     },

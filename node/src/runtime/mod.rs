@@ -1,41 +1,31 @@
 //! Threads, tasks, disk and network around the replica. This is the only module that connects it to disk, network, clock and HTTP.
 //!
-//! [`recover`] reads a node's folder, and [`run`] runs the node until it is told to stop. The module `open_node` creates the owners of the
-//! node's state, and `serve` starts and connects them. A node that is killed at any moment can start again from its folder.
+//! [`recover`] reads a node's folder, and [`run`] runs the node until it is told to stop. The module
+//! `serve` creates the owners of the node's state, and starts the parts that use them. A node that
+//! is killed at any moment can start again from its folder.
 //!
-//! Each piece of state has one owner, and other code calls the owner's methods. `docs/architecture.md` lists the owners, and the order in which
-//! files may import each other.
+//! Each piece of state has one owner, and other code calls the owner's methods. `Services` holds the owners, and
+//! `tests/tests/tidy/imports.rs` has the order in which files may import each other.
 
-mod background;
 mod chain_view;
-mod clock;
-pub mod disk;
 mod error;
-mod full_node;
 mod health;
-mod identity;
-mod jobs;
-mod lock;
 mod monitoring;
 mod network;
-mod open_node;
-mod pruning;
-mod recovery;
-mod relay;
 mod replica_thread;
 mod serve;
+mod services;
 mod snapshots;
-mod spaces;
+mod storage;
 mod sync;
+mod threads;
 mod transactions;
 mod upgrades;
-mod verifier;
-mod work_queue;
 
 pub use error::NodeError;
 pub use health::{ANOTHER_ROOT, problems_of_stopped};
-pub use monitoring::clocks::ClockOffset;
-pub use recovery::{
+pub use monitoring::{clocks::ClockOffset, disk};
+pub use storage::recovery::{
     RecoveredNode, recover,
     resync::set_blocks_aside,
     wal::{set_wal_aside, vote_from},
@@ -47,12 +37,11 @@ pub use transactions::{
 pub use upgrades::file::decode as decode_approvals;
 
 use crate::config::{Config, NodeDir};
-use lock::lock;
-use open_node::{ExitReason, FolderThreads};
-use recovery::recover_fetched;
-use serve::serve;
+use serve::{ExitReason, FolderThreads, serve};
+use services::banned_peers::BannedPeers;
 use std::{thread::JoinHandle, time::Duration};
-use sync::BannedPeers;
+use storage::recovery::recover_fetched;
+use threads::{lock, work_queue};
 use tokio::sync::watch;
 
 /// How many files a node may open: four times what its connections and its folder need.
@@ -66,6 +55,10 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// # Errors
 /// [`NodeError`] says why the node did not start or had to stop.
 pub fn run(dir: &NodeDir, change: impl Fn(&mut Config)) -> Result<(), NodeError> {
+    run_until_signal(dir, &change)
+}
+
+fn run_until_signal(dir: &NodeDir, change: &dyn Fn(&mut Config)) -> Result<(), NodeError> {
     allow_many_files();
     // Bind before replaying blocks, which can take seconds. The socket stays open when the node starts over, so that no other process
     // takes the address.
@@ -82,7 +75,7 @@ pub fn run(dir: &NodeDir, change: impl Fn(&mut Config)) -> Result<(), NodeError>
         signal_to_stop().await;
         stop.send_replace(true);
     });
-    let result = run_until(recovered, &http, change, &stopping);
+    let result = run_again_and_again(recovered, &http, change, &stopping);
     signals.shutdown_background();
     result
 }
@@ -107,9 +100,20 @@ pub fn allow_many_files() {
 /// Runs a recovered node until it is told to stop, and answers HTTP on the socket from [`listen`]. When the node has fetched a snapshot
 /// far ahead, it starts over from its folder; `change` adjusts the configuration again.
 pub fn run_until(
-    mut recovered: RecoveredNode,
+    recovered: RecoveredNode,
     http: &std::net::TcpListener,
     change: impl Fn(&mut Config),
+    stopping: &watch::Receiver<bool>,
+) -> Result<(), NodeError> {
+    run_again_and_again(recovered, http, &change, stopping)
+}
+
+/// A generic function is compiled in its caller's crate, and with this one all of the node's
+/// async code would be.
+fn run_again_and_again(
+    mut recovered: RecoveredNode,
+    http: &std::net::TcpListener,
+    change: &dyn Fn(&mut Config),
     stopping: &watch::Receiver<bool>,
 ) -> Result<(), NodeError> {
     let dir = recovered.dir.clone();

@@ -17,8 +17,7 @@ fn status(net: &Net, node: usize, id: &str) -> Option<String> {
 /// One of two validators cannot create blocks alone, so accepted transactions wait.
 #[test]
 fn an_accepted_transaction_survives_its_node_and_reaches_the_others() {
-    let folder = tempfile::tempdir().unwrap();
-    let (dirs, _) = folders(folder.path(), 2);
+    let (_folder, dirs, _) = folders(2);
     let alone = Net::start(&dirs[..1], |_, _| {});
     wait_for("a node that accepts transactions", || {
         let status = alone.status(0)?;

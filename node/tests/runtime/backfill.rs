@@ -6,8 +6,9 @@ use ledger::{
     codec,
     genesis::Parameters,
     store::LogReader,
-    transaction::{Operation, Proposal, SignedTransaction, Transaction},
-    units::{Height, Nonce},
+    test_chain,
+    transaction::{Operation, Proposal, SignedTransaction},
+    units::Height,
 };
 use node::{
     audit::verify_ledger,
@@ -40,16 +41,11 @@ fn first_transaction(dir: &NodeDir) -> String {
         operations_max: 7,
         ..genesis.parameters
     };
-    let transaction = Transaction {
-        chain: genesis.chain_id(),
-        sender: key.public_key(),
-        nonce: Nonce(0),
-        last_valid: Height(1_000_000),
-        operations: vec![Operation::Approve {
-            proposal: Proposal::Parameters(parameters),
-        }],
-    };
-    let signed: SignedTransaction = transaction.sign(&key);
+    let operations = vec![Operation::Approve {
+        proposal: Proposal::Parameters(parameters),
+    }];
+    let signed: SignedTransaction =
+        test_chain::signed(genesis.chain_id(), &key, 0, 1_000_000, operations);
     hex::encode(codec::encode(&signed))
 }
 
@@ -63,11 +59,6 @@ pub fn send(net: &Net, dir: &NodeDir) -> String {
     answer["id"].as_str().unwrap().to_owned()
 }
 
-fn document(net: &Net, node: usize, path: &str) -> Value {
-    let text = net.any_text(node, path);
-    serde_json::from_str(&text).unwrap()
-}
-
 /// A node's blocks below `to`.
 fn payloads(dir: &NodeDir, to: u64) -> Vec<(u64, Vec<u8>)> {
     let (log, _) = LogReader::open(&dir.ledger()).unwrap();
@@ -78,17 +69,16 @@ fn payloads(dir: &NodeDir, to: u64) -> Vec<(u64, Vec<u8>)> {
 
 #[test]
 fn a_node_that_started_from_a_snapshot_fetches_the_earlier_blocks() {
-    let folder = tempfile::tempdir().unwrap();
-    let (mut dirs, _) = folders(folder.path(), 1);
+    let (_folder, mut dirs, _) = folders(1);
     let net = Net::start(&dirs, |_, _| {});
     let id = send(&net, &dirs[0]);
     wait_for("the transaction is final", || {
-        let found = document(&net, 0, &format!("/v1/transactions/{id}"));
+        let found = net.document(0, &format!("/v1/transactions/{id}"));
         (found["status"] == "committed").then_some(())
     });
     net.reach(0, 45);
     wait_for("a snapshot", || {
-        (document(&net, 0, "/v1/snapshots")["snapshots"][0]["height"].as_u64()? >= 40).then_some(())
+        (net.document(0, "/v1/snapshots")["snapshots"][0]["height"].as_u64()? >= 40).then_some(())
     });
     net.stop();
 
@@ -102,7 +92,7 @@ fn a_node_that_started_from_a_snapshot_fetches_the_earlier_blocks() {
     assert_eq!(status["earliest_block"], 1, "{status}");
     assert_eq!(net.status(0).unwrap()["backfill"], Value::Null);
     for path in ["/v1/blocks/1".to_owned(), format!("/v1/transactions/{id}")] {
-        let (here, there) = (document(&net, 1, &path), document(&net, 0, &path));
+        let (here, there) = (net.document(1, &path), net.document(0, &path));
         assert_eq!(here, there, "{path}");
     }
     let metrics = net.text(1, "/metrics").unwrap();
@@ -132,15 +122,14 @@ fn a_node_that_started_from_a_snapshot_fetches_the_earlier_blocks() {
     fs::remove_dir_all(dirs[1].index()).unwrap();
     runtime::recover(dirs[1].clone()).unwrap();
     let net = Net::start(&dirs, |_, _| {});
-    let found = document(&net, 1, &format!("/v1/transactions/{id}"));
+    let found = net.document(1, &format!("/v1/transactions/{id}"));
     assert_eq!(found["status"], "committed", "{found}");
     net.stop();
 }
 
 #[test]
 fn a_node_without_older_blocks_reports_where_its_history_begins() {
-    let folder = tempfile::tempdir().unwrap();
-    let (mut dirs, _) = folders(folder.path(), 1);
+    let (_folder, mut dirs, _) = folders(1);
     let net = Net::start(&dirs, |_, _| {});
     net.reach(0, 25);
     net.stop();
@@ -151,7 +140,7 @@ fn a_node_without_older_blocks_reports_where_its_history_begins() {
     });
     assert!(earliest > 10, "{earliest}");
     for path in ["/v1/blocks/1", "/v1/roots/1"] {
-        let answer = document(&net, 1, path);
+        let answer = net.document(1, path);
         assert_eq!(answer["error"]["code"], "pruned", "{path}: {answer}");
         let message = answer["error"]["message"].as_str().unwrap();
         assert!(
@@ -166,8 +155,7 @@ fn a_node_without_older_blocks_reports_where_its_history_begins() {
 /// has failed, it would sign another one and pay twice.
 #[test]
 fn a_transaction_from_before_the_history_is_not_reported_as_failed() {
-    let folder = tempfile::tempdir().unwrap();
-    let (mut dirs, _) = folders(folder.path(), 1);
+    let (_folder, mut dirs, _) = folders(1);
     let net = Net::start(&dirs, |_, _| {});
     let id = send(&net, &dirs[0]);
     net.reach(0, 25);
@@ -183,7 +171,7 @@ fn a_transaction_from_before_the_history_is_not_reported_as_failed() {
     assert_eq!(answers[0]["status"], "committed", "{answers:?}");
     assert_eq!(answers[1]["status"], "unknown", "{answers:?}");
     assert_eq!(answers[1]["code"], "not_found", "{answers:?}");
-    let later = document(&net, 1, &format!("/v1/transactions/{id}"));
+    let later = net.document(1, &format!("/v1/transactions/{id}"));
     assert_eq!(later["error"]["code"], "not_found", "{later}");
     net.stop();
 }

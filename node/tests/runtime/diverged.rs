@@ -101,8 +101,7 @@ fn differences(net: &Net, left: usize, right: usize) -> Vec<(Vec<u8>, u64, u64)>
 
 #[test]
 fn a_diverged_state_is_detected_at_the_first_block_and_reported_by_everyone() {
-    let folder = tempfile::tempdir().unwrap();
-    let (dirs, keys) = folders(folder.path(), NODES);
+    let (_folder, dirs, keys) = folders(NODES);
     let diverged = 3;
     let net = Net::start(&dirs, |i, recovered| {
         if i == diverged {

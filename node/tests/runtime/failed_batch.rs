@@ -1,18 +1,13 @@
 //! A node says which operation of a transaction has failed.
 
 use super::net::{ALICE, Net, folders, wait_for};
-use ledger::{
-    codec,
-    genesis::GenesisAccount,
-    transaction::{Operation, Transaction},
-    units::{Amount, Height, Nonce},
-};
+use ledger::{codec, genesis::GenesisAccount, test_chain, transaction::Operation, units::Amount};
 use node::config::NodeDir;
 use serde_json::{Value, json};
 
 /// A chain whose validator has a balance of 100.
-fn chain(root: &std::path::Path, snapshot_interval: u64) -> Vec<NodeDir> {
-    let (dirs, keys) = folders(root, 1);
+fn chain(snapshot_interval: u64) -> (tempfile::TempDir, Vec<NodeDir>) {
+    let (folder, dirs, keys) = folders(1);
     let mut genesis = dirs[0].genesis().unwrap();
     genesis.parameters.snapshot_interval = snapshot_interval;
     genesis.accounts.push(GenesisAccount {
@@ -21,7 +16,7 @@ fn chain(root: &std::path::Path, snapshot_interval: u64) -> Vec<NodeDir> {
         balance: Amount(100),
     });
     std::fs::write(dirs[0].genesis_file(), json!(genesis).to_string()).unwrap();
-    dirs
+    (folder, dirs)
 }
 
 fn transfers(dir: &NodeDir, nonce: u64, amounts: &[u64]) -> Value {
@@ -30,18 +25,14 @@ fn transfers(dir: &NodeDir, nonce: u64, amounts: &[u64]) -> Value {
         to: ALICE,
         amount: Amount(*amount),
     };
-    let transaction = Transaction {
-        chain: dir.genesis().unwrap().chain_id(),
-        sender: key.public_key(),
-        nonce: Nonce(nonce),
-        last_valid: Height(1_000_000),
-        operations: amounts.iter().map(transfer).collect(),
-    };
-    json!(hex::encode(codec::encode(&transaction.sign(&key))))
-}
-
-fn get(net: &Net, path: &str) -> Value {
-    serde_json::from_str(&net.any_text(0, path)).unwrap()
+    let operations = amounts.iter().map(transfer).collect();
+    json!(hex::encode(codec::encode(&test_chain::signed(
+        dir.genesis().unwrap().chain_id(),
+        &key,
+        nonce,
+        1_000_000,
+        operations
+    ))))
 }
 
 fn failure(answer: &Value) -> (Option<u64>, &str) {
@@ -58,8 +49,7 @@ fn start(dirs: &[NodeDir]) -> Net {
 
 #[test]
 fn every_answer_names_the_failed_operation_as_long_as_the_node_knows_it() {
-    let folder = tempfile::tempdir().unwrap();
-    let dirs = chain(folder.path(), 100_000);
+    let (_folder, dirs) = chain(100_000);
     let net = start(&dirs);
     let batch = transfers(&dirs[0], 0, &[30, 80, 1]);
     let second = (Some(1), "operation 2 of 3: balance is 70, needs 80");
@@ -69,7 +59,10 @@ fn every_answer_names_the_failed_operation_as_long_as_the_node_knows_it() {
     let send = |transaction: &Value, expected: (Option<u64>, &str)| {
         let sent = net.post(0, "/v1/transactions", transaction).unwrap();
         let path = format!("/v1/transactions/{}", sent["id"].as_str().unwrap());
-        assert_eq!(failure(&get(&net, &format!("{path}?wait=60"))), expected);
+        assert_eq!(
+            failure(&net.document(0, &format!("{path}?wait=60"))),
+            expected
+        );
         path
     };
     let of_batch = send(&batch, second);
@@ -78,7 +71,7 @@ fn every_answer_names_the_failed_operation_as_long_as_the_node_knows_it() {
     send(&transfers(&dirs[0], 2, &[1, 2]), (None, "applied"));
     let resent = net.post(0, "/v1/transactions", &batch).unwrap();
     assert_eq!(resent["failed_operation"], 1, "{resent}");
-    let description = get(&net, "/openapi.json");
+    let description = net.document(0, "/openapi.json");
     for name in ["TransactionAnswer", "DryRun"] {
         let schema = description["components"]["schemas"][name].to_string();
         assert!(schema.contains("\"failed_operation\""), "{schema}");
@@ -86,13 +79,13 @@ fn every_answer_names_the_failed_operation_as_long_as_the_node_knows_it() {
     net.stop();
 
     let replayed = start(&dirs);
-    assert_eq!(failure(&get(&replayed, &of_batch)), second);
+    assert_eq!(failure(&replayed.document(0, &of_batch)), second);
     replayed.take_snapshot(0, &dirs[0]);
     replayed.stop();
 
     let from_snapshot = start(&dirs);
     let unknown = (None, "balance is 70, less than the amount");
-    assert_eq!(failure(&get(&from_snapshot, &of_batch)), unknown);
-    assert_eq!(failure(&get(&from_snapshot, &of_single)), only);
+    assert_eq!(failure(&from_snapshot.document(0, &of_batch)), unknown);
+    assert_eq!(failure(&from_snapshot.document(0, &of_single)), only);
     from_snapshot.stop();
 }

@@ -3,7 +3,7 @@
 use super::{
     backfill::newcomer,
     free_ports::free_ports,
-    net::{Net, wait_for},
+    net::{Net, change_config, wait_for},
     sources::{Chain, Source, seeds_in_order},
 };
 use node::config::NodeDir;
@@ -110,9 +110,9 @@ fn a_peer_that_lied_is_never_asked_again_while_the_process_lives() {
     let chain = Chain::ended();
     let dir = newcomer(&chain.dir, false);
     // A fixed port, so that the sources can find the node again.
-    let mut config = dir.config().unwrap();
-    config.p2p.listen = vec![format!("/ip4/127.0.0.1/tcp/{}", free_ports(1)[0])];
-    dir.write_config(&config).unwrap();
+    change_config(&dir, |c| {
+        c.p2p.listen = vec![format!("/ip4/127.0.0.1/tcp/{}", free_ports(1)[0])]
+    });
     let net = Net::start(std::slice::from_ref(&dir), |_, _| {});
     let [first, second] = seeds_in_order();
     let ((tell_malicious, of_malicious), (tell_honest, of_honest)) = (channel(), channel());

@@ -13,8 +13,7 @@ use tempfile::TempDir;
 
 /// A chain of one validator, stopped after about 25 blocks, with snapshots at heights 10 and 20.
 fn stopped_chain() -> (TempDir, NodeDir) {
-    let folder = tempfile::tempdir().unwrap();
-    let (mut dirs, _) = folders(folder.path(), 1);
+    let (folder, mut dirs, _) = folders(1);
     let net = Net::start(&dirs, |_, _| {});
     net.reach(0, 25);
     net.stop();
@@ -32,7 +31,7 @@ fn found(dir: &NodeDir) -> (Height, StateRoot) {
     (height, root)
 }
 
-fn has_no_state(dir: &NodeDir) -> bool {
+pub fn has_no_state(dir: &NodeDir) -> bool {
     runtime::recover(dir.clone())
         .unwrap()
         .folder
@@ -49,7 +48,6 @@ fn files(folder: PathBuf) -> Vec<PathBuf> {
     files
 }
 
-/// Changes one byte of a file.
 fn damage(file: &PathBuf, at: usize) {
     let mut bytes = fs::read(file).unwrap();
     bytes[at] ^= 0x40;

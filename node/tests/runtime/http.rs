@@ -1,7 +1,7 @@
 //! Tests of the HTTP interface: a running node accepts only the host names in its configuration, reports at once if its address is in
 //! use, and keeps a state in memory while a client reads it page by page.
 
-use super::net::{Net, folders};
+use super::net::{Net, change_config, folders};
 use ledger::genesis::{Generated, Genesis};
 use node::runtime::{self, NodeError};
 use serde_json::Value;
@@ -9,11 +9,10 @@ use std::net::TcpListener;
 
 #[test]
 fn a_node_accepts_the_host_names_in_its_configuration() {
-    let folder = tempfile::tempdir().unwrap();
-    let (dirs, _) = folders(folder.path(), 1);
-    let mut config = dirs[0].config().unwrap();
-    config.http.allowed_hosts = vec!["node.example".into()];
-    dirs[0].write_config(&config).unwrap();
+    let (_folder, dirs, _) = folders(1);
+    change_config(&dirs[0], |c| {
+        c.http.allowed_hosts = vec!["node.example".into()]
+    });
 
     let net = Net::start(&dirs, |_, _| {});
     let url = format!("{}/health", dirs[0].run_info().unwrap().http);
@@ -29,12 +28,9 @@ fn a_node_accepts_the_host_names_in_its_configuration() {
 
 #[test]
 fn an_address_in_use_is_reported_before_anything_is_opened() {
-    let folder = tempfile::tempdir().unwrap();
-    let (dirs, _) = folders(folder.path(), 1);
+    let (_folder, dirs, _) = folders(1);
     let holder = TcpListener::bind("127.0.0.1:0").unwrap();
-    let mut config = dirs[0].config().unwrap();
-    config.http.address = holder.local_addr().unwrap();
-    dirs[0].write_config(&config).unwrap();
+    change_config(&dirs[0], |c| c.http.address = holder.local_addr().unwrap());
     let error = runtime::run(&dirs[0], |_| {}).unwrap_err();
     assert!(matches!(error, NodeError::Http { .. }), "{error}");
     assert!(!dirs[0].ledger().exists() && !dirs[0].snapshots().exists());
@@ -43,8 +39,7 @@ fn an_address_in_use_is_reported_before_anything_is_opened() {
 /// The node keeps the last 64 states, and those that a client has begun to read page by page.
 #[test]
 fn a_list_continues_at_its_height_however_far_the_chain_has_gone() {
-    let folder = tempfile::tempdir().unwrap();
-    let (dirs, _) = folders(folder.path(), 1);
+    let (_folder, dirs, _) = folders(1);
     let genesis = Genesis {
         generated: Some(Generated {
             seed: 1,
@@ -88,8 +83,7 @@ fn a_list_continues_at_its_height_however_far_the_chain_has_gone() {
 
 #[test]
 fn live_events_count_the_reports_in_a_block() {
-    let root = tempfile::tempdir().unwrap();
-    let (dirs, _) = folders(root.path(), 1);
+    let (_root, dirs, _) = folders(1);
     let net = Net::start(&dirs, |_, _| ());
     net.reach(0, 1);
     // Nobody sends anything, so all transactions are reports for pictures.

@@ -3,8 +3,9 @@
 
 use super::{
     backfill::newcomer,
+    folder::has_no_state,
     free_ports::free_ports,
-    net::{Net, folders, wait_for},
+    net::{Net, change_config, folders, wait_for},
     sources::{Chain, Source},
 };
 use ledger::{
@@ -18,25 +19,15 @@ use node::{
     config::{Config, NodeDir, SyncMode},
     runtime::{self, NodeError},
 };
-use serde_json::Value;
 use snapshot::manifest::Manifest;
 use tokio::runtime::Runtime;
 
 #[test]
 fn the_genesis_state_is_not_created_while_a_snapshot_may_come() {
-    let folder = tempfile::tempdir().unwrap();
-    let (dirs, _) = folders(folder.path(), 1);
+    let (_folder, dirs, _) = folders(1);
     // The node waits for some seconds, although it has no peers.
-    let mut config = dirs[0].config().unwrap();
-    config.sync.mode = SyncMode::Snapshot;
-    dirs[0].write_config(&config).unwrap();
-    assert!(
-        runtime::recover(dirs[0].clone())
-            .unwrap()
-            .folder
-            .state
-            .is_none()
-    );
+    change_config(&dirs[0], |c| c.sync.mode = SyncMode::Snapshot);
+    assert!(has_no_state(&dirs[0]));
 
     let net = Net::start(&dirs, |_, _| {});
     let status = wait_for("an answer", || net.status(0));
@@ -69,26 +60,19 @@ fn the_genesis_state_is_not_created_while_a_snapshot_may_come() {
 
 /// Starts a node with these peers, and waits until its status has a problem that contains `words`.
 fn assert_problem(dir: &NodeDir, peers: Vec<String>, words: &str) {
-    let mut config = dir.config().unwrap();
-    config.p2p.peers = peers;
-    dir.write_config(&config).unwrap();
+    change_config(dir, |c| c.p2p.peers = peers);
     let net = Net::start(std::slice::from_ref(dir), |_, _| {});
-    wait_for(words, || {
-        let problems = net.status(0)?["problems"].to_string();
-        problems.contains(words).then_some(())
-    });
+    net.wait_for_problem(0, words);
     net.stop();
 }
 
 #[test]
 fn a_node_that_cannot_join_reports_the_reason() {
-    let folder = tempfile::tempdir().unwrap();
-    let (dirs, _) = folders(folder.path(), 2);
+    let (_folder, dirs, _) = folders(2);
     let nobody = format!("/ip4/127.0.0.1/tcp/{}", free_ports(1)[0]);
     assert_problem(&dirs[0], vec![nobody], "reaches no other node");
 
-    let other = tempfile::tempdir().unwrap();
-    let (others, _) = folders(other.path(), 1);
+    let (_other, others, _) = folders(1);
     let net = Net::start(&others, |_, _| {});
     let listening = others[0].config().unwrap().p2p.listen;
     assert_problem(&dirs[1], listening, "another chain");
@@ -98,8 +82,7 @@ fn a_node_that_cannot_join_reports_the_reason() {
 /// Its state is in a snapshot, which the node has lost. The accounts in the genesis are only those that were added.
 #[test]
 fn a_chain_that_continues_another_one_never_starts_from_its_genesis() {
-    let folder = tempfile::tempdir().unwrap();
-    let (dirs, _) = folders(folder.path(), 1);
+    let (_folder, dirs, _) = folders(1);
     let mut genesis = dirs[0].genesis().unwrap();
     genesis.continues = Some(Predecessor {
         chain_id: ChainId([1; 32]),
@@ -110,20 +93,13 @@ fn a_chain_that_continues_another_one_never_starts_from_its_genesis() {
     });
     std::fs::write(dirs[0].genesis_file(), genesis.to_json()).unwrap();
     assert_problem(&dirs[0], vec![], "snapshot import");
-    assert!(
-        runtime::recover(dirs[0].clone())
-            .unwrap()
-            .folder
-            .state
-            .is_none()
-    );
+    assert!(has_no_state(&dirs[0]));
 }
 
 /// The only reachable node has one place, and it is taken.
 #[test]
 fn a_node_that_finds_all_places_taken_reports_it() {
-    let folder = tempfile::tempdir().unwrap();
-    let (dirs, _) = folders(folder.path(), 2);
+    let (_folder, dirs, _) = folders(2);
     let chain = dirs[0].genesis().unwrap().chain_id();
     let runtime = Runtime::new().unwrap();
     let start = |seed, peers| {
@@ -161,15 +137,6 @@ fn signed_by_malicious_peer(chain: &Chain, height: u64) -> Manifest {
     made.unwrap().0
 }
 
-/// Waits until the node's problems contain `words`, and returns its status.
-fn status_with_problem(net: &Net, words: &str) -> Value {
-    wait_for(words, || {
-        let status = net.status(0)?;
-        let problems = status["problems"].to_string();
-        problems.contains(words).then_some(status)
-    })
-}
-
 /// A malicious peer offers two false snapshots, and never sends one of them. The node searches for another one for half a minute.
 #[test]
 fn a_node_that_is_offered_false_snapshots_reports_it_while_it_searches() {
@@ -186,7 +153,7 @@ fn a_node_that_is_offered_false_snapshots_reports_it_while_it_searches() {
     source.offers.add(&withheld, false);
     runtime.spawn(source.serve_except(withheld.id()));
     let why = "could be verified yet: validators with 0 of 1 trusted voting power signed";
-    let status = status_with_problem(&net, why);
+    let status = net.wait_for_problem(0, why);
     assert!(status["origin"].is_null(), "it still searches: {status}");
     net.stop();
 }
@@ -208,7 +175,7 @@ fn a_node_that_waits_for_the_trusted_block_reports_it() {
     let to = dir.run_info().unwrap().p2p;
     let source = runtime.block_on(Source::connect(1, &chain, &to, &[10]));
     runtime.spawn(source.serve(std::sync::mpsc::channel().0));
-    let status = status_with_problem(&net, "no peer has sent the trusted block 1000:");
+    let status = net.wait_for_problem(0, "no peer has sent the trusted block 1000:");
     assert!(status["origin"].is_null(), "{status}");
     net.stop();
 }
@@ -216,8 +183,7 @@ fn a_node_that_waits_for_the_trusted_block_reports_it() {
 /// Somebody who has stolen old validator keys can sign blocks that the node accepts. Only the trusted block shows that they are false.
 #[test]
 fn a_node_stops_if_its_chain_does_not_contain_the_trusted_block() {
-    let folder = tempfile::tempdir().unwrap();
-    let (dirs, _) = folders(folder.path(), 1);
+    let (_folder, dirs, _) = folders(1);
     let net = Net::start(&dirs, |_, _| {});
     net.reach(0, 3);
     net.stop();

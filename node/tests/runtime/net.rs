@@ -21,6 +21,7 @@ use std::{
     thread::JoinHandle,
     time::{Duration, Instant},
 };
+use tempfile::TempDir;
 use tokio::sync::watch;
 
 /// Long enough for any machine. A test that fails shows what it has observed.
@@ -28,9 +29,10 @@ pub const LIMIT: Duration = Duration::from_secs(60);
 pub const ALICE: Address = Address([0xA1; 32]);
 
 /// Creates the folders of several nodes with one genesis. Each node knows the addresses of the others.
-pub fn folders(root: &std::path::Path, count: usize) -> (Vec<NodeDir>, Vec<PublicKey>) {
+pub fn folders(count: usize) -> (TempDir, Vec<NodeDir>, Vec<PublicKey>) {
+    let root = tempfile::tempdir().unwrap();
     let dirs: Vec<NodeDir> = (0..count)
-        .map(|i| NodeDir::new(root.join(format!("node{i}"))))
+        .map(|i| NodeDir::new(root.path().join(format!("node{i}"))))
         .collect();
     let mut keys = Vec::new();
     for dir in &dirs {
@@ -71,7 +73,13 @@ pub fn folders(root: &std::path::Path, count: usize) -> (Vec<NodeDir>, Vec<Publi
         let text = serde_json::to_vec(&genesis).unwrap();
         std::fs::write(dir.genesis_file(), text).unwrap();
     }
-    (dirs, keys)
+    (root, dirs, keys)
+}
+
+pub fn change_config(dir: &NodeDir, change: impl FnOnce(&mut Config)) {
+    let mut config = dir.config().unwrap();
+    change(&mut config);
+    dir.write_config(&config).unwrap();
 }
 
 pub struct Net {
@@ -143,7 +151,16 @@ impl Net {
         asked.call().unwrap().body_mut().read_to_string().unwrap()
     }
 
-    /// The value of one of a node's metrics.
+    pub fn document(&self, node: usize, path: &str) -> Value {
+        serde_json::from_str(&self.any_text(node, path)).unwrap()
+    }
+
+    /// Waits until a problem has these words. Returns the status.
+    pub fn wait_for_problem(&self, node: usize, words: &str) -> Value {
+        let has_words = |status: &Value| status["problems"].to_string().contains(words);
+        wait_for(words, || self.status(node).filter(has_words))
+    }
+
     pub fn metric(&self, node: usize, name: &str) -> u64 {
         let text = self.any_text(node, "/metrics");
         let start = format!("tintype_{name} ");

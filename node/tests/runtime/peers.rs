@@ -2,7 +2,7 @@
 //! height 1. The peers have no node behind them.
 
 use super::{
-    net::{Net, folders, wait_for},
+    net::{Net, change_config, folders, wait_for},
     test_peer::TestPeer,
 };
 use ledger::{
@@ -13,8 +13,8 @@ use ledger::{
     hash::{Address, ChainId, StateRoot, TxId},
     keys::SecretKey,
     test_chain,
-    transaction::{Operation, Transaction},
-    units::{Amount, Height, Nonce, Round, TimestampMs},
+    transaction::Operation,
+    units::{Amount, Height, Round, TimestampMs},
 };
 use node::replica::message::{CompactBlock, Message, SignedProposal, SignedVote};
 use p2p::{Channel, Event, Peer, Request, Response};
@@ -32,11 +32,8 @@ struct Scene {
 
 /// A node that has no state yet: it waits for offers of snapshots for two seconds.
 fn starting() -> Scene {
-    let folder = tempfile::tempdir().unwrap();
-    let (dirs, _) = folders(folder.path(), 2);
-    let mut config = dirs[0].config().unwrap();
-    config.p2p.peers.clear();
-    dirs[0].write_config(&config).unwrap();
+    let (folder, dirs, _) = folders(2);
+    change_config(&dirs[0], |c| c.p2p.peers.clear());
     let net = Net::start(&dirs[..1], |_, _| {});
     Scene {
         net,
@@ -112,17 +109,11 @@ fn only_valid_votes_are_forwarded() {
 
 /// An envelope of a test peer, with a transaction of `sender`.
 fn envelope(chain: &ChainId, sender: &SecretKey, number: u64) -> Envelope {
-    let transaction = Transaction {
-        chain: *chain,
-        sender: sender.public_key(),
-        nonce: Nonce(0),
-        last_valid: Height(1_000),
-        operations: vec![Operation::Transfer {
-            to: Address([9; 32]),
-            amount: Amount(1),
-        }],
-    };
-    let transactions = vec![transaction.sign(sender)];
+    let operations = vec![Operation::Transfer {
+        to: Address([9; 32]),
+        amount: Amount(1),
+    }];
+    let transactions = vec![test_chain::signed(*chain, sender, 0, 1_000, operations)];
     let sealer = SecretKey::from_seed([1; 32]);
     Envelope::seal(&sealer, chain, (1, number), Height(0), transactions)
 }

@@ -1,23 +1,11 @@
 //! A node reports a failing job, and a chain that went back, in its status.
 
 use super::{
-    net::{Net, folders, wait_for},
+    net::{Net, change_config, folders, wait_for},
     snapshots::chain,
 };
 use node::config::NodeDir;
-use serde_json::Value;
 use std::{fs, path::Path, slice};
-
-/// Waits until a problem has these words. Returns the status.
-fn wait_for_problem(net: &Net, node: usize, words: &str) -> Value {
-    wait_for(words, || {
-        let status = net.status(node)?;
-        status["problems"]
-            .to_string()
-            .contains(words)
-            .then_some(status)
-    })
-}
 
 #[test]
 fn failing_jobs_are_problems_until_they_work_again_and_the_node_stays_ready() {
@@ -32,11 +20,11 @@ fn failing_jobs_are_problems_until_they_work_again_and_the_node_stays_ready() {
         let _ = fs::remove_file(&sizes);
         fs::create_dir(&sizes).ok()
     });
-    wait_for_problem(&net, 0, "cannot store the sizes of snapshots");
+    net.wait_for_problem(0, "cannot store the sizes of snapshots");
     let aside = dir.path().join("aside");
     fs::rename(&manifests, &aside).unwrap();
-    wait_for_problem(&net, 0, "cannot remove old snapshots");
-    let status = wait_for_problem(&net, 0, "cannot write snapshots");
+    net.wait_for_problem(0, "cannot remove old snapshots");
+    let status = net.wait_for_problem(0, "cannot write snapshots");
     assert_eq!(status["ready"], true, "{status}");
 
     fs::remove_dir(&sizes).unwrap();
@@ -56,8 +44,8 @@ fn files_that_a_node_can_run_without_are_problems_if_they_are_unreadable() {
     fs::write(dir.pictured(), "?").unwrap();
     fs::write(dir.past(), "?").unwrap();
     let net = Net::start(slice::from_ref(&dir), |_, _| {});
-    wait_for_problem(&net, 0, "the file `pictured`");
-    wait_for_problem(&net, 0, "the folder `past`");
+    net.wait_for_problem(0, "the file `pictured`");
+    net.wait_for_problem(0, "the folder `past`");
     net.stop();
 }
 
@@ -74,16 +62,13 @@ fn copy_folder(from: &Path, to: &Path) {
 
 #[test]
 fn followers_of_a_chain_that_went_back_say_so_and_do_not_disturb_it() {
-    let folder = tempfile::tempdir().unwrap();
-    let (dirs, _) = folders(folder.path(), 3);
+    let (folder, dirs, _) = folders(3);
     let mut genesis = dirs[0].genesis().unwrap();
     genesis.validators.truncate(1);
     for dir in &dirs {
         fs::write(dir.genesis_file(), serde_json::to_vec(&genesis).unwrap()).unwrap();
     }
-    let mut config = dirs[2].config().unwrap();
-    config.sync.spaces = vec!["missing".into()];
-    dirs[2].write_config(&config).unwrap();
+    change_config(&dirs[2], |c| c.sync.spaces = vec!["missing".into()]);
     let alone = Net::start(&dirs[..1], |_, _| {});
     alone.reach(0, 1);
     alone.stop();
@@ -95,13 +80,11 @@ fn followers_of_a_chain_that_went_back_say_so_and_do_not_disturb_it() {
     let height = before.status(0).unwrap()["height"].as_u64().unwrap();
     before.reach(1, height + 30);
     before.reach(2, height + 30);
-    wait_for_problem(&before, 2, "a space that does not exist");
+    before.wait_for_problem(2, "a space that does not exist");
     before.stop();
 
     // So slow that the chain stays below the followers.
-    let mut config = saved.config().unwrap();
-    config.timing.idle_block_interval_ms = 1_000;
-    saved.write_config(&config).unwrap();
+    change_config(&saved, |c| c.timing.idle_block_interval_ms = 1_000);
     let loaded = Net::start(slice::from_ref(&saved), |_, _| {});
     let start = wait_for("a state", || {
         loaded.status(0)?["height"].as_u64().filter(|h| *h > 0)
@@ -109,7 +92,7 @@ fn followers_of_a_chain_that_went_back_say_so_and_do_not_disturb_it() {
     loaded.reach(0, start + 2);
     let followers = Net::start(&dirs[1..], |_, _| {});
     for node in 0..2 {
-        let status = wait_for_problem(&followers, node, "the chain went back");
+        let status = followers.wait_for_problem(node, "the chain went back");
         assert_eq!(status["ready"], false, "{status}");
     }
     let status = loaded.status(0).unwrap();

@@ -1,13 +1,13 @@
 //! Checks which snapshots are kept when settings change on a running chain or between two starts, and that a start executes only the
 //! blocks after the newest complete one.
 
-use super::net::{ALICE, Net, folders, wait_for};
+use super::net::{ALICE, Net, change_config, folders, wait_for};
 use ledger::{
     codec,
     genesis::Parameters,
     keys::SecretKey,
-    transaction::{Operation, Proposal, SignedTransaction, Transaction},
-    units::{Height, Nonce},
+    test_chain,
+    transaction::{Operation, Proposal, SignedTransaction},
 };
 use node::{config::NodeDir, runtime};
 use serde_json::{Value, json};
@@ -17,17 +17,14 @@ use tempfile::TempDir;
 
 /// A chain of one validator that keeps `keep` snapshots. It is not running yet.
 pub fn chain(keep: u32) -> (TempDir, NodeDir) {
-    let folder = tempfile::tempdir().unwrap();
-    let (mut dirs, _) = folders(folder.path(), 1);
+    let (folder, mut dirs, _) = folders(1);
     let dir = dirs.remove(0);
     set_keep(&dir, keep);
     (folder, dir)
 }
 
 fn set_keep(dir: &NodeDir, keep: u32) {
-    let mut config = dir.config().unwrap();
-    config.snapshots.keep = keep;
-    dir.write_config(&config).unwrap();
+    change_config(dir, |c| c.snapshots.keep = keep);
 }
 
 /// The heights of the snapshots that a running node lists, newest first.
@@ -52,7 +49,6 @@ fn names(dir: &NodeDir, folder: &str) -> BTreeSet<String> {
     entries.map(|entry| name(entry.unwrap())).collect()
 }
 
-/// The newest snapshot of a stopped node.
 fn newest(dir: &NodeDir) -> Arc<Manifest> {
     let store = Store::open(&dir.snapshots()).unwrap();
     store.manifests().remove(0)
@@ -70,16 +66,16 @@ fn replayed(dir: &NodeDir) -> (u64, u64) {
 /// Approves other parameters with the only validator's key. Returns the transaction's id.
 pub fn approve(net: &Net, dir: &NodeDir, nonce: u64, parameters: Parameters) -> String {
     let key: SecretKey = dir.key().unwrap();
-    let transaction = Transaction {
-        chain: dir.genesis().unwrap().chain_id(),
-        sender: key.public_key(),
-        nonce: Nonce(nonce),
-        last_valid: Height(1_000_000),
-        operations: vec![Operation::Approve {
-            proposal: Proposal::Parameters(parameters),
-        }],
-    };
-    let signed: SignedTransaction = transaction.sign(&key);
+    let operations = vec![Operation::Approve {
+        proposal: Proposal::Parameters(parameters),
+    }];
+    let signed: SignedTransaction = test_chain::signed(
+        dir.genesis().unwrap().chain_id(),
+        &key,
+        nonce,
+        1_000_000,
+        operations,
+    );
     let body = json!({ "transaction": hex::encode(codec::encode(&signed)) });
     let answer: Value = net.post(0, "/v1/transactions", &body).unwrap();
     assert!(answer["code"].is_null(), "{answer}");
@@ -168,9 +164,7 @@ fn a_changed_number_of_snapshots_applies_from_the_next_start_on() {
     net.stop();
 
     // The chain is idle from now on. At most the block in progress may still come.
-    let mut config = dir.config().unwrap();
-    config.timing.idle_block_interval_ms = 3_600_000;
-    dir.write_config(&config).unwrap();
+    change_config(&dir, |c| c.timing.idle_block_interval_ms = 3_600_000);
     set_keep(&dir, 6);
     let net = Net::start(one, |_, _| {});
     let after = listed(&net);
@@ -226,8 +220,7 @@ fn a_start_executes_only_the_blocks_after_the_newest_complete_snapshot() {
 /// Each node signs and publishes its state root at every snapshot height, and compares the others' roots with its own.
 #[test]
 fn roots_are_compared_at_every_snapshot_height() {
-    let folder = tempfile::tempdir().unwrap();
-    let (dirs, _) = folders(folder.path(), 2);
+    let (_folder, dirs, _) = folders(2);
     let net = Net::start(&dirs, |_, _| {});
     for node in [0, 1] {
         wait_for("two roots that agree", || {
@@ -267,9 +260,7 @@ fn damage_on_disk_is_found_before_anybody_asks_for_the_chunk() {
 #[test]
 fn a_node_keeps_no_more_snapshots_than_fit_into_their_limit() {
     let (_folder, dir) = chain(100);
-    let mut config = dir.config().unwrap();
-    config.snapshots.bytes_max = Some(1);
-    dir.write_config(&config).unwrap();
+    change_config(&dir, |c| c.snapshots.bytes_max = Some(1));
     let net = Net::start(&[dir], |_, _| {});
     net.reach(0, 40);
     wait_for("the removal of old snapshots", || {

@@ -12,8 +12,7 @@ const NO_IDLE_BLOCKS_MS: u64 = 3_600_000;
 /// final.
 #[test]
 fn a_validator_that_gets_every_block_too_late_reports_missing_votes() {
-    let folder = tempfile::tempdir().unwrap();
-    let (dirs, _) = folders(folder.path(), 2);
+    let (_folder, dirs, _) = folders(2);
     let mut genesis = dirs[0].genesis().unwrap();
     genesis.validators[0].power = Power(10);
     for dir in &dirs {
@@ -48,8 +47,7 @@ fn a_validator_that_gets_every_block_too_late_reports_missing_votes() {
 /// One of two validators cannot create blocks alone.
 #[test]
 fn the_metrics_show_that_the_chain_stands_still() {
-    let folder = tempfile::tempdir().unwrap();
-    let (dirs, _) = folders(folder.path(), 2);
+    let (_folder, dirs, _) = folders(2);
     let net = Net::start(&dirs[..1], |_, _| {});
     wait_for("the metric", || {
         net.status(0)?;

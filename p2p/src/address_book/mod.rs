@@ -8,13 +8,13 @@
 //! hints per host are accepted, and they are dialled slowly.
 
 use crate::peer::ip;
+use ledger::sorting;
 use libp2p::{Multiaddr, PeerId};
 use std::{
     collections::HashMap,
     time::{Duration, Instant},
 };
 
-/// The maximum number of peers in the book.
 const PEERS_MAX: usize = 512;
 /// The maximum number of unreached entries that one peer can add.
 const UNREACHED_PER_SOURCE_MAX: usize = 32;
@@ -141,7 +141,6 @@ impl AddressBook {
         }
     }
 
-    /// Records that a peer was reached at an address.
     pub(crate) fn add_reached(&mut self, peer: PeerId, address: Multiaddr, now: Instant) {
         if self.entries.contains_key(&peer) || self.make_room() {
             self.entries
@@ -219,7 +218,7 @@ impl AddressBook {
             .iter_mut()
             .filter(|(peer, entry)| entry.next_try <= now && wanted(peer))
             .collect();
-        due.sort_by_key(|(_, entry)| entry.attempts);
+        sorting::by_key(&mut due, |(_, entry)| entry.attempts);
         let attempt = |(peer, entry): (&PeerId, &mut Entry)| {
             let mut addresses = Vec::from_iter(entry.reached_at.clone());
             let pauses: Duration = entry.hints.iter().map(|_| UNREACHED_PAUSE).sum();
@@ -242,7 +241,6 @@ impl AddressBook {
         dialled
     }
 
-    /// Records that a dial has failed.
     pub(crate) fn on_dial_failed(&mut self, peer: &PeerId) {
         self.change(peer, |entry| {
             entry.hints.retain(|hint| hint.attempts < ATTEMPTS_MAX);

@@ -2,7 +2,6 @@
 
 use super::*;
 
-/// The address of one of many hosts.
 fn address(host: u16) -> Multiaddr {
     let [high, low] = host.to_be_bytes();
     let text = format!("/ip4/10.0.{high}.{low}/tcp/26000");

@@ -6,7 +6,8 @@
 //! the largest backlog are closed. This does not count as a fault: an honest slow peer reconnects, and fetches the
 //! blocks that it has missed.
 
-use crate::layer::Layer;
+use crate::{layer::Layer, lock};
+use ledger::sorting;
 use libp2p::{
     core::muxing::SubstreamBox,
     futures::{AsyncRead, AsyncWrite, task::AtomicWaker},
@@ -15,7 +16,7 @@ use std::{
     io,
     pin::Pin,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError, Weak,
+        Arc, Mutex, Weak,
         atomic::{AtomicBool, AtomicU64, Ordering},
     },
     task::{Context, Poll},
@@ -38,7 +39,6 @@ struct Inner {
     streams: Mutex<Vec<Weak<Backlog>>>,
 }
 
-/// The backlog of one stream.
 struct Backlog {
     connection: Arc<Connection>,
     estimate: Mutex<Estimate>,
@@ -74,10 +74,6 @@ struct Connection {
     waker: AtomicWaker,
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Backlogs {
     /// Adds a message that was published or forwarded.
     pub(crate) fn gossiped(&self, bytes: usize) {
@@ -106,7 +102,7 @@ impl Backlogs {
             }
         }
         drop(streams);
-        waiting.sort_by_key(|(bytes, _)| *bytes);
+        sorting::by_key(&mut waiting, |(bytes, _)| *bytes);
         let mut all: u64 = waiting.iter().map(|(bytes, _)| bytes).sum();
         let mut closed = 0;
         while let Some((bytes, connection)) = waiting.pop()

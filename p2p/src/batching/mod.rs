@@ -6,7 +6,7 @@
 //! and then leave in one write. Nothing is dropped. Other peers and the answers to requests never
 //! wait.
 
-use crate::layer::Layer;
+use crate::{layer::Layer, lock};
 use libp2p::{
     PeerId,
     core::muxing::SubstreamBox,
@@ -16,7 +16,7 @@ use std::{
     collections::HashSet,
     io,
     pin::Pin,
-    sync::{Arc, Mutex, MutexGuard, PoisonError, Weak},
+    sync::{Arc, Mutex, Weak},
     task::{Context, Poll, Waker, ready},
     time::Duration,
 };
@@ -30,10 +30,6 @@ const REST_PER_STRANGER: Duration = Duration::from_millis(2);
 const REST_MAX: Duration = Duration::from_millis(100);
 /// No rest follows a batch of this size, so that batching does not limit the bandwidth.
 const BATCH_BYTES_MAX: usize = 64 << 10;
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
 
 /// The strangers that `task::audience` does not favour. Clones share them.
 #[derive(Clone, Default)]

@@ -1,14 +1,13 @@
 //! What waits to be written to one direct stream, and the frames in which it is written.
 
-use crate::gossip::Channel;
+use crate::{gossip::Channel, lock};
 use libp2p::futures::task::AtomicWaker;
 use std::{
     collections::VecDeque,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex},
     task::Waker,
 };
 
-/// The most bytes of a greeting.
 pub const GREETING_BYTES_MAX: usize = 64 << 10;
 /// What may wait for one peer. Beyond it the oldest messages are dropped, so all peers that do not
 /// read hold the same ones, and share their memory.
@@ -102,19 +101,15 @@ impl Outbox {
         outbox
     }
 
-    fn waiting(&self) -> MutexGuard<'_, Waiting> {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Replaces a greeting that still waits.
     pub(crate) fn set_greeting(&self, greeting: &[u8]) {
-        self.waiting().greeting = Some(greeting.to_vec());
+        lock(&self.waiting).greeting = Some(greeting.to_vec());
         self.waker.wake();
     }
 
     /// Returns how many older messages were dropped to make room.
     pub(crate) fn push(&self, messages: &[Arc<[u8]>]) -> usize {
-        let (mut waiting, mut dropped) = (self.waiting(), 0);
+        let (mut waiting, mut dropped) = (lock(&self.waiting), 0);
         for message in messages {
             waiting.bytes += message.len();
             waiting.messages.push_back(Arc::clone(message));
@@ -130,7 +125,7 @@ impl Outbox {
     /// Appends the frames for one write. `waker` is woken when there are more.
     pub(super) fn take(&self, buffer: &mut Vec<u8>, waker: &Waker) {
         self.waker.register(waker);
-        let mut waiting = self.waiting();
+        let mut waiting = lock(&self.waiting);
         if let Some(greeting) = waiting.greeting.take() {
             write_frame(buffer, GREETING, [&self.instance, &greeting]);
         }
@@ -163,7 +158,7 @@ mod tests {
 
         let large: Arc<[u8]> = vec![0; Channel::Consensus.bytes_max()].into();
         outbox.push(&[Arc::clone(&large), Arc::clone(&large), large]);
-        assert_eq!(outbox.waiting().messages.len(), 2);
+        assert_eq!(lock(&outbox.waiting).messages.len(), 2);
     }
 
     #[test]

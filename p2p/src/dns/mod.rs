@@ -8,12 +8,12 @@
 mod txt;
 
 use crate::peer::split_identity;
+use ledger::sorting;
 use libp2p::{Multiaddr, multiaddr::Protocol};
 use std::{collections::VecDeque, io, net::SocketAddr, time::Duration};
 
 /// The timeout for looking up a host.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);
-/// The maximum number of addresses that are used of one host.
 const HOST_ADDRESSES_MAX: usize = 8;
 /// The maximum number of peers that one `/dnsaddr` stands for. Discovery finds the others.
 const LISTED_MAX: usize = 32;
@@ -89,7 +89,7 @@ fn addresses_in(records: &[String], asked: &Multiaddr) -> Vec<Multiaddr> {
         }
     };
     let mut addresses: Vec<_> = records.iter().filter_map(select).collect();
-    addresses.sort();
+    sorting::by(&mut addresses, Ord::cmp);
     addresses
 }
 

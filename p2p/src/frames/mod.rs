@@ -86,7 +86,6 @@ async fn read_request<T: AsyncRead + Unpin + Send>(
     }
 }
 
-/// Reads the length of a frame.
 async fn read_length<T: AsyncRead + Unpin + Send>(io: &mut T, max: u32) -> io::Result<u32> {
     let mut length = [0; 4];
     let (first, rest) = length.split_at_mut(1);

@@ -1,13 +1,13 @@
 //! Gossip channels and messages, and limits on how many messages may wait for the node.
 
-use crate::peer::Peer;
+use crate::{lock, peer::Peer};
 use ledger::{envelope::ENVELOPE_BYTES_MAX, hash::ChainId};
 use libp2p::gossipsub::{IdentTopic, MessageId};
 use sha2::{Digest, Sha256};
 use std::{
     collections::HashMap,
     fmt,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex},
 };
 
 /// The number of bytes after the payload that contain the edition. It distinguishes repeated publications of the same
@@ -29,10 +29,8 @@ pub enum Channel {
 }
 
 impl Channel {
-    /// All channels.
     pub const ALL: [Self; 3] = [Self::Consensus, Self::Transactions, Self::Attestations];
 
-    /// The maximum size of a message in bytes.
     pub const fn bytes_max(self) -> usize {
         match self {
             // Enough for the transaction ids of the largest block.
@@ -92,7 +90,6 @@ pub struct GossipId {
     /// `None` for a message on a direct stream.
     hash: Option<[u8; 32]>,
     pub(crate) channel: Channel,
-    /// The size of the publication in bytes.
     pub(crate) bytes: usize,
 }
 
@@ -237,7 +234,7 @@ impl GossipLimiter {
         is_preferred: bool,
         bytes: usize,
     ) -> Option<GossipPermit> {
-        let mut loads = self.loads();
+        let mut loads = lock(&self.0);
         let max = channel.queue_max();
         let fits = |group: Group| {
             let load = loads.get(&(channel, group)).copied().unwrap_or_default();
@@ -257,10 +254,6 @@ impl GossipLimiter {
             bytes,
         })
     }
-
-    fn loads(&self) -> MutexGuard<'_, Loads> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 /// Counts a message against the limits of its channel and its sender until it is dropped. If the processing of a
@@ -276,7 +269,7 @@ pub struct GossipPermit {
 
 impl Drop for GossipPermit {
     fn drop(&mut self) {
-        let mut loads = self.limiter.loads();
+        let mut loads = lock(&self.limiter.0);
         for group in Group::of(self.from, self.is_preferred) {
             let key = (self.channel, group);
             if let Some(load) = loads.get_mut(&key) {

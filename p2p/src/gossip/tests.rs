@@ -36,7 +36,7 @@ fn one_peer_cannot_use_all_room() {
     drop(permits.pop());
     assert!(fifth().is_some());
     drop((permits, consensus));
-    assert_eq!(*limiter.loads(), HashMap::new());
+    assert_eq!(*lock(&limiter.0), HashMap::new());
 }
 
 #[test]

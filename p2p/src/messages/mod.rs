@@ -22,7 +22,6 @@ pub const APPROVALS_SENT_MAX: usize = ledger::validators::VALIDATORS_MAX;
 pub const SNAPSHOTS_OFFERED_MAX: usize = 64;
 /// The maximum number of addresses in the answer to [`WireRequest::Peers`].
 pub(crate) const PEERS_PER_ANSWER_MAX: usize = 32;
-/// The maximum size of this answer in bytes.
 pub(crate) const PEERS_BYTES_MAX: u32 = 8 << 10;
 
 /// Bytes that another crate encodes and decodes.
@@ -42,7 +41,6 @@ impl From<Vec<u8>> for Payload {
     }
 }
 
-/// A request to one peer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Request {
     /// The peer's height, and the data that it has.

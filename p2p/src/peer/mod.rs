@@ -7,12 +7,7 @@ use libp2p::{
     identity::{self, ed25519},
     multiaddr::Protocol,
 };
-use std::{
-    fmt,
-    net::IpAddr,
-    str::FromStr,
-    time::{Duration, SystemTime},
-};
+use std::{fmt, net::IpAddr, str::FromStr, time::Duration};
 
 /// The maximum size of an announced address in bytes. The longest regular one (IPv6, TCP, peer id) has 64.
 const ADDRESS_BYTES_MAX: usize = 128;
@@ -89,13 +84,12 @@ impl FromStr for Peer {
 #[error("{0:?} is not a valid peer id of an Ed25519 key")]
 pub struct InvalidPeerId(String);
 
-/// A connected peer.
 #[derive(Clone, Debug)]
 pub struct PeerInfo {
     pub peer: Peer,
     /// The remote address of the connection.
     pub address: Multiaddr,
-    pub connected_since: SystemTime,
+
     /// Whether this node has dialled the peer.
     pub outbound: bool,
     /// The round-trip time of the last ping.
@@ -106,7 +100,6 @@ pub struct PeerInfo {
     pub software: Option<Software>,
 }
 
-/// Splits the peer id from the end of an address.
 pub(crate) fn split_identity(mut address: Multiaddr) -> (Multiaddr, Option<PeerId>) {
     match address.iter().last() {
         Some(Protocol::P2p(id)) => {

@@ -13,19 +13,9 @@
 //! peer that dials again and again are also kept: its key runs on two machines, which would otherwise close each
 //! other's connections forever.
 
-use libp2p::{
-    Multiaddr, PeerId,
-    core::{Endpoint, transport::PortUse},
-    swarm::{
-        CloseConnection, ConnectionClosed, ConnectionDenied, ConnectionId, FromSwarm,
-        NetworkBehaviour, THandler, THandlerInEvent, THandlerOutEvent, ToSwarm,
-        behaviour::ConnectionEstablished, dummy,
-    },
-};
+use libp2p::{PeerId, swarm::ConnectionId};
 use std::{
     collections::{HashMap, VecDeque},
-    convert::Infallible,
-    task::{Context, Poll},
     time::{Duration, Instant},
 };
 
@@ -42,7 +32,7 @@ const RESETS_MAX: usize = 1024;
 /// Returned when a peer dials this node and its lost connections must be closed first.
 #[derive(Debug, thiserror::Error)]
 #[error("the peer has an old connection, which must be closed first")]
-struct OldConnectionOpen;
+pub(crate) struct OldConnectionOpen;
 
 struct OpenConnection {
     id: ConnectionId,
@@ -65,16 +55,22 @@ pub(crate) struct StaleConnections {
     /// Peers whose connections were recently closed because they dialled again.
     resets: HashMap<PeerId, Instant>,
     /// Peers whose connections are to be closed.
-    to_close: VecDeque<PeerId>,
+    pub(crate) to_close: VecDeque<PeerId>,
 }
 
 impl StaleConnections {
-    fn on_opened(&mut self, peer: PeerId, id: ConnectionId, inbound: bool, since: Instant) {
+    pub(crate) fn on_opened(
+        &mut self,
+        peer: PeerId,
+        id: ConnectionId,
+        inbound: bool,
+        since: Instant,
+    ) {
         let connection = OpenConnection { id, inbound, since };
         self.open.entry(peer).or_default().push(connection);
     }
 
-    fn on_closed(&mut self, peer: PeerId, id: ConnectionId) {
+    pub(crate) fn on_closed(&mut self, peer: PeerId, id: ConnectionId) {
         let Some(open) = self.open.get_mut(&peer) else {
             return;
         };
@@ -87,7 +83,11 @@ impl StaleConnections {
     }
 
     /// Called when a peer has dialled us. Refuses the connection if the peer's other connections must be closed first.
-    fn check_inbound(&mut self, peer: PeerId, now: Instant) -> Result<(), OldConnectionOpen> {
+    pub(crate) fn check_inbound(
+        &mut self,
+        peer: PeerId,
+        now: Instant,
+    ) -> Result<(), OldConnectionOpen> {
         let has_lost =
             |open: &Vec<OpenConnection>| open.iter().any(|connection| connection.is_lost(now));
         if !self.open.get(&peer).is_some_and(has_lost) {
@@ -101,74 +101,6 @@ impl StaleConnections {
         self.resets.insert(peer, now);
         self.to_close.push_back(peer);
         Err(OldConnectionOpen)
-    }
-}
-
-impl NetworkBehaviour for StaleConnections {
-    type ConnectionHandler = dummy::ConnectionHandler;
-    type ToSwarm = Infallible;
-
-    fn handle_established_inbound_connection(
-        &mut self,
-        _: ConnectionId,
-        peer: PeerId,
-        _: &Multiaddr,
-        _: &Multiaddr,
-    ) -> Result<THandler<Self>, ConnectionDenied> {
-        self.check_inbound(peer, Instant::now())
-            .map_err(ConnectionDenied::new)?;
-        Ok(dummy::ConnectionHandler)
-    }
-
-    fn handle_established_outbound_connection(
-        &mut self,
-        _: ConnectionId,
-        _: PeerId,
-        _: &Multiaddr,
-        _: Endpoint,
-        _: PortUse,
-    ) -> Result<THandler<Self>, ConnectionDenied> {
-        Ok(dummy::ConnectionHandler)
-    }
-
-    fn on_swarm_event(&mut self, event: FromSwarm<'_>) {
-        match event {
-            FromSwarm::ConnectionEstablished(ConnectionEstablished {
-                peer_id,
-                connection_id,
-                endpoint,
-                ..
-            }) => {
-                let inbound = endpoint.is_listener();
-                self.on_opened(peer_id, connection_id, inbound, Instant::now());
-            }
-            FromSwarm::ConnectionClosed(ConnectionClosed {
-                peer_id,
-                connection_id,
-                ..
-            }) => self.on_closed(peer_id, connection_id),
-            _ => {}
-        }
-    }
-
-    fn on_connection_handler_event(
-        &mut self,
-        _: PeerId,
-        _: ConnectionId,
-        event: THandlerOutEvent<Self>,
-    ) {
-        match event {}
-    }
-
-    fn poll(&mut self, _: &mut Context<'_>) -> Poll<ToSwarm<Self::ToSwarm, THandlerInEvent<Self>>> {
-        match self.to_close.pop_front() {
-            // The swarm polls again after each event that it passes to this behaviour, so no waker is needed.
-            None => Poll::Pending,
-            Some(peer_id) => Poll::Ready(ToSwarm::CloseConnection {
-                peer_id,
-                connection: CloseConnection::All,
-            }),
-        }
     }
 }
 

@@ -11,6 +11,7 @@ use crate::{
     peer::{Peer, PeerInfo, can_know, is_dialable, split_identity},
     versions::{PROTOCOL_VERSION, Software, negotiate},
 };
+use ledger::sorting;
 use libp2p::{
     Multiaddr, PeerId,
     core::ConnectedPoint,
@@ -19,7 +20,7 @@ use libp2p::{
 };
 use std::{
     collections::{BTreeSet, HashMap},
-    time::{Duration, Instant, SystemTime},
+    time::{Duration, Instant},
 };
 
 /// The maximum time for a peer to identify itself.
@@ -41,17 +42,15 @@ struct Connection {
     pings_lost: u32,
 }
 
-/// A peer with at least one connection.
 struct ConnectedPeer {
     peer: Peer,
     connections: Vec<Connection>,
     since: Instant,
-    since_time: SystemTime,
+
     /// The negotiated version of the peer protocol.
     protocol: u32,
     /// Set when the peer has identified itself.
     software: Option<Software>,
-    /// The channels that the peer has subscribed to.
     subscribed: BTreeSet<Channel>,
     announced: bool,
     /// Set if the peer is of another chain: when it will be disconnected.
@@ -70,7 +69,6 @@ impl Connections {
         self.0.contains_key(peer)
     }
 
-    /// The number of peers that this node has dialled.
     pub(super) fn dialled(&self) -> usize {
         let is_dialled = |peer: &&ConnectedPeer| peer.connections.iter().any(|c| c.outbound);
         self.0.values().filter(is_dialled).count()
@@ -96,7 +94,7 @@ impl Connections {
                 Some(PeerInfo {
                     peer: connected.peer,
                     address: connection.address.clone(),
-                    connected_since: connected.since_time,
+
                     outbound: connection.outbound,
                     rtt: connected.rtt,
                     protocol: connected.protocol,
@@ -104,7 +102,7 @@ impl Connections {
                 })
             })
             .collect();
-        infos.sort_by_key(|info| info.peer);
+        sorting::by_key(&mut infos, |info| info.peer);
         infos
     }
 
@@ -136,7 +134,7 @@ impl Task {
                 peer,
                 connections: Vec::new(),
                 since: Instant::now(),
-                since_time: SystemTime::now(),
+
                 protocol: PROTOCOL_VERSION,
                 software: None,
                 subscribed: BTreeSet::new(),
@@ -260,7 +258,6 @@ impl Task {
         let _ = self.events.try_send(Event::WrongChain { peer, theirs });
     }
 
-    /// A peer has subscribed to a channel of this chain.
     pub(super) fn on_subscribed(&mut self, id: PeerId, channel: Channel) {
         if let Some(connected) = self.connections.0.get_mut(&id) {
             if connected.subscribed.insert(channel) {

@@ -141,11 +141,7 @@ impl Task {
         };
         let counters = &self.shared.counters;
         match outcome {
-            PublishOutcome::Sent => {
-                add(&counters.gossip_out_messages, 1);
-                add_bytes(&counters.gossip_out_bytes, bytes);
-                self.flow.backlogs.gossiped(bytes);
-            }
+            PublishOutcome::Sent => self.flow.backlogs.gossiped(bytes),
             PublishOutcome::NoPeers => add(&counters.gossip_without_peers, 1),
             PublishOutcome::Duplicate | PublishOutcome::Dropped => {}
         }
@@ -214,7 +210,7 @@ impl Task {
     /// Passes a message to the node. Returns false if the message must be dropped.
     fn deliver(&mut self, source: PeerId, id: GossipId, mut data: Vec<u8>) -> bool {
         add(&self.shared.counters.gossip_in_messages, 1);
-        add_bytes(&self.shared.counters.gossip_in_bytes, data.len());
+
         match self.rates.count(source, Instant::now()) {
             Pace::Fine => {}
             Pace::TooFast => return false,

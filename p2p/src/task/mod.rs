@@ -26,6 +26,7 @@ use connection_events::ConnectionEvents;
 use connections::Connections;
 use dialing::Dialing;
 use gossip::{Rates, SlowPeers};
+use ledger::sorting;
 use libp2p::{
     Multiaddr, PeerId, Swarm, core::transport::ListenerId, futures::StreamExt,
     gossipsub::TopicHash, multiaddr::Protocol, swarm::SwarmEvent,
@@ -328,7 +329,7 @@ impl Task {
         let addresses: HashSet<_> = self.swarm.listeners().cloned().collect();
         let with_identity = addresses.into_iter().map(|a| a.with(identity.clone()));
         let mut sorted: Vec<_> = with_identity.collect();
-        sorted.sort();
+        sorting::by(&mut sorted, Ord::cmp);
         self.shared.set_listening(sorted);
     }
 

@@ -8,7 +8,7 @@ use crate::{
     faults::Fault,
     frames::{EncodedRequest, FrameError},
     messages::{PEERS_BYTES_MAX, PEERS_PER_ANSWER_MAX, Payload, WireRequest, WireResponse},
-    metrics::{add, add_bytes},
+    metrics::add,
     peer::{ip, split_identity},
 };
 use ledger::codec;
@@ -187,10 +187,8 @@ impl Task {
         result: Result<Vec<u8>, RequestError>,
     ) {
         let counters = &self.shared.counters;
-        match (&requester, &result) {
-            (Requester::Node(_), Err(_)) => add(&counters.requests_out_failed, 1),
-            (_, Ok(bytes)) => add_bytes(&counters.responses_in_bytes, bytes.len()),
-            _ => {}
+        if let (Requester::Node(_), Err(_)) = (&requester, &result) {
+            add(&counters.requests_out_failed, 1);
         }
         match requester {
             // The caller may have stopped waiting.
@@ -236,9 +234,7 @@ impl Task {
                 self.requests.incoming.remove(&request_id);
             }
             request_response::Event::ResponseSent { request_id, .. } => {
-                if let Some(incoming) = self.requests.incoming.remove(&request_id) {
-                    add_bytes(&self.shared.counters.responses_out_bytes, incoming.bytes);
-                }
+                self.requests.incoming.remove(&request_id);
             }
         }
     }
@@ -251,7 +247,6 @@ impl Task {
         bytes: &[u8],
         channel: ResponseChannel<Vec<u8>>,
     ) {
-        add(&self.shared.counters.requests_in, 1);
         let refused = |task: &Self| add(&task.shared.counters.requests_in_refused, 1);
         let Some(from) = self.announce(id) else {
             return refused(self);

@@ -9,7 +9,7 @@
 //!
 //! A peer that earns the longest pause all by itself is *flooding*, until it has paid its debt.
 
-use crate::layer::Layer;
+use crate::{layer::Layer, lock};
 use libp2p::{
     PeerId,
     core::muxing::SubstreamBox,
@@ -19,7 +19,7 @@ use std::{
     collections::{HashMap, HashSet},
     io,
     pin::Pin,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex},
     task::{Context, Poll, ready},
     time::Duration,
 };
@@ -53,13 +53,9 @@ struct Debt {
 }
 
 impl Throttle {
-    fn pauses(&self) -> MutexGuard<'_, Pauses> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Counts a useless message of a stranger.
     pub(crate) fn count(&self, peer: PeerId) {
-        let (mut pauses, now) = (self.pauses(), Instant::now());
+        let (mut pauses, now) = (lock(&self.0), Instant::now());
         let until = pauses.clock.map_or(now, |clock| clock.max(now));
         pauses.clock = Some((until + PAUSE_PER_MESSAGE).min(now + PAUSE_MAX));
         let before = pauses.peers.get(&peer);
@@ -76,17 +72,17 @@ impl Throttle {
 
     pub(crate) fn remove_ended(&self) {
         let now = Instant::now();
-        self.pauses().peers.retain(|_, debt| debt.paid_at > now);
+        lock(&self.0).peers.retain(|_, debt| debt.paid_at > now);
     }
 
     pub(crate) fn flooding(&self) -> HashSet<PeerId> {
-        let pauses = self.pauses();
+        let pauses = lock(&self.0);
         let flooding = pauses.peers.iter().filter(|(_, debt)| debt.is_flooding);
         flooding.map(|(peer, _)| *peer).collect()
     }
 
     fn paused_until(&self, peer: &PeerId) -> Option<Instant> {
-        let until = self.pauses().peers.get(peer).map(|debt| debt.paused_until);
+        let until = lock(&self.0).peers.get(peer).map(|debt| debt.paused_until);
         until.filter(|until| *until > Instant::now())
     }
 

@@ -40,7 +40,7 @@ async fn a_few_useless_messages_cost_nothing_and_a_pause_ends() {
     assert_eq!(time_to_read(&throttle, peer).await, PAUSE_MAX);
     tokio::time::advance(BURST).await;
     throttle.remove_ended();
-    assert!(throttle.pauses().peers.is_empty());
+    assert!(lock(&throttle.0).peers.is_empty());
 }
 
 #[tokio::test(start_paused = true)]

@@ -109,7 +109,6 @@ async fn a_restarted_peer_is_connected_again() {
     a.connected(b.peer()).await;
 }
 
-/// The network ends when its last handle is dropped.
 #[tokio::test]
 async fn the_last_handle_ends_the_network() {
     let (a, mut b) = pair().await;

@@ -1,4 +1,4 @@
-//! Free ports for tests. The tests of `node/` and `tests/` include this file, too.
+//! Free ports for tests. The tests of `node/` and `tests/harness` include this file, too.
 
 use std::{
     net::{Ipv4Addr, TcpListener},

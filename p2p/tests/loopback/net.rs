@@ -58,7 +58,6 @@ impl Node {
         self.network.local()
     }
 
-    /// The next event.
     pub async fn next(&mut self) -> Event {
         tokio::time::timeout(TIMEOUT, self.events.recv())
             .await

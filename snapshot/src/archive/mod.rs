@@ -66,15 +66,12 @@ pub enum Section {
 pub enum ArchiveError {
     #[error(transparent)]
     Io(#[from] io::Error),
-    /// The file does not start like an archive.
     #[error("not a snapshot archive: the file does not start with \"tintype archive\"")]
     NotAnArchive,
-    /// The format version is unknown.
     #[error(
         "the archive has format {0}, but this version of tintype reads only formats {FORMAT} to {FORMAT_WITH_SECTIONS}"
     )]
     Format(u8),
-    /// The file ends within its manifest.
     #[error("the archive is truncated: it ends within its manifest, at byte {offset}")]
     TruncatedManifest {
         /// The length of the file.
@@ -83,7 +80,6 @@ pub enum ArchiveError {
     /// The declared length of the manifest is above [`MANIFEST_BYTES_MAX`](crate::manifest::MANIFEST_BYTES_MAX).
     #[error("the archive is invalid: its manifest cannot have {0} bytes")]
     ManifestLength(u64),
-    /// The manifest is invalid.
     #[error("cannot use the archive's manifest: {0}")]
     Manifest(#[from] ManifestError),
     /// The file ends before its last chunk does.
@@ -91,7 +87,6 @@ pub enum ArchiveError {
     Truncated {
         /// The chunk's index, from 0. The message counts from 1.
         index: u64,
-        /// The number of chunks in the archive.
         count: u64,
         /// The length of the file.
         offset: u64,
@@ -101,7 +96,6 @@ pub enum ArchiveError {
     Chunk {
         /// The chunk's index, from 0. The message counts from 1.
         index: u64,
-        /// The number of chunks in the archive.
         count: u64,
         /// The byte at which the chunk starts in the file.
         offset: u64,

@@ -81,7 +81,6 @@ pub enum ChunkError {
     /// The first byte is unknown, or a patch came where only a whole chunk is valid.
     #[error("{}", unexpected_form(*.0))]
     Form(u8),
-    /// The chunk is shorter than its header.
     #[error("the chunk has {0} bytes, less than its header needs")]
     MissingHeader(usize),
     /// The chunk is longer than any valid encoding.
@@ -96,7 +95,6 @@ pub enum ChunkError {
     /// An entry is truncated, or has an invalid key. Holds the entry's index.
     #[error("entry {0} of the chunk is invalid")]
     Entry(u64),
-    /// The entries do not form a subtree.
     #[error("the chunk's entries do not form a subtree: {0}")]
     Build(#[from] BuildError),
     #[error("the chunk is empty")]
@@ -107,7 +105,6 @@ pub enum ChunkError {
     /// The places in a patch are not in ascending order, or one is listed twice.
     #[error("the patch lists place {0} twice or out of order")]
     UnorderedPatch(Place),
-    /// The prefix of a patch is invalid.
     #[error("the patch has an invalid prefix: {0}")]
     Prefix(#[from] PrefixError),
     /// The entries form another subtree than the requested one.
@@ -183,9 +180,6 @@ pub fn encode(subtree: &Subtree) -> Result<Vec<u8>, ChunkError> {
 }
 
 /// Verifies the encoding of a whole chunk whose totals are verified.
-///
-/// # Errors
-/// [`ChunkError`] names the first fault.
 pub fn verify(bytes: &[u8], chunk: &Part) -> Result<VerifiedChunk, ChunkError> {
     verify_within(bytes, chunk, chunk.totals.bytes)
 }

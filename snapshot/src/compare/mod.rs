@@ -6,6 +6,7 @@
 use crate::{chunk::VerifiedChunk, manifest::Manifest};
 use ledger::{
     hash::Hash,
+    sorting,
     state::tree::{Difference, JoinError, Part, Prefix, Tree},
 };
 use std::collections::BTreeSet;
@@ -31,7 +32,9 @@ pub fn differing_parts(old: &[Part], new: &[Part]) -> Vec<DifferingParts> {
     let of_old = of_old.map(|part| (false, *part));
     let mut sides: Vec<(bool, Part)> = of_old.chain(of_new.map(|part| (true, *part))).collect();
     // A prefix sorts before the prefixes that it covers.
-    sides.sort_by_key(|(_, part)| (*part.prefix.bits(), part.prefix.bit_count()));
+    sorting::by_key(&mut sides, |(_, part)| {
+        (*part.prefix.bits(), part.prefix.bit_count())
+    });
     let mut places: Vec<DifferingParts> = Vec::new();
     let mut covering: Option<Prefix> = None;
     for (is_new, part) in sides {
@@ -74,7 +77,6 @@ pub enum CompareError<A, B> {
     /// A chunk of the newer snapshot cannot be loaded.
     #[error(transparent)]
     New(B),
-    /// Verified chunks do not form a tree. This is a bug in tintype.
     #[error("verified chunks do not form a tree ({0}); this is a bug, please report it")]
     Join(#[from] JoinError),
 }

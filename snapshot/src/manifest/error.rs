@@ -13,7 +13,6 @@ use ledger::{
 /// Returned when a manifest is invalid.
 #[derive(Debug, thiserror::Error)]
 pub enum ManifestError {
-    /// The bytes cannot be decoded.
     #[error("the manifest cannot be decoded: {0}")]
     Codec(#[from] CodecError),
     /// The format or the protocol is that of a newer program.
@@ -31,7 +30,6 @@ pub enum ManifestError {
     /// The header cannot be verified.
     #[error(transparent)]
     Light(#[from] LightError),
-    /// The manifest lists more than [`CHUNKS_MAX`] chunks.
     #[error("the manifest lists {found} chunks, more than the maximum of {CHUNKS_MAX}")]
     TooManyChunks { found: usize },
     /// The chunk size is outside the range that a chain can choose.

@@ -333,7 +333,6 @@ impl Manifest {
         LightBlock::new(self.certified(), self.validators().clone())
     }
 
-    /// The validator set of the snapshot's height.
     pub const fn validators(&self) -> &ValidatorSet {
         &self.content.validators
     }

@@ -17,7 +17,6 @@ use ledger::{
     },
 };
 
-/// The number of parts that a node returns in one answer.
 pub const PARTS_PER_ANSWER: usize = 64;
 /// The maximum size of [`PARTS_PER_ANSWER`] encoded parts.
 const PARTS_BYTES_MAX: usize = PARTS_PER_ANSWER * 128;
@@ -39,15 +38,9 @@ pub trait StateHolder {
 
     /// Asks for the subtree below a prefix, split into a few parts (see [`ledger::state::tree::Subtree::parts`]). The
     /// answer is empty if the state has nothing there.
-    ///
-    /// # Errors
-    /// If the node does not answer.
     fn parts(&self, below: &Prefix) -> Result<Vec<Part>, Self::Error>;
 
     /// Asks for the entries of a range with their proof. The answer may contain only the first of them.
-    ///
-    /// # Errors
-    /// If the node does not answer.
     fn entries(&self, range: PlaceRange) -> Result<RangeProof, Self::Error>;
 
     /// Converts a proven fault of this node into the caller's error.
@@ -57,7 +50,6 @@ pub trait StateHolder {
 /// Proves that a node's answer contradicts its own state root.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProvenFault {
-    /// The parts do not form a tree.
     #[error("its parts do not form a tree: {0}")]
     Fold(#[from] FoldError),
     /// The parts do not add up to the subtree that the node reported earlier.
@@ -66,7 +58,6 @@ pub enum ProvenFault {
     /// The proof of the entries is invalid.
     #[error("its entries are not proven by its state root: {0}")]
     Range(#[from] RangeError),
-    /// The entries do not form a tree.
     #[error("its entries do not form a tree: {0}")]
     Build(#[from] BuildError),
     /// The entries do not add up to the part that the node reported earlier.
@@ -77,7 +68,6 @@ pub enum ProvenFault {
 /// A state that a remote node claims to have.
 #[derive(Debug)]
 pub struct ClaimedState<'a, H> {
-    /// The state root that the node reported.
     pub root: StateRoot,
     pub holder: &'a H,
 }
@@ -157,7 +147,6 @@ impl<H: StateHolder> ClaimedState<'_, H> {
     }
 }
 
-/// An entry from an answer.
 struct OwnedEntry {
     place: Place,
     key: Vec<u8>,

@@ -34,8 +34,6 @@ pub struct ChunkWriter {
 }
 
 impl ChunkWriter {
-    /// # Errors
-    /// If the system cannot start the threads.
     pub fn start(store: &Store) -> Result<Self> {
         let (chunks, queue) = sync_channel::<ChunkToWrite>(WRITES_MAX);
         let queue = Arc::new(Mutex::new(queue));
@@ -68,9 +66,6 @@ impl ChunkWriter {
     }
 
     /// Waits until everything is on disk. Returns the number of bytes written.
-    ///
-    /// # Errors
-    /// If a chunk could not be written.
     pub fn finish(self) -> Result<u64> {
         drop(self.chunks);
         let mut bytes_total = 0;

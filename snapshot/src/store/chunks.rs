@@ -116,9 +116,6 @@ impl Store {
 
     /// Encodes a chunk of a snapshot for a peer. If the peer has the chunk `base`, this returns a patch on it if one is
     /// stored or can be made; otherwise the whole chunk.
-    ///
-    /// # Errors
-    /// As for [`Self::load_chunk`].
     pub fn chunk_for_peer(
         &self,
         manifest: &Manifest,
@@ -255,7 +252,6 @@ impl Store {
 }
 
 impl Index {
-    /// Returns the patch file of a snapshot, and creates it if necessary.
     fn patch_file(&mut self, target: ManifestId) -> Result<Arc<PatchFile>> {
         if let Some(file) = self.locations.files.get(&target) {
             return Ok(Arc::clone(file));

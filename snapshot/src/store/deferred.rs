@@ -77,9 +77,6 @@ impl PartSource for StoredChunks {
 
 impl Store {
     /// Checks the files of a snapshot, and returns its state before the entries are loaded. Reading an entry loads its chunk.
-    ///
-    /// # Errors
-    /// As for [`Self::load`].
     pub fn load_deferred(
         &self,
         manifest: &Manifest,

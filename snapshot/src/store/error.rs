@@ -21,7 +21,6 @@ pub enum StoreError {
     /// Any other error of [`ledger::store::disk`].
     #[error(transparent)]
     Disk(ledger::store::StoreError),
-    /// A file is damaged, and was set aside.
     #[error(
         "{} is damaged ({what}) and was set aside as {}; check the disk; snapshots that need this file are no longer offered to peers",
         path.display(), aside.display()
@@ -37,10 +36,8 @@ pub enum StoreError {
         "{} is damaged ({what}); check the disk; snapshots that need this file are no longer offered to peers", path.display()
     )]
     DamagedPatch { path: PathBuf, what: String },
-    /// The chunk is not in the store.
     #[error("chunk {0} is not in the store; fetch it from a peer")]
     NoChunk(ChunkId),
-    /// The manifest is not in the store.
     #[error(
         "the store has no snapshot with manifest {0}; run `tintype snapshot list` to see all snapshots"
     )]
@@ -49,15 +46,10 @@ pub enum StoreError {
     #[error(
         "snapshot {id} is incomplete: {missing} of its chunks are not in the store; fetch them first"
     )]
-    Incomplete {
-        id: ManifestId,
-        /// The number of missing chunks.
-        missing: u64,
-    },
+    Incomplete { id: ManifestId, missing: u64 },
     /// A snapshot cannot be made, because its state and header do not fit together.
     #[error("cannot make a snapshot: {0}")]
     Manifest(#[from] ManifestError),
-    /// A chunk cannot be encoded.
     #[error("cannot encode a chunk: {0}")]
     Chunk(#[from] ChunkError),
     /// Verified chunks do not form a tree. This is a bug in tintype.

@@ -19,21 +19,19 @@ use crate::{
     manifest::{Manifest, UntrustedManifest},
 };
 use ledger::{
+    sorting,
     state::tree::{JoinError, Part, Tree},
     store::disk::{TEMPORARY_END, names},
 };
 use std::path::{Path, PathBuf};
 
-/// Returned when a snapshot cannot be loaded.
 #[derive(Debug, thiserror::Error)]
 pub enum LoadError {
-    /// A chunk is not in the store.
     #[error("chunk {0} is not in the store")]
     NoChunk(ChunkId),
     /// A chunk's file is damaged.
     #[error("{}: {what}", path.display())]
     Damaged { path: PathBuf, what: String },
-    /// The disk cannot be read.
     #[error(transparent)]
     Disk(#[from] StoreError),
     /// Verified chunks do not form a tree. This is a bug in tintype.
@@ -41,7 +39,6 @@ pub enum LoadError {
     Join(JoinError),
 }
 
-/// The manifests in a store's folder.
 #[derive(Debug, Default)]
 pub struct StoredManifests {
     /// The readable manifests, lowest height first.
@@ -64,7 +61,6 @@ impl Inspector {
         }
     }
 
-    /// Lists the manifests in the store.
     pub fn manifests(&self) -> Result<StoredManifests> {
         self.manifests_in("manifests")
     }
@@ -98,9 +94,7 @@ impl Inspector {
             };
             found.unreadable.push(format!("{}: {what}", path.display()));
         }
-        found
-            .manifests
-            .sort_by_key(UntrustedManifest::height_claimed);
+        sorting::by_key(&mut found.manifests, UntrustedManifest::height_claimed);
         Ok(found)
     }
 
@@ -109,7 +103,6 @@ impl Inspector {
         self.dir.join("sync").join(TARGET).exists()
     }
 
-    /// Loads the state of a snapshot.
     pub fn load(&self, manifest: &Manifest) -> Result<Tree, LoadError> {
         let locations = ChunkLocations::scan(&self.dir, false)?;
         let read = |chunk: &Part| {

@@ -26,7 +26,6 @@ use std::{
 /// The maximum number of patches in a chain. Reading a chunk takes one read for each.
 pub(super) const CHAIN_MAX: usize = 64;
 
-/// Where a chunk is stored.
 #[derive(Clone, Debug)]
 pub(super) enum ChunkLocation {
     /// In its own file, which has `bytes` bytes.
@@ -37,7 +36,6 @@ pub(super) enum ChunkLocation {
     },
 }
 
-/// The locations of all stored chunks.
 #[derive(Debug, Default)]
 pub(super) struct ChunkLocations {
     dir: PathBuf,
@@ -345,7 +343,6 @@ impl PatchChain {
     }
 }
 
-/// Reads several patches.
 fn read_patches(records: &[(Arc<PatchFile>, Record)]) -> Result<Vec<Vec<u8>>, ReadError> {
     let mut patches = Vec::with_capacity(records.len());
     for (file, record) in records {

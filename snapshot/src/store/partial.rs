@@ -104,7 +104,6 @@ impl Store {
         Ok(Some(PartialSnapshot { manifest, tree }))
     }
 
-    /// Removes the partial snapshot.
     pub fn clear_partial(&self) -> Result<()> {
         self.index().partial = None;
         self.remove_partial_except(None)

@@ -144,9 +144,6 @@ impl Store {
     }
 
     /// Removes chunks that nothing needs. Keeps all snapshots.
-    ///
-    /// # Errors
-    /// As for [`Self::retain`].
     pub fn sweep(&self) -> Result<RemovalReport> {
         self.retain(usize::MAX, &BTreeSet::new())
     }

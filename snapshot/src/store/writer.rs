@@ -24,9 +24,7 @@ pub struct SnapshotReport {
     pub height: Height,
     pub root: StateRoot,
     pub manifest: ManifestId,
-    /// The number of entries of the state.
     pub entries: u64,
-    /// The number of chunks of the snapshot.
     pub chunks: u64,
     /// The uncompressed size of the state in bytes.
     pub bytes: u64,

@@ -10,7 +10,10 @@ use crate::{
     manifest::{LoadedSnapshot, Manifest},
     scope::totals,
 };
-use ledger::state::tree::{Part, Subtree, Totals, Tree};
+use ledger::{
+    sorting,
+    state::tree::{Part, Subtree, Totals, Tree},
+};
 use std::{
     collections::{BTreeSet, HashMap, VecDeque},
     sync::Arc,
@@ -68,7 +71,6 @@ impl<P: Clone> Fetch<P> {
 }
 
 impl<P: Clone + Ord> Joiner<P> {
-    /// Starts to fetch a snapshot.
     pub(super) fn begin_fetch(
         &mut self,
         now_ms: u64,
@@ -305,7 +307,7 @@ impl<P: Clone + Ord> Joiner<P> {
             .filter(|r| now_ms.saturating_sub(r.since_ms) >= self.config.hedge_ms)
             .map(|r| (r.since_ms, r.wanted))
             .collect();
-        slow.sort();
+        sorting::by(&mut slow, Ord::cmp);
         for (_, asked) in slow {
             let ObjectId::Chunk(id) = asked else { continue };
             let Some((_, chunk)) = fetch.chunk(&id) else {
@@ -334,7 +336,6 @@ impl<P: Clone + Ord> Joiner<P> {
         }
     }
 
-    /// Reports the progress if it has changed.
     pub(super) fn report_progress(&mut self, out: &mut Vec<Output<P>>) {
         let Phase::Fetch(fetch) = &mut self.phase else {
             return;

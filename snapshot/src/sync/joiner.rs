@@ -48,7 +48,6 @@ impl<P: Clone + Ord> Joiner<P> {
         self.peers.prefer(preferred);
     }
 
-    /// Whether the sync has finished or was given up.
     pub const fn is_finished(&self) -> bool {
         matches!(self.phase, Phase::Finished)
     }

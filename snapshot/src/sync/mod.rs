@@ -215,7 +215,10 @@ pub enum ChunkSource<P> {
 #[derive(Clone, Debug)]
 pub enum Input<P> {
     /// The snapshots that a peer offers now. They replace its earlier offers.
-    Offers { peer: P, offers: Vec<Offer> },
+    Offers {
+        peer: P,
+        offers: Vec<Offer>,
+    },
     /// The answer to [`Output::AskManifest`].
     Manifest {
         peer: P,
@@ -233,13 +236,22 @@ pub enum Input<P> {
         verified: Result<VerifiedChunk, ChunkError>,
     },
     /// A peer does not have what was requested.
-    NotFound { peer: P, wanted: ObjectId },
-    /// A request failed.
-    Failed { peer: P, wanted: ObjectId },
-    /// A peer has disconnected.
-    Disconnected { peer: P },
+    NotFound {
+        peer: P,
+        wanted: ObjectId,
+    },
+    Failed {
+        peer: P,
+        wanted: ObjectId,
+    },
+    Disconnected {
+        peer: P,
+    },
     /// The answer to [`Output::Read`].
-    ChunkRead { id: ChunkId, chunk: StoredChunk },
+    ChunkRead {
+        id: ChunkId,
+        chunk: StoredChunk,
+    },
     /// The time has advanced. Send this several times per second.
     Tick,
 }
@@ -247,12 +259,19 @@ pub enum Input<P> {
 /// An action that the caller must carry out for a [`Joiner`].
 #[derive(Clone, Debug)]
 pub enum Output<P> {
-    /// Request a manifest from a peer.
-    AskManifest { peer: P, id: ManifestId },
+    AskManifest {
+        peer: P,
+        id: ManifestId,
+    },
     /// Request a chunk from a peer, and verify the answer with [`ChunkRequest::verify`].
-    AskChunk { peer: P, chunk: ChunkRequest },
+    AskChunk {
+        peer: P,
+        chunk: ChunkRequest,
+    },
     /// Load a chunk of the target from the store, and return it as [`Input::ChunkRead`].
-    Read { chunk: Part },
+    Read {
+        chunk: Part,
+    },
     /// Write a chunk of the target to the store.
     Store {
         chunk: VerifiedChunk,
@@ -262,8 +281,10 @@ pub enum Output<P> {
     /// The fetch of this snapshot begins. Save it as the store's sync target.
     Target(Arc<Manifest>),
     /// A peer is proven dishonest. The joiner does not use it any more.
-    Ban { peer: P, fault: ProvenFault },
-    /// The progress has changed.
+    Ban {
+        peer: P,
+        fault: ProvenFault,
+    },
     Progress {
         progress: Progress,
         /// Where the chunks came from; `None` for a missing one. They are in the order of the state. If there are more than
@@ -314,10 +335,8 @@ pub enum ProvenFault {
 /// Why no snapshot could be fetched.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SyncFailure {
-    /// No peer offers one.
     #[error("no peer offered a snapshot within {waited_ms} ms")]
     NoSnapshot { waited_ms: u64 },
-    /// None of the offered snapshots could be verified.
     #[error(
         "none of the offered snapshots could be verified within {waited_ms} ms; the last error was: {last_error}"
     )]
@@ -342,7 +361,6 @@ pub struct Progress {
     pub height: Height,
     /// The number of chunks that are verified and stored.
     pub chunks_done: u64,
-    /// The number of chunks to fetch in total.
     pub chunks_total: u64,
     /// The entries and uncompressed bytes of the finished chunks.
     pub done: Totals,

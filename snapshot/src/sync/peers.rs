@@ -8,7 +8,7 @@ use crate::{
     chunk::ChunkId,
     manifest::{Manifest, ManifestId},
 };
-use ledger::units::Height;
+use ledger::{sorting, units::Height};
 use std::{
     cmp::Reverse,
     collections::{BTreeMap, BTreeSet},
@@ -19,7 +19,6 @@ const PAUSE_MS_MAX: u64 = 10_000;
 /// The pause after the first failed request. It doubles with each further one.
 const PAUSE_MS_FIRST: u64 = 250;
 
-/// An unanswered request.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct PendingRequest {
     pub wanted: ObjectId,
@@ -73,7 +72,6 @@ pub(super) struct Rank {
     providers: usize,
 }
 
-/// A summary of the peers that offer a snapshot.
 #[derive(Clone, Copy)]
 struct ProviderSummary {
     strikes: u32,
@@ -106,7 +104,6 @@ impl ProviderSummary {
     }
 }
 
-/// An offered snapshot.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Candidate {
     pub rank: Rank,
@@ -142,14 +139,14 @@ impl<P: Clone + Ord> Peers<P> {
             return;
         }
         offers.retain(|o| o.height >= height_min);
-        offers.sort_by_key(|o| Reverse((o.height, o.manifest)));
+        sorting::by_key(&mut offers, |o| Reverse((o.height, o.manifest)));
         offers.truncate(OFFERS_MAX);
         let strikes = self.strikes.get(peer).copied().unwrap_or(0);
         let is_preferred = self.preferred.contains(peer);
         let peer = self.peers.entry(peer.clone()).or_default();
         peer.strikes = strikes;
         peer.is_preferred = is_preferred;
-        peer.offers = offers.iter().map(|o| (o.manifest, o.height)).collect();
+        peer.offers = sorting::collect(offers.iter().map(|o| (o.manifest, o.height)));
         let Peer {
             offers, rejected, ..
         } = peer;
@@ -184,7 +181,6 @@ impl<P: Clone + Ord> Peers<P> {
         self.remove(peer)
     }
 
-    /// Gives a peer a strike.
     pub(super) fn strike(&mut self, peer: &P) {
         if self.strikes.len() >= REMEMBERED_MAX && !self.strikes.contains_key(peer) {
             self.strikes.pop_first();
@@ -329,7 +325,7 @@ impl<P: Clone + Ord> Peers<P> {
                 id,
             })
             .collect();
-        candidates.sort_by_key(|c| Reverse((c.rank, c.id)));
+        sorting::by_key(&mut candidates, |c| Reverse((c.rank, c.id)));
         candidates
     }
 
@@ -386,7 +382,7 @@ impl<P: Clone + Ord> Peers<P> {
                 )
             })
             .collect();
-        free.sort();
+        sorting::by(&mut free, Ord::cmp);
         free.into_iter().map(|(_, name)| name.clone()).collect()
     }
 

@@ -17,7 +17,6 @@ pub struct Joiner<P> {
     pub(super) peers: Peers<P>,
     /// An older snapshot, of which the store has all chunks.
     pub(super) previous: Option<LoadedSnapshot>,
-    /// The chunks that are in the store.
     pub(super) stored: BTreeSet<ChunkId>,
     /// Manifests that are proven false.
     pub(super) false_manifests: BTreeSet<ManifestId>,
@@ -72,6 +71,5 @@ pub(super) struct Fetch<P> {
     pub(super) missing: VecDeque<usize>,
     /// Whether the manifest's chunk size was compared with the chain's.
     pub(super) is_chunk_size_checked: bool,
-    /// The last progress that was reported.
     pub(super) reported: Option<Progress>,
 }

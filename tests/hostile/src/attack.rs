@@ -26,7 +26,8 @@ pub struct Attack {
 }
 
 impl Attack {
-    fn start(body: impl FnOnce(&AtomicBool) + Send + 'static) -> Self {
+    /// Runs `body` in a thread, with a flag that tells it to stop.
+    pub fn start(body: impl FnOnce(&AtomicBool) + Send + 'static) -> Self {
         let stop = Arc::new(AtomicBool::new(false));
         let stopped = Arc::clone(&stop);
         let thread = std::thread::spawn(move || body(&stopped));
@@ -36,7 +37,6 @@ impl Attack {
         }
     }
 
-    /// Calls `act` this many times a second.
     pub fn repeat(per_second: u32, mut act: impl FnMut() + Send + 'static) -> Self {
         Self::start(move |stop| {
             let (mut last, mut due) = (Instant::now(), 0.0);
@@ -52,7 +52,6 @@ impl Attack {
         })
     }
 
-    /// Calls `act` after each new block.
     pub fn on_each_block(
         validator: &Arc<Validator>,
         mut act: impl FnMut(&Validator, &Head) + Send + 'static,

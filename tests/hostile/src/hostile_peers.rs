@@ -11,21 +11,34 @@ use std::{
 };
 use tokio::runtime::Runtime;
 
-/// The address of all honest nodes.
 pub const HONEST_ADDRESS: Ipv4Addr = Ipv4Addr::LOCALHOST;
 /// Number of addresses that a crowd of peers uses.
 const CROWD_ADDRESSES: u8 = 13;
 /// How long a node may take to answer a status request.
 const STATUS_LIMIT: Duration = Duration::from_secs(10);
-/// Largest header with its certificate, in bytes.
-const HEAD_BYTES_MAX: usize = 64 << 10;
+pub const HEAD_BYTES_MAX: usize = 64 << 10;
 
 /// An address of this machine that no honest node uses.
 pub fn other_address(number: u8) -> Ipv4Addr {
     Ipv4Addr::new(127, 0, 77, number)
 }
 
-/// Creates hostile peers.
+/// Where a peer dials these nodes, so that they see it at `source`.
+pub fn addresses(
+    runtime: &Runtime,
+    source: Ipv4Addr,
+    nodes: &[Node],
+) -> Result<Vec<p2p::Multiaddr>> {
+    let address = |node: &Node| {
+        let port = match source {
+            HONEST_ADDRESS => node.p2p_port,
+            source => relay::start(runtime, source, node.p2p_port)?,
+        };
+        Ok(format!("/ip4/127.0.0.1/tcp/{port}").parse()?)
+    };
+    nodes.iter().map(address).collect()
+}
+
 pub struct PeerFactory<'a> {
     runtime: &'a Runtime,
     chain: ChainId,
@@ -57,15 +70,7 @@ impl<'a> PeerFactory<'a> {
         answer: impl Fn(Peer, Request, Reply) + Send + 'static,
     ) -> Result<Network> {
         let mut config = Config::new(key, self.chain);
-        for node in nodes {
-            let port = match source {
-                HONEST_ADDRESS => node.p2p_port,
-                source => relay::start(self.runtime, source, node.p2p_port)?,
-            };
-            config
-                .peers
-                .push(format!("/ip4/127.0.0.1/tcp/{port}").parse()?);
-        }
+        config.peers = addresses(self.runtime, source, nodes)?;
         if source != HONEST_ADDRESS {
             // The nodes then tell each other about this peer.
             config.listen = vec![format!("/ip4/{source}/tcp/0").parse()?];
@@ -152,10 +157,7 @@ const UNANSWERED_MAX: usize = 10_000;
 
 impl Unanswered {
     pub fn hold(&self, reply: Reply) {
-        let mut replies = self
-            .0
-            .lock()
-            .unwrap_or_else(std::sync::PoisonError::into_inner);
+        let mut replies = crate::validator::lock(&self.0);
         if replies.len() >= UNANSWERED_MAX {
             replies.clear();
         }

@@ -101,7 +101,6 @@ fn select(names: &[String], all: bool, short: bool) -> Result<Vec<&'static Mode>
     }
 }
 
-/// The result of a mode.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum AttackResult {
     Withstood,

@@ -1,15 +1,14 @@
 //! Measures the honest nodes: the speed of the chain, its longest pause, and the use of memory, processors and logs.
 
-use crate::{pause::pause, testnet::Node};
+use crate::{pause::pause, testnet::Node, validator::lock};
 use std::{
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc, Mutex,
         atomic::{AtomicBool, Ordering},
     },
     time::{Duration, Instant},
 };
 
-/// How often each node is queried.
 const QUERY_EVERY: Duration = Duration::from_millis(100);
 
 /// The measurements of one phase of a run.
@@ -57,10 +56,6 @@ impl Observations {
     }
 }
 
-fn lock(seen: &Mutex<Observations>) -> MutexGuard<'_, Observations> {
-    seen.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Monitor {
     pub fn start(nodes: Vec<Node>) -> Self {
         let seen = Arc::new(Mutex::new(Observations {
@@ -76,7 +71,7 @@ impl Monitor {
             std::thread::spawn(move || {
                 while !stop.load(Ordering::Relaxed) {
                     let height = node.height();
-                    let memory = node.memory().map_or(0, |(now, _)| now);
+                    let memory = node.memory().unwrap_or(0);
                     let mut seen = lock(&seen);
                     if let Some(height) = height {
                         seen.set_height(index, height);

@@ -12,7 +12,6 @@ const SECOND_RULE: &str = "11";
 const LOST_CONNECTIONS_RULE: &str = "12";
 const LOCAL_RULE: &str = "100";
 
-/// Whether this process runs in the namespace.
 pub fn is_inside() -> bool {
     std::env::var_os(IS_INSIDE).is_some()
 }
@@ -55,40 +54,24 @@ pub fn run(mode: &Mode, plan: Plan) -> Result<AttackResult> {
 
 /// Enables the loopback interface, and moves the rule for local addresses behind those that drop packets.
 pub fn prepare() -> Result<()> {
-    ip(&["link", "set", "lo", "up"])?;
-    ip(&["rule", "add", "pref", LOCAL_RULE, "lookup", "local"])?;
-    ip(&["rule", "del", "pref", "0"])
+    ip("link set lo up")?;
+    ip(&format!("rule add pref {LOCAL_RULE} lookup local"))?;
+    ip("rule del pref 0")
 }
 
 /// Drops all packets that processes of this user send, and all packets to this port.
 pub fn block_traffic(user: u32, port: u16) -> Result<()> {
-    let (users, port) = (format!("{user}-{user}"), port.to_string());
-    ip(&[
-        "rule",
-        "add",
-        "pref",
-        FIRST_RULE,
-        "uidrange",
-        &users,
-        "blackhole",
-    ])?;
-    ip(&[
-        "rule",
-        "add",
-        "pref",
-        SECOND_RULE,
-        "ipproto",
-        "tcp",
-        "dport",
-        &port,
-        "blackhole",
-    ])
+    drop_packets(FIRST_RULE, &format!("uidrange {user}-{user}"))?;
+    drop_packets(SECOND_RULE, &format!("ipproto tcp dport {port}"))
 }
 
-/// Undoes [`block_traffic`].
+fn drop_packets(rule: &str, which: &str) -> Result<()> {
+    ip(&format!("rule add pref {rule} {which} blackhole"))
+}
+
 pub fn restore_traffic() -> Result<()> {
-    ip(&["rule", "del", "pref", FIRST_RULE])?;
-    ip(&["rule", "del", "pref", SECOND_RULE])
+    ip(&format!("rule del pref {FIRST_RULE}"))?;
+    ip(&format!("rule del pref {SECOND_RULE}"))
 }
 
 /// Drops all packets of the connections that this user's processes opened, for good. The other side is then not told when such a process
@@ -96,17 +79,7 @@ pub fn restore_traffic() -> Result<()> {
 pub fn lose_connections(user: u32) -> Result<()> {
     for port in client_ports(user, &std::fs::read_to_string("/proc/net/tcp")?) {
         for side in ["sport", "dport"] {
-            ip(&[
-                "rule",
-                "add",
-                "pref",
-                LOST_CONNECTIONS_RULE,
-                "ipproto",
-                "tcp",
-                side,
-                &port.to_string(),
-                "blackhole",
-            ])?;
+            drop_packets(LOST_CONNECTIONS_RULE, &format!("ipproto tcp {side} {port}"))?;
         }
     }
     Ok(())
@@ -128,14 +101,10 @@ fn client_ports(user: u32, table: &str) -> BTreeSet<u16> {
     ports
 }
 
-fn ip(arguments: &[&str]) -> Result<()> {
-    let output = Command::new("ip").args(arguments).output()?;
+fn ip(line: &str) -> Result<()> {
+    let output = Command::new("ip").args(line.split(' ')).output()?;
     let error = String::from_utf8_lossy(&output.stderr);
-    ensure!(
-        output.status.success(),
-        "`ip {}`: {error}",
-        arguments.join(" ")
-    );
+    ensure!(output.status.success(), "`ip {line}`: {error}");
     Ok(())
 }
 

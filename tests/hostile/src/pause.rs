@@ -1,12 +1,8 @@
 //! Waits: attacks are paced by the clock, and the state of other processes is polled. Nothing else here sleeps.
 
-use anyhow::{Result, bail};
-use std::time::{Duration, Instant};
+use anyhow::{Context, Result};
+use std::time::Duration;
 
-/// How often a condition is checked.
-const POLL: Duration = Duration::from_millis(20);
-
-/// Blocks this thread for `time`.
 pub fn pause(time: Duration) {
     std::thread::sleep(time);
 }
@@ -20,16 +16,8 @@ pub fn wait_until<T>(
     limit: Duration,
     mut look: impl FnMut() -> Option<T>,
 ) -> Result<T> {
-    let deadline = Instant::now() + limit;
-    loop {
-        if let Some(value) = look() {
-            return Ok(value);
-        }
-        if Instant::now() > deadline {
-            bail!("{what}: not within {} s", limit.as_secs());
-        }
-        pause(POLL);
-    }
+    let found = harness::wait::poll(limit, || look().ok_or(())).ok();
+    found.with_context(|| format!("{what}: not within {} s", limit.as_secs()))
 }
 
 /// Waits for `time` in an async task.

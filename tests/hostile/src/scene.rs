@@ -3,7 +3,8 @@
 //! The machine may be busy with other work, which makes the measurements noisy. So only large differences count as failures.
 
 use crate::{
-    load::Load,
+    attack::Attack,
+    load,
     measure::{Monitor, Phase},
     pause::{pause, pause_async, wait_until},
     testnet::{Node, Testnet},
@@ -75,11 +76,10 @@ pub struct Scene {
     honest: Vec<String>,
     attacker: Option<Arc<Validator>>,
     watch: Option<Monitor>,
-    load: Option<Load>,
+    load: Vec<Attack>,
     outcome: Outcome,
 }
 
-/// The result of a mode.
 #[derive(Default)]
 pub struct Outcome {
     pub phases: Vec<Phase>,
@@ -97,7 +97,7 @@ impl Scene {
             .worker_threads(2)
             .enable_all()
             .build()?;
-        runtime.spawn(clean_up_after_interrupt(testnet.dir().clone()));
+        runtime.spawn(clean_up_after_interrupt(testnet.dir().to_owned()));
         Ok(Self {
             testnet,
             runtime,
@@ -105,7 +105,7 @@ impl Scene {
             honest,
             attacker: None,
             watch: None,
-            load: None,
+            load: Vec::new(),
             outcome: Outcome::default(),
         })
     }
@@ -137,7 +137,7 @@ impl Scene {
     /// Measures the speed before the attack. If a validator is taken over, first waits until it votes.
     pub fn measure_before(&mut self) -> Result<()> {
         let names: Vec<&str> = self.honest.iter().map(String::as_str).collect();
-        self.load = Some(Load::start(&self.testnet, &names[..3])?);
+        self.load = load::start(&self.testnet, &names[..3])?;
         self.watch = Some(Monitor::start(self.honest_nodes()?));
         // The first blocks are slower, because the clients are still connecting.
         pause(Duration::from_secs(1));
@@ -231,23 +231,36 @@ impl Scene {
         self.expect_small_resources(&phase);
     }
 
+    /// Measures the chain while the attackers exist, and again after they are dropped.
+    pub fn withstand<T>(&mut self, attackers: T) -> Result<()> {
+        self.measure_during();
+        drop(attackers);
+        self.measure_after();
+        Ok(())
+    }
+
+    /// Like [`Self::withstand`], for a validator that then falls silent before it is honest again.
+    pub fn withstand_and_miss<T>(&mut self, attack: T, validator: &Validator) -> Result<()> {
+        self.measure_during();
+        drop(attack);
+        validator.replace_messages(|_, _| Vec::new());
+        // The chain is slower without it, because its turns time out.
+        let goes_on = self.measure("alone", WITHOUT_ATTACKER).blocks_per_second > 0.0;
+        self.expect(
+            goes_on,
+            "the other validators make no blocks without the attacker",
+        );
+        validator.behave_honestly();
+        self.measure_after();
+        Ok(())
+    }
+
     /// Measures the speed after the attack, and checks that the chain keeps going.
     pub fn measure_after(&mut self) {
         let phase = self.measure("after", self.plan.calm);
         self.expect_pace(&phase, self.plan.pace_left_min);
     }
 
-    /// Measures the chain without the attacker, and checks that it keeps going. It is slower then, because the attacker's turns time out.
-    pub fn measure_without_attacker(&mut self) {
-        let phase = self.measure("alone", WITHOUT_ATTACKER);
-        let goes_on = phase.blocks_per_second > 0.0;
-        self.expect(
-            goes_on,
-            "the other validators make no blocks without the attacker",
-        );
-    }
-
-    /// Adds a line to the report.
     pub fn note(&mut self, text: impl Into<String>) {
         self.outcome.notes.push(text.into());
     }
@@ -261,7 +274,7 @@ impl Scene {
 
     /// Ends a mode and returns its result. The testnet keeps running for the next mode.
     pub fn end_mode(&mut self) -> Outcome {
-        self.load = None;
+        self.load.clear();
         self.watch = None;
         if let Some(attacker) = &self.attacker {
             attacker.behave_honestly();
@@ -298,7 +311,6 @@ impl Scene {
         self.expect(pace >= least && pace > 0.0, why);
     }
 
-    /// Checks the use of memory and logs.
     fn expect_small_resources(&mut self, phase: &Phase) {
         for (name, memory) in &phase.memory {
             match memory {

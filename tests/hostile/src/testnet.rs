@@ -5,17 +5,14 @@ use crate::pause::wait_until;
 use anyhow::{Context, Result, bail};
 use cli::testnet;
 use client::Client;
+use harness::{
+    launcher::Launcher,
+    program::{Program, split_args, with_json},
+};
 use ledger::{genesis::Genesis, keys::SecretKey};
 use node::config::{NodeDir, RunInfo};
-use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
-use std::{
-    fs,
-    path::PathBuf,
-    process::{Child, Command, Stdio},
-    time::Duration,
-};
-use tempfile::TempDir;
+use std::{fs, path::Path, process::Command, time::Duration};
 
 /// If this environment variable is set, this process runs the `tintype` program.
 const IS_TINTYPE: &str = "HOSTILE_RUNS_TINTYPE";
@@ -34,14 +31,15 @@ pub fn is_tintype() -> bool {
 pub fn end_launcher_with_parent() {
     #[cfg(target_os = "linux")]
     if std::env::args().skip(1).take(2).eq(["testnet", "up"]) {
-        let _ = rustix::process::set_parent_process_death_signal(Some(Signal::TERM));
+        let _ =
+            rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::TERM));
     }
 }
 
 pub struct Testnet {
-    launcher: Child,
-    folder: Option<TempDir>,
-    dir: PathBuf,
+    // Dropped first, so that the launcher has ended when the folder is deleted.
+    _launcher: Launcher,
+    net: harness::testnet::Testnet,
 }
 
 /// A node and what its folder says about it.
@@ -60,23 +58,16 @@ pub struct Node {
 impl Testnet {
     /// Starts four validators and waits until all have the first block.
     pub fn start(keep: bool) -> Result<Self> {
-        let mut folder = tempfile::Builder::new()
-            .prefix("tintype-hostile-")
-            .tempdir()?;
-        let dir = folder.path().join("testnet");
+        let itself = std::env::current_exe()?;
+        let program = |dir: &Path| Program::new(itself, dir).with_variable(IS_TINTYPE, "1");
+        let mut net = harness::testnet::Testnet::new(program);
         if keep {
-            folder.disable_cleanup(true);
-            eprintln!("the testnet's folder: {}", dir.display());
+            net.keep_folder();
+            eprintln!("the testnet's folder: {}", net.dir().display());
         }
-        let launcher = tintype(&dir)?
-            .args(["testnet", "up", "--json"])
-            .stdout(Stdio::null())
-            .stderr(Stdio::null())
-            .spawn()?;
         let testnet = Self {
-            launcher,
-            folder: Some(folder),
-            dir,
+            _launcher: net.launch("testnet up"),
+            net,
         };
         wait_until("all validators have the first block", START_LIMIT, || {
             let nodes = testnet.nodes().ok()?;
@@ -90,16 +81,16 @@ impl Testnet {
     }
 
     pub fn genesis(&self) -> Result<Genesis> {
-        Ok(testnet::Testnet::at(&self.dir).genesis()?)
+        Ok(testnet::Testnet::at(self.dir()).genesis()?)
     }
 
-    pub fn dir(&self) -> &PathBuf {
-        &self.dir
+    pub fn dir(&self) -> &Path {
+        self.net.dir()
     }
 
     /// All nodes that have a folder, ordered by name.
     pub fn nodes(&self) -> Result<Vec<Node>> {
-        let members = testnet::Testnet::at(&self.dir).members()?;
+        let members = testnet::Testnet::at(self.dir()).members()?;
         members.iter().map(read).collect()
     }
 
@@ -113,16 +104,13 @@ impl Testnet {
 
     /// The key of a client with an account.
     pub fn client_key(&self, name: &str) -> Result<SecretKey> {
-        let file = testnet::Testnet::at(&self.dir).keys_dir().join(name);
+        let file = testnet::Testnet::at(self.dir()).keys_dir().join(name);
         Ok(node::config::read_key(&file)?)
     }
 
     /// Runs a command of the `tintype` program on this testnet and returns its JSON output.
     pub fn tintype(&self, arguments: &str) -> Result<Value> {
-        let output = tintype(&self.dir)?
-            .args(arguments.split(' '))
-            .arg("--json")
-            .output()?;
+        let output = self.command(&with_json(&split_args(arguments))).output()?;
         let text = String::from_utf8_lossy(&output.stdout);
         if !output.status.success() {
             bail!("`tintype {arguments}`: {text}");
@@ -130,38 +118,9 @@ impl Testnet {
         serde_json::from_str(&text).with_context(|| format!("`tintype {arguments}`: {text}"))
     }
 
-    /// The `tintype` program, without arguments.
-    pub fn command(&self) -> Result<Command> {
-        tintype(&self.dir)
-    }
-
-    fn stop_launcher(&mut self) {
-        let pid = i32::try_from(self.launcher.id())
-            .ok()
-            .and_then(Pid::from_raw);
-        let _ = pid.map(|pid| kill_process(pid, Signal::INT));
-        let ended = wait_until("the testnet ends", Duration::from_secs(15), || {
-            self.launcher.try_wait().ok().flatten()
-        });
-        if ended.is_err() {
-            let _ = self.launcher.kill();
-            let _ = self.launcher.wait();
-        }
-    }
-}
-
-impl Drop for Testnet {
-    fn drop(&mut self) {
-        self.stop_launcher();
-        // Kill nodes that an attack made too slow to stop.
-        for node in self.nodes().unwrap_or_default() {
-            let pid = node
-                .pid()
-                .and_then(|pid| i32::try_from(pid).ok())
-                .and_then(Pid::from_raw);
-            let _ = pid.map(|pid| kill_process(pid, Signal::KILL));
-        }
-        drop(self.folder.take());
+    /// Prepares a command of the `tintype` program on this testnet.
+    pub fn command(&self, arguments: &[&str]) -> Command {
+        self.net.program().command(arguments)
     }
 }
 
@@ -184,31 +143,19 @@ impl Node {
 
     /// Its last committed height, if it answers within a second.
     pub fn height(&self) -> Option<u64> {
-        let limit = Duration::from_secs(1);
-        let status: Value = self.client.get_within("/v1/status", limit).ok()?;
-        status["height"].as_u64()
+        Some(self.client.status(Duration::from_secs(1)).ok()?.height.0)
     }
 
-    /// Number of its peers.
     pub fn peers(&self) -> Option<u64> {
-        let status: Value = self
-            .client
-            .get_within("/v1/status", Duration::from_secs(5))
-            .ok()?;
-        status["peers"]
-            .as_u64()
-            .or_else(|| Some(status["peers"].as_array()?.len() as u64))
+        Some(self.client.status(Duration::from_secs(5)).ok()?.peers)
     }
 
-    /// Current and peak memory of its process, in bytes.
-    pub fn memory(&self) -> Option<(u64, u64)> {
+    /// Memory of its process, in bytes.
+    pub fn memory(&self) -> Option<u64> {
         let text = fs::read_to_string(format!("/proc/{}/status", self.pid()?)).ok()?;
-        let field = |name: &str| {
-            let line = text.lines().find_map(|line| line.strip_prefix(name))?;
-            let kib: u64 = line.split_whitespace().next()?.parse().ok()?;
-            Some(kib << 10)
-        };
-        Some((field("VmRSS:")?, field("VmHWM:")?))
+        let line = text.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
+        let kib: u64 = line.split_whitespace().next()?.parse().ok()?;
+        Some(kib << 10)
     }
 
     /// Processor time that its process has used, in seconds.
@@ -221,19 +168,9 @@ impl Node {
         Some(ticks / TICKS_PER_SECOND)
     }
 
-    /// Size of its log.
     pub fn log_bytes(&self) -> u64 {
         fs::metadata(self.dir.log_file()).map_or(0, |file| file.len())
     }
-}
-
-fn tintype(dir: &PathBuf) -> Result<Command> {
-    let mut command = Command::new(std::env::current_exe()?);
-    command
-        .env(IS_TINTYPE, "1")
-        .env("TINTYPE_DIR", dir)
-        .stdin(Stdio::null());
-    Ok(command)
 }
 
 fn read(member: &testnet::Member) -> Result<Node> {

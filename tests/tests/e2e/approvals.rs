@@ -3,7 +3,7 @@
 use crate::{
     load::Load,
     net::Testnet,
-    program::{Program, number, split_args, text, with_json},
+    program::{number, text, with_json},
     wait::eventually,
 };
 use ledger::test_chain::key;
@@ -18,18 +18,12 @@ impl Operator<'_> {
         self.0.dir().join(format!("node{}", self.1))
     }
 
-    fn json(&self, line: &str, exit_code: i32) -> Value {
-        Program::new(&self.dir()).json(&split_args(line), exit_code)
-    }
-
     fn ok(&self, line: &str) -> Value {
-        self.json(line, 0)
+        crate::net::program(&self.dir()).ok(line)
     }
 
     fn fails(&self, line: &str, exit_code: i32, code: &str) -> String {
-        let error = &self.json(line, exit_code)["error"];
-        assert_eq!(error["code"], code, "{line}: {error}");
-        error.to_string()
+        crate::net::program(&self.dir()).fails(line, exit_code, code)["error"].to_string()
     }
 
     /// Runs a line in a shell. Returns its standard output.
@@ -71,7 +65,7 @@ fn names_and_keys(answer: &Value) -> Vec<(String, String)> {
 
 #[test]
 fn operators_with_one_key_each_change_the_chain() {
-    let net = Testnet::up_on_own_ports("--protocol 7 --snapshot-interval 10");
+    let net = Testnet::up_with("--protocol 7 --snapshot-interval 10");
     fs::create_dir(net.temp_path("bin")).unwrap();
     let program = env!("CARGO_BIN_EXE_tintype-under-test");
     symlink(program, net.temp_path("bin/tintype")).unwrap();
@@ -175,7 +169,8 @@ fn replace_key(operators: &[Operator<'_>; 4], n: usize) -> String {
     let (owner, net) = (&operators[n], operators[n].0);
     let [first, second, third] = [1, 2, 3].map(|step| &operators[(n + step) % 4]);
     let new = text(&owner.ok("keys add next"), "public_key").to_owned();
-    let sent = first.ok(&format!("tx validator replace node{n} {new}"));
+    let line = format!("tx validator replace node{n} {new}");
+    let sent = first.ok(&line);
     assert_eq!(sent["approval"]["quorum"], false, "{sent}");
     let command = second.printed_command(&sent);
     second.shell(&command);
@@ -186,11 +181,7 @@ fn replace_key(operators: &[Operator<'_>; 4], n: usize) -> String {
         let all = names_and_keys(&third.ok(&format!("query validators --height {height}")));
         assert_eq!((all.len(), all[n].1 == new), (4, has_new), "{all:?}");
     }
-    third.fails(
-        &format!("tx validator replace node{n} {new}"),
-        3,
-        "nothing_to_change",
-    );
+    third.fails(&line, 3, "nothing_to_change");
 
     let name = format!("node{n}");
     if net.node(&name)["state"] == "running" {
@@ -198,11 +189,8 @@ fn replace_key(operators: &[Operator<'_>; 4], n: usize) -> String {
     }
     fs::rename(owner.dir().join("keys/next"), owner.dir().join("key")).unwrap();
     net.start(&name);
-    eventually("the node votes with its new key", || {
-        let node = net.node(&name);
-        (node["voting"] == true && number(&node, "height") >= from)
-            .then_some(())
-            .ok_or_else(|| node.to_string())
+    net.wait_for_node(&name, "votes with its new key", |node| {
+        node["voting"] == true && number(node, "height") >= from
     });
     new
 }

@@ -2,20 +2,18 @@
 //! stalls, and fetch only what they lack.
 
 use crate::{
-    crashes::wipe,
-    net::{Testnet, send_signal},
-    program::{number, split_args, text, with_json},
+    net::Testnet,
+    process::ChildProcess,
+    program::{array, assert_has, number, split_args, text, with_json},
     wait::eventually,
 };
 use rustix::process::Signal;
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::{fs, path::PathBuf, process::Stdio};
 
 /// Starts four validators with 5000 records. They take a snapshot every ten blocks.
 fn up() -> Testnet {
-    let net = Testnet::empty();
-    net.ok("testnet --detach --snapshot-interval 10 --entries 5000");
-    net
+    Testnet::up_with("--snapshot-interval 10 --entries 5000")
 }
 
 /// Returns the height of the next snapshot. Tests cannot use fixed heights, because the chain grows while they run.
@@ -26,17 +24,13 @@ fn next_snapshot(net: &Testnet) -> u64 {
 /// Sends transfers until a node has a snapshot of this height or above. Returns the height of its newest one.
 fn transfer_until_snapshot(net: &Testnet, node: &str, height: u64) -> u64 {
     while net.transfer("alice", "bob", 1).height <= height {}
-    eventually(
-        &format!("{node} has a snapshot of height {height} or above"),
-        || {
-            let list = net.ok(&format!("snapshot list --node {node}"));
-            let all = list["snapshots"].as_array().unwrap();
-            let newest = all.iter().map(|s| number(s, "height")).max();
-            newest
-                .filter(|newest| *newest >= height)
-                .ok_or_else(|| list.to_string())
-        },
-    )
+    let newest = |list: &Value| {
+        let all = array(list, "snapshots").iter();
+        all.map(|s| number(s, "height")).max()
+    };
+    let condition = format!("{node} has a snapshot of height {height} or above");
+    let line = format!("snapshot list --node {node}");
+    newest(&net.wait_for(&condition, &line, |list| newest(list) >= Some(height))).unwrap()
 }
 
 #[test]
@@ -49,7 +43,7 @@ fn exported_snapshots_can_be_verified_compared_and_imported() {
     });
     let export = |height: &str, file: &str| {
         let args = ["snapshot", "export", height, file, "--node", "node0"];
-        net.program().json(&args, 0)
+        net.json(&args, 0)
     };
     export("10", &old);
     transfer_until_snapshot(&net, "node0", 20);
@@ -57,15 +51,12 @@ fn exported_snapshots_can_be_verified_compared_and_imported() {
     // Only an export knows the node's height. `verify` must repeat all other fields.
     let behind = exported.as_object_mut().unwrap().remove("blocks_behind");
     assert!(behind.is_some_and(|blocks| blocks.is_u64()));
-    assert_eq!(
-        (number(&exported, "height"), &exported["verified"]),
-        (20, &Value::Bool(true))
-    );
+    assert_has(&exported, &json!({"height": 20, "verified": true}));
     assert!(number(&exported, "entries") > 5_000, "{exported}");
     let size = fs::metadata(&new).unwrap().len();
     assert_eq!(number(&exported, "file_bytes"), size);
     let again = ["snapshot", "export", "20", &*new, "--node", "node0"];
-    assert_eq!(net.program().json(&again, 1)["error"]["code"], "exists");
+    net.fails_with(&again, 1, "exists");
 
     verifying_needs_only_the_genesis_or_a_block_hash(&net, &new, &exported);
     snapshots_can_be_compared(&net, &old, &new);
@@ -76,7 +67,7 @@ fn exported_snapshots_can_be_verified_compared_and_imported() {
 /// Runs `snapshot verify` with these arguments. Asserts the exit code.
 fn verify(net: &Testnet, args: &[&str], exit_code: i32) -> Value {
     let args = [&["snapshot", "verify"], args].concat();
-    net.program().json(&args, exit_code)
+    net.json(&args, exit_code)
 }
 
 fn verifying_needs_only_the_genesis_or_a_block_hash(net: &Testnet, new: &str, exported: &Value) {
@@ -92,10 +83,7 @@ fn verifying_needs_only_the_genesis_or_a_block_hash(net: &Testnet, new: &str, ex
 
 /// `snapshot diff` compares two files, or a file with a snapshot of a node.
 fn snapshots_can_be_compared(net: &Testnet, old: &str, new: &str) {
-    let diff = |a: &str, b: &str| {
-        net.program()
-            .json(&["snapshot", "diff", a, b, "--node", "node0"], 0)
-    };
+    let diff = |a: &str, b: &str| net.json(&["snapshot", "diff", a, b, "--node", "node0"], 0);
     let changes = diff(old, new);
     assert_eq!(changes, diff(old, "20"));
     assert!(number(&changes, "changed") > 0, "{changes}");
@@ -129,28 +117,19 @@ fn damaged_files_are_rejected(net: &Testnet, file: &str) -> String {
 
 /// After `node3` has lost its data, it imports the valid file but not the damaged one.
 fn a_wiped_node_starts_from_the_file(net: &Testnet, valid: &str, damaged: &str, root: &Value) {
-    let import = |file: &str, exit_code: i32| {
-        net.program()
-            .json(&["snapshot", "import", file, "node3"], exit_code)
-    };
+    let import =
+        |file: &str, exit_code: i32| net.json(&["snapshot", "import", file, "node3"], exit_code);
     assert_eq!(import(valid, 1)["error"]["code"], "node_running");
     net.ok("testnet stop node3");
-    wipe(net, "node3");
+    net.wipe("node3");
     assert_eq!(import(damaged, 4)["error"]["code"], "verification_failed");
     let imported = import(valid, 0);
     assert_eq!(imported["root"], *root);
     net.start("node3");
-    let head = net.transfer("alice", "bob", 1).height;
-    net.assert_agreement(head, 4);
+    net.assert_goes_on(4);
     let list = net.ok("snapshot list --node node3");
-    assert!(
-        list["snapshots"]
-            .as_array()
-            .unwrap()
-            .iter()
-            .any(|s| s["height"] == 20),
-        "{list}"
-    );
+    let mut snapshots = array(&list, "snapshots").iter();
+    assert!(snapshots.any(|s| s["height"] == 20), "{list}");
     let pruned = net.fails("query block 20 --node node3", 3, "pruned");
     assert!(
         text(&pruned["error"], "message").contains("21"),
@@ -191,8 +170,7 @@ fn nodes_sync_although_a_peer_stalls_and_later_fetch_only_changes() {
     let height = transfer_until_snapshot(&net, "node0", next_snapshot(&net) + 10);
     net.start("node4");
     assert_few_bytes_fetched(&net, "node4", "this node is far behind", height);
-    let head = net.transfer("alice", "bob", 1).height;
-    net.assert_agreement(head, 5);
+    net.assert_goes_on(5);
 }
 
 /// Waits until a node has fetched a snapshot, after a line of its log, and checks that it had most chunks of the snapshot at `height` already.
@@ -224,12 +202,8 @@ fn a_resynced_node_fetches_only_the_damaged_chunk() {
     let height = transfer_until_snapshot(&net, "node1", 10);
     transfer_until_snapshot(&net, "node0", height);
     let chunks = net.dir().join("node1").join("snapshots").join("chunks");
-    let chunk = fs::read_dir(chunks)
-        .unwrap()
-        .next()
-        .unwrap()
-        .unwrap()
-        .path();
+    let mut chunks = fs::read_dir(chunks).unwrap();
+    let chunk = chunks.next().unwrap().unwrap().path();
     let mut bytes = fs::read(&chunk).unwrap();
     let middle = bytes.len() / 2;
     bytes[middle] ^= 1;
@@ -255,18 +229,11 @@ fn a_resynced_node_has_a_correct_state_and_votes() {
 
     // It still has the first snapshot, but not the blocks with its picture. Another node has them.
     let file = net.temp_path("first");
-    let export = [
-        "snapshot",
-        "export",
-        &first.to_string(),
-        file.to_str().unwrap(),
-    ];
-    let exported = net.program().json(&export, 0);
+    let exported = net.ok(&format!("snapshot export {first} {}", file.display()));
     assert!(exported["waiting"].is_u64(), "{exported}");
 
     net.ok("testnet stop node3");
-    let head = net.transfer("alice", "bob", 1).height;
-    net.assert_agreement(head, 3);
+    net.assert_goes_on(3);
 }
 
 /// A resynced node begins below the heights at which it has voted. At the last of them, the others may need its vote.
@@ -277,21 +244,13 @@ fn a_resynced_node_votes_at_the_height_that_waits_for_it() {
     net.transfer("alice", "bob", 1);
     net.ok("testnet stop node3");
     net.ok("testnet pause node2");
-    eventually(
-        "node1 has voted for a block that cannot become final",
-        || {
-            let node = net.node("node1");
-            let stands_still = node["stands_still_seconds"].is_u64();
-            stands_still.then_some(()).ok_or_else(|| node.to_string())
-        },
-    );
+    let state = "has voted for a block that cannot become final";
+    net.wait_for_node("node1", state, |node| node["stands_still_seconds"].is_u64());
     let before = net.node("node1")["pid"].clone();
     let resync = split_args("testnet resync node1 --json");
     let resync = net.program().start(&resync);
-    eventually("node1 has started again", || {
-        let node = net.node("node1");
-        let is_new = node["pid"].is_u64() && node["pid"] != before;
-        is_new.then_some(()).ok_or_else(|| node.to_string())
+    net.wait_for_node("node1", "has started again", |node| {
+        node["pid"].is_u64() && node["pid"] != before
     });
     net.ok("testnet resume node2");
     resync.finish_json(0);
@@ -304,10 +263,9 @@ fn regular_backups_continue_after_a_node_fails_and_replace_old_ones() {
     let first = transfer_until_snapshot(&net, "node0", 10);
     let folder = net.temp_path("backups");
     let to = folder.to_str().unwrap();
-    let args = "snapshot export latest --every 10 --keep 2";
-    let args = [&split_args(args)[..], &[to]].concat();
-    let mut backup = net.program().command(&args);
-    let mut backup = backup.stdout(Stdio::null()).spawn().unwrap();
+    let line = format!("snapshot export latest --every 10 --keep 2 {to}");
+    let mut backup = net.command(&split_args(&line));
+    let mut backup = ChildProcess::start(backup.stdout(Stdio::null()));
     let heights = || -> Vec<u64> {
         let files = fs::read_dir(&folder).into_iter().flatten();
         let files = files.map(|file| file.unwrap().path());
@@ -329,12 +287,12 @@ fn regular_backups_continue_after_a_node_fails_and_replace_old_ones() {
             .then_some(())
             .ok_or(format!("{heights:?}"))
     });
-    send_signal(backup.id(), Signal::INT);
-    assert_eq!(backup.wait().unwrap().code(), Some(130));
+    backup.signal(Signal::INT);
+    assert_eq!(backup.exit_code(), Some(130));
     let newest = heights().into_iter().max().unwrap();
     let newest = folder.join(format!("{newest}.tintype"));
     let genesis = net.dir().join("genesis.json");
     let [newest, genesis] = [&newest, &genesis].map(|path| path.to_str().unwrap());
     let check = ["picture", "check", newest, "--genesis", genesis];
-    assert_eq!(net.program().json(&check, 0)["ok"], true);
+    assert_eq!(net.json(&check, 0)["ok"], true);
 }

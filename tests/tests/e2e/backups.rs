@@ -1,28 +1,21 @@
 //! Backups say what they lack and keep to their chain, and what is brought back from them works.
 
 use crate::{
-    by_hand::StandaloneNode,
+    by_hand::{Background, StandaloneNode},
     net::Testnet,
     program::{number, split_args, text},
     wait::eventually,
 };
 use serde_json::Value;
-use std::{
-    fs,
-    os::unix::fs::PermissionsExt,
-    process::{Command, Stdio},
-};
+use std::{fs, os::unix::fs::PermissionsExt, process::Command};
 
 fn one_validator() -> Testnet {
-    let net = Testnet::empty();
-    net.ok("testnet --detach --validators 1");
-    net
+    Testnet::up_with("--validators 1")
 }
 
 #[test]
 fn every_command_says_whether_an_archive_is_complete() {
-    let net = Testnet::empty();
-    net.ok("testnet --detach --snapshot-interval 10");
+    let net = Testnet::up_with("--snapshot-interval 10");
     let path = net.temp_path("archive");
     let file = path.display();
     let commands = |height: u64| {
@@ -74,29 +67,18 @@ fn every_command_says_whether_an_archive_is_complete() {
 #[test]
 fn regular_exports_wait_for_a_snapshot_and_refuse_the_folder_of_another_chain() {
     let net = one_validator();
-    let (folder, log) = (net.temp_path("backups"), net.temp_path("log"));
+    let folder = net.temp_path("backups");
     let line = format!(
         "snapshot export latest {} --every 5 --keep 1",
         folder.display()
     );
-    let mut command = net.program().command(&split_args(&line));
-    let mut exporting = command
-        .stdout(Stdio::null())
-        .stderr(fs::File::create(&log).unwrap())
-        .spawn()
-        .unwrap();
-    eventually("the export waits", || {
-        let log = fs::read_to_string(&log).unwrap();
-        log.contains("waiting for the first snapshot")
-            .then_some(())
-            .ok_or(log)
-    });
+    let exporting = Background::start(&mut net.command(&split_args(&line)), net.temp_path("log"));
+    exporting.wait_for("waiting for the first snapshot");
     let file = folder.join(format!("{}.tintype", net.ok("snapshot take")["height"]));
     let backup = eventually("the export exists", || {
         fs::read(&file).map_err(|e| e.to_string())
     });
-    exporting.kill().unwrap();
-    exporting.wait().unwrap();
+    drop(exporting);
 
     net.ok("testnet down");
     net.ok("testnet --detach --validators 1 --fresh");
@@ -115,15 +97,12 @@ fn a_restored_chain_is_followed_from_its_first_height() {
     let (archive, key) = (old.temp_path("archive"), old.temp_path("public"));
     let height = number(&old.ok("snapshot take"), "height");
     old.ok(&format!("snapshot export {height} {}", archive.display()));
-    fs::write(
-        &key,
-        text(&old.ok("query validators")["validators"][0], "public_key"),
-    )
-    .unwrap();
+    let validator = &old.ok("query validators")["validators"][0];
+    fs::write(&key, text(validator, "public_key")).unwrap();
     fs::set_permissions(&key, fs::Permissions::from_mode(0o600)).unwrap();
     old.kill_all();
 
-    let new = old.second();
+    let new = Testnet::empty();
     let restore = format!("restore {} --validators 1", archive.display());
     let refused = new.fails(
         &format!("{restore} --validator-key {}", key.display()),
@@ -164,17 +143,11 @@ fn a_restored_chain_is_followed_from_its_first_height() {
 
 #[test]
 fn a_validator_from_a_backup_signs_nothing_twice() {
-    let net = Testnet::up_on_own_ports("");
+    let net = Testnet::up();
     let (folder, copy) = (net.dir().join("node3"), net.temp_path("copy"));
     net.ok("testnet stop node3");
-    assert!(
-        Command::new("cp")
-            .arg("-a")
-            .args([&folder, &copy])
-            .status()
-            .unwrap()
-            .success()
-    );
+    let copied = Command::new("cp").arg("-a").args([&folder, &copy]).status();
+    assert!(copied.unwrap().success());
     net.start("node3");
     net.wait_for_vote_of("node3");
     let signed_up_to = (0..25)
@@ -188,13 +161,8 @@ fn a_validator_from_a_backup_signs_nothing_twice() {
 
     let _node = StandaloneNode::start(net.program(), folder.to_str().unwrap(), &["--from-backup"]);
     let line = net.wait_for_log_line("node3", "found a safe height");
-    let votes_from: u64 = line
-        .rsplit_once("height=")
-        .unwrap()
-        .1
-        .trim()
-        .parse()
-        .unwrap();
+    let (_, height) = line.rsplit_once("height=").unwrap();
+    let votes_from: u64 = height.trim().parse().unwrap();
     assert!(votes_from > signed_up_to + 1, "{line}");
     net.wait_for_vote_of("node3");
     for node in ["node0", "node1", "node2", "node3"] {

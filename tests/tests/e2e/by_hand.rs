@@ -1,16 +1,17 @@
-//! Starts single nodes with `tintype node`, without the testnet launcher.
+//! Starts what runs until it is stopped: nodes without the testnet launcher, and other commands.
 
 use crate::{
-    net::send_signal,
+    process::ChildProcess,
     program::{Program, text},
     wait::eventually,
 };
 use rustix::process::Signal;
 use serde_json::Value;
+use std::{path::PathBuf, process::Command};
 
 /// A running `tintype node`. It is killed when the test ends.
 pub struct StandaloneNode {
-    child: std::process::Child,
+    child: ChildProcess,
     folder: String,
 }
 
@@ -19,7 +20,7 @@ impl StandaloneNode {
     pub fn start(program: &Program, folder: &str, more_args: &[&str]) -> Self {
         let log = std::fs::File::create(format!("{folder}/node.log")).unwrap();
         let mut command = program.command(&[&["node", "--dir", folder], more_args].concat());
-        let child = command.stderr(log).spawn().unwrap();
+        let child = ChildProcess::start(command.stderr(log));
         let folder = folder.to_owned();
         Self { child, folder }
     }
@@ -35,24 +36,34 @@ impl StandaloneNode {
     }
 
     pub fn signal(&self, signal: Signal) {
-        send_signal(self.child.id(), signal);
+        self.child.signal(signal);
     }
 
     /// Stops the node with `SIGTERM`. Returns its exit code.
     pub fn stop(&mut self) -> Option<i32> {
         self.signal(Signal::TERM);
-        eventually("the node stops", || {
-            let ended = self.child.try_wait().unwrap();
-            ended
-                .map(|status| status.code())
-                .ok_or_else(|| "it still runs".into())
-        })
+        self.child.exit_code()
     }
 }
 
-impl Drop for StandaloneNode {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+/// A command that prints into a file. It is killed when the test ends.
+pub struct Background {
+    pub child: ChildProcess,
+    file: PathBuf,
+}
+
+impl Background {
+    pub fn start(command: &mut Command, file: PathBuf) -> Self {
+        let output = std::fs::File::create(&file).unwrap();
+        command.stdout(output.try_clone().unwrap()).stderr(output);
+        let child = ChildProcess::start(command);
+        Self { child, file }
+    }
+
+    pub fn wait_for(&self, wanted: &str) {
+        eventually(&format!("it prints {wanted:?}"), || {
+            let printed = std::fs::read_to_string(&self.file).unwrap();
+            printed.contains(wanted).then_some(()).ok_or(printed)
+        });
     }
 }

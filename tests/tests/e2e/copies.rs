@@ -1,18 +1,15 @@
 //! Copied and moved folders, and restarts right after `kill -9`, on both paths of `node::platform`.
 
 use crate::{
-    net::{Testnet, send_signal},
+    by_hand::Background,
+    net::Testnet,
+    process::send_signal,
     program::{number, split_args, text},
-    wait::eventually,
 };
 use node::{config::NodeDir, platform::PORTABLE};
 use rustix::process::Signal;
 use serde_json::{Value, json};
-use std::{
-    fs::{self, File},
-    path::{Path, PathBuf},
-    process::{Child, Command},
-};
+use std::{fs, path::Path, process::Command};
 
 /// Runs commands on one folder, on the portable path or the system's own.
 struct User<'a> {
@@ -22,7 +19,7 @@ struct User<'a> {
 
 impl User<'_> {
     fn command(&self, line: &str) -> Command {
-        let mut command = self.net.program().command(&split_args(line));
+        let mut command = self.net.command(&split_args(line));
         command.arg("--json");
         command.envs(self.is_portable.then_some((PORTABLE, "1")));
         command
@@ -63,35 +60,6 @@ impl User<'_> {
     }
 }
 
-/// A command that is killed when the test ends.
-struct Background {
-    child: Child,
-    file: PathBuf,
-}
-
-impl Background {
-    fn start(command: &mut Command, file: PathBuf) -> Self {
-        let output = File::create(&file).unwrap();
-        command.stdout(output.try_clone().unwrap()).stderr(output);
-        let child = command.spawn().unwrap();
-        Self { child, file }
-    }
-
-    fn wait_for(&self, wanted: &str) {
-        eventually(&format!("it prints {wanted:?}"), || {
-            let printed = fs::read_to_string(&self.file).unwrap();
-            printed.contains(wanted).then_some(()).ok_or(printed)
-        });
-    }
-}
-
-impl Drop for Background {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
-}
-
 fn copy(from: &Path, to: &Path) {
     let copied = Command::new("cp").arg("-r").args([from, to]).status();
     assert!(copied.unwrap().success());
@@ -99,8 +67,8 @@ fn copy(from: &Path, to: &Path) {
 
 #[test]
 fn a_copy_neither_controls_nor_joins_its_original() {
-    let net = Testnet::up_on_own_ports("--validators 1");
-    let second = net.second();
+    let net = Testnet::up_with("--validators 1");
+    let second = Testnet::empty();
     let user = |net| User {
         net,
         is_portable: true,
@@ -155,8 +123,8 @@ fn a_copy_neither_controls_nor_joins_its_original() {
 
 #[test]
 fn nodes_belong_to_their_folder_when_it_moves() {
-    let net = Testnet::up_on_own_ports("--validators 1");
-    let moved = net.second();
+    let net = Testnet::up_with("--validators 1");
+    let moved = Testnet::empty();
     let processes = net.processes();
     fs::rename(net.dir(), moved.dir()).unwrap();
     let problems = moved.node("node0")["problems"].to_string();
@@ -174,7 +142,7 @@ fn nodes_belong_to_their_folder_when_it_moves() {
 
 #[test]
 fn a_node_starts_right_after_an_outside_kill() {
-    let net = Testnet::up_on_own_ports("--validators 1");
+    let net = Testnet::up_with("--validators 1");
     let dir = NodeDir::new(net.dir().join("node0"));
     let http = dir.running().unwrap().http;
     for is_portable in [false, true] {
@@ -202,7 +170,7 @@ fn a_node_starts_right_after_an_outside_kill() {
 
 #[test]
 fn watchers_follow_a_testnet_that_is_loaded_or_replaced() {
-    let net = Testnet::up_on_own_ports("--validators 1");
+    let net = Testnet::up_with("--validators 1");
     let user = User {
         net: &net,
         is_portable: true,

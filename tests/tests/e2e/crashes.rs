@@ -7,8 +7,6 @@ use crate::{
     program::{split_args, text},
     wait::eventually,
 };
-use serde_json::Value;
-use std::fs;
 
 #[test]
 fn four_validators_tolerate_one_crash_and_stall_after_two() {
@@ -20,24 +18,19 @@ fn four_validators_tolerate_one_crash_and_stall_after_two() {
     let pending = net.fails("tx transfer alice bob 2 --timeout 2", 1, "timeout");
     assert_eq!(pending["status"], "pending", "{pending}");
     let id = text(&pending, "id");
-    let found = net.ok(&format!("query tx {id}"));
+    let query = format!("query tx {id}");
+    let found = net.ok(&query);
     assert_eq!(found["status"], "pending", "{found}");
 
-    eventually("node0 reports that the chain stalls", || {
-        let status = net.ok("testnet status");
-        let node = &status["nodes"][0];
-        let is_reported = node["stands_still_seconds"].is_u64() && node["ready"] == false;
-        is_reported.then_some(()).ok_or_else(|| status.to_string())
+    net.wait_for_node("node0", "reports that the chain stalls", |node| {
+        node["stands_still_seconds"].is_u64() && node["ready"] == false
     });
 
     net.start("node2");
-    let committed = eventually("the pending transaction is committed", || {
-        let found = net.ok(&format!("query tx {id}"));
-        let is_committed = found["status"] == "committed";
-        is_committed
-            .then(|| CommittedTransaction::from_json(&found))
-            .ok_or_else(|| found.to_string())
+    let found = net.wait_for("the pending transaction is committed", &query, |found| {
+        found["status"] == "committed"
     });
+    let committed = CommittedTransaction::from_json(&found);
     net.start("node3");
     let after = net.transfer("alice", "bob", 4);
     net.assert_agreement(after.height, 4);
@@ -53,10 +46,9 @@ fn transfers_arrive_once_although_their_node_dies() {
     net.kill("node3");
     let transfer = split_args("tx transfer alice bob 1 --node node1 --json");
     let transfers = [(); 4].map(|()| net.program().start(&transfer));
-    eventually("the transfers wait with node1", || {
-        let alice = net.ok("query account alice --node node1");
-        let next = &alice["node_says"]["next_nonce"];
-        (*next == 4).then_some(()).ok_or(alice.to_string())
+    let query = "query account alice --node node1";
+    net.wait_for("the transfers wait with node1", query, |alice| {
+        alice["node_says"]["next_nonce"] == 4
     });
     net.kill("node1");
     net.start("node2");
@@ -93,9 +85,8 @@ fn pending_transactions_survive_a_crash_of_all_nodes() {
 
 #[test]
 fn nothing_acknowledged_is_lost_when_all_nodes_are_killed_under_load() {
-    let net = Testnet::empty();
     // Frequent snapshots make the nodes restart from one of them instead of the genesis.
-    net.ok("testnet --detach --snapshot-interval 50");
+    let net = Testnet::up_with("--snapshot-interval 50");
     let chain = net.status()["chain_id"].clone();
     let mut acknowledged: Vec<CommittedTransaction> = Vec::new();
     for _ in 0..2 {
@@ -106,9 +97,7 @@ fn nothing_acknowledged_is_lost_when_all_nodes_are_killed_under_load() {
 
         let up = net.ok("testnet --detach");
         assert_eq!(up["chain_id"], chain, "{up}");
-        let highest = acknowledged.iter().map(|a| a.height).max().unwrap();
-        net.assert_agreement(highest, 4);
-        net.assert_still_committed(&acknowledged);
+        net.assert_all_have(&acknowledged, 4);
         // The chain still commits new transactions.
         acknowledged.push(net.transfer("alice", "bob", 1));
     }
@@ -132,9 +121,7 @@ fn a_node_joins_and_another_crashes_and_restarts_under_load() {
     net.start("node3");
     load.wait_for(20);
     let acknowledged = load.finish();
-    let highest = acknowledged.iter().map(|a| a.height).max().unwrap();
-    net.assert_agreement(highest, 5);
-    net.assert_still_committed(&acknowledged);
+    net.assert_all_have(&acknowledged, 5);
 }
 
 #[test]
@@ -142,27 +129,9 @@ fn a_wiped_validator_votes_again() {
     let net = Testnet::up();
     net.transfer("alice", "bob", 1);
     net.ok("testnet stop node3");
-    wipe(&net, "node3");
+    net.wipe("node3");
     net.start("node3");
     net.wait_for_vote_of("node3");
     // A quorum is three of four validators. Without node0, the next block needs the vote of node3.
-    net.kill("node0");
-    let committed = net.transfer("alice", "bob", 1);
-    net.start("node0");
-    net.assert_agreement(committed.height, 4);
-}
-
-/// Deletes everything in a stopped node's folder except its key.
-pub fn wipe(net: &Testnet, node: &str) {
-    for entry in fs::read_dir(net.dir().join(node)).unwrap() {
-        let entry = entry.unwrap();
-        let name = entry.file_name();
-        let path = entry.path();
-        match name.to_str() {
-            Some("key") => {}
-            _ if path.is_dir() => fs::remove_dir_all(path).unwrap(),
-            _ => fs::remove_file(path).unwrap(),
-        }
-    }
-    assert_eq!(net.node(node)["state"], Value::from("stopped"));
+    net.assert_goes_on_without("node0", 4);
 }

@@ -7,9 +7,7 @@ use crate::{
 use serde_json::Value;
 
 fn run(line: &str, exit_code: i32) -> Value {
-    Testnet::empty()
-        .program()
-        .json(&split_args(line), exit_code)
+    Testnet::empty().json(&split_args(line), exit_code)
 }
 
 #[test]

@@ -2,7 +2,8 @@
 
 use crate::{
     net::Testnet,
-    program::{number, text, with_json},
+    process::ChildProcess,
+    program::{assert_has, number, split_args, text, with_json},
     wait::eventually,
 };
 use serde_json::{Value, json};
@@ -20,23 +21,16 @@ fn ids(history: &Value) -> Vec<&str> {
 
 #[test]
 fn everything_that_happened_can_be_read_and_verified() {
-    let net = Testnet::empty();
-    net.ok("testnet --detach --accounts 5");
+    let net = Testnet::up_with("--accounts 5");
     let transfer = net.transfer("alice", "bob", 5);
     net.ok("tx space create notes --writer bob");
     let put = net.ok("tx put notes greeting hello --from bob");
 
     let history = net.ok("query history alice");
-    assert_eq!(
-        (&history["verified"], &history["sent_complete"]),
-        (&json!(true), &json!(true))
-    );
+    assert_has(&history, &json!({"verified": true, "sent_complete": true}));
     assert_eq!(ids(&history).last(), Some(&transfer.id.as_str()));
     let operation = &history["transactions"][1]["operations"][0];
-    assert_eq!(
-        (&operation["kind"], &operation["amount"]),
-        (&json!("transfer"), &json!(5))
-    );
+    assert_has(operation, &json!({"kind": "transfer", "amount": 5}));
     assert_eq!(ids(&net.ok("query history account5")), Vec::<&str>::new());
     let record = net.ok("query history --space notes --key greeting");
     assert_eq!(ids(&record), [text(&put, "id")]);
@@ -71,10 +65,7 @@ fn transactions_can_be_tried_signed_and_sent_together() {
     let balance = |name: &str| number(&net.ok(&format!("query account {name}")), "balance");
     let tried = net.ok("tx transfer alice bob 10 --dry-run");
     assert_eq!(tried["status"], "would_commit", "{tried}");
-    let refused = net.program().json(
-        &["tx", "transfer", "alice", "bob", "9000000", "--dry-run"],
-        3,
-    );
+    let refused = net.json(&split_args("tx transfer alice bob 9000000 --dry-run"), 3);
     assert_eq!(refused["code"], "insufficient_balance", "{refused}");
     assert_eq!(balance("bob"), 1_000_000, "nothing was sent");
 
@@ -84,14 +75,14 @@ fn transactions_can_be_tried_signed_and_sent_together() {
     fs::write(&file, signed.to_string()).unwrap();
     let file = file.to_str().unwrap();
     for _ in 0..2 {
-        let sent = net.program().json(&["tx", "send", file], 0);
+        let sent = net.json(&["tx", "send", file], 0);
         assert_eq!(sent["id"], signed["id"], "{sent}");
     }
     assert_eq!(balance("bob"), 1_000_010, "it was applied once");
     // The reason why a transaction was refused can still be queried later, although only one node knows it.
     fs::write(file, with_same_nonce.to_string()).unwrap();
     let send = ["tx", "send", file, "--node", "node2"];
-    net.program().json(&send, 3);
+    net.json(&send, 3);
     let query = format!("query tx {}", text(&with_same_nonce, "id"));
     let refused = net.ok(&query);
     assert_eq!(refused["status"], "failed", "{refused}");
@@ -104,11 +95,10 @@ fn transactions_can_be_tried_signed_and_sent_together() {
         {"kind": "transfer", "to": "carol", "amount": 3},
     ]);
     fs::write(file, operations.to_string()).unwrap();
-    net.program().json(&["tx", "batch", file], 0);
+    net.json(&["tx", "batch", file], 0);
     assert_eq!(net.ok("query record notes k")["value_hex"], "00ff");
     assert_eq!(balance("carol"), 1_000_003);
-    net.program()
-        .json(&["tx", "put", "notes", "file", "--value-file", file], 0);
+    net.json(&["tx", "put", "notes", "file", "--value-file", file], 0);
     let stored = net.ok("query record notes file");
     assert_eq!(stored["value"], operations.to_string());
     net.ok("testnet fund dave 7");
@@ -121,9 +111,9 @@ fn events_continue_when_their_node_dies() {
     let net = Testnet::up();
     let first = net.transfer("alice", "bob", 1);
     let args = ["events", "--from", "1", "--account", "bob"];
-    let mut command = net.program().command(&with_json(&args));
-    let mut child = command.stdout(Stdio::piped()).spawn().unwrap();
-    let lines = BufReader::new(child.stdout.take().unwrap()).lines();
+    let mut command = net.command(&with_json(&args));
+    let mut child = ChildProcess::start(command.stdout(Stdio::piped()));
+    let lines = BufReader::new(child.stdout()).lines();
     let (sender, events) = mpsc::channel();
     std::thread::spawn(move || {
         let events = lines.map(|line| serde_json::from_str::<Value>(&line.unwrap()).unwrap());
@@ -142,6 +132,4 @@ fn events_continue_when_their_node_dies() {
     for amount in 2..5 {
         expect(&net.transfer("alice", "bob", amount).id);
     }
-    child.kill().unwrap();
-    child.wait().unwrap();
 }

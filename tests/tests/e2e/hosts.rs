@@ -3,7 +3,8 @@
 use crate::{
     by_hand::StandaloneNode,
     free_ports::free_ports,
-    program::{Program, split_args, text},
+    net::program,
+    program::{Program, text},
     wait::eventually,
 };
 use client::Client;
@@ -11,31 +12,11 @@ use serde_json::{Value, json};
 use std::{
     io::{BufRead, BufReader, Write},
     net::TcpListener,
-    path::Path,
     sync::mpsc::{self, Receiver},
     time::Duration,
 };
 
 const NAMES: [&str; 4] = ["paris", "rome", "oslo", "bern"];
-
-/// Somebody with one folder.
-struct Operator(Program);
-
-impl Operator {
-    fn of(folder: &Path) -> Self {
-        Self(Program::new(folder))
-    }
-
-    fn ok(&self, line: &str) -> Value {
-        self.0.json(&split_args(line), 0)
-    }
-
-    fn fails(&self, line: &str, exit_code: i32, code: &str) -> Value {
-        let document = self.0.json(&split_args(line), exit_code);
-        assert_eq!(document["error"]["code"], code, "`{line}`: {document}");
-        document
-    }
-}
 
 /// A proxy that passes on reads, and hangs up on every `POST`. Returns its URL, and the heads of those.
 fn read_only_proxy(url: &str) -> (String, Receiver<String>) {
@@ -66,7 +47,7 @@ fn read_only_proxy(url: &str) -> (String, Receiver<String>) {
 fn a_chain_is_created_and_run_without_the_launcher() {
     let root = tempfile::tempdir().unwrap();
     let folders = NAMES.map(|name| root.path().join(name).to_str().unwrap().to_owned());
-    let [paris, laptop] = ["paris", "laptop"].map(|name| Operator::of(&root.path().join(name)));
+    let [paris, laptop] = ["paris", "laptop"].map(|name| program(&root.path().join(name)));
     let ports = free_ports(8);
     let addresses: Vec<String> = ports.iter().map(|p| format!("127.0.0.1:{p}")).collect();
     let (peers, urls) = addresses.split_at(4);
@@ -92,7 +73,7 @@ fn a_chain_is_created_and_run_without_the_launcher() {
         assert!(paris.ok(&format!("remote add {name} {url}"))["chain_id"].is_null());
     }
     paris.fails("status", 5, "unreachable");
-    let start = |folder: &String| StandaloneNode::start(&laptop.0, folder, &[]);
+    let start = |folder: &String| StandaloneNode::start(&laptop, folder, &[]);
     let mut nodes: Vec<StandaloneNode> = folders.iter().map(start).collect();
     let status = paris.ok("status --wait 80");
     assert_eq!(status["agreement"]["nodes"], 4, "{status}");
@@ -104,7 +85,7 @@ fn a_chain_is_created_and_run_without_the_launcher() {
     });
 
     let lima = root.path().join("lima");
-    Operator::of(&lima).ok(&format!("init --genesis {}/genesis.json", folders[0]));
+    program(&lima).ok(&format!("init --genesis {}/genesis.json", folders[0]));
     assert!(lima.join("genesis.json").is_file());
     name_remotes(&laptop, urls, chain);
     use_own_folder(&paris, urls);
@@ -114,15 +95,12 @@ fn a_chain_is_created_and_run_without_the_launcher() {
     miss_paris(&paris, &laptop);
 }
 
-fn name_remotes(laptop: &Operator, urls: &[String], chain: &str) {
+fn name_remotes(laptop: &Program, urls: &[String], chain: &str) {
     let other = "ab".repeat(32);
     let add = |name: &str, url: &str| format!("remote add {name} {url}");
-    laptop.fails(
-        &(add("paris", &urls[0]) + " --chain-id " + &other),
-        3,
-        "wrong_chain",
-    );
-    laptop.ok(&(add("paris", &urls[0]) + " --chain-id " + chain));
+    let of_chain = |chain: &str| add("paris", &urls[0]) + " --chain-id " + chain;
+    laptop.fails(&of_chain(&other), 3, "wrong_chain");
+    laptop.ok(&of_chain(chain));
     laptop.fails(&add("paris", &urls[1]), 1, "exists");
     laptop.fails(
         &add("twin", &urls[0].replace("127.0.0.1", "localhost")),
@@ -144,7 +122,7 @@ fn name_remotes(laptop: &Operator, urls: &[String], chain: &str) {
     laptop.fails("doctor", 1, "not_a_node");
 }
 
-fn use_own_folder(paris: &Operator, urls: &[String]) {
+fn use_own_folder(paris: &Program, urls: &[String]) {
     let roots = paris.ok("verify roots");
     let names: Vec<&str> = (0..4).map(|n| text(&roots["nodes"][n], "name")).collect();
     assert_eq!(names, NAMES, "{roots}");
@@ -166,7 +144,7 @@ fn use_own_folder(paris: &Operator, urls: &[String]) {
     assert_eq!(network["nodes"][1]["http"], format!("http://{}", urls[1]));
 }
 
-fn keep_the_token(paris: &Operator, urls: &[String], folder_of_rome: &str) {
+fn keep_the_token(paris: &Program, urls: &[String], folder_of_rome: &str) {
     let (to_rome, posts) = read_only_proxy(&urls[1]);
     paris.fails(
         &format!("snapshot take --local --node {to_rome}"),
@@ -187,7 +165,7 @@ fn keep_the_token(paris: &Operator, urls: &[String], folder_of_rome: &str) {
     ));
 }
 
-fn send_with_failover(laptop: &Operator, url: &str) {
+fn send_with_failover(laptop: &Program, url: &str) {
     let (failing, posts) = read_only_proxy(url);
     laptop.ok("keys add bob");
     // On a busy machine, the second node can be chosen from the start.
@@ -200,7 +178,7 @@ fn send_with_failover(laptop: &Operator, url: &str) {
     });
 }
 
-fn miss_paris(paris: &Operator, laptop: &Operator) {
+fn miss_paris(paris: &Program, laptop: &Program) {
     laptop.ok("tx transfer alice bob 1");
     assert_eq!(paris.ok("query account alice")["verified"], true);
     paris.fails("snapshot take --local", 5, "unreachable");

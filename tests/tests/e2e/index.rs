@@ -4,8 +4,7 @@ use crate::net::Testnet;
 
 #[test]
 fn transactions_before_a_snapshot_are_found_by_id() {
-    let net = Testnet::empty();
-    net.ok("testnet --detach --snapshot-interval 10");
+    let net = Testnet::up_with("--snapshot-interval 10");
     let mut transfers = vec![net.transfer("alice", "bob", 1)];
     while transfers.last().unwrap().height < 25 {
         transfers.push(net.transfer("alice", "bob", 1));

@@ -4,8 +4,7 @@ use crate::net::Testnet;
 
 #[test]
 fn a_killed_node_with_a_large_state_continues() {
-    let net = Testnet::empty();
-    net.ok("testnet --detach --validators 1 --entries 300000");
+    let net = Testnet::up_with("--validators 1 --entries 300000");
     net.ok("snapshot take");
     let before = net.transfer("alice", "bob", 1);
     net.kill("node0");

@@ -1,10 +1,8 @@
 //! `tintype testnet` stops its nodes however it ends itself, even by `SIGKILL`. The next start continues the same chain. Invalid options
 //! and folders are rejected with a clear error.
 
-use crate::{
-    net::{Process, Testnet},
-    program::text,
-};
+use crate::{net::Testnet, program::text};
+use harness::testnet::Process;
 use rustix::process::Signal;
 use serde_json::Value;
 use std::{fs, net::TcpListener};
@@ -120,8 +118,7 @@ fn invalid_options_are_rejected_before_anything_starts() {
         (folder, "not_a_testnet"),
     ] {
         let args = ["testnet", "--detach", "--dir", dir.to_str().unwrap()];
-        let document = net.program().json(&args, 1);
-        assert_eq!(document["error"]["code"], code, "{document}");
+        let document = net.fails_with(&args, 1, code);
         let help = document["error"]["help"].as_str().unwrap();
         assert!(help.contains("--dir"), "{document}");
     }

@@ -2,7 +2,7 @@
 
 use crate::{
     net::{CommittedTransaction, Testnet},
-    program::{Program, with_json},
+    program::{Program, split_args},
     wait::eventually,
 };
 use serde_json::Value;
@@ -77,18 +77,8 @@ impl Load {
 
 /// Sends one transfer. Returns it if it was committed.
 fn send_transfer(program: &Program, account: &str, node: &str) -> Option<CommittedTransaction> {
-    let args = with_json(&[
-        "tx",
-        "transfer",
-        account,
-        "alice",
-        "1",
-        "--node",
-        node,
-        "--timeout",
-        "5",
-    ]);
-    let output = program.run(&args);
+    let line = format!("tx transfer {account} alice 1 --node {node} --timeout 5 --json");
+    let output = program.run(&split_args(&line));
     let document: Value =
         serde_json::from_str(&output.stdout).unwrap_or_else(|e| panic!("{e}: {output:?}"));
     (output.exit_code == Some(0)).then(|| CommittedTransaction::from_json(&document))

@@ -1,58 +1,26 @@
-//! Testnets of real processes, controlled with `tintype` commands.
-//!
-//! Each testnet has its own temporary folder. When the test ends or panics, its processes are killed and its folder is deleted. At most
-//! two tests run testnets at the same time, because more would compete for the processor.
+//! What scenarios do with a testnet: transfers, crashes, and checks of what its nodes agree on.
 
-use crate::{
-    free_ports::free_ports,
-    launcher::Launcher,
-    program::{CommandOutput, Program, number, split_args, text},
+use client::Client;
+use harness::{
+    program::{Program, array, number, text},
+    testnet,
     wait::eventually,
 };
-use node::config::RunInfo;
-use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
-use std::{
-    fs,
-    path::{Path, PathBuf},
-    sync::{Condvar, Mutex, PoisonError},
-};
-use tempfile::TempDir;
+use std::{fs, ops::Deref, path::Path};
 
-/// Number of tests that run testnets now.
-static SLOTS_USED: Mutex<usize> = Mutex::new(0);
-static SLOT_RELEASED: Condvar = Condvar::new();
-const SLOTS_MAX: usize = 2;
-
-/// Limits how many testnets run at once.
-struct TestnetSlot;
-
-impl TestnetSlot {
-    /// Waits until a slot is free, and takes it.
-    fn acquire() -> Self {
-        let used = SLOTS_USED.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut used = SLOT_RELEASED
-            .wait_while(used, |used| *used >= SLOTS_MAX)
-            .unwrap_or_else(PoisonError::into_inner);
-        *used += 1;
-        Self
-    }
+pub fn program(dir: &Path) -> Program {
+    Program::new(env!("CARGO_BIN_EXE_tintype-under-test"), dir)
 }
 
-impl Drop for TestnetSlot {
-    fn drop(&mut self) {
-        *SLOTS_USED.lock().unwrap_or_else(PoisonError::into_inner) -= 1;
-        SLOT_RELEASED.notify_one();
-    }
-}
+pub struct Testnet(testnet::Testnet);
 
-/// A testnet in a temporary folder.
-pub struct Testnet {
-    program: Program,
-    dir: PathBuf,
-    temp_dir: TempDir,
-    /// `None` for the second testnet of a test.
-    _slot: Option<TestnetSlot>,
+impl Deref for Testnet {
+    type Target = testnet::Testnet;
+
+    fn deref(&self) -> &Self::Target {
+        &self.0
+    }
 }
 
 /// A committed transaction and its block, as `tintype` reports them.
@@ -78,77 +46,18 @@ impl CommittedTransaction {
 impl Testnet {
     /// Prepares a testnet without starting nodes.
     pub fn empty() -> Self {
-        Self::with_slot(Some(TestnetSlot::acquire()))
+        Self(testnet::Testnet::new(program))
     }
 
-    /// Prepares a second testnet for the same test. It takes no slot, because two tests that each wait for a second slot would deadlock.
-    pub fn second(&self) -> Self {
-        Self::with_slot(None)
-    }
-
-    fn with_slot(slot: Option<TestnetSlot>) -> Self {
-        let temp_dir = tempfile::tempdir().unwrap();
-        // The space in the name checks that commands handle such paths.
-        let dir = temp_dir.path().join("test net");
-        Self {
-            program: Program::new(&dir),
-            dir,
-            temp_dir,
-            _slot: slot,
-        }
-    }
-
-    /// Starts four validators in the background.
     pub fn up() -> Self {
+        Self::up_with("")
+    }
+
+    /// Starts a testnet in the background, with these options of `tintype testnet`.
+    pub fn up_with(options: &str) -> Self {
         let net = Self::empty();
-        net.ok("testnet --detach");
+        net.create(options);
         net
-    }
-
-    /// Starts up to four validators on ports that no other testnet takes while a node is down.
-    /// Tests that run `tintype node` need this, because only `testnet start` moves to other ports.
-    pub fn up_on_own_ports(options: &str) -> Self {
-        let net = Self::empty();
-        let base = eventually("eight ports in a row are free", || {
-            let ports = free_ports(8);
-            (ports[7] == ports[0] + 7)
-                .then_some(ports[0])
-                .ok_or(format!("{ports:?}"))
-        });
-        net.ok(format!("testnet --detach --base-port {base} {options}").trim_end());
-        net
-    }
-
-    pub fn dir(&self) -> &Path {
-        &self.dir
-    }
-
-    /// Returns a path outside the testnet's folder. It is deleted at the end of the test.
-    pub fn temp_path(&self, name: &str) -> PathBuf {
-        self.temp_dir.path().join(name)
-    }
-
-    /// Runs commands with this testnet as the default.
-    pub fn program(&self) -> &Program {
-        &self.program
-    }
-
-    /// Runs a command without `--json`.
-    pub fn run(&self, line: &str) -> CommandOutput {
-        self.program.run(&split_args(line))
-    }
-
-    /// Runs a command with `--json`. Asserts that it succeeds, and returns its output.
-    pub fn ok(&self, line: &str) -> Value {
-        self.program.json(&split_args(line), 0)
-    }
-
-    /// Runs a command with `--json`. Asserts that it fails with this exit code and error code, and returns its output.
-    pub fn fails(&self, line: &str, exit_code: i32, error_code: &str) -> Value {
-        let document = self.program.json(&split_args(line), exit_code);
-        let error = &document["error"];
-        assert_eq!(error["code"], error_code, "`{line}`: {document}");
-        document
     }
 
     /// Sends a transfer, and waits until it is committed.
@@ -157,30 +66,70 @@ impl Testnet {
         CommittedTransaction::from_json(&self.ok(&line))
     }
 
-    /// Starts the launcher in the foreground.
-    pub fn launch(&self, line: &str) -> Launcher {
-        Launcher::start(&self.program, line)
-    }
-
     /// Kills a node with `SIGKILL`.
     pub fn kill(&self, node: &str) {
         let document = self.ok(&format!("testnet kill {node}"));
         assert_eq!(document["state"], "stopped", "{document}");
     }
 
-    /// Kills all nodes at the same time with `SIGKILL`.
-    pub fn kill_all(&self) {
-        let processes = self.processes();
-        for process in &processes {
-            process.signal(Signal::KILL);
-        }
-        self.wait_for_exit(&processes);
-    }
-
-    /// Starts a stopped node.
     pub fn start(&self, node: &str) {
         let document = self.ok(&format!("testnet start {node}"));
         assert_eq!(document["state"], "running", "{document}");
+    }
+
+    /// Deletes everything in a stopped node's folder except its key.
+    pub fn wipe(&self, node: &str) {
+        testnet::wipe(&self.dir().join(node)).unwrap();
+        assert_eq!(self.node(node)["state"], "stopped");
+    }
+
+    pub fn client(&self, node: &str) -> Client {
+        Client::new(node, text(&self.node(node), "http"))
+    }
+
+    /// Repeats a command until its output is wanted, and returns that.
+    pub fn wait_for(
+        &self,
+        condition: &str,
+        line: &str,
+        is_wanted: impl Fn(&Value) -> bool,
+    ) -> Value {
+        eventually(condition, || wanted(self.ok(line), &is_wanted))
+    }
+
+    /// Waits until a node's entry in `testnet status` is wanted.
+    pub fn wait_for_node(&self, name: &str, state: &str, is_wanted: impl Fn(&Value) -> bool) {
+        let condition = format!("{name} {state}");
+        eventually(&condition, || wanted(self.node(name), &is_wanted));
+    }
+
+    pub fn wait_for_success(&self, line: &str) {
+        eventually(&format!("`{line}` succeeds"), || {
+            let output = self.run(line);
+            (output.exit_code == Some(0))
+                .then_some(())
+                .ok_or(format!("{output:?}"))
+        });
+    }
+
+    /// Asserts that `count` nodes agree on a new block.
+    pub fn assert_goes_on(&self, count: usize) {
+        self.assert_agreement(self.transfer("alice", "bob", 1).height, count);
+    }
+
+    /// Asserts that `count` nodes agree on a block that was committed while `node` was down.
+    pub fn assert_goes_on_without(&self, node: &str, count: usize) {
+        self.kill(node);
+        let committed = self.transfer("alice", "bob", 1);
+        self.start(node);
+        self.assert_agreement(committed.height, count);
+    }
+
+    /// Asserts that `count` nodes agree on the blocks of these transactions, which are still there.
+    pub fn assert_all_have(&self, acknowledged: &[CommittedTransaction], count: usize) {
+        let highest = acknowledged.iter().map(|a| a.height).max().unwrap();
+        self.assert_agreement(highest, count);
+        self.assert_still_committed(acknowledged);
     }
 
     pub fn status(&self) -> Value {
@@ -196,38 +145,17 @@ impl Testnet {
             .clone()
     }
 
-    /// Heights of all nodes that answer.
-    fn heights(&self) -> Vec<u64> {
-        let status = self.status();
-        let nodes = status["nodes"].as_array().unwrap();
-        nodes.iter().filter_map(|n| n["height"].as_u64()).collect()
-    }
-
-    /// Waits until exactly `count` nodes have reached this height.
-    fn wait_for_height(&self, height: u64, count: usize) {
-        eventually(
-            &format!("{count} nodes have reached height {height}"),
-            || {
-                let heights = self.heights();
-                let reached = heights.iter().filter(|&&h| h >= height).count();
-                (reached == count)
-                    .then_some(())
-                    .ok_or_else(|| format!("the heights are {heights:?}"))
-            },
-        );
-    }
-
     /// Waits until `count` nodes have reached this height. Then asserts that their state roots at this height are equal.
     pub fn assert_agreement(&self, height: u64, count: usize) {
-        self.wait_for_height(height, count);
+        let condition = format!("{count} nodes have reached height {height}");
+        self.wait_for(&condition, "testnet status", |status| {
+            let heights = array(status, "nodes").iter().map(|n| n["height"].as_u64());
+            heights.filter(|own| *own >= Some(height)).count() == count
+        });
         let roots = self.ok(&format!("verify roots --height {height}"));
         let nodes = roots["nodes"].as_array().unwrap();
         let equal = nodes.iter().filter(|n| n["root"] == roots["root"]).count();
-        assert_eq!(
-            (&roots["agree"], equal),
-            (&Value::Bool(true), count),
-            "{roots}"
-        );
+        assert!(roots["agree"] == true && equal == count, "{roots}");
     }
 
     /// Commits transactions until the certificate of a block has this validator's signature.
@@ -258,84 +186,20 @@ impl Testnet {
         }
     }
 
-    /// Returns the processes of all running nodes.
-    pub fn processes(&self) -> Vec<Process> {
-        let Ok(entries) = fs::read_dir(&self.dir) else {
-            return Vec::new();
-        };
-        let infos = entries.flatten().filter_map(|entry| {
-            let text = fs::read_to_string(entry.path().join("run.json")).ok()?;
-            serde_json::from_str::<RunInfo>(&text).ok()
-        });
-        infos.map(Process).filter(Process::is_alive).collect()
-    }
-
-    /// Waits until all of these processes have ended.
-    pub fn wait_for_exit(&self, processes: &[Process]) {
-        eventually("all nodes have exited", || {
-            let left: Vec<u32> = processes
-                .iter()
-                .filter(|p| p.is_alive())
-                .map(|p| p.0.pid)
-                .collect();
-            left.is_empty()
-                .then_some(())
-                .ok_or_else(|| format!("the processes {left:?} still run"))
-        });
-    }
-
     /// Waits until a line in a node's log contains `text`. Returns the last such line.
     pub fn wait_for_log_line(&self, node: &str, text: &str) -> String {
-        let log = self.dir.join(node).join("node.log");
+        let log = self.dir().join(node).join("node.log");
         eventually(&format!("{node} logs {text:?}"), || {
             let log = fs::read_to_string(&log).map_err(|e| e.to_string())?;
             let line = log.lines().rfind(|line| line.contains(text));
             line.map(str::to_owned).ok_or(log)
         })
     }
-
-    /// Prints the last lines of each node's log.
-    fn print_logs(&self) {
-        for entry in fs::read_dir(&self.dir).into_iter().flatten().flatten() {
-            let log = fs::read_to_string(entry.path().join("node.log")).unwrap_or_default();
-            let lines: Vec<&str> = log.lines().collect();
-            let last = lines.len().saturating_sub(15);
-            if !lines.is_empty() {
-                let name = entry.file_name();
-                eprintln!("--- {}\n{}", name.display(), lines[last..].join("\n"));
-            }
-        }
-    }
 }
 
-impl Drop for Testnet {
-    fn drop(&mut self) {
-        if std::thread::panicking() {
-            self.print_logs();
-        }
-        // Cleaning up must not depend on the program under test.
-        for process in self.processes() {
-            process.signal(Signal::KILL);
-        }
+fn wanted(document: Value, is_wanted: &impl Fn(&Value) -> bool) -> Result<Value, String> {
+    match is_wanted(&document) {
+        true => Ok(document),
+        false => Err(document.to_string()),
     }
-}
-
-/// A node's process. Its start time distinguishes it from a later process with the same PID.
-#[derive(Debug)]
-pub struct Process(RunInfo);
-
-impl Process {
-    pub fn is_alive(&self) -> bool {
-        self.0.is_alive()
-    }
-
-    fn signal(&self, signal: Signal) {
-        send_signal(self.0.pid, signal);
-    }
-}
-
-/// Sends a signal to a process. Does nothing if the process has ended.
-pub fn send_signal(pid: u32, signal: Signal) {
-    let pid = i32::try_from(pid).ok().and_then(Pid::from_raw);
-    let _ = pid.map(|pid| kill_process(pid, signal));
 }

@@ -6,8 +6,7 @@ use std::fs;
 
 #[test]
 fn a_node_that_keeps_more_snapshots_than_pictures_starts_with_a_warning() {
-    let net = Testnet::empty();
-    net.ok("testnet --detach --validators 1");
+    let net = Testnet::up_with("--validators 1");
     net.kill("node0");
     let dir = NodeDir::new(net.dir().join("node0"));
     let mut config = dir.config().unwrap();
@@ -19,8 +18,7 @@ fn a_node_that_keeps_more_snapshots_than_pictures_starts_with_a_warning() {
 
 #[test]
 fn a_snapshot_is_local_if_no_default_key_has_an_account() {
-    let net = Testnet::empty();
-    net.ok("testnet --detach --validators 1");
+    let net = Testnet::up_with("--validators 1");
     for (name, is_local) in [("faucet", false), ("alice", true)] {
         let file = net.dir().join(format!("keys/{name}"));
         fs::remove_file(&file).unwrap();

@@ -4,32 +4,22 @@
 use crate::{
     load::Load,
     net::Testnet,
-    program::{number, text},
-    wait::eventually,
+    program::{array, number, text},
 };
 use serde_json::{Value, json};
 use std::fs;
 
 /// Waits until the newest picture fulfills a condition. Returns the picture.
 fn wait_for_picture(net: &Testnet, condition: &str, is_wanted: impl Fn(&Value) -> bool) -> Value {
-    eventually(condition, || {
-        let picture = net.ok("picture show");
+    net.wait_for(condition, "picture show", |picture| {
         assert_eq!(picture["verified"], true, "{picture}");
-        match is_wanted(&picture) {
-            true => Ok(picture),
-            false => Err(picture.to_string()),
-        }
+        is_wanted(picture)
     })
-}
-
-fn array<'a>(document: &'a Value, field: &str) -> &'a [Value] {
-    document[field].as_array().unwrap()
 }
 
 #[test]
 fn pictures_show_waiting_transactions() {
-    let net = Testnet::empty();
-    net.ok("testnet --detach --snapshot-interval 2");
+    let net = Testnet::up_with("--snapshot-interval 2");
     let load = Load::start(&net);
     load.wait_for(10);
     let first = wait_for_picture(
@@ -72,8 +62,7 @@ fn pictures_show_waiting_transactions() {
 /// After its restart, a node contributes again.
 #[test]
 fn pictures_name_the_nodes_that_have_not_reported() {
-    let net = Testnet::empty();
-    net.ok("testnet --detach --snapshot-interval 2");
+    let net = Testnet::up_with("--snapshot-interval 2");
     let load = Load::start(&net);
     load.wait_for(20);
     net.ok("testnet kill node2");
@@ -117,7 +106,7 @@ fn check_offline_proof(net: &Testnet, id: &str, height: u64) {
     let file = net.dir().join("proof.json");
     fs::write(&file, proof.to_string()).unwrap();
     let verify = ["verify", "answer", file.to_str().unwrap()];
-    let verified = net.program().json(&verify, 0);
+    let verified = net.json(&verify, 0);
     assert_eq!(verified["verified"], true, "{verified}");
     // Without a genesis, the user can trust the hash of the block that certifies the picture.
     let block = net.ok(&format!("query block {}", proof["height"]));
@@ -125,28 +114,24 @@ fn check_offline_proof(net: &Testnet, id: &str, height: u64) {
     let trust = |height: u64| format!("--trust={height}:{hash}");
     let height = number(&proof, "height");
     for (trust, exit_code) in [(trust(height), 0), (trust(height + 1), 4)] {
-        net.program()
-            .json(&[&verify[..], &[&trust]].concat(), exit_code);
+        net.json(&[&verify[..], &[&trust]].concat(), exit_code);
     }
     let mut forged = proof;
     forged["transaction"] = json!("00".repeat(32));
     fs::write(&file, forged.to_string()).unwrap();
-    let refused = net.program().json(&verify, 4);
-    assert_eq!(refused["error"]["code"], "verification_failed", "{refused}");
+    net.fails_with(&verify, 4, "verification_failed");
 }
 
 #[test]
 fn all_nodes_take_a_requested_snapshot_at_the_same_height() {
-    let net = Testnet::empty();
-    net.ok("testnet --detach --snapshot-interval 1000000");
+    let net = Testnet::up_with("--snapshot-interval 1000000");
     let taken = net.ok("snapshot take");
     let height = number(&taken, "height");
     for node in ["node0", "node1", "node2", "node3"] {
-        eventually(&format!("{node} has the snapshot"), || {
-            let list = net.ok(&format!("snapshot list --node {node}"));
+        let line = format!("snapshot list --node {node}");
+        net.wait_for(&format!("{node} has the snapshot"), &line, |list| {
             let newest = &list["snapshots"][0];
-            let is_same = newest["height"] == height && newest["root"] == taken["root"];
-            is_same.then_some(()).ok_or_else(|| list.to_string())
+            newest["height"] == height && newest["root"] == taken["root"]
         });
     }
     // Only one node takes this one, so it has no picture, and a new network cannot begin from it.
@@ -155,7 +140,7 @@ fn all_nodes_take_a_requested_snapshot_at_the_same_height() {
     assert!(number(&local, "height") > height, "{local}");
     let file = net.temp_path("latest.tintype");
     let export = ["snapshot", "export", "latest", file.to_str().unwrap()];
-    assert_eq!(number(&net.program().json(&export, 0), "height"), height);
+    assert_eq!(number(&net.json(&export, 0), "height"), height);
 
     let drawing = net.dir().join("picture.svg");
     let height = height.to_string();
@@ -166,7 +151,7 @@ fn all_nodes_take_a_requested_snapshot_at_the_same_height() {
         "--svg",
         drawing.to_str().unwrap(),
     ];
-    let shown = net.program().json(&show, 0);
+    let shown = net.json(&show, 0);
     assert_eq!(text(&shown, "root"), text(&taken, "root"));
     let drawing = fs::read_to_string(drawing).unwrap();
     assert!(

@@ -1,6 +1,6 @@
 //! Commands show what is wrong with a node, and a wrong log level never switches the log off.
 
-use crate::{net::Testnet, newer::contents, wait::eventually};
+use crate::{net::Testnet, newer::contents};
 use node::config::NodeDir;
 use std::fs;
 
@@ -12,7 +12,7 @@ fn set_log_level(dir: &NodeDir, level: &str) {
 
 #[test]
 fn a_node_that_cannot_write_snapshots_fails_the_commands_that_depend_on_it() {
-    let net = Testnet::up_on_own_ports("--validators 2 --snapshot-interval 1000");
+    let net = Testnet::up_with("--validators 2 --snapshot-interval 1000");
     let dir = NodeDir::new(net.dir().join("node1"));
     let (snapshots, aside) = (dir.snapshots(), net.temp_path("aside"));
     fs::rename(&snapshots, &aside).unwrap();
@@ -34,12 +34,7 @@ fn a_node_that_cannot_write_snapshots_fails_the_commands_that_depend_on_it() {
     fs::remove_file(&snapshots).unwrap();
     fs::rename(&aside, &snapshots).unwrap();
     net.ok("snapshot take --local --node node1");
-    eventually("doctor finds no problem", || {
-        let output = net.run("doctor");
-        (output.exit_code == Some(0))
-            .then_some(())
-            .ok_or(format!("{output:?}"))
-    });
+    net.wait_for_success("doctor");
 
     net.kill_all();
     set_log_level(&dir, "loud");
@@ -47,15 +42,13 @@ fn a_node_that_cannot_write_snapshots_fails_the_commands_that_depend_on_it() {
     let report = net.fails("doctor", 1, "unhealthy").to_string();
     assert!(report.contains("warn, info, debug"), "{report}");
     assert!(contents(net.dir()) == before, "doctor has changed a file");
-    let refused = net
-        .program()
-        .json(&["node", "--dir", dir.path().to_str().unwrap()], 1);
-    assert_eq!(refused["error"]["code"], "bad_config", "{refused}");
+    let start = ["node", "--dir", dir.path().to_str().unwrap()];
+    net.fails_with(&start, 1, "bad_config");
 }
 
 #[test]
 fn a_folder_that_a_release_may_have_started_still_starts_with_an_unknown_log_level() {
-    let net = Testnet::up_on_own_ports("--validators 1 --protocol 5");
+    let net = Testnet::up_with("--validators 1 --protocol 5");
     let dir = NodeDir::new(net.dir().join("node0"));
     net.kill("node0");
     set_log_level(&dir, "loud");

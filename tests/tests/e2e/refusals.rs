@@ -2,7 +2,7 @@
 
 use crate::{
     net::Testnet,
-    program::{Program, split_args, text},
+    program::{split_args, text},
 };
 use serde_json::Value;
 
@@ -120,7 +120,7 @@ fn errors_explain_the_cause_and_what_to_do() {
     for (line, exit_code, error_code, part) in FAILING_COMMANDS {
         let line = line.replace("{large}", &large);
         let part = part.replace("{version}", &version);
-        let document = net.program().json(&split_args(&line), exit_code);
+        let document = net.json(&split_args(&line), exit_code);
         assert_error(&document, error_code, &part);
     }
     transactions_for_another_chain_are_rejected(&net);
@@ -131,8 +131,7 @@ fn errors_explain_the_cause_and_what_to_do() {
 
 #[test]
 fn output_without_json_is_a_table_or_a_two_line_error() {
-    let net = Testnet::empty();
-    net.ok("testnet --detach --validators 1");
+    let net = Testnet::up_with("--validators 1");
     let table = net.run("testnet status");
     let lines: Vec<&str> = table.stdout.lines().collect();
     let [header, node0, tolerance] = lines.as_slice() else {
@@ -167,14 +166,13 @@ fn output_without_json_is_a_table_or_a_two_line_error() {
 
 #[test]
 fn live_output_ends_when_its_reader_is_gone() {
-    let net = Testnet::empty();
-    net.ok("testnet --detach --validators 1");
+    let net = Testnet::up_with("--validators 1");
     for line in [
         "testnet status --watch",
         "testnet status --watch --json",
         "testnet logs node0 --follow",
     ] {
-        let exit_code = net.program().pipe_to_head(&split_args(line));
+        let exit_code = net.pipe_to_head(&split_args(line));
         assert_eq!(exit_code, Some(0), "{line}");
     }
 }
@@ -183,7 +181,7 @@ fn live_output_ends_when_its_reader_is_gone() {
 fn transactions_for_another_chain_are_rejected(net: &Testnet) {
     let url = net.node("node0")["http"].as_str().unwrap().to_owned();
     let dir = net.temp_path("other");
-    let other = Program::new(&dir);
+    let other = crate::net::program(&dir);
     let node = net.temp_path("other-node");
     let node = node.to_str().unwrap();
     other.json(&["init", "--dir", node], 0);
@@ -192,16 +190,8 @@ fn transactions_for_another_chain_are_rejected(net: &Testnet) {
     let genesis = dir.join("genesis.json");
     let out = genesis.to_str().unwrap();
     other.json(&["genesis", node, "--account", &account, "--out", out], 0);
-    let args = [
-        "tx",
-        "transfer",
-        "alice",
-        text(&key, "address"),
-        "1",
-        "--node",
-        &url,
-    ];
-    let document = other.json(&args, 3);
+    let line = format!("tx transfer alice {} 1 --node {url}", text(&key, "address"));
+    let document = other.fails(&line, 3, "wrong_chain");
     let chain = net.status()["chain_id"].as_str().unwrap()[..12].to_owned();
     assert_error(&document, "wrong_chain", &chain);
 }

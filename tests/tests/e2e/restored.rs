@@ -2,12 +2,13 @@
 
 use crate::{
     load::Load,
-    net::{Testnet, send_signal},
-    program::{number, text},
+    net::Testnet,
+    process::ChildProcess,
+    program::{assert_has, number, text},
     wait::eventually,
 };
 use rustix::process::Signal;
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::{
     fs,
     process::{Command, Stdio},
@@ -32,8 +33,7 @@ fn copy_keys(from: &Testnet, to: &Testnet) {
 
 #[test]
 fn a_lost_network_is_restored_with_its_waiting_transactions() {
-    let old = Testnet::empty();
-    old.ok("testnet --detach --snapshot-interval 1000000");
+    let old = Testnet::up_with("--snapshot-interval 1000000");
     let load = Load::start(&old);
     load.wait_for(20);
     // Not every snapshot has a waiting transaction, so the test takes snapshots until one does.
@@ -41,11 +41,8 @@ fn a_lost_network_is_restored_with_its_waiting_transactions() {
     let file = file.to_str().unwrap();
     let (height, check) = eventually("a snapshot has a waiting transaction", || {
         let height = number(&old.ok("snapshot take"), "height");
-        old.program().json(
-            &["snapshot", "export", &height.to_string(), file, "--force"],
-            0,
-        );
-        let check = old.program().json(&["picture", "check", file], 0);
+        old.ok(&format!("snapshot export {height} {file} --force"));
+        let check = old.json(&["picture", "check", file], 0);
         assert_eq!(check["ok"], true, "{check}");
         match number(&check, "waiting") {
             0 => Err(check.to_string()),
@@ -58,8 +55,8 @@ fn a_lost_network_is_restored_with_its_waiting_transactions() {
     let in_snapshot = acknowledged.iter().filter(|t| t.height <= height);
     assert!(before >= in_snapshot.count() as u64);
 
-    let new = old.second();
-    let dry_run = new.program().json(&["restore", file, "--dry-run"], 0);
+    let new = Testnet::empty();
+    let dry_run = new.json(&["restore", file, "--dry-run"], 0);
     assert_eq!(
         number(&dry_run, "carried"),
         number(&check, "waiting"),
@@ -69,9 +66,7 @@ fn a_lost_network_is_restored_with_its_waiting_transactions() {
     // One of the old validators goes on with its key.
     let key = old.dir().join("node2").join("key");
     let restore = ["restore", file, "--validators", "3", "--validator-key"];
-    let restored = new
-        .program()
-        .json(&[&restore[..], &[key.to_str().unwrap()]].concat(), 0);
+    let restored = new.json(&[&restore[..], &[key.to_str().unwrap()]].concat(), 0);
     let new_key = fs::read(new.dir().join("node0").join("key")).unwrap();
     assert_eq!(new_key, fs::read(&key).unwrap());
     assert_ne!(restored["chain_id"], restored["continues"]["chain_id"]);
@@ -93,14 +88,13 @@ fn a_lost_network_is_restored_with_its_waiting_transactions() {
         let verified = new.ok(&format!("verify chain{target}"));
         assert_eq!(verified["forked"], Value::Null, "{verified}");
     }
-    new.program().json(&["restore", file], 1);
+    new.json(&["restore", file], 1);
 }
 
 /// Also if the node that accepted it was killed meanwhile.
 #[test]
 fn every_accepted_transaction_is_in_the_state_or_in_the_picture() {
-    let net = Testnet::empty();
-    net.ok("testnet --detach --snapshot-interval 1000000");
+    let net = Testnet::up_with("--snapshot-interval 1000000");
     let load = Load::start(&net);
     load.wait_for(10);
     let send = |_| {
@@ -110,19 +104,15 @@ fn every_accepted_transaction_is_in_the_state_or_in_the_picture() {
     let mut accepted: Vec<String> = (0..30).map(send).collect();
     net.kill("node1");
     net.start("node1");
-    eventually("node1 follows the chain", || {
-        let node = net.node("node1");
-        let is_ready = node["ready"] == true;
-        is_ready.then_some(()).ok_or_else(|| node.to_string())
-    });
+    net.wait_for_node("node1", "follows the chain", |node| node["ready"] == true);
     accepted.extend((0..30).map(send));
     let height = number(&net.ok("snapshot take"), "height");
     let file = net.temp_path("archive");
     let file = file.to_str().unwrap();
     let export = ["snapshot", "export", &height.to_string(), file];
-    let exported = net.program().json(&export, 0);
+    let exported = net.json(&export, 0);
     load.finish();
-    let restored = net.program().json(&["restore", file, "--dry-run"], 0);
+    let restored = net.json(&["restore", file, "--dry-run"], 0);
     let carried = restored["transactions"].as_array().unwrap();
     assert_eq!(number(&exported, "waiting"), carried.len() as u64);
     for id in accepted {
@@ -146,7 +136,7 @@ fn a_validator_key_is_accepted_once() {
     let key = net.dir().join("keys").join("mine");
     let key = ["--validator-key", key.to_str().unwrap()];
     let restore = ["restore", "state.tintype", "--dry-run"];
-    let refused = net.program().json(&[&restore[..], &key, &key].concat(), 2);
+    let refused = net.json(&[&restore[..], &key, &key].concat(), 2);
     let message = text(&refused["error"], "message");
     assert!(
         message.starts_with("two validators cannot have the key"),
@@ -160,28 +150,18 @@ fn a_damaged_picture_does_not_prevent_a_restore() {
     let height = number(&old.ok("snapshot take"), "height").to_string();
     let file = old.temp_path("archive");
     let name = file.to_str().unwrap();
-    old.program()
-        .json(&["snapshot", "export", &height, name], 0);
+    old.json(&["snapshot", "export", &height, name], 0);
     let bytes = fs::read(&file).unwrap();
     fs::write(&file, &bytes[..bytes.len() - 100]).unwrap();
-    let new = old.second();
-    let refused = new.program().json(&["restore", name, "--dry-run"], 4);
-    assert_eq!(
-        text(&refused["error"], "code"),
-        "verification_failed",
-        "{refused}"
-    );
-    let restored = new
-        .program()
-        .json(&["restore", name, "--in-flight", "drop"], 0);
+    let new = Testnet::empty();
+    new.fails_with(&["restore", name, "--dry-run"], 4, "verification_failed");
+    let restored = new.json(&["restore", name, "--in-flight", "drop"], 0);
     assert_eq!(number(&restored, "carried"), 0, "{restored}");
 }
 
 #[test]
 fn testnets_can_be_saved_loaded_and_forked() {
-    let net = Testnet::empty();
-    // Other tests choose free ports from 26000 on, also while these nodes are stopped.
-    net.ok("testnet --detach --base-port 24100");
+    let net = Testnet::up();
     net.transfer("alice", "bob", 10);
     let balance = |net: &Testnet| number(&net.ok("query account bob"), "balance");
     let before = balance(&net);
@@ -193,9 +173,9 @@ fn testnets_can_be_saved_loaded_and_forked() {
     // It ran when the copy was saved, so it comes back too.
     net.kill("node3");
     let loaded = net.ok("testnet load before");
-    assert_eq!(
-        (&loaded["height"], &loaded["root"]),
-        (&saved["height"], &saved["root"])
+    assert_has(
+        &loaded,
+        &json!({"height": saved["height"], "root": saved["root"]}),
     );
     let nodes = net.ok("testnet status")["nodes"].clone();
     let mut nodes = nodes.as_array().unwrap().iter();
@@ -205,8 +185,7 @@ fn testnets_can_be_saved_loaded_and_forked() {
     );
     assert_eq!(balance(&net), before);
     assert_eq!(text(&net.node("node0"), "http"), address);
-    let transfer = net.transfer("alice", "bob", 1);
-    net.assert_agreement(transfer.height, 4);
+    net.assert_goes_on(4);
     net.fails("testnet load other", 3, "not_found");
     assert_eq!(net.ok("testnet saved")["saved"][0]["name"], "before");
 
@@ -217,7 +196,7 @@ fn testnets_can_be_saved_loaded_and_forked() {
     net.fails("testnet load before", 1, "foreign_validator");
 
     net.ok("snapshot take");
-    let fork = net.second();
+    let fork = Testnet::empty();
     fork.ok(&format!("testnet --detach --validators 2 --fork {address}"));
     let bob = net.ok("query account bob");
     let forked = fork.ok(&format!("query account {}", text(&bob, "address")));
@@ -227,28 +206,25 @@ fn testnets_can_be_saved_loaded_and_forked() {
 
 #[test]
 fn ctrl_c_does_not_leave_a_testnet_stopped() {
-    let net = Testnet::empty();
-    net.ok("testnet --detach --base-port 24200");
+    let net = Testnet::up();
     let processes = net.processes();
-    let mut save = net.program().command(&["testnet", "save", "copy"]);
-    let mut save = save.stdout(Stdio::null()).spawn().unwrap();
+    let mut save = net.command(&["testnet", "save", "copy"]);
+    let mut save = ChildProcess::start(save.stdout(Stdio::null()));
     net.wait_for_exit(&processes[..1]);
-    send_signal(save.id(), Signal::INT);
-    save.wait().unwrap();
-    let transfer = net.transfer("alice", "bob", 1);
-    net.assert_agreement(transfer.height, 4);
+    save.signal(Signal::INT);
+    save.exit_code();
+    net.assert_goes_on(4);
     assert_eq!(net.ok("testnet saved")["saved"][0]["name"], "copy");
 }
 
 #[test]
 fn an_impersonating_fork_can_send_as_any_account() {
-    let net = Testnet::empty();
     // The records are in several chunks, which the fork does not load.
-    net.ok("testnet --detach --validators 2 --entries 10000");
+    let net = Testnet::up_with("--validators 2 --entries 10000");
     net.ok("snapshot take");
     let dave = text(&net.ok("query account dave"), "address").to_owned();
     let address = text(&net.node("node0"), "http").to_owned();
-    let fork = net.second();
+    let fork = Testnet::empty();
     let options = "--detach --validators 1 --impersonate";
     fork.ok(&format!("testnet {options} --fork {address}"));
     // This dave is the one of the real network, whose key the fork does not have.

@@ -25,7 +25,7 @@ fn utf16(text: &str) -> Vec<u8> {
 
 fn with_stdin(net: &Testnet, line: &str, input: &[u8]) -> Value {
     let words: Vec<&str> = line.split(' ').chain(["--json"]).collect();
-    let mut command = net.program().command(&words);
+    let mut command = net.command(&words);
     let mut child = command
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())

@@ -1,13 +1,11 @@
 //! All nodes take equal snapshots at the same heights. New, wiped and restarted nodes start from them.
 
 use crate::{
-    crashes::wipe,
     load::Load,
     net::{CommittedTransaction, Testnet},
-    program::{assert_fields, number, text},
+    program::{array, assert_fields, assert_has, number, text},
     wait::eventually,
 };
-use client::Client;
 use ledger::genesis::Generated;
 use serde_json::{Value, json};
 use std::sync::mpsc;
@@ -16,9 +14,7 @@ const SNAPSHOT_FIELDS: &str = "height root entries chunks bytes new_bytes";
 
 /// Starts four validators that take a snapshot every ten blocks.
 fn up() -> Testnet {
-    let net = Testnet::empty();
-    net.ok("testnet --detach --snapshot-interval 10");
-    net
+    Testnet::up_with("--snapshot-interval 10")
 }
 
 /// Sends transfers until one is in a block at this height or above. Returns all of them.
@@ -32,31 +28,32 @@ fn transfer_until(net: &Testnet, height: u64) -> Vec<CommittedTransaction> {
 
 /// Waits until a node has the snapshot of this height. Returns its entry in `snapshot list`.
 fn wait_for_snapshot(net: &Testnet, node: &str, height: u64) -> Value {
-    eventually(
-        &format!("{node} has the snapshot of height {height}"),
-        || {
-            let list = net.ok(&format!("snapshot list --node {node}"));
-            let snapshots = list["snapshots"].as_array().unwrap();
-            let found = snapshots.iter().find(|s| s["height"] == height);
-            found.cloned().ok_or_else(|| list.to_string())
-        },
-    )
+    let find = |list: &Value| {
+        let mut all = array(list, "snapshots").iter();
+        all.find(|s| s["height"] == height).cloned()
+    };
+    let condition = format!("{node} has the snapshot of height {height}");
+    let line = format!("snapshot list --node {node}");
+    find(&net.wait_for(&condition, &line, |list| find(list).is_some())).unwrap()
 }
 
-/// Requests a path from a node's HTTP API.
-fn get_json(net: &Testnet, node: &str, path: &str) -> Value {
-    client(net, node).get(path).unwrap()
+fn status_of(net: &Testnet, node: &str) -> Value {
+    net.client(node).get("/v1/status").unwrap()
 }
 
-fn client(net: &Testnet, node: &str) -> Client {
-    Client::new(node, text(&net.node(node), "http"))
+/// Returns a node's first block. Asserts that it has none from before the first snapshot.
+fn earliest_after_snapshot(net: &Testnet, node: &str) -> u64 {
+    let status = status_of(net, node);
+    let earliest = number(&status, "earliest_block");
+    assert!(earliest > 10, "{status}");
+    earliest
 }
 
 #[test]
 fn all_nodes_take_equal_snapshots_that_can_be_listed_and_shown() {
     let net = up();
     let (sender, events) = mpsc::channel();
-    let listener = client(&net, "node1");
+    let listener = net.client("node1");
     std::thread::spawn(move || {
         listener.events("", |_, data| {
             let event: Value = serde_json::from_str(data).unwrap();
@@ -100,30 +97,17 @@ fn all_nodes_take_equal_snapshots_that_can_be_listed_and_shown() {
 fn a_new_node_joins_from_a_snapshot_under_load_and_becomes_a_validator() {
     let net = up();
     let load = Load::start(&net);
-    eventually("the first snapshot exists", || {
-        let list = net.ok("snapshot list");
-        let any = list["snapshots"].as_array().is_some_and(|s| !s.is_empty());
-        any.then_some(()).ok_or_else(|| list.to_string())
+    net.wait_for("the first snapshot exists", "snapshot list", |list| {
+        !array(list, "snapshots").is_empty()
     });
     let added = net.ok("testnet add --sync snapshot --validator");
     assert_eq!(text(&added, "name"), "node4", "{added}");
     assert_eq!(added["validator"], true, "{added}");
-    let status = get_json(&net, "node4", "/v1/status");
-    let earliest = number(&status, "earliest_block");
-    assert!(
-        earliest > 10,
-        "the node has blocks from before its snapshot: {status}"
-    );
+    earliest_after_snapshot(&net, "node4");
     load.wait_for(20);
-    let acknowledged = load.finish();
-    let highest = acknowledged.iter().map(|a| a.height).max().unwrap();
-    net.assert_agreement(highest, 5);
-    net.assert_still_committed(&acknowledged);
+    net.assert_all_have(&load.finish(), 5);
     // A quorum is four of five validators. Without node0, the next block needs the vote of node4.
-    net.kill("node0");
-    let committed = net.transfer("alice", "bob", 1);
-    net.start("node0");
-    net.assert_agreement(committed.height, 5);
+    net.assert_goes_on_without("node0", 5);
 }
 
 #[test]
@@ -132,15 +116,10 @@ fn a_wiped_validator_syncs_from_a_snapshot_and_votes_again() {
     let early = transfer_until(&net, 25);
     wait_for_snapshot(&net, "node0", 20);
     net.ok("testnet stop node3");
-    wipe(&net, "node3");
+    net.wipe("node3");
     net.start("node3");
     net.wait_for_vote_of("node3");
-    let status = get_json(&net, "node3", "/v1/status");
-    let earliest = number(&status, "earliest_block");
-    assert!(
-        earliest > 10,
-        "the node has blocks from before its snapshot: {status}"
-    );
+    let earliest = earliest_after_snapshot(&net, "node3");
     let query = format!("query tx {} --node node3", early[0].id);
     let unknown = net.fails(&query, 3, "not_found");
     let message = text(&unknown["error"], "message");
@@ -148,13 +127,9 @@ fn a_wiped_validator_syncs_from_a_snapshot_and_votes_again() {
         message.contains(&format!("begin at height {earliest}")),
         "{message}"
     );
-    let head = net.transfer("alice", "bob", 1).height;
-    net.assert_agreement(head, 4);
+    net.assert_goes_on(4);
     // A quorum is three of four validators. Without node0, the next block needs the vote of node3.
-    net.kill("node0");
-    let committed = net.transfer("alice", "bob", 1);
-    net.start("node0");
-    net.assert_agreement(committed.height, 4);
+    net.assert_goes_on_without("node0", 4);
 }
 
 #[test]
@@ -164,9 +139,7 @@ fn nodes_restart_from_their_snapshots_after_kill_9() {
     let snapshot = wait_for_snapshot(&net, "node2", 20);
     net.kill_all();
     net.ok("testnet --detach");
-    let highest = transfers.last().unwrap().height;
-    net.assert_agreement(highest, 4);
-    net.assert_still_committed(&transfers);
+    net.assert_all_have(&transfers, 4);
     assert_eq!(wait_for_snapshot(&net, "node2", 20), snapshot);
     transfers.extend(transfer_until(&net, 31));
     wait_for_snapshot(&net, "node2", 30);
@@ -177,8 +150,7 @@ fn nodes_restart_from_their_snapshots_after_kill_9() {
 
 #[test]
 fn generated_records_exist_from_the_first_block() {
-    let net = Testnet::empty();
-    net.ok("testnet --detach --validators 1 --entries 1000 --snapshot-interval 10");
+    let net = Testnet::up_with("--validators 1 --entries 1000 --snapshot-interval 10");
     let generated = Generated::of(1_000);
     for number in [0, 999] {
         let record = net.ok(&format!("query record generated {}", generated.key(number)));
@@ -213,22 +185,21 @@ fn backfill_fetches_the_blocks_from_before_the_snapshot() {
     wait_for_snapshot(&net, "node0", 20);
     // Without `--backfill`, a node lacks the blocks from before its snapshot, and its error says so.
     net.ok("testnet add --sync snapshot");
-    let earliest = number(&get_json(&net, "node4", "/v1/status"), "earliest_block");
-    assert!(earliest > 10, "{earliest}");
+    let earliest = earliest_after_snapshot(&net, "node4");
     let pruned = net.fails("query block 1 --node node4", 3, "pruned");
     let message = text(&pruned["error"], "message");
     assert!(message.contains(&earliest.to_string()), "{message}");
 
     // With `--sync blocks`, a node executes every block although its peers offer snapshots.
     net.ok("testnet add whole --sync blocks");
-    let status = get_json(&net, "whole", "/v1/status");
+    let status = status_of(&net, "whole");
     assert_eq!(status["earliest_block"], 1, "{status}");
     assert_eq!(status["origin"]["from"], "genesis", "{status}");
     net.wait_for_log_line("whole", "configured to execute every block");
 
     net.ok("testnet add --sync snapshot --backfill");
     eventually("node5 has every block", || {
-        let status = get_json(&net, "node5", "/v1/status");
+        let status = status_of(&net, "node5");
         let done = status["backfill"]["earliest"] == 1;
         done.then_some(()).ok_or_else(|| status.to_string())
     });
@@ -237,11 +208,7 @@ fn backfill_fetches_the_blocks_from_before_the_snapshot() {
         assert_eq!(CommittedTransaction::from_json(&found), *transfer);
     }
     let audit = net.ok("verify ledger node5");
-    assert_eq!(
-        (&audit["ok"], number(&audit, "from")),
-        (&Value::Bool(true), 1),
-        "{audit}"
-    );
+    assert_has(&audit, &json!({"ok": true, "from": 1}));
     // The blocks are still there after a crash.
     net.kill("node5");
     net.start("node5");
@@ -258,15 +225,14 @@ fn new_nodes_execute_every_block_if_no_peer_has_a_snapshot() {
             "no peer offers a snapshot, although this node is configured to use one",
         ),
     ] {
-        let net = Testnet::empty();
-        net.ok("testnet --detach --validators 1 --snapshot-interval 1000000");
+        let net = Testnet::up_with("--validators 1 --snapshot-interval 1000000");
         net.ok(&format!("testnet add --sync {sync}"));
         let line = net.wait_for_log_line(
             "node1",
             "starting from the genesis and executing all blocks",
         );
         assert!(line.contains(reason), "{line}");
-        let status = get_json(&net, "node1", "/v1/status");
+        let status = status_of(&net, "node1");
         assert_eq!(status["earliest_block"], 1, "{status}");
         let head = transfer_until(&net, 5).last().unwrap().height;
         net.assert_agreement(head, 2);
@@ -308,8 +274,7 @@ fn the_snapshot_interval_can_change_on_a_running_chain() {
     }
     // A new node can still join from a snapshot.
     net.ok("testnet add --sync snapshot");
-    let status = get_json(&net, "node4", "/v1/status");
-    assert!(number(&status, "earliest_block") > 10, "{status}");
+    earliest_after_snapshot(&net, "node4");
 }
 
 /// With `--trust`, a node trusts a block hash instead of the genesis. It does not join a chain with another block at that height.
@@ -324,7 +289,7 @@ fn a_new_node_joins_only_a_chain_that_has_its_trusted_block() {
         "testnet add --sync snapshot --trust {height}:{hash}"
     ));
     assert_eq!(text(&added, "name"), "node4", "{added}");
-    let status = get_json(&net, "node4", "/v1/status");
+    let status = status_of(&net, "node4");
     let earliest = number(&status, "earliest_block");
     assert!(
         earliest > height,
@@ -338,14 +303,10 @@ fn a_new_node_joins_only_a_chain_that_has_its_trusted_block() {
     let refused = net.fails(&add, 1, "timeout");
     let message = text(&refused["error"], "message");
     assert!(message.contains("trusted block"), "{message}");
-    eventually(
-        "node5 logs that the trusted block is not on the chain",
-        || {
-            let log = net.ok("testnet logs node5 --lines 100").to_string();
-            let is_logged =
-                log.contains("a block that is not the trusted one") && log.contains(hash);
-            is_logged.then_some(()).ok_or(log)
-        },
-    );
+    let condition = "node5 logs that the trusted block is not on the chain";
+    net.wait_for(condition, "testnet logs node5 --lines 100", |log| {
+        let log = log.to_string();
+        log.contains("a block that is not the trusted one") && log.contains(hash)
+    });
     assert_eq!(net.node("node5")["height"], 0);
 }

@@ -2,18 +2,16 @@
 
 use crate::{
     net::Testnet,
-    program::{number, text},
+    program::{assert_has, number, text},
     wait::eventually,
 };
-use client::Client;
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::fs;
 
 /// Lists the keys and values in the space `notes`. Asserts that the node proves the list complete.
 fn notes(net: &Testnet, node: &str) -> Vec<(String, String)> {
     let list = net.ok(&format!("query space notes --all --node {node}"));
-    let proven = (&list["verified"], &list["complete"]);
-    assert_eq!(proven, (&Value::Bool(true), &Value::Bool(true)), "{list}");
+    assert_has(&list, &json!({"verified": true, "complete": true}));
     let records = list["records"].as_array().unwrap().iter();
     let key_and_value = |r: &Value| (text(r, "key").to_owned(), text(r, "value").to_owned());
     records.map(key_and_value).collect()
@@ -27,14 +25,13 @@ fn put(net: &Testnet, key: &str, value: &str) -> u64 {
 
 #[test]
 fn a_node_can_follow_one_space_and_prove_that_it_is_complete() {
-    let net = Testnet::empty();
-    net.ok("testnet --detach --snapshot-interval 10 --entries 20000");
+    let net = Testnet::up_with("--snapshot-interval 10 --entries 20000");
     net.ok("tx space create notes --from alice");
     for (key, value) in [("k1", "one"), ("k2", "two"), ("k3", "three")] {
         put(&net, key, value);
     }
     let added = net.ok("testnet add --space notes");
-    assert_eq!(added["spaces"], serde_json::json!(["notes"]), "{added}");
+    assert_eq!(added["spaces"], json!(["notes"]), "{added}");
     // node4 gets its records from snapshots, so it sees a new record only after the next one.
     let put_and_wait = |condition: &str, key: &str, value: &str| {
         let height = put(&net, key, value);
@@ -51,10 +48,7 @@ fn a_node_can_follow_one_space_and_prove_that_it_is_complete() {
     put_and_wait("node4 has the new record", "k4", "four");
     put_and_wait("node4 has the changed record", "k1", "uno");
     let record = net.ok("query record notes k1 --node node4");
-    assert_eq!(
-        (&record["value"], &record["verified"]),
-        (&"uno".into(), &Value::Bool(true))
-    );
+    assert_has(&record, &json!({"value": "uno", "verified": true}));
     let absent = net.fails("query record notes nothing --node node4", 3, "not_found");
     assert_eq!(absent["verified"], true, "{absent}");
 
@@ -68,12 +62,7 @@ fn a_node_can_follow_one_space_and_prove_that_it_is_complete() {
         net.ok(&format!("testnet stop {node}"));
     }
     net.start("node4");
-    eventually("node4 answers without peers", || {
-        let output = net.run("query space notes --node node4 --json");
-        (output.exit_code == Some(0))
-            .then_some(())
-            .ok_or(output.stdout)
-    });
+    net.wait_for_success("query space notes --node node4 --json");
     assert_eq!(notes(&net, "node4"), before);
 }
 
@@ -86,15 +75,10 @@ fn older_snapshots_can_be_queried(net: &Testnet, newest: u64) {
     assert!(older.is_some(), "node4 has kept no earlier snapshot");
     let older = older.unwrap();
     let [found, expected] = ["node4", "node0"].map(|node| net.ok(&query(node, older)));
-    assert_eq!(
-        (
-            &found["value"],
-            &found["verified"],
-            number(&found, "height")
-        ),
-        (&expected["value"], &Value::Bool(true), older)
-    );
-    let light: Value = Client::new("node4", text(&net.node("node4"), "http"))
+    let expected = json!({"value": expected["value"], "verified": true, "height": older});
+    assert_has(&found, &expected);
+    let light: Value = net
+        .client("node4")
         .get(&format!("/v1/light/{older}"))
         .unwrap();
     assert_eq!(number(&light, "height"), older, "{light}");

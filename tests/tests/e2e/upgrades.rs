@@ -3,7 +3,7 @@
 use crate::{
     by_hand::StandaloneNode,
     net::Testnet,
-    program::{number, text},
+    program::{assert_has, number, text},
     wait::eventually,
 };
 use client::Client;
@@ -12,15 +12,11 @@ use serde_json::{Value, json};
 use std::{fs, net::TcpListener, time::Duration};
 
 fn old_chain() -> Testnet {
-    Testnet::up_on_own_ports("--protocol 5 --snapshot-interval 5")
-}
-
-fn client(net: &Testnet, node: &str) -> Client {
-    Client::new(node, text(&net.node(node), "http"))
+    Testnet::up_with("--protocol 5 --snapshot-interval 5")
 }
 
 fn protocol_of_block(net: &Testnet, height: u64) -> u32 {
-    let block = client::light_block(&client(net, "node0"), &height.to_string());
+    let block = client::light_block(&net.client("node0"), &height.to_string());
     block.unwrap().header.protocol_version
 }
 
@@ -61,10 +57,10 @@ fn wait_for_problem(url: &str, words: &str) -> Vec<String> {
 
 fn fork_of(net: &Testnet) -> Testnet {
     net.ok("snapshot take --node node0");
-    let fork = net.second();
+    let fork = Testnet::empty();
     fork.ok(&format!(
         "testnet --detach --validators 1 --fork {}",
-        client(net, "node0").url()
+        net.client("node0").url()
     ));
     fork
 }
@@ -133,12 +129,7 @@ fn everything_crosses_the_switch() {
         assert_eq!(net.ok(&format!("query history {node}"))["verified"], true);
     }
     assert_eq!(fork_of(&net).ok("query upgrade")["protocol"], 6);
-    eventually("the follower has the new record", || {
-        let output = net.run("query record notes new --node follower");
-        (output.exit_code == Some(0))
-            .then_some(())
-            .ok_or(output.stderr)
-    });
+    net.wait_for_success("query record notes new --node follower");
 
     net.ok("testnet stop follower");
     net.ok("testnet add joined --sync snapshot");
@@ -157,23 +148,13 @@ fn everything_crosses_the_switch() {
 #[test]
 fn approvals_spread_survive_a_crash_of_all_nodes_and_lapse() {
     let net = old_chain();
-    wait_for_column(
-        &net,
-        "node0",
-        "supports",
-        &json!([NEWEST, NEWEST, NEWEST, NEWEST]),
-    );
+    wait_for_column(&net, "node0", "supports", &Value::from(vec![NEWEST; 4]));
     net.fails("tx upgrade --from alice", 3, "not_a_validator");
     net.fails("tx upgrade 99 --force", 3, "unsupported_protocol");
     net.ok("tx upgrade --from node3 --valid-for 8 --node node0");
     let own = net.dir().join("node0");
-    let first = net
-        .program()
-        .json(&["tx", "upgrade", "--dir", own.to_str().unwrap()], 0);
-    assert_eq!(
-        (text(&first, "status"), &first["height"]),
-        ("pending", &Value::Null)
-    );
+    let first = net.json(&["tx", "upgrade", "--dir", own.to_str().unwrap()], 0);
+    assert_has(&first, &json!({"status": "pending", "height": null}));
     for _ in 0..9 {
         net.transfer("alice", "bob", 1);
     }

@@ -2,10 +2,9 @@
 
 use crate::{
     net::{CommittedTransaction, Testnet},
-    program::{assert_fields, number, split_args, text},
-    wait::eventually,
+    program::{assert_fields, assert_has, number, split_args, text},
 };
-use serde_json::Value;
+use serde_json::{Value, json};
 
 const TX_FIELDS: &str = "id status code message height block_hash state_root elapsed_ms";
 
@@ -24,8 +23,7 @@ fn the_commands_of_the_readme_work() {
     check_keys(&net);
     check_light_client(&net, &CommittedTransaction::from_json(&sent));
 
-    let head = net.transfer("alice", "bob", 1).height;
-    net.assert_agreement(head, 4);
+    net.assert_goes_on(4);
     let roots = net.ok("verify roots");
     assert_fields(&roots, "height agree root nodes");
     assert_fields(&roots["nodes"][0], "name root");
@@ -43,11 +41,7 @@ fn the_commands_of_the_readme_work() {
     assert!(processes.is_empty(), "these nodes still run: {processes:?}");
     let ledger = net.ok("verify ledger node0");
     assert_fields(&ledger, "blocks from to ok error");
-    assert_eq!(
-        (&ledger["ok"], &ledger["from"]),
-        (&Value::Bool(true), &Value::from(1)),
-        "{ledger}"
-    );
+    assert_has(&ledger, &json!({"ok": true, "from": 1}));
     net.fails("tx transfer alice bob 1", 5, "unreachable");
     let down = net.status();
     assert_eq!(down["agreement"], Value::Null, "{down}");
@@ -94,11 +88,7 @@ fn check_accounts(net: &Testnet, sent: &Value) {
         &bob,
         "name address balance nonce height state_root verified",
     );
-    assert_eq!(
-        (&bob["balance"], &bob["verified"]),
-        (&Value::from(1_000_005), &Value::Bool(true)),
-        "{bob}"
-    );
+    assert_has(&bob, &json!({"balance": 1_000_005, "verified": true}));
     let before = number(sent, "height") - 1;
     let earlier = net.ok(&format!("query account bob --height {before}"));
     assert_eq!(earlier["balance"], 1_000_000, "{earlier}");
@@ -147,19 +137,11 @@ fn check_spaces(net: &Testnet, height: u64) {
         &space,
         "space owner writers changes height state_root verified",
     );
-    assert_eq!(
-        (&space["changes"], &space["verified"]),
-        (&Value::from(6), &Value::Bool(true)),
-        "{space}"
-    );
+    assert_has(&space, &json!({"changes": 6, "verified": true}));
     let keys = |line: &str| {
         let list = net.ok(line);
         assert_fields(&list, "space records height state_root verified complete");
-        assert_eq!(
-            (&list["verified"], &list["complete"]),
-            (&Value::Bool(true), &Value::Bool(true)),
-            "{list}"
-        );
+        assert_has(&list, &json!({"verified": true, "complete": true}));
         let records = list["records"].as_array().unwrap();
         let keys = records.iter().map(|r| text(r, "key").to_owned());
         keys.collect::<Vec<_>>()
@@ -178,11 +160,7 @@ fn check_light_client(net: &Testnet, sent: &CommittedTransaction) {
         &report,
         "from to hash headers_checked validator_set_changes verified",
     );
-    assert_eq!(
-        (&report["from"], &report["verified"]),
-        (&Value::from(0), &Value::Bool(true)),
-        "{report}"
-    );
+    assert_has(&report, &json!({"from": 0, "verified": true}));
     let nodes = report["nodes"].as_array().unwrap();
     assert_eq!(nodes.len(), 4, "{report}");
     let trust = format!("{}:{}", sent.height, sent.block_hash);
@@ -235,20 +213,12 @@ fn check_keys(net: &Testnet) {
 fn followers_accept_transactions_and_can_become_validators() {
     let net = Testnet::up();
     let added = net.ok("testnet add --sync blocks");
-    assert_eq!(
-        (text(&added, "name"), &added["validator"]),
-        ("node4", &Value::Bool(false))
-    );
+    assert_has(&added, &json!({"name": "node4", "validator": false}));
     let sent = CommittedTransaction::from_json(&net.ok("tx transfer alice bob 5 --node node4"));
     net.assert_agreement(sent.height, 5);
 
     net.ok("tx validator add node4");
-    eventually("node4 votes", || {
-        let node = net.node("node4");
-        (node["validator"] == true)
-            .then_some(())
-            .ok_or_else(|| node.to_string())
-    });
+    net.wait_for_node("node4", "votes", |node| node["validator"] == true);
     net.fails("tx validator add node4", 3, "nothing_to_change");
     net.fails("keys add node4", 1, "exists");
     net.fails("testnet add alice", 1, "exists");
@@ -331,11 +301,7 @@ fn concurrent_transfers_that_do_not_wait_all_arrive() {
     for command in running {
         command.finish_json(0);
     }
-    eventually("all transfers arrive", || {
-        let balance = number(&net.ok("query account bob"), "balance");
-        let missing = 1_000_000 + TRANSFERS - balance;
-        (missing == 0)
-            .then_some(())
-            .ok_or_else(|| format!("{missing} are missing"))
+    net.wait_for("all transfers arrive", "query account bob", |bob| {
+        bob["balance"] == 1_000_000 + TRANSFERS
     });
 }

@@ -3,22 +3,18 @@
 
 use crate::{
     net::Testnet,
+    process::ChildProcess,
     program::{number, split_args, text},
     wait::eventually,
 };
-use client::{Client, Options, Sender, api::Account, paths};
+use client::{Options, Sender, api::Account, paths};
 use ledger::{hash::Address, keys::PublicKey, transaction::Operation, units::Amount};
 use serde_json::Value;
-use std::{
-    fs,
-    path::PathBuf,
-    process::{Child, Stdio},
-    time::Duration,
-};
+use std::{fs, path::PathBuf, process::Stdio, time::Duration};
 
 #[test]
 fn followers_end_and_readers_go_on_when_the_chain_goes_back() {
-    let net = Testnet::up_on_own_ports("--validators 1");
+    let net = Testnet::up_with("--validators 1");
     net.ok("tx space create notes");
     net.ok("testnet save early");
     queries_take_a_minimum_height(&net);
@@ -33,14 +29,10 @@ fn followers_end_and_readers_go_on_when_the_chain_goes_back() {
     ];
     let start = |(index, line): (usize, &String)| Following::start(&net, line, index);
     let followers: Vec<Following> = lines.iter().enumerate().map(start).collect();
-    let client = Client::new("node0", text(&net.node("node0"), "http"));
+    let client = net.client("node0");
     let key = node::config::read_key(&net.dir().join("keys/alice")).unwrap();
     let (to, amount) = (Address([7; 32]), Amount(5000));
-    let options = Options {
-        nonce: None,
-        valid_for: None,
-        wait: Some(Duration::from_secs(60)),
-    };
+    let options = Options::waiting(Some(Duration::from_secs(60)));
     let sender = Sender::new(&client).unwrap();
     let paid = sender.send(&key, &[Operation::Transfer { to, amount }], options);
     assert_eq!(client.min_height(), paid.unwrap().height);
@@ -96,7 +88,7 @@ fn queries_take_and_show_what_people_paste(net: &Testnet) {
 
 /// A command that follows the chain. It is killed if the test fails.
 struct Following {
-    child: Child,
+    child: ChildProcess,
     output: PathBuf,
 }
 
@@ -104,13 +96,9 @@ impl Following {
     /// Returns when the command has printed its first document.
     fn start(net: &Testnet, line: &str, index: usize) -> Self {
         let output = net.temp_path(&format!("follower{index}"));
-        let child = net
-            .program()
-            .command(&split_args(&format!("{line} --json")))
-            .stdout(fs::File::create(&output).unwrap())
-            .stderr(Stdio::null())
-            .spawn()
-            .unwrap();
+        let mut command = net.command(&split_args(&format!("{line} --json")));
+        command.stdout(fs::File::create(&output).unwrap());
+        let child = ChildProcess::start(command.stderr(Stdio::null()));
         let following = Self { child, output };
         eventually(&format!("`{line}` prints something"), || {
             following.last_line().ok_or_else(String::new)
@@ -123,16 +111,6 @@ impl Following {
     }
 
     fn finish(mut self) -> (Option<i32>, Value) {
-        let status = eventually("the follower ends", || {
-            self.child.try_wait().unwrap().ok_or_else(String::new)
-        });
-        (status.code(), self.last_line().unwrap())
-    }
-}
-
-impl Drop for Following {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+        (self.child.exit_code(), self.last_line().unwrap())
     }
 }

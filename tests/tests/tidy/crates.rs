@@ -1,6 +1,6 @@
 //! Checks the dependencies of each crate, and code that is allowed only in some files.
 
-use crate::files::{File, assert_none, patterns, root, rust};
+use crate::files::{File, assert_none, files, patterns, root, rust};
 use std::{collections::BTreeSet, fs};
 
 /// Each entry names a crate, the crates of this repository that it may depend on, and libraries that it must not use. Dependencies of tests
@@ -14,6 +14,7 @@ fn crates_import_whom_they_may() {
         "ledger",
         "node",
         "p2p",
+        "recovery",
         "snapshot",
     ];
     let runtime = ["tokio", "libp2p", "axum", "hyper", "futures-util", "ureq"];
@@ -22,8 +23,8 @@ fn crates_import_whom_they_may() {
         "arc-malachitebft-core-types",
     ];
     let http = ["axum", "hyper", "utoipa"];
-    let rules: [(&str, &[&str], Vec<&str>); 7] = [
-        ("ledger", &[], [&runtime[..], &consensus].concat()),
+    let rules: [(&str, &[&str], Vec<&str>); 8] = [
+        ("ledger/core", &[], [&runtime[..], &consensus].concat()),
         (
             "snapshot",
             &["ledger"],
@@ -50,8 +51,28 @@ fn crates_import_whom_they_may() {
             [&consensus[..], &["axum", "clap", "libp2p", "sled", "tokio"]].concat(),
         ),
         (
+            "cli/recovery",
+            &["client", "ledger", "node", "snapshot"],
+            vec![
+                "clap",
+                "console",
+                "indicatif",
+                "signal-hook",
+                "libp2p",
+                "sled",
+                "axum",
+            ],
+        ),
+        (
             "cli",
-            &["api-types", "client", "ledger", "node", "snapshot"],
+            &[
+                "api-types",
+                "client",
+                "ledger",
+                "node",
+                "recovery",
+                "snapshot",
+            ],
             [&consensus[..], &["libp2p", "sled", "axum"]].concat(),
         ),
     ];
@@ -128,7 +149,7 @@ fn only_what_reads_the_own_log_takes_blocks_as_verified() {
         "node/src/replica/proposal.rs",
         "node/src/replica/tests/mod.rs",
         "node/src/replica/tests/late.rs",
-        "node/src/runtime/recovery/mod.rs",
+        "node/src/runtime/storage/recovery/mod.rs",
         "tests/src/simulation/disk.rs",
         "tests/src/simulation/fetching.rs",
     ];
@@ -147,6 +168,46 @@ fn only_what_reads_the_own_log_takes_blocks_as_verified() {
     let idle = may.iter().filter(|path| !calls(path));
     let idle: Vec<_> = idle.map(|path| (*path).to_owned()).collect();
     assert_none("allowed, and not needed any more", &idle);
+}
+
+/// Only one module of each language knows that newer operations are writes to the space without a
+/// name, and which code stands for a failed program. Tests may build such bytes.
+#[test]
+fn only_the_decoders_know_how_meanings_are_encoded() {
+    let decoders = [
+        "ledger/src/meaning/",
+        "node/clients/python/tintype/meaning.py",
+        "node/clients/javascript/src/meaning.js",
+    ];
+    let encodings = patterns(&[
+        "space.is_empty()",
+        "space: String::new()",
+        ".program_action()",
+        ".approved_fees()",
+        ".validator_change()",
+        ".receipts_json()",
+        ".is_receipts_page()",
+        "receipt::PROGRAM_FAILED",
+        "{PROGRAM_FAILED",
+        "\"call/",
+        "`call/",
+        "Put(\"\"",
+        "space === ''",
+        "space !== ''",
+        "space: ''",
+        "=== 'unsound_change'",
+    ]);
+    let is_source = |file: &File| [".rs", ".py", ".js"].iter().any(|end| file.is(end));
+    let (inside, outside): (Vec<File>, Vec<File>) = files()
+        .into_iter()
+        .filter(|file| is_source(file) && !file.is_test() && !file.is_within("tests/"))
+        .partition(|file| decoders.iter().any(|path| file.is_within(path)));
+    for path in decoders {
+        let knows = |file: &File| file.is_within(path) && !file.find(&encodings).is_empty();
+        assert!(inside.iter().any(knows), "the patterns do not fit {path}");
+    }
+    let breaches: Vec<_> = outside.iter().flat_map(|f| f.find(&encodings)).collect();
+    assert_none("encodings outside of the decoders", &breaches);
 }
 
 /// Every decoder has a fuzz target, and every target has a decoder.

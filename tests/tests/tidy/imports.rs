@@ -11,7 +11,7 @@ use crate::{
 const ORDERS: [(&str, &str); 7] = [
     (
         "ledger/src",
-        "test_chain > light > state > {block, envelope, upgrade, validator_change} > {fees, program} > transaction > {certificate, picture} > genesis > validators > {keys, store}",
+        "test_chain > light > state > {block, envelope, upgrade} > meaning > {fees, program, validator_change} > transaction > {certificate, picture} > genesis > validators > {keys, store}",
     ),
     (
         "snapshot/src",
@@ -27,8 +27,8 @@ const ORDERS: [(&str, &str); 7] = [
     ),
     (
         "node/src/runtime",
-        "serve > {open_node, spaces} > {full_node, pruning} > health > sync > network > recovery > replica_thread > \
-         transactions > {snapshots, chain_view} > monitoring",
+        "serve > {health, sync, network, replica_thread} > services > storage > {transactions, upgrades} > \
+         {snapshots, chain_view} > monitoring > {threads, error}",
     ),
     (
         "node/src/replica",
@@ -37,8 +37,7 @@ const ORDERS: [(&str, &str); 7] = [
     ),
     (
         "cli/src",
-        "args > commands > {bench, differences, operation_text} > sender > {context, names, proofs} > nodes > testnet > recovery > interrupt > \
-         {output, transaction_text}",
+        "args > commands > {bench, text} > {names, nodes} > testnet > {log, output}",
     ),
 ];
 

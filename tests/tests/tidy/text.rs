@@ -47,6 +47,9 @@ fn files_are_short() {
         let lines = file.text.lines().count();
         let lines_max = if file.is(".rs") {
             CODE_LINES_MAX
+        } else if file.path == "docs/commands.md" {
+            // It is generated, and as long as there are commands.
+            return None;
         } else if file.is(".md") || file.is(".toml") {
             TEXT_LINES_MAX
         } else {
@@ -79,7 +82,7 @@ fn no_test_sleeps_to_let_something_happen() {
         ("node/tests/runtime/net.rs", "asks again until a deadline"),
         ("p2p/src/task/tests.rs", "asks again until a deadline"),
         ("p2p/tests/loopback/net.rs", "asks again until a deadline"),
-        ("tests/tests/e2e/wait.rs", "asks again until a deadline"),
+        ("tests/harness/src/wait.rs", "asks again until a deadline"),
         (
             "tests/hostile/src/pause.rs",
             "no test: attacks are paced by the clock",

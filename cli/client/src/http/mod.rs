@@ -25,7 +25,7 @@ use std::{
     sync::{Arc, Mutex},
     time::{Duration, Instant},
 };
-use ureq::{Agent, Body, http::Response};
+use ureq::{Agent, Body, SendBody, http::Response};
 
 /// The default timeout of a request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
@@ -271,17 +271,30 @@ impl Client {
         body: &B,
         limit: Duration,
     ) -> std::result::Result<T, PostFailure> {
+        let (status, body) = self.send_body(path, SendBody::from_json(body), limit)?;
+        self.decode(path, status, &body).map_err(|error| {
+            match (400..500).contains(&status) && error.kind == ErrorKind::Refused {
+                true => PostFailure::Refused(error),
+                false => PostFailure::Unclear(error),
+            }
+        })
+    }
+
+    fn send_body(
+        &self,
+        path: &str,
+        body: std::result::Result<SendBody<'_>, ureq::Error>,
+        limit: Duration,
+    ) -> std::result::Result<(u16, Vec<u8>), PostFailure> {
         let agent = self.agent.clone().map_err(PostFailure::NotSent)?;
         let url = format!("{}{path}", self.url);
         let mut request = agent.post(&url);
         if let Some(token) = &self.token {
             request = request.header("Authorization", format!("Bearer {token}"));
         }
-        let response = request
-            .config()
-            .timeout_global(Some(self.timeout(limit)))
-            .build()
-            .send_json(body)
+        let request = request.config().timeout_global(Some(self.timeout(limit)));
+        let response = body
+            .and_then(|body| request.build().send(body))
             .map_err(|error| match failures::is_before_connection(&error) {
                 true => PostFailure::NotSent(self.unanswered(&agent, &error)),
                 false => PostFailure::Unclear(self.unanswered(&agent, &error)),
@@ -294,15 +307,8 @@ impl Client {
                 false => PostFailure::Unclear(error),
             });
         }
-        let (status, body) = self
-            .read_response(path, response)
-            .map_err(PostFailure::Unclear)?;
-        self.decode(path, status, &body).map_err(|error| {
-            match (400..500).contains(&status) && error.kind == ErrorKind::Refused {
-                true => PostFailure::Refused(error),
-                false => PostFailure::Unclear(error),
-            }
-        })
+        self.read_response(path, response)
+            .map_err(PostFailure::Unclear)
     }
 
     pub fn status(&self, limit: Duration) -> Result<api_types::Status> {
@@ -370,11 +376,13 @@ impl Client {
         if !(200..300).contains(&status) {
             return Err(self.error_from(path, status, body));
         }
-        serde_json::from_slice(body).map_err(|e| {
-            let message = format!("unexpected response of {} to {path}: {e}", self.label());
-            Error::failed("bad_answer", message)
-                .help("the node may run another version of this program")
-        })
+        serde_json::from_slice(body).map_err(|error| self.unexpected(path, &error))
+    }
+
+    fn unexpected(&self, path: &str, why: &serde_json::Error) -> Error {
+        let message = format!("unexpected response of {} to {path}: {why}", self.label());
+        Error::failed("bad_answer", message)
+            .help("the node may run another version of this program")
     }
 
     /// Converts an HTTP error response to an error.

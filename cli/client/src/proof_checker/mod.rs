@@ -110,7 +110,7 @@ impl<'a> ProofChecker<'a> {
     }
 
     /// A checker with the same trust, for the answers of another node.
-    pub(crate) fn asking<'b>(&self, client: &'b Client) -> ProofChecker<'b> {
+    pub fn asking<'b>(&self, client: &'b Client) -> ProofChecker<'b> {
         ProofChecker {
             genesis: self.genesis.clone(),
             trusted_block: self.trusted_block,
@@ -182,15 +182,14 @@ impl<'a> ProofChecker<'a> {
             Some(state_proof) => self.verify_proof(state_proof, show)?,
             None => self.accept(unproven(format!("it has no proof that {}", error.message)))?,
         };
-        if proven
-            .as_ref()
-            .is_some_and(|proven| proven.value().is_some())
-        {
-            return Err(self.invalid_answer(
-                "it reports that there is no such entry, but the proof shows one",
-            ));
+        match proven {
+            Some(proven) if proven.value().is_some() => Err(self
+                .invalid_answer("it reports that there is no such entry, but the proof shows one")),
+            proven => Ok(Self::absence(error, state_proof, proven.is_some())),
         }
-        let verified = proven.is_some();
+    }
+
+    fn absence(error: Error, state_proof: Option<&StateProof>, verified: bool) -> Error {
         let mut details = json!({"verified": verified});
         if let (Some(state_proof), Some(fields)) = (state_proof, details.as_object_mut()) {
             fields.insert("height".into(), json!(state_proof.height));
@@ -198,7 +197,7 @@ impl<'a> ProofChecker<'a> {
         }
         let proof = if verified { "proven" } else { "not proven" };
         let message = format!("{} ({proof})", error.message);
-        Ok(Error { message, ..error }.with_details(&details))
+        Error { message, ..error }.with_details(&details)
     }
 
     /// Verifies the proof of an answer with `verify`, against the state that the certificate covers. Returns `None` if something is

@@ -20,6 +20,7 @@ use ledger::{
     codec,
     hash::TxId,
     keys::SecretKey,
+    meaning::Reason,
     transaction::{Operation, SignedTransaction},
     units::{Amount, Nonce},
 };
@@ -203,7 +204,7 @@ impl<'a> Delivery<'a> {
     /// The answer to a repeated `POST` says less about a failure in a block than a lookup does.
     fn explained(&self, verdict: Verdict) -> Verdict {
         let has_failed = verdict.status == TransactionStatusKind::Failed && !verdict.is_rejected();
-        let may_have_receipt = verdict.code.as_deref() == Some("unsound_change");
+        let may_have_receipt = verdict.code == Some(crate::code_text(Reason::Program.code()));
         if !has_failed || verdict.failed_operation.is_some() && !may_have_receipt {
             return verdict;
         }

@@ -53,6 +53,17 @@ pub struct Options {
     pub wait: Option<Duration>,
 }
 
+impl Options {
+    /// The account's next nonce and the usual validity, with this [`Self::wait`].
+    pub const fn waiting(wait: Option<Duration>) -> Self {
+        Self {
+            nonce: None,
+            valid_for: None,
+            wait,
+        }
+    }
+}
+
 /// Signs and sends transactions.
 pub struct Sender {
     /// The node to send through, and those that can replace it.

@@ -67,11 +67,7 @@ fn scripted(replies: &[Reply]) -> (Client, Posted) {
 }
 
 fn options(wait: Option<Duration>) -> Options {
-    Options {
-        nonce: None,
-        valid_for: None,
-        wait,
-    }
+    Options::waiting(wait)
 }
 
 fn key() -> SecretKey {

@@ -7,11 +7,9 @@ mod state;
 pub use progress::{Progress, quorum_text};
 pub use state::{ChangeState, OpenChange, validator_names, validator_sets};
 
-use crate::{names::Names, operation_text::fees_text};
+use crate::{names::Names, text::operation::fees_text};
 use ledger::{
-    fees::Fees,
-    genesis::Parameters,
-    transaction::{Operation, Proposal},
+    fees::Fees, genesis::Parameters, meaning::Meaning, transaction::Operation,
     validator_change::ValidatorChange,
 };
 use serde_json::{Map, Value, json};
@@ -25,14 +23,12 @@ pub enum Change {
 }
 
 impl Change {
-    /// The change that an operation approves.
     pub fn of(operation: &Operation) -> Option<Self> {
-        match operation {
-            Operation::Approve {
-                proposal: Proposal::Parameters(parameters),
-            } => Some(Self::Parameters(*parameters)),
-            other => (other.validator_change().map(Self::Validator))
-                .or_else(|| other.approved_fees().map(Self::Fees)),
+        match operation.meaning() {
+            Meaning::ApproveParameters(parameters) => Some(Self::Parameters(*parameters)),
+            Meaning::ApproveValidator(change) => Some(Self::Validator(change)),
+            Meaning::ApproveFees(fees) => Some(Self::Fees(fees)),
+            _ => None,
         }
     }
 
@@ -40,9 +36,7 @@ impl Change {
         match self {
             Self::Validator(change) => change.operation(),
             Self::Fees(fees) => fees.operation(),
-            Self::Parameters(parameters) => Operation::Approve {
-                proposal: Proposal::Parameters(*parameters),
-            },
+            Self::Parameters(parameters) => Meaning::ApproveParameters(parameters).operation(),
         }
     }
 

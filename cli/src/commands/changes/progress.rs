@@ -1,7 +1,7 @@
 //! How far the approval of a change is, and from which height the change applies.
 
 use super::{Change, ChangeState};
-use crate::table::grouped;
+use crate::output::table::grouped;
 use ledger::{
     hash::Address,
     units::{Height, Power},

@@ -6,14 +6,12 @@
 
 use super::Change;
 use crate::{
-    api,
-    context::{Context, running_client},
     failure::{Exit, Failure, Result},
     names::Names,
-    proofs::{proof_checker, verification_text},
+    nodes::{context::Context, proofs::proof_checker, running_client},
     testnet::Testnet,
 };
-use client::{Client, ProofChecker, get_entries, paths, query};
+use client::{Client, ProofChecker, api, get_entries, paths, query};
 use ledger::{
     fees::Fees,
     genesis::Parameters,
@@ -36,8 +34,6 @@ use std::collections::BTreeMap;
 pub struct ChangeState {
     pub proof: api::StateProof,
     pub verified: bool,
-    /// The text for the field `verified`.
-    pub verdict: String,
     pub protocol: u32,
     pub sets: ValidatorSets,
     pub parameters: Parameters,
@@ -81,7 +77,6 @@ impl ChangeState {
         let protocol = proof.header.as_ref().map(|header| header.protocol_version);
         let mut state = Self {
             verified,
-            verdict: verification_text(checker, verified),
             protocol: protocol.or_else(genesis).unwrap_or(NEWEST),
             sets: only_entry(checker, client, proof)?,
             parameters: only_entry(checker, client, proof)?,
@@ -100,23 +95,19 @@ impl ChangeState {
             }
         }
         for validator in state.voters().clone().iter().map(|v| v.address) {
+            let until = |last_valid| Approval {
+                validator,
+                last_valid,
+            };
             if let ApprovedFees(Some((fees, last_valid))) = records.get(checker, &validator)? {
-                let approval = Approval {
-                    validator,
-                    last_valid,
-                };
-                state.count(&Change::Fees(fees), approval);
+                state.count(&Change::Fees(fees), until(last_valid));
             }
             for (change, last_valid) in records.get::<ApprovedChanges>(checker, &validator)?.0 {
                 // The name becomes part of a command to paste.
                 if !change.name.as_deref().is_none_or(is_validator_name) {
                     return Err(checker.invalid_answer("it has an invalid name").into());
                 }
-                let approval = Approval {
-                    validator,
-                    last_valid,
-                };
-                state.count(&Change::Validator(change), approval);
+                state.count(&Change::Validator(change), until(last_valid));
             }
         }
         Ok(state)

@@ -37,7 +37,6 @@ fn store(number: usize) -> String {
     format!("store {}", number % STORES)
 }
 
-/// The number of items in a record.
 fn items(text: &str) -> u64 {
     let count = text.split(' ').next().unwrap_or_default();
     count.parse().unwrap_or(0)
@@ -63,8 +62,13 @@ fn under_way(device: usize) -> String {
 }
 
 impl Demo for Cloud {
-    const NAME: &'static str = "cloud";
-    const GUARANTEE: &'static str = "stores and transfers together always hold 1000 items";
+    fn name(&self) -> &'static str {
+        "cloud"
+    }
+
+    fn guarantee(&self) -> &'static str {
+        "stores and transfers together always hold 1000 items"
+    }
 
     fn participants(&self) -> Vec<String> {
         let devices = (0..DEVICES).map(|number| format!("device {number}"));

@@ -59,8 +59,13 @@ fn has_word(document: &Records, word: &str) -> bool {
 }
 
 impl Demo for Document {
-    const NAME: &'static str = "document";
-    const GUARANTEE: &'static str = "the document has every word that somebody has written";
+    fn name(&self) -> &'static str {
+        "document"
+    }
+
+    fn guarantee(&self) -> &'static str {
+        "the document has every word that somebody has written"
+    }
 
     fn participants(&self) -> Vec<String> {
         PEOPLE.map(str::to_owned).to_vec()

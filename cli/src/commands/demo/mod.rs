@@ -11,13 +11,12 @@ mod stage;
 mod testnet;
 mod traffic;
 
-use crate::{context::Context, failure::Result};
+use crate::{failure::Result, nodes::context::Context};
 use clap::{Args, Subcommand};
 use cloud::Cloud;
 use document::Document;
 use traffic::Traffic;
 
-/// `tintype demo`
 #[derive(Clone, Copy, Debug, Args)]
 pub struct DemoArgs {
     #[command(subcommand)]

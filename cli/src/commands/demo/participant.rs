@@ -33,11 +33,7 @@ impl Participant {
     /// # Errors
     /// `version_mismatch` if somebody else has changed a record since it was read.
     pub fn send(&self, node: &Client, operations: &[Operation]) -> Result<Height> {
-        let options = Options {
-            nonce: None,
-            valid_for: None,
-            wait: Some(COMMIT_TIMEOUT),
-        };
+        let options = Options::waiting(Some(COMMIT_TIMEOUT));
         let sent = Sender::new(node)?.send(&self.key, operations, options)?;
         Ok(sent.height.unwrap_or_default())
     }

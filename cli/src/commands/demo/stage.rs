@@ -6,14 +6,14 @@ use super::{
 };
 use crate::{
     commands::testnet::explorer_address,
-    context::Context,
     failure::{Exit, Failure, Result},
-    interrupt::StopSignals,
     names::Names,
-    nodes::roots::compare,
-    output::Output,
-    proofs::proof_checker,
-    table::{counted, fields},
+    nodes::{context::Context, proofs::proof_checker, roots::compare},
+    output::{
+        Output,
+        interrupt::StopSignals,
+        table::{counted, fields},
+    },
     testnet::not_running,
 };
 use client::{
@@ -43,15 +43,14 @@ const FIRST_PICTURE_TIMEOUT: Duration = Duration::from_secs(60);
 const REFRESH_INTERVAL: Duration = Duration::from_millis(200);
 const RETRY_INTERVAL: Duration = Duration::from_millis(10);
 
-/// The demo's records with their text.
 pub type Records = BTreeMap<String, String>;
 
 /// A program with a guarantee that must hold in every picture.
 pub trait Demo: Sync {
-    /// The name of its command.
-    const NAME: &'static str;
+    fn name(&self) -> &'static str;
+
     /// What the program guarantees. It holds in every picture.
-    const GUARANTEE: &'static str;
+    fn guarantee(&self) -> &'static str;
 
     /// The names of those who take part. Each gets a key, and may write records.
     fn participants(&self) -> Vec<String>;
@@ -115,8 +114,8 @@ struct Report {
 }
 
 /// What the threads of a demo share.
-struct Stage<'a, D> {
-    demo: &'a D,
+struct Stage<'a> {
+    demo: &'a dyn Demo,
     testnet: DemoTestnet,
     is_over: AtomicBool,
     seen: Mutex<Seen>,
@@ -135,11 +134,9 @@ struct Seen {
 ///
 /// # Errors
 /// Exit code 4 if the guarantee was broken.
-pub fn run<D: Demo>(context: &Context, demo: &D, seconds: u64) -> Result {
+pub fn run(context: &Context, demo: &dyn Demo, seconds: u64) -> Result {
     let signals = StopSignals::listen()?;
-    if !context.out.is_json() {
-        context.out.note("starting four validators");
-    }
+    context.out.tell("starting four validators");
     let stage = Stage {
         demo,
         testnet: DemoTestnet::start(context.out)?,
@@ -176,7 +173,7 @@ pub fn run<D: Demo>(context: &Context, demo: &D, seconds: u64) -> Result {
     }
 }
 
-impl<D: Demo> Stage<'_, D> {
+impl Stage<'_> {
     fn seen(&self) -> MutexGuard<'_, Seen> {
         self.seen.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -399,8 +396,8 @@ impl<D: Demo> Stage<'_, D> {
             broken.insert(roots.height.0, "the nodes have different states".into());
         }
         Ok(Report {
-            demo: D::NAME,
-            guarantee: D::GUARANTEE,
+            demo: self.demo.name(),
+            guarantee: self.demo.guarantee(),
             ok: broken.is_empty() && pictures > 0 && seen.missed == 0,
             broken,
             pictures,

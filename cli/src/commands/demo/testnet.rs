@@ -1,27 +1,15 @@
 //! The testnet of a demo: four validators in a temporary folder. They end with this process, however it ends.
 
 use crate::{
-    context::running_client,
     failure::{Failure, Result},
+    nodes::running_client,
     output::Output,
-    testnet::{
-        Member, Testnet, create, launch, lock::LauncherLock, process, readiness::wait_until_ready,
-    },
+    testnet::{Testnet, create, launch, lock::LauncherLock, process, readiness::wait_until_ready},
 };
 use client::Client;
 use node::config::Sync;
 use std::sync::{Mutex, PoisonError};
 use tempfile::TempDir;
-
-const PLAN: create::Plan = create::Plan {
-    protocol: None,
-    accounts: None,
-    validators: Some(4),
-    snapshot_interval: Some(25),
-    entries: None,
-    base_port: None,
-    fresh: false,
-};
 
 pub struct DemoTestnet {
     pub testnet: Testnet,
@@ -42,11 +30,16 @@ impl DemoTestnet {
         })?;
         let testnet = Testnet::at(folder.path());
         let lock = LauncherLock::acquire(&testnet)?;
-        create::ensure(&testnet, &PLAN)?;
+        let plan = create::Plan {
+            validators: Some(4),
+            snapshot_interval: Some(25),
+            ..create::Plan::default()
+        };
+        create::ensure(&testnet, &plan)?;
         let members = testnet.members()?;
-        let launcher_lock = Some(testnet.lock_file());
-        let (children, _) =
-            launch::start(out, &testnet, &members, launcher_lock.as_ref(), &|| false)?;
+        let children = launch::start(out, &testnet, &members, Some(&testnet.lock_file()), &|| {
+            false
+        })?;
         let started = Self {
             testnet,
             nodes: Mutex::default(),
@@ -60,7 +53,6 @@ impl DemoTestnet {
         Ok(started)
     }
 
-    /// The running nodes.
     pub fn nodes(&self) -> Vec<Client> {
         let nodes = self.nodes.lock().unwrap_or_else(PoisonError::into_inner);
         nodes.clone()
@@ -74,12 +66,8 @@ impl DemoTestnet {
         Ok(())
     }
 
-    fn member(&self, name: &str) -> Result<Member> {
-        self.testnet.member(name)
-    }
-
     pub fn kill(&self, name: &str) -> Result {
-        process::kill(&self.member(name)?)?;
+        process::kill(&self.testnet.member(name)?)?;
         let mut children = self.children.lock().unwrap_or_else(PoisonError::into_inner);
         children.reap();
         drop(children);
@@ -87,7 +75,7 @@ impl DemoTestnet {
     }
 
     pub fn restart(&self, name: &str) -> Result {
-        launch::start_one(self.out, &self.testnet, &self.member(name)?)?;
+        launch::start_one(self.out, &self.testnet, &self.testnet.member(name)?)?;
         self.update_nodes()
     }
 

@@ -83,8 +83,13 @@ impl Traffic {
 }
 
 impl Demo for Traffic {
-    const NAME: &'static str = "traffic";
-    const GUARANTEE: &'static str = "no two lights of one crossing are green at once";
+    fn name(&self) -> &'static str {
+        "traffic"
+    }
+
+    fn guarantee(&self) -> &'static str {
+        "no two lights of one crossing are green at once"
+    }
 
     fn participants(&self) -> Vec<String> {
         (0..LIGHTS).map(light).collect()

@@ -3,11 +3,11 @@
 mod once;
 
 use crate::{
-    context::Context,
     failure::{Exit, Failure, Result},
-    node_log,
+    log,
+    nodes::context::Context,
+    output::version,
     testnet::lock,
-    version,
 };
 use ::node::{
     config::{NodeDir, ProcessLock},
@@ -37,7 +37,6 @@ const LASTING_CODES: [&str; 9] = [
     "replaced",
 ];
 
-/// `tintype node`.
 #[derive(Debug, Args)]
 pub struct NodeArgs {
     /// Stop when the lock on FILE is released, which means that the launcher has ended
@@ -60,7 +59,7 @@ pub struct NodeArgs {
     pub space: Vec<String>,
     /// The format of the log on standard error; same as `log_format` in tintype.toml
     #[arg(long, value_name = "FORMAT", env = "TINTYPE_LOG_FORMAT")]
-    pub log_format: Option<node_log::json::FormatChoice>,
+    pub log_format: Option<log::json::FormatChoice>,
     /// Exit with code 78 instead of 1 if another start cannot help, as with a wrong configuration
     #[arg(long)]
     pub supervised: bool,
@@ -113,7 +112,7 @@ fn start(context: &Context, args: &NodeArgs) -> Result {
 
 /// Runs the node. Returns after SIGTERM or SIGINT.
 fn run_node(dir: &NodeDir, args: &NodeArgs) -> Result {
-    node_log::start(dir)?;
+    log::start(dir)?;
     lock_folder(dir)?;
     once::prepare(dir, &args.once)?;
     let (backfill, trust) = (args.backfill, args.trust);

@@ -5,10 +5,7 @@
 //! can also be put into the file `start-once` in the folder, which the start removes.
 
 use super::set_blocks_aside;
-use crate::{
-    failure::{Failure, Result},
-    recovery::replaced,
-};
+use crate::failure::{Failure, Result};
 use ::node::{
     config::{NodeDir, decode_text, read_bytes},
     runtime, versions,
@@ -18,6 +15,7 @@ use ledger::{
     store::{StoreError, Wal, disk},
     units::Height,
 };
+use recovery::replaced;
 use std::io::ErrorKind;
 
 const FILE: &str = "start-once";

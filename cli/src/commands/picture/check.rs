@@ -2,19 +2,19 @@
 
 use crate::{
     commands::snapshot::{CompletenessArgs, TrustArgs},
-    context::Context,
     failure::{Exit, Failure, Result},
     names::Names,
-    recovery::{
-        RecoveryOptions,
-        loaded_archive::no_picture,
-        replay::{Recovery, recover},
-        trust::Trust,
-        waiting_outcome::{WaitingOutcome, failures_text},
-    },
-    table::{fields, grouped},
+    nodes::context::Context,
+    output::table::{fields, grouped},
 };
 use ledger::{hash::Address, state::State, units::Height};
+use recovery::{
+    RecoveryOptions,
+    loaded_archive::no_picture,
+    replay::recover,
+    trust::Trust,
+    waiting_outcome::{WaitingOutcome, failures_text},
+};
 use serde::Serialize;
 
 #[derive(Debug, Serialize)]
@@ -56,38 +56,14 @@ pub(super) fn run(
         needs_picture: true,
         ..trust.for_recovery(context)?
     };
-    let report = check(
-        context,
-        file,
-        recover(&[file.to_owned()], &options, None)?,
-        completeness,
-    )?;
-    context.out.result(&report, || report.text(context));
-    match report.ok {
-        true => Ok(()),
-        false => Err(Failure::silent(Exit::Disagreement)),
-    }
-}
-
-fn check(
-    context: &Context,
-    file: &str,
-    recovery: Recovery,
-    completeness: CompletenessArgs,
-) -> Result<Report> {
-    let Recovery {
-        trust,
-        supply,
-        outcomes: transactions,
-        completeness: found,
-        ..
-    } = recovery;
+    let recovery = recover(&[file.to_owned()], &options, None)?;
+    let (trust, supply, found) = (recovery.trust, recovery.supply, recovery.completeness);
     if found.lacks_picture {
-        return Err(no_picture(file));
+        return Err(no_picture(file).into());
     }
     let (unknown, supply_after) = (found.unknown.len() as u64, recovery.state.supply());
     let supply_at_genesis = supply_at_genesis(&trust)?;
-    Ok(Report {
+    let report = Report {
         ok: supply == supply_after && supply_at_genesis.is_none_or(|total| total == supply),
         complete: completeness.check(context, &found)?,
         trusted: !matches!(trust, Trust::SelfSigned),
@@ -98,9 +74,14 @@ fn check(
         unknown,
         supply,
         supply_after,
-        transactions,
+        transactions: recovery.outcomes,
         has_genesis: matches!(trust, Trust::Genesis(_)),
-    })
+    };
+    context.out.result(&report, || report.text(context));
+    match report.ok {
+        true => Ok(()),
+        false => Err(Failure::silent(Exit::Disagreement)),
+    }
 }
 
 impl Report {

@@ -1,8 +1,8 @@
 //! `tintype picture diff`: what became of the transactions that waited at one height until a later one.
 
 use super::{complete_ids, name, short_names};
-use crate::{api, context::Context, failure::Result, names::Names, table::grouped};
-use client::{Client, ProofChecker, get_picture, paths};
+use crate::{failure::Result, names::Names, nodes::context::Context, output::table::grouped};
+use client::{Client, ProofChecker, api, get_picture, paths};
 use ledger::{hash::TxId, units::Height};
 use serde::Serialize;
 use std::collections::BTreeSet;
@@ -30,12 +30,9 @@ pub(super) fn run(
     context: &Context,
     client: &Client,
     checker: &ProofChecker<'_>,
-    heights: [u64; 2],
+    [one, other]: [u64; 2],
 ) -> Result {
-    let (from, to) = (
-        Height(heights[0].min(heights[1])),
-        Height(heights[0].max(heights[1])),
-    );
+    let (from, to) = (Height(one.min(other)), Height(one.max(other)));
     let (mut before, before_verified) = get_picture(checker, client, from)?;
     let (mut after, after_verified) = get_picture(checker, client, to)?;
     complete_ids(client, &mut before)?;

@@ -4,7 +4,7 @@
 //! a color, which its transactions keep on their way. The drawing follows the viewer's light or dark theme.
 
 use super::{ShownFlight, ShownPicture};
-use crate::table::grouped;
+use crate::output::table::grouped;
 use std::{
     f64::consts::{PI, TAU},
     fmt::Write,
@@ -13,7 +13,7 @@ use std::{
 const WIDTH: f64 = 880.0;
 const HEIGHT: f64 = 680.0;
 /// The middle of the ring on which the nodes are.
-const CENTER: Point = Point { x: 440.0, y: 362.0 };
+const CENTER: Point = Point::at(440.0, 362.0);
 const RING_RADIUS: f64 = 195.0;
 const NODE_RADIUS_MAX: f64 = 62.0;
 const SQUARE: f64 = 7.0;
@@ -40,11 +40,15 @@ struct Point {
 }
 
 impl Point {
+    const fn at(x: f64, y: f64) -> Self {
+        Self { x, y }
+    }
+
     fn towards(self, angle: f64, distance: f64) -> Self {
-        Self {
-            x: self.x + angle.cos() * distance,
-            y: self.y + angle.sin() * distance,
-        }
+        Self::at(
+            self.x + angle.cos() * distance,
+            self.y + angle.sin() * distance,
+        )
     }
 }
 
@@ -73,13 +77,13 @@ pub(super) fn draw(picture: &ShownPicture) -> String {
     add("<rect class=\"paper\" width=\"100%\" height=\"100%\"/>".into());
     add("<rect class=\"card\" x=\"20\" y=\"84\" width=\"840\" height=\"576\" rx=\"10\"/>".into());
     add(text(
-        Point { x: 24.0, y: 38.0 },
+        Point::at(24.0, 38.0),
         "title",
         "start",
         &title(picture),
     ));
     add(text(
-        Point { x: 24.0, y: 62.0 },
+        Point::at(24.0, 62.0),
         "quiet",
         "start",
         &subtitle(picture),
@@ -90,7 +94,7 @@ pub(super) fn draw(picture: &ShownPicture) -> String {
     };
     let legend =
         format!("{legend} · between two nodes: accepted by one, not yet received by the other");
-    add(text(Point { x: 844.0, y: 108.0 }, "quiet", "end", &legend));
+    add(text(Point::at(844.0, 108.0), "quiet", "end", &legend));
     for (index, from) in nodes.iter().enumerate() {
         for to in nodes.iter().skip(index + 1) {
             add(line(from.center, to.center));
@@ -210,50 +214,22 @@ fn square(center: Point, color: usize) -> String {
 fn label(node: &Node<'_>, radius: f64) -> [String; 2] {
     let Point { x, y } = node.center;
     let distance = radius + 12.0;
-    let (anchor, at) = if x < CENTER.x - 1.0 {
-        (
-            "end",
-            Point {
-                x: x - distance,
-                y: y - 3.0,
-            },
-        )
+    let (anchor, x, y) = if x < CENTER.x - 1.0 {
+        ("end", x - distance, y - 3.0)
     } else if x > CENTER.x + 1.0 {
-        (
-            "start",
-            Point {
-                x: x + distance,
-                y: y - 3.0,
-            },
-        )
+        ("start", x + distance, y - 3.0)
     } else if y < CENTER.y {
-        (
-            "middle",
-            Point {
-                x,
-                y: y - distance - 16.0,
-            },
-        )
+        ("middle", x, y - distance - 16.0)
     } else {
-        (
-            "middle",
-            Point {
-                x,
-                y: y + distance + 8.0,
-            },
-        )
+        ("middle", x, y + distance + 8.0)
     };
     let count = match node.waiting {
         Some(waiting) => format!("{} waiting", grouped(waiting)),
         None => "has not reported".to_owned(),
     };
-    let below = Point {
-        x: at.x,
-        y: at.y + 16.0,
-    };
     [
-        text(at, "", anchor, &escaped(&shortened(node.name))),
-        text(below, "quiet", anchor, &count),
+        text(Point::at(x, y), "", anchor, &escaped(&shortened(node.name))),
+        text(Point::at(x, y + 16.0), "quiet", anchor, &count),
     ]
 }
 

@@ -2,12 +2,10 @@
 
 use super::{name, short_names};
 use crate::{
-    api,
-    context::Context,
     failure::Result,
     names::Names,
-    parallel_requests::with_parallel_requests,
-    table::{grouped, table},
+    nodes::context::Context,
+    output::table::{grouped, table},
 };
 use client::{
     Client, ErrorKind, ProofChecker, from_any_node, get_listed_picture, get_pictures, open_until,
@@ -15,12 +13,13 @@ use client::{
 };
 use ledger::units::Height;
 use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
+use recovery::parallel_requests::with_parallel_requests;
 use serde::Serialize;
 use serde_json::json;
 use std::sync::OnceLock;
 
 /// A picture in the list. The numbers are `None` if no node has the blocks with the reports.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Default, Serialize)]
 struct ListedPicture {
     height: Height,
     /// The number of transactions that waited anywhere.
@@ -48,12 +47,16 @@ pub(super) fn run(context: &Context, client: &Client, checker: &ProofChecker<'_>
             get_listed_picture(checker, node, &list, *height)
         }) {
             Ok(picture) => Ok(ListedPicture {
+                height: *height,
                 waiting: Some((picture.waiting.len() + waiting_by_prefix(&picture)?.len()) as u64),
+                missing: Some(picture.missing.iter().map(|n| name(&names, n)).collect()),
                 open_until: open_until(&list, &picture),
-                ..ListedPicture::new(*height, Some(&picture), &names)
             }),
             Err(error) if error.kind == ErrorKind::NotVerified => Err(error),
-            Err(_) => Ok(ListedPicture::new(*height, None, &names)),
+            Err(_) => Ok(ListedPicture {
+                height: *height,
+                ..ListedPicture::default()
+            }),
         }
     };
     let pictures: Vec<ListedPicture> =
@@ -74,19 +77,6 @@ pub(super) fn run(context: &Context, client: &Client, checker: &ProofChecker<'_>
 }
 
 impl ListedPicture {
-    fn new(height: Height, picture: Option<&api::Picture>, names: &Names) -> Self {
-        let missing = |picture: &api::Picture| {
-            let nodes = picture.missing.iter();
-            nodes.map(|node| name(names, node)).collect()
-        };
-        Self {
-            height,
-            waiting: None,
-            missing: picture.map(missing),
-            open_until: None,
-        }
-    }
-
     fn row(&self) -> Vec<String> {
         let missing = self.missing.as_ref().map(|nodes| match self.open_until {
             _ if nodes.is_empty() => "-".to_owned(),

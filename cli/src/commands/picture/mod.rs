@@ -7,17 +7,15 @@ mod list;
 
 use super::snapshot::TrustArgs;
 use crate::{
-    api,
-    context::Context,
     failure::{Failure, Result},
     names::{Names, short_address},
-    proofs::trusting_checker,
-    table::{counted, fields, grouped, table},
+    nodes::{context::Context, proofs::trusting_checker},
+    output::table::{counted, fields, grouped, table},
 };
 use clap::{Args, Subcommand};
 use client::{
-    Client, WaitingProof, get_complete_picture, get_picture_transactions, get_pictures,
-    waiting_by_prefix,
+    Client, ProofChecker, WaitingProof, api, get_complete_picture, get_picture_transactions,
+    get_pictures, waiting_by_prefix,
 };
 use ledger::{
     hash::{Address, StateRoot},
@@ -26,7 +24,11 @@ use ledger::{
     units::Height,
 };
 use serde::Serialize;
-use std::{collections::BTreeSet, fs, path::PathBuf};
+use std::{
+    collections::BTreeSet,
+    fs,
+    path::{Path, PathBuf},
+};
 
 /// The most nodes that a line names as sources of transactions in flight.
 const SOURCES_MAX: usize = 3;
@@ -40,7 +42,6 @@ pub struct TrustedBlockArgs {
     pub trust: Option<Checkpoint>,
 }
 
-/// `tintype picture ...`
 #[derive(Debug, Subcommand)]
 pub enum PictureCommand {
     /// List all pictures, newest first
@@ -89,73 +90,78 @@ pub enum PictureCommand {
 }
 
 pub fn run(context: &Context, command: &PictureCommand) -> Result {
-    if let PictureCommand::Check {
-        file,
-        trust,
-        completeness,
-    } = command
-    {
-        return check::run(context, file, trust, *completeness);
-    }
-    context.read(|client| run_on_node(context, command, client))
-}
-
-fn run_on_node(context: &Context, command: &PictureCommand, client: &Client) -> Result {
-    let block = match command {
-        PictureCommand::List(trust)
-        | PictureCommand::Show { trust, .. }
-        | PictureCommand::Diff { trust, .. }
-        | PictureCommand::Prove { trust, .. } => trust.trust,
-        PictureCommand::Check { .. } => None,
+    let read = |trust: &TrustedBlockArgs, show: &dyn Fn(&Client, &ProofChecker<'_>) -> Result| {
+        context.read(|client| {
+            show(
+                client,
+                &trusting_checker(&context.dir, client, trust.trust)?,
+            )
+        })
     };
-    let checker = trusting_checker(&context.dir, client, block)?;
     match command {
-        PictureCommand::List(_) => list::run(context, client, &checker),
-        // This needs no node, and was handled above.
-        PictureCommand::Check { .. } => Ok(()),
-        PictureCommand::Diff { from, to, .. } => diff::run(context, client, &checker, [*from, *to]),
+        PictureCommand::List(trust) => read(trust, &|client, checker| {
+            list::run(context, client, checker)
+        }),
+        PictureCommand::Show { height, svg, trust } => read(trust, &|client, checker| {
+            show(context, client, checker, *height, svg.as_deref())
+        }),
+        PictureCommand::Diff { from, to, trust } => read(trust, &|client, checker| {
+            diff::run(context, client, checker, [*from, *to])
+        }),
         PictureCommand::Prove {
             transaction,
             height,
-            ..
-        } => {
-            let proof = WaitingProof::get(&checker, client, transaction, Height(*height))?;
-            proof.verify(&checker)?;
-            let names = Names::of(&context.dir);
-            let nodes = proof.waited_with.iter().map(|node| name(&names, node));
-            let nodes: Vec<String> = nodes.collect();
-            context.out.result(&proof, || {
-                let id = proof.transaction;
-                let nodes = nodes.join(", ");
-                format!("At height {height}, transaction {id} was waiting at {nodes}.\nSave the proof with --json, and verify it with `tintype verify answer FILE`.\n")
-            });
+            trust,
+        } => read(trust, &|client, checker| {
+            let proof = WaitingProof::get(checker, client, transaction, Height(*height))?;
+            proof.verify(checker)?;
+            context
+                .out
+                .result(&proof, || proof_text(context, &proof, *height));
             Ok(())
-        }
-        PictureCommand::Show { height, svg, .. } => {
-            let height = match height {
-                Some(height) => Height(*height),
-                None => get_pictures(&checker)?.0.pictures.newest.height,
-            };
-            let (mut picture, verified, open_until) =
-                get_complete_picture(&checker, client, height)?;
-            let prefixes = complete_ids(client, &mut picture)?;
-            let root = checker.certified_root(height);
-            let names = Names::of(&context.dir);
-            let mut shown = ShownPicture {
-                open_until,
-                ..ShownPicture::new(&picture, root, verified, &names)
-            };
-            shown
-                .waiting
-                .extend(prefixes.iter().map(ToString::to_string));
-            if let Some(file) = svg {
-                fs::write(file, drawing::draw(&shown))
-                    .map_err(|e| Failure::io("cannot write", file, &e))?;
-            }
-            context.out.result(&shown, || shown.text());
-            Ok(())
-        }
+        }),
+        PictureCommand::Check {
+            file,
+            trust,
+            completeness,
+        } => check::run(context, file, trust, *completeness),
     }
+}
+
+fn proof_text(context: &Context, proof: &WaitingProof, height: u64) -> String {
+    let names = Names::of(&context.dir);
+    let nodes: Vec<String> = proof.waited_with.iter().map(|n| name(&names, n)).collect();
+    let (id, nodes) = (proof.transaction, nodes.join(", "));
+    format!(
+        "At height {height}, transaction {id} was waiting at {nodes}.\nSave the proof with --json, and verify it with `tintype verify answer FILE`.\n"
+    )
+}
+
+fn show(
+    context: &Context,
+    client: &Client,
+    checker: &ProofChecker<'_>,
+    height: Option<u64>,
+    svg: Option<&Path>,
+) -> Result {
+    let height = match height {
+        Some(height) => Height(height),
+        None => get_pictures(checker)?.0.pictures.newest.height,
+    };
+    let (mut picture, verified, open_until) = get_complete_picture(checker, client, height)?;
+    let prefixes = complete_ids(client, &mut picture)?;
+    let root = checker.certified_root(height);
+    let mut shown = ShownPicture::new(&picture, root, verified, &Names::of(&context.dir));
+    shown.open_until = open_until;
+    shown
+        .waiting
+        .extend(prefixes.iter().map(ToString::to_string));
+    if let Some(file) = svg {
+        fs::write(file, drawing::draw(&shown))
+            .map_err(|e| Failure::io("cannot write", file, &e))?;
+    }
+    context.out.result(&shown, || shown.text());
+    Ok(())
 }
 
 /// Adds the transactions that reports list only by prefix. Returns the prefixes of those that the
@@ -240,9 +246,11 @@ impl ShownPicture {
             transactions: ids(&flight.transactions),
         };
         let mut parts: Vec<ShownPart> = picture.parts.iter().map(part).collect();
-        parts.sort_by(|a, b| a.node.cmp(&b.node));
+        ledger::sorting::by(&mut parts, |a, b| a.node.cmp(&b.node));
         let mut in_flight: Vec<ShownFlight> = picture.in_flight.iter().map(flight).collect();
-        in_flight.sort_by(|a, b| (&a.from, &a.to).cmp(&(&b.from, &b.to)));
+        ledger::sorting::by(&mut in_flight, |a, b| {
+            (&a.from, &a.to).cmp(&(&b.from, &b.to))
+        });
         Self {
             height: picture.height,
             root,

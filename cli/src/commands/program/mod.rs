@@ -1,24 +1,23 @@
 //! `tintype program`: creates, builds, deploys and calls WebAssembly programs.
 
 mod build;
+#[path = "../../../../ledger/programs/engine/src/engine.rs"]
+mod engine;
 mod project;
 mod read;
 
 use super::tx::{self, SendArgs};
 use crate::{
-    context::Context,
-    failure::{Exit, Failure, Result},
-    input,
-    secrets::concealed,
+    commands::module_file::read_code,
+    failure::{Failure, Result},
+    nodes::context::Context,
 };
 use clap::Subcommand;
 use ledger::{
-    program::{Action, vm::Compiled},
-    transaction::{TRANSACTION_BYTES_MAX, TransactionError},
-    units::Amount,
+    program::Action, text::secrets::concealed, transaction::TransactionError, units::Amount,
 };
 use serde::de::IgnoredAny;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 #[derive(Debug, Subcommand)]
 pub enum ProgramCommand {
@@ -33,6 +32,12 @@ pub enum ProgramCommand {
         /// Folder of the project
         #[arg(id = "project", value_name = "FOLDER", default_value = ".")]
         folder: PathBuf,
+    },
+    /// Run the chain of a project's test. Only the SDK calls this
+    #[command(hide = true)]
+    Engine {
+        /// Folder of the SDK
+        sdk: PathBuf,
     },
     /// Put a program on the chain, or replace the code of your own. Its records and balance stay
     Deploy {
@@ -74,6 +79,8 @@ pub enum ProgramCommand {
         #[arg(long, value_name = "H")]
         min_height: Option<u64>,
     },
+    /// List all programs with their owners and the hashes of their code
+    List,
     /// Show a program's owner, address, balance, methods and the hash of its code
     Show {
         /// Name of the program
@@ -90,7 +97,10 @@ pub enum ProgramCommand {
 
 impl ProgramCommand {
     pub const fn works_on_files(&self) -> bool {
-        matches!(self, Self::New { .. } | Self::Build { .. })
+        matches!(
+            self,
+            Self::New { .. } | Self::Build { .. } | Self::Engine { .. }
+        )
     }
 }
 
@@ -102,6 +112,10 @@ pub fn run(context: &Context, command: &ProgramCommand) -> Result {
     match command {
         ProgramCommand::New { folder } => project::create(context, folder),
         ProgramCommand::Build { folder } => build::run(context, folder),
+        ProgramCommand::Engine { sdk } => {
+            project::check_sdk(sdk)?;
+            engine::serve().map_err(|error| Failure::io("cannot test with", sdk, &error))
+        }
         ProgramCommand::Deploy { name, file, send } => {
             let (code, _) = read_code(file)?;
             submit(name, Action::Deploy { code: &code }, send)
@@ -134,9 +148,10 @@ pub fn run(context: &Context, command: &ProgramCommand) -> Result {
                 *min_height,
             )
         }
+        ProgramCommand::List => context.read(|client| read::list(context, client)),
         ProgramCommand::Show { name } => {
             check(name, Action::Renounce)?;
-            read::show(context, name)
+            context.read(|client| read::show(context, client, name))
         }
         ProgramCommand::Renounce { name, send } => {
             let question = format!("Nobody can ever fix or replace {name} afterwards. Go on?");
@@ -170,24 +185,4 @@ fn check(name: &str, action: Action<'_>) -> Result {
         TransactionError::Malformed(rule) => Failure::usage(rule),
         too_long => Failure::usage(too_long.to_string()),
     })
-}
-
-/// Reads a module, and checks it as the chain will.
-fn read_code(file: &Path) -> Result<(Vec<u8>, Compiled)> {
-    let help =
-        "give the file that `tintype program build` names; docs/programs.md lists the limits";
-    if file.is_dir() {
-        return Err(Failure::usage(format!("{} is a folder", file.display())).help(help));
-    }
-    let code = input::bytes(file, 64 * TRANSACTION_BYTES_MAX as u64)?;
-    let compiled = match code.starts_with(b"\0asm") {
-        true => Compiled::new(&code).map_err(|why| why.to_string()),
-        // The engine would quote its first bytes.
-        false => Err("it is no WebAssembly module".to_owned()),
-    };
-    let compiled = compiled.map_err(|why| {
-        let message = format!("cannot use {}: {why}", file.display());
-        Failure::new(Exit::Refused, "invalid_code", message).help(help)
-    })?;
-    Ok((code, compiled))
 }

@@ -4,12 +4,12 @@
 //! its tests run on the very code that this program's nodes run.
 
 use crate::{
-    context::Context,
     failure::{Failure, Result},
+    nodes::context::Context,
 };
 use ledger::program::is_program_name;
 use serde_json::json;
-use std::{fs, io, path::Path};
+use std::{env, fs, path::Path};
 
 /// The paths below [`SDK_FOLDER`], and the texts. `build/sdk.rs` collects them.
 const SDK_FILES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/sdk_files.rs"));
@@ -28,7 +28,8 @@ crate-type = ["cdylib"]
 
 [dependencies]
 serde = { version = "1", features = ["derive"] }
-# `tintype program build` writes this folder again, so it need not be in version control.
+# Commit this folder and Cargo.lock: with them, everybody builds the same module.
+# To update it, delete it and run `tintype program build`.
 tintype-sdk = { path = ".tintype/sdk" }
 
 [profile.release]
@@ -61,11 +62,14 @@ pub(super) fn create(context: &Context, folder: &Path) -> Result {
     let files = [
         ("Cargo.toml", &*MANIFEST.replace("NAME", name)),
         (".cargo/config.toml", CARGO_CONFIG),
-        (".gitignore", "/.tintype\n/target\n/*.wasm\n"),
+        (
+            ".gitignore",
+            "/.tintype/Cargo.lock\n/.tintype/tintype-path\n/target\n/*.wasm\n",
+        ),
         ("src/lib.rs", COUNTER),
     ];
     write_files(folder, &files)?;
-    write_sdk(folder)?;
+    ensure_sdk(context, folder)?;
     let shown = folder.display();
     context
         .out
@@ -82,21 +86,42 @@ pub(super) fn create(context: &Context, folder: &Path) -> Result {
     Ok(())
 }
 
-pub(super) fn write_sdk(project: &Path) -> Result {
-    write_files(&project.join(SDK_FOLDER), SDK_FILES)
+/// Writes the SDK unless the project has one. Replacing that could change the hash of its module.
+pub(super) fn ensure_sdk(context: &Context, project: &Path) -> Result {
+    let folder = project.join(SDK_FOLDER);
+    if !folder.join("sdk").exists() {
+        write_files(&folder, SDK_FILES)?;
+    }
+    match (check_sdk(&folder), env::current_exe()) {
+        (Err(other), _) => context.out.note(&format!("note: {other}; {}", other.help)),
+        // Tests find their engine there. They can do without it.
+        (Ok(()), Ok(own)) => drop(fs::write(
+            folder.join("tintype-path"),
+            own.as_os_str().as_encoded_bytes(),
+        )),
+        (Ok(()), Err(_)) => {}
+    }
+    Ok(())
 }
 
-/// Leaves a file alone that has its text already, or Cargo would compile it again.
+/// Fails unless the folder has the SDK of this program.
+pub(super) fn check_sdk(folder: &Path) -> Result {
+    let is_own = |(name, text): &(&str, &str)| {
+        fs::read(folder.join(name)).is_ok_and(|found| found == text.as_bytes())
+    };
+    if SDK_FILES.iter().all(is_own) {
+        return Ok(());
+    }
+    let message = format!("{} has the SDK of another version", folder.display());
+    Err(Failure::usage(message).help("to update it, delete it and run `tintype program build`"))
+}
+
 fn write_files(folder: &Path, files: &[(&str, &str)]) -> Result {
     for (name, text) in files {
         let file = folder.join(name);
-        let write = || -> io::Result<()> {
-            fs::create_dir_all(file.parent().unwrap_or(folder))?;
-            fs::write(&file, text)
-        };
-        if !fs::read(&file).is_ok_and(|found| found == text.as_bytes()) {
-            write().map_err(|error| Failure::io("cannot write", &file, &error))?;
-        }
+        let created = fs::create_dir_all(file.parent().unwrap_or(folder));
+        let written = created.and_then(|()| fs::write(&file, text));
+        written.map_err(|error| Failure::io("cannot write", &file, &error))?;
     }
     Ok(())
 }

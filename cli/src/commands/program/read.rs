@@ -1,15 +1,16 @@
-//! `tintype program query` and `show`.
+//! `tintype program query`, `list` and `show`.
 
 use crate::{
-    api,
-    context::Context,
     failure::Result,
     names::Names,
-    proofs::{proof_checker, verification_text},
-    table::{fields, grouped},
-    transaction_text::event_pairs,
+    nodes::{
+        context::Context,
+        proofs::{proof_checker, verification_text},
+    },
+    output::table::{fields, grouped, table},
+    text::transaction::event_pairs,
 };
-use client::{Client, ProofChecker, get_program_at, paths, query_program};
+use client::{Client, ProofChecker, api, get_program_at, get_programs, paths, query_program};
 use ledger::{
     program::{Program, address_of, vm::Compiled},
     units::Height,
@@ -25,7 +26,7 @@ pub(super) fn query(
 ) -> Result {
     let caller = caller.map(|name| Names::of(&context.dir).address(name));
     let caller = caller.transpose()?;
-    context.read_from(min_height.map(Height), |client| {
+    context.read_from(min_height.map(Height), &mut |client| {
         let answer = query_program(client, method, arguments, caller)?;
         print_result(context, client, &answer);
         Ok(())
@@ -55,11 +56,40 @@ fn print_result(context: &Context, client: &Client, answer: &api::QueryResult) {
     });
 }
 
-pub(super) fn show(context: &Context, name: &str) -> Result {
-    context.read(|client| show_from(context, client, name))
+pub(super) fn list(context: &Context, client: &Client) -> Result {
+    let checker = proof_checker(&context.dir, client)?;
+    let (programs, height, verified) = get_programs(&checker, client)?;
+    let item = |(name, program): &(String, Program)| {
+        json!({
+            "name": name, "address": address_of(name), "owner": program.owner,
+            "code_hash": program.code_hash, "code_bytes": program.code_bytes,
+        })
+    };
+    let items: Vec<_> = programs.iter().map(item).collect();
+    let document = json!({"programs": items, "height": height, "verified": verified});
+    context.out.result(&document, || {
+        let names = Names::of(&context.dir);
+        let row = |(name, program): &(String, Program)| {
+            let owner = program.owner.map(|owner| names.show(&owner));
+            vec![
+                name.clone(),
+                owner.unwrap_or_else(|| "none (final)".into()),
+                grouped(program.code_bytes as u64),
+                program.code_hash.to_string(),
+            ]
+        };
+        let rows: Vec<_> = programs.iter().map(row).collect();
+        let list = match rows.is_empty() {
+            true => "no programs\n".to_owned(),
+            false => table(&["NAME", "OWNER", "BYTES", "SHA-256"], &rows),
+        };
+        let verdict = verification_text(&checker, verified);
+        format!("height {height}, verified: {verdict}\n{list}")
+    });
+    Ok(())
 }
 
-fn show_from(context: &Context, client: &Client, name: &str) -> Result {
+pub(super) fn show(context: &Context, client: &Client, name: &str) -> Result {
     let checker = proof_checker(&context.dir, client)?;
     let (program, height, is_proven) = get_program_at(&checker, name, None)?;
     let checker = checker.at_height(height);

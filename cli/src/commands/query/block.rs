@@ -1,25 +1,28 @@
 //! `tintype query block` and `tintype query tx`: committed blocks and transactions, verified with the certified block header.
 
-use super::{Node, history::summary, name_or_prefix};
+use super::{Query, history::summary};
 use crate::{
-    api::{self, TransactionAnswer, TransactionStatusKind},
-    context::Context,
     failure::{Exit, Result},
     names::Names,
-    operation_text::describe,
-    proofs::verification_text,
-    table::{fields, grouped, table},
-    transaction_text::{pairs, receipt_pairs, with_receipt},
+    nodes::{context::Context, proofs::verification_text},
+    output::table::{fields, grouped, table},
+    text::{
+        operation::describe,
+        transaction::{pairs, receipt_pairs, with_facts},
+    },
 };
 use client::{
-    Client, Explained, PROGRAM_FAILED_CODE, ProofChecker, get_receipt, is_detail_of, is_in_block,
-    message_for, outcome_of, paths, pictures_with,
+    Client, Explained, PROGRAM_FAILED_CODE, ProofChecker,
+    api::{self, ExtendedDetail, TransactionAnswer, TransactionFacts, TransactionStatusKind},
+    get_receipt, is_detail_of, is_in_block, message_for, outcome_of, paths, pictures_with,
 };
+use ledger::{meaning::Role, transaction::SignedTransaction};
 use serde_json::{Value, json};
 
 const LACKS_CONTENT: &str = "no: the node has not sent the operations";
 
-pub(super) fn show_block(context: &Context, (checker, client): Node<'_>, name: &str) -> Result {
+pub(super) fn show_block(query: &Query<'_>, name: &str) -> Result {
+    let (context, checker, client) = (query.context, query.checker, query.client);
     let block: api::Block = get_detailed_block(context, client, name)?;
     let verified = checker.verify_block(&block, name)?;
     // An older node sends none.
@@ -35,9 +38,24 @@ pub(super) fn show_block(context: &Context, (checker, client): Node<'_>, name: &
         return Err(checker.invalid_answer(why).into());
     }
     let details = details.unwrap_or_default();
+    let signed: Vec<_> = details
+        .iter()
+        .filter_map(|one| one.content.signed())
+        .collect();
+    let receipts = api::Receipt::all_in(&signed, &Vec::from_iter((0..).take(signed.len())));
+    let details = ExtendedDetail::all(details.to_vec(), receipts);
+    let of_nodes = signed
+        .iter()
+        .filter(|one| one.transaction.is_made_by_node());
+    let sent = (block.transactions.len() - of_nodes.count()) as u64;
+    let mut document = document(&block, verified);
+    if block.transactions_detail.is_some() {
+        document["transactions_detail"] = json!(details);
+        document["sent_transactions"] = sent.into();
+    }
     let names = Names::of(&context.dir);
     let proposer = names.show(&block.proposer);
-    context.out.result(&document(&block, verified), || {
+    context.out.result(&document, || {
         let mut pairs = vec![
             ("height", grouped(block.height.0)),
             ("hash", block.hash.to_string()),
@@ -46,19 +64,23 @@ pub(super) fn show_block(context: &Context, (checker, client): Node<'_>, name: &
             ("proposer", proposer),
             ("state root", block.state_root.to_string()),
             ("verified", verification_text(checker, verified)),
-            ("transactions", grouped(block.transactions.len() as u64)),
+            ("transactions", grouped(sent)),
         ];
         let lacks_details = block.transactions_detail.is_none();
         pairs.extend(lacks_details.then(|| ("complete", LACKS_CONTENT.into())));
         let mut text = fields(&pairs);
-        let row = |detail: &api::TransactionDetail| {
+        let row = |detail: &ExtendedDetail| {
             vec![
-                detail.id.to_string(),
-                name_or_prefix(&names, &detail.content.sender),
+                detail.base.id.to_string(),
+                names.name_or_prefix(&detail.base.content.sender),
                 summary(detail, &names),
             ]
         };
-        let rows: Vec<Vec<String>> = details.iter().map(row).collect();
+        // `query tx` shows a receipt with its own transaction.
+        let shown = details
+            .iter()
+            .filter(|one| one.facts.role != Some(Role::Receipts));
+        let rows: Vec<Vec<String>> = shown.map(row).collect();
         if !rows.is_empty() {
             text.push('\n');
             text.push_str(&table(&["ID", "SENDER", "WHAT"], &rows));
@@ -105,14 +127,15 @@ fn document(block: &api::Block, verified: bool) -> Value {
         "proposer": block.proposer,
         "state_root": block.state_root,
         "transactions": block.transactions,
-        "transactions_detail": block.transactions_detail,
+        "transactions_detail": null,
         "certificate": block.certificate,
         "verified": verified,
         "complete": block.transactions_detail.is_some(),
     })
 }
 
-pub(super) fn show_transaction(context: &Context, (checker, client): Node<'_>, id: &str) -> Result {
+pub(super) fn show_transaction(query: &Query<'_>, id: &str) -> Result {
+    let (context, checker, client) = (query.context, query.checker, query.client);
     let mut found = get_transaction(checker, client, id)?;
     found.add_receipt(checker, client)?;
     let answer = &found.answer;
@@ -121,17 +144,18 @@ pub(super) fn show_transaction(context: &Context, (checker, client): Node<'_>, i
         None => Vec::new(),
     };
     let mut document = found.document();
-    if let Some(fields) = document.as_object_mut() {
-        fields.insert("pictures".into(), json!(pictures));
-    }
+    document["pictures"] = json!(pictures);
     context.out.result(&document, || {
         let mut pairs = pairs(answer);
         if let Some(content) = &answer.content {
             let names = Names::of(&context.dir);
             pairs.push(("sender", names.show(&content.sender)));
             pairs.push(("nonce", content.nonce.to_string()));
-            let operations = content.operations.iter();
-            pairs.extend(operations.map(|o| ("operation", describe(o, &names))));
+            let operations = found
+                .signed()
+                .into_iter()
+                .flat_map(|one| one.transaction.operations);
+            pairs.extend(operations.map(|o| ("operation", describe(&o, &names))));
         }
         pairs.extend(found.receipt.iter().flat_map(receipt_pairs));
         if !pictures.is_empty() {
@@ -145,7 +169,6 @@ pub(super) fn show_transaction(context: &Context, (checker, client): Node<'_>, i
     Ok(())
 }
 
-/// A transaction and whether it was verified.
 struct CheckedTransaction {
     answer: TransactionAnswer,
     verified: bool,
@@ -164,6 +187,7 @@ fn get_transaction(
     client: &Client,
     id: &str,
 ) -> Result<CheckedTransaction> {
+    let invalid = |why: &str| Err(checker.invalid_answer(why).into());
     let answer: Explained<TransactionAnswer> = client.get(&paths::transaction(&id))?;
     let has_failed = answer.status == TransactionStatusKind::Failed;
     let failed_operation = answer.failed_operation.filter(|_| has_failed);
@@ -176,15 +200,11 @@ fn get_transaction(
         .id
         .is_some_and(|found| found.to_string().starts_with(id))
     {
-        return Err(checker
-            .invalid_answer("it is for another transaction than requested")
-            .into());
+        return invalid("it is for another transaction than requested");
     }
     let content = answer.content.as_ref().zip(answer.id.as_ref());
     if content.is_some_and(|(content, id)| !content.belongs_to(id)) {
-        return Err(checker
-            .invalid_answer("its content belongs to another transaction")
-            .into());
+        return invalid("its content belongs to another transaction");
     }
     let mut found = CheckedTransaction {
         answer,
@@ -197,26 +217,21 @@ fn get_transaction(
     let answer = &mut found.answer;
     let Some(height) = answer.height else {
         if answer.status == TransactionStatusKind::Committed {
-            return Err(checker
-                .invalid_answer("the status is \"committed\", but there is no block")
-                .into());
+            return invalid("the status is \"committed\", but there is no block");
         }
         return Ok(found);
     };
     let name = height.to_string();
-    let block = match get_block(checker, client, &name) {
-        Ok(block) => Some(block),
+    let (block, verified) = match get_block(checker, client, &name) {
+        Ok(block) => block,
         Err(failure) if failure.exit == Exit::Disagreement => return Err(failure),
         Err(failure) => {
             checker.report_unproven(&format!("its block is not available: {}", failure.message))?;
-            None
+            return Ok(found);
         }
     };
-    let Some((block, verified)) = block else {
-        return Ok(found);
-    };
     if !is_in_block(answer, &block) {
-        return Err(checker.invalid_answer("it does not match its block").into());
+        return invalid("it does not match its block");
     }
     match outcome_of(&block, answer.id.as_ref()) {
         Some(code) if verified => {
@@ -231,9 +246,15 @@ fn get_transaction(
 }
 
 impl CheckedTransaction {
+    fn signed(&self) -> Option<SignedTransaction> {
+        self.answer.content.as_ref()?.signed()
+    }
+
     fn add_receipt(&mut self, checker: &ProofChecker<'_>, client: &Client) -> Result {
-        let signed = self.answer.content.as_ref().and_then(|c| c.signed());
-        let Some(signed) = signed.filter(|signed| signed.transaction.uses_programs()) else {
+        let Some(signed) = self
+            .signed()
+            .filter(|signed| signed.transaction.uses_programs())
+        else {
             return Ok(());
         };
         self.receipt = get_receipt(checker, client, &signed.id())?.map(|(receipt, _)| receipt);
@@ -250,19 +271,21 @@ impl CheckedTransaction {
     }
 
     fn document(&self) -> Value {
-        let mut document = with_receipt(json!(self.answer), self.receipt.as_ref());
-        if let Some(fields) = document.as_object_mut() {
-            fields.insert("verified".into(), self.verified.into());
-            fields.insert("complete".into(), self.is_complete().into());
-            if let Some(position) = self.failed_operation {
-                fields.insert("failed_operation".into(), position.into());
-            }
-            if let Some(height) = self.last_valid {
-                fields.insert("last_valid".into(), height.0.into());
-            }
-            if let Some(node_message) = &self.node_message {
-                fields.insert("node_says".into(), json!({"message": node_message}));
-            }
+        let of = |one: SignedTransaction| {
+            TransactionFacts::of(&one.transaction, None, self.receipt.clone())
+        };
+        let mut facts = self.signed().map(of).unwrap_or_default();
+        let has_failed = self.answer.status == TransactionStatusKind::Failed;
+        facts.failure = self.answer.code.clone().filter(|_| has_failed);
+        facts.last_valid = self.last_valid;
+        let mut document = with_facts(json!(self.answer), &facts);
+        document["verified"] = self.verified.into();
+        document["complete"] = self.is_complete().into();
+        if let Some(position) = self.failed_operation {
+            document["failed_operation"] = position.into();
+        }
+        if let Some(node_message) = &self.node_message {
+            document["node_says"] = json!({"message": node_message});
         }
         document
     }

@@ -1,11 +1,10 @@
 //! `tintype query changes`: lists changes of validators and parameters that need more approvals.
 
-use super::{Node, QueryArgs};
+use super::Query;
 use crate::{
     commands::changes::{Change, ChangeState, OpenChange, Progress, differences},
-    context::Context,
     failure::Result,
-    table::{fields, grouped},
+    output::table::{fields, grouped},
 };
 use ledger::{fees::Fees, keys::PublicKey, units::Height, validators::ValidatorSet};
 use serde::Serialize;
@@ -40,29 +39,21 @@ enum ProposedChange {
 }
 
 /// Lists the open changes at one height.
-pub(super) fn list_changes(
-    context: &Context,
-    (checker, client): Node<'_>,
-    args: &QueryArgs,
-) -> Result {
-    let state = ChangeState::checked(context, client, checker, args.height)?;
+pub(super) fn list_changes(query: &Query<'_>) -> Result {
+    let state = ChangeState::checked(
+        query.context,
+        query.client,
+        query.checker,
+        query.args.height,
+    )?;
     let open: Vec<_> = state.open.iter().map(|open| listed(open, &state)).collect();
-    let document = json!({
-        "height": state.proof.height,
-        "changes": open,
-        "power_needed": ValidatorSet::quorum_of(state.voters().total()),
-        "state_root": state.proof.state_root,
-        "verified": state.verified,
-    });
-    context.out.result(&document, || {
-        let list = match open.as_slice() {
-            [] => "no open changes\n".into(),
-            open => open.iter().map(text).collect::<String>(),
-        };
-        let (height, verdict) = (state.proof.height, &state.verdict);
-        format!("height {height}, verified: {verdict}\n{list}")
-    });
-    Ok(())
+    let power_needed = ValidatorSet::quorum_of(state.voters().total());
+    let document = json!({"changes": open, "power_needed": power_needed});
+    let list = match open.as_slice() {
+        [] => "no open changes\n".into(),
+        open => open.iter().map(text).collect::<String>(),
+    };
+    query.print_list((&state.proof, state.verified), document, &list)
 }
 
 fn listed(open: &OpenChange, state: &ChangeState) -> ListedChange {

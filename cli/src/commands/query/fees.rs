@@ -1,27 +1,26 @@
 //! `tintype query fees`: shows the prices of bytes and fuel.
 
-use super::{Node, QueryArgs};
+use super::Query;
 use crate::{
     commands::changes::ChangeState,
-    context::Context,
     failure::Result,
-    table::{fields, grouped, or_dash},
+    output::table::{fields, grouped, or_dash},
 };
 use serde_json::json;
 
-pub(super) fn show_fees(
-    context: &Context,
-    (checker, client): Node<'_>,
-    args: &QueryArgs,
-) -> Result {
-    let state = ChangeState::checked(context, client, checker, args.height)?;
+pub(super) fn show_fees(query: &Query<'_>) -> Result {
+    let state = ChangeState::checked(
+        query.context,
+        query.client,
+        query.checker,
+        query.args.height,
+    )?;
     let fees = state.fees;
     let collector = Some(fees.collector).filter(|address| *address != Default::default());
     let document = json!({
         "per_kib": fees.per_kib, "per_million_fuel": fees.per_million_fuel, "collector": collector,
-        "height": state.proof.height, "state_root": state.proof.state_root, "verified": state.verified,
     });
-    context.out.result(&document, || {
+    let text = || {
         fields(&[
             ("per KiB", grouped(fees.per_kib.0)),
             ("per million fuel", grouped(fees.per_million_fuel.0)),
@@ -30,8 +29,8 @@ pub(super) fn show_fees(
                 or_dash(collector.map(|a| state.names.show(&a))),
             ),
             ("height", grouped(state.proof.height.0)),
-            ("verified", state.verdict.clone()),
+            ("verified", query.verdict(state.verified)),
         ])
-    });
-    Ok(())
+    };
+    query.print((&state.proof, state.verified), document, &text)
 }

@@ -9,26 +9,32 @@ mod space;
 mod typed;
 mod upgrade;
 
-pub use history::summary;
+pub use history::{NO_FAILED_CALLS, summary};
 
 use crate::{
-    api,
     commands::changes::validator_names,
-    context::Context,
     failure::{Failure, Result},
-    names::{Names, short_address},
-    proofs::{trusting_checker, verification_text},
-    table::{fields, grouped, or_dash, table},
+    names::Names,
+    nodes::{
+        context::Context,
+        proofs::{trusting_checker, verification_text},
+    },
+    output::table::{fields, grouped, or_dash, table},
 };
 use clap::{Args, Subcommand};
-use client::{Client, ProofChecker, paths, query};
-use ledger::{hash::Address, light::Checkpoint, units::Height};
+use client::{Answer, Client, ProofChecker, api, paths};
+use ledger::{hash::Address, light::Checkpoint, state::entries::Entry, units::Height};
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-/// The node that a query asks, and the checker for its answers.
-type Node<'a> = (&'a ProofChecker<'a>, &'a Client);
+/// A query, the node that it asks, and the checker for that node's answers.
+struct Query<'a> {
+    context: &'a Context,
+    args: &'a QueryArgs,
+    client: &'a Client,
+    checker: &'a ProofChecker<'a>,
+}
 
-/// `tintype query ...`
 #[derive(Debug, Args)]
 pub struct QueryArgs {
     /// Query the state at this block height [default: latest]
@@ -52,34 +58,88 @@ pub struct QueryArgs {
 
 impl QueryArgs {
     /// Runs `show` with the first node that has the data, and with the checker for its answers.
-    fn read(
-        &self,
-        context: &Context,
-        mut show: impl FnMut(&Client, &ProofChecker<'_>) -> Result,
-    ) -> Result {
-        context.read_from(self.min_height.map(Height), |client| {
-            show(client, &self.checker(context, client)?)
+    fn read(&self, context: &Context, show: &dyn Fn(&Query<'_>) -> Result) -> Result {
+        context.read_from(self.min_height.map(Height), &mut |client| {
+            show(&Query {
+                context,
+                args: self,
+                client,
+                checker: &self.checker(context, client)?,
+            })
         })
     }
 
-    /// The checker for answers to this query.
     fn checker<'a>(&self, context: &Context, client: &'a Client) -> Result<ProofChecker<'a>> {
         let checker = trusting_checker(&context.dir, client, self.trust)?;
         let checker = checker.allow_unverified(self.unverified);
         let height = self.height.map(Height).into_iter();
         Ok(height.fold(checker, ProofChecker::at_height))
     }
+}
 
-    /// Adds the proof to the document if `--proof` is given.
-    fn keep_proof(&self, document: &mut Value, state_proof: &api::StateProof) {
-        let Some(fields) = document.as_object_mut().filter(|_| self.proof) else {
-            return;
-        };
-        fields.insert("proof".into(), json!(state_proof.proof));
-        fields.insert("header".into(), json!(state_proof.header));
-        fields.insert("certificate".into(), json!(state_proof.certificate));
+impl Query<'_> {
+    fn names(&self) -> Names {
+        Names::of(&self.context.dir)
+    }
+
+    fn verdict(&self, verified: bool) -> String {
+        verification_text(self.checker, verified)
+    }
+
+    /// Requests an entry of the state at `--height`. Returns it and whether it was verified.
+    fn get<A: Answer + DeserializeOwned>(
+        &self,
+        path: &str,
+        name: &<A::Entry as Entry>::Name,
+    ) -> Result<(A, bool)> {
+        let path = path.to_owned() + &paths::query(self.args.height, &["proof=true"]);
+        Ok(self.checker.get_verified(&path, name)?)
+    }
+
+    /// Prints an answer about a state. Its document gets the fields that name this state, and the
+    /// proof if `--proof` is given.
+    fn print(
+        &self,
+        (state, verified): Proven<'_>,
+        mut document: Value,
+        text: &dyn Fn() -> String,
+    ) -> Result {
+        document["height"] = json!(state.height);
+        document["state_root"] = json!(state.state_root);
+        document["verified"] = verified.into();
+        if self.args.proof {
+            document["proof"] = json!(state.proof);
+            document["header"] = json!(state.header);
+            document["certificate"] = json!(state.certificate);
+        }
+        self.context.out.result(&document, text);
+        Ok(())
+    }
+
+    /// Prints one entry, with the lines about its state at the end.
+    fn print_entry(&self, proven: Proven<'_>, document: Value, pairs: &[(&str, String)]) -> Result {
+        let text = || fields(&[pairs, &self.state_pairs(proven)].concat());
+        self.print(proven, document, &text)
+    }
+
+    /// Prints a list below a line about its state.
+    fn print_list(&self, (state, verified): Proven<'_>, document: Value, list: &str) -> Result {
+        let (height, verdict) = (state.height, self.verdict(verified));
+        let text = || format!("height {height}, verified: {verdict}\n{list}");
+        self.print((state, verified), document, &text)
+    }
+
+    fn state_pairs(&self, (state, verified): Proven<'_>) -> [(&'static str, String); 3] {
+        [
+            ("height", grouped(state.height.0)),
+            ("state root", state.state_root.to_string()),
+            ("verified", self.verdict(verified)),
+        ]
     }
 }
+
+/// The state that an answer comes from, and whether the answer was verified.
+type Proven<'a> = (&'a api::StateProof, bool);
 
 #[derive(Debug, Subcommand)]
 pub enum QueryCommand {
@@ -165,200 +225,90 @@ pub fn run(context: &Context, args: &QueryArgs) -> Result {
 }
 
 fn show(context: &Context, args: &QueryArgs) -> Result {
+    let read = |show: &dyn Fn(&Query<'_>) -> Result| args.read(context, show);
     match &args.command {
         QueryCommand::Account { account } => {
             let address = Names::of(&context.dir).address(account)?;
-            args.read(context, |_, checker| {
-                show_account(context, checker, address, args)
-            })
+            read(&|query| show_account(query, address))
         }
-        QueryCommand::Accounts => args.read(context, |client, checker| {
-            lists::list_accounts(context, (checker, client), args)
-        }),
+        QueryCommand::Accounts => read(&lists::list_accounts),
         QueryCommand::History(history) => history::run(context, args, history),
-        QueryCommand::Spaces => args.read(context, |client, checker| {
-            lists::list_spaces(context, (checker, client), args)
-        }),
-        QueryCommand::Record { space, key } => args.read(context, |_, checker| {
-            show_record(context, checker, space, key, args)
-        }),
+        QueryCommand::Spaces => read(&lists::list_spaces),
+        QueryCommand::Record { space, key } => read(&|query| show_record(query, space, key)),
         QueryCommand::Space(space) => space::run(context, space, args),
-        QueryCommand::Fees => args.read(context, |client, checker| {
-            fees::show_fees(context, (checker, client), args)
-        }),
-        QueryCommand::Tx { id } => args.read(context, |client, checker| {
-            block::show_transaction(context, (checker, client), &typed::hash_digits(id))
-        }),
+        QueryCommand::Fees => read(&fees::show_fees),
+        QueryCommand::Tx { id } => {
+            read(&|query| block::show_transaction(query, &typed::hash_digits(id)))
+        }
         QueryCommand::Block { block } => {
             let name = typed::block_name(block)?;
-            args.read(context, |client, checker| {
-                block::show_block(context, (checker, client), &name)
-            })
+            read(&|query| block::show_block(query, &name))
         }
-        QueryCommand::Validators => args.read(context, |client, checker| {
-            show_validators(context, (checker, client), args)
-        }),
+        QueryCommand::Validators => read(&show_validators),
         QueryCommand::Upgrade => upgrade::show_upgrade(context, args),
-        QueryCommand::Changes => args.read(context, |client, checker| {
-            changes::list_changes(context, (checker, client), args)
-        }),
+        QueryCommand::Changes => read(&changes::list_changes),
     }
 }
 
-fn show_account(
-    context: &Context,
-    checker: &ProofChecker<'_>,
-    address: Address,
-    args: &QueryArgs,
-) -> Result {
-    let names = Names::of(&context.dir);
-    let path = query(args.height, &["proof=true"]);
-    let path = paths::account(&address) + &path;
-    let (answer, verified) = checker.get_verified::<api::Account>(&path, &address)?;
-    let name = names.name_of(&address);
-    let mut document = account_document(&answer, name.as_deref(), &address, verified);
-    let api::Account {
-        account,
-        state_proof,
-        ..
-    } = &answer;
-    args.keep_proof(&mut document, state_proof);
-    context.out.result(&document, || {
-        fields(&[
-            ("name", or_dash(name.clone())),
-            ("address", address.to_bech32()),
-            ("balance", grouped(account.balance.0)),
-            ("nonce", account.nonce.to_string()),
-            ("deposit", grouped(account.deposit.0)),
-            ("height", grouped(state_proof.height.0)),
-            ("state root", state_proof.state_root.to_string()),
-            ("verified", verification_text(checker, verified)),
-        ])
+fn show_account(query: &Query<'_>, address: Address) -> Result {
+    let (answer, verified) = query.get::<api::Account>(&paths::account(&address), &address)?;
+    let (name, account) = (query.names().name_of(&address), &answer.account);
+    // The next nonce depends on the node's mempool, which no proof covers.
+    let document = json!({
+        "name": name, "address": address, "balance": account.balance, "nonce": account.nonce,
+        "entries": account.entries, "deposit": account.deposit,
+        "node_says": {"next_nonce": answer.next_nonce},
     });
-    Ok(())
+    let pairs = [
+        ("name", or_dash(name)),
+        ("address", address.to_bech32()),
+        ("balance", grouped(account.balance.0)),
+        ("nonce", account.nonce.to_string()),
+        ("deposit", grouped(account.deposit.0)),
+    ];
+    query.print_entry((&answer.state_proof, verified), document, &pairs)
 }
 
-/// The JSON document of an account. The next nonce depends on the node's mempool, which no proof covers, so it is under `node_says`.
-fn account_document(
-    answer: &api::Account,
-    name: Option<&str>,
-    address: &Address,
-    verified: bool,
-) -> Value {
-    let api::Account {
-        account,
-        next_nonce,
-        state_proof,
-    } = answer;
-    json!({
-        "name": name,
-        "address": address,
-        "balance": account.balance,
-        "nonce": account.nonce,
-        "entries": account.entries,
-        "deposit": account.deposit,
-        "height": state_proof.height,
-        "state_root": state_proof.state_root,
-        "verified": verified,
-        "node_says": {"next_nonce": next_nonce},
-    })
-}
-
-fn show_record(
-    context: &Context,
-    checker: &ProofChecker<'_>,
-    space: &str,
-    key: &str,
-    args: &QueryArgs,
-) -> Result {
-    let query = query(args.height, &["proof=true"]);
-    let path = paths::record(space, key) + &query;
+fn show_record(query: &Query<'_>, space: &str, key: &str) -> Result {
     let name = (space.to_owned(), key.as_bytes().to_vec());
-    let (answer, verified) = checker.get_verified::<api::Record>(&path, &name)?;
-    let api::Record {
-        record,
-        state_proof,
-        ..
-    } = &answer;
-    let mut document = json!({
-        "space": space,
-        "key": key,
-        "key_hex": record.key_hex,
-        "value": record.value,
-        "value_hex": record.value_hex,
-        "version": record.version,
-        "writer": record.writer,
-        "written_at": record.written_at,
-        "deposit": record.deposit,
-        "height": state_proof.height,
-        "state_root": state_proof.state_root,
-        "verified": verified,
+    let (answer, verified) = query.get::<api::Record>(&paths::record(space, key), &name)?;
+    let record = &answer.record;
+    let document = json!({
+        "space": space, "key": key, "key_hex": record.key_hex, "value": record.value,
+        "value_hex": record.value_hex, "version": record.version, "writer": record.writer,
+        "written_at": record.written_at, "deposit": record.deposit,
     });
-    args.keep_proof(&mut document, state_proof);
-    let writer = Names::of(&context.dir).show(&record.writer);
-    context.out.result(&document, || {
-        let hex = || format!("0x{}", record.value_hex);
-        fields(&[
-            ("space", space.to_owned()),
-            ("key", key.to_owned()),
-            ("value", record.value.clone().unwrap_or_else(hex)),
-            ("version", record.version.to_string()),
-            ("writer", writer),
-            ("written at", grouped(record.written_at.0)),
-            ("deposit", grouped(record.deposit.0)),
-            ("height", grouped(state_proof.height.0)),
-            ("state root", state_proof.state_root.to_string()),
-            ("verified", verification_text(checker, verified)),
-        ])
-    });
-    Ok(())
+    let hex = || format!("0x{}", record.value_hex);
+    let pairs = [
+        ("space", space.to_owned()),
+        ("key", key.to_owned()),
+        ("value", record.value.clone().unwrap_or_else(hex)),
+        ("version", record.version.to_string()),
+        ("writer", query.names().show(&record.writer)),
+        ("written at", grouped(record.written_at.0)),
+        ("deposit", grouped(record.deposit.0)),
+    ];
+    query.print_entry((&answer.state_proof, verified), document, &pairs)
 }
 
-fn show_validators(context: &Context, (checker, client): Node<'_>, args: &QueryArgs) -> Result {
-    let path = paths::VALIDATORS.to_owned() + &query(args.height, &["proof=true"]);
-    let (answer, verified) = checker.get_verified::<api::Validators>(&path, &())?;
-    let height = answer.state_proof.height;
-    let names = Names::of(&context.dir)
-        .with_validators(validator_names(context, client, checker, &answer)?);
-    let list = with_names(answer.validators, &names);
-    let mut document = json!({
-        "height": height,
-        "validators": list,
-        "total_power": answer.total_power,
-        "state_root": answer.state_proof.state_root,
-        "verified": verified,
-    });
-    args.keep_proof(&mut document, &answer.state_proof);
-    context.out.result(&document, || {
-        let row = |v: &api::Validator| {
-            vec![
-                or_dash(v.name.clone()),
-                v.address.to_bech32(),
-                v.power.to_string(),
-                v.public_key.to_bech32(),
-            ]
-        };
-        let rows: Vec<Vec<String>> = list.iter().map(row).collect();
-        format!(
-            "height {height}, verified: {}\n{}",
-            verification_text(checker, verified),
-            table(&["NAME", "ADDRESS", "POWER", "PUBLIC-KEY"], &rows)
-        )
-    });
-    Ok(())
-}
-
-/// Replaces the validators' names with proven or local ones. Those in the answer are not proven.
-fn with_names(validators: Vec<api::Validator>, names: &Names) -> Vec<api::Validator> {
-    let rename = |v: api::Validator| api::Validator {
-        name: names.name_of(&v.address),
-        ..v
+fn show_validators(query: &Query<'_>) -> Result {
+    let (mut answer, verified) = query.get::<api::Validators>(paths::VALIDATORS, &())?;
+    let proven = validator_names(query.context, query.client, query.checker, &answer)?;
+    let names = query.names().with_validators(proven);
+    // The names in the answer are not proven.
+    for validator in &mut answer.validators {
+        validator.name = names.name_of(&validator.address);
+    }
+    let document = json!({"validators": answer.validators, "total_power": answer.total_power});
+    let row = |v: &api::Validator| {
+        vec![
+            or_dash(v.name.clone()),
+            v.address.to_bech32(),
+            v.power.to_string(),
+            v.public_key.to_bech32(),
+        ]
     };
-    validators.into_iter().map(rename).collect()
-}
-
-/// An account in a table: its name, or else the first characters of its address.
-pub fn name_or_prefix(names: &Names, address: &Address) -> String {
-    let name = names.name_of(address);
-    name.unwrap_or_else(|| short_address(address))
+    let rows: Vec<Vec<String>> = answer.validators.iter().map(row).collect();
+    let list = table(&["NAME", "ADDRESS", "POWER", "PUBLIC-KEY"], &rows);
+    query.print_list((&answer.state_proof, verified), document, &list)
 }

@@ -1,18 +1,15 @@
 //! `tintype query space`: shows a space, or lists its records.
 
-use super::{Node, QueryArgs};
+use super::{Query, QueryArgs};
 use crate::{
-    api,
-    context::Context,
     failure::{Failure, Result},
-    names::Names,
-    operation_text::key_text,
-    proofs::verification_text,
-    table::{fields, grouped, table},
+    nodes::context::Context,
+    output::table::{fields, grouped, table},
+    text::operation::key_text,
 };
 use clap::Args;
-use client::{ProofChecker, SpaceRecords, get_range, get_records, paths, query};
-use ledger::{hash::Address, state::key_order::KeyRange, units::Height};
+use client::{SpaceRecords, api, get_range, get_records, paths};
+use ledger::{state::key_order::KeyRange, units::Height};
 use serde_json::json;
 
 /// The records in a list without --limit and --all.
@@ -79,88 +76,46 @@ impl SpaceArgs {
 }
 
 pub(super) fn run(context: &Context, space: &SpaceArgs, args: &QueryArgs) -> Result {
-    match space.lists_records() {
-        true => {
-            let range = space.range()?;
-            args.read(context, |client, checker| {
-                list_records(context, (checker, client), (space, &range), args)
-            })
-        }
-        false => args.read(context, |_, checker| {
-            show_space(context, checker, &space.space, args)
-        }),
+    if !space.lists_records() {
+        return args.read(context, &|query| show_space(query, &space.space));
     }
+    let range = space.range()?;
+    args.read(context, &|query| list_records(query, space, &range))
 }
 
-fn show_space(
-    context: &Context,
-    checker: &ProofChecker<'_>,
-    name: &str,
-    args: &QueryArgs,
-) -> Result {
-    let (space, verified) = get_space(checker, name, args.height)?;
-    let summary = &space.summary;
+fn show_space(query: &Query<'_>, name: &str) -> Result {
+    let (space, verified) = query.get::<api::Space>(&paths::space(name), name)?;
+    let (summary, names) = (&space.summary, query.names());
     // The proof of the space does not cover its records, see `--all`.
-    let mut document = json!({
-        "space": name,
-        "owner": summary.owner,
-        "writers": summary.writers,
-        "changes": summary.changes,
-        "deposit": space.deposit,
-        "height": space.state_proof.height,
-        "state_root": space.state_proof.state_root,
-        "verified": verified,
+    let document = json!({
+        "space": name, "owner": summary.owner, "writers": summary.writers,
+        "changes": summary.changes, "deposit": space.deposit,
         "node_says": {
-            "records": summary.records,
-            "bytes": space.bytes,
-            "records_root": space.records_root,
+            "records": summary.records, "bytes": space.bytes, "records_root": space.records_root,
         },
     });
-    args.keep_proof(&mut document, &space.state_proof);
-    let names = Names::of(&context.dir);
-    let name_or_address = |address: &Address| names.show(address);
-    context.out.result(&document, || {
-        let writers: Vec<String> = summary.writers.iter().map(name_or_address).collect();
-        fields(&[
-            ("space", name.to_owned()),
-            ("owner", name_or_address(&summary.owner)),
-            ("writers", writers.join(", ")),
-            ("changes", grouped(summary.changes)),
-            ("deposit", grouped(space.deposit.0)),
-            ("height", grouped(space.state_proof.height.0)),
-            ("state root", space.state_proof.state_root.to_string()),
-            ("verified", verification_text(checker, verified)),
-        ])
-    });
-    Ok(())
-}
-
-/// Requests a space. Returns it and whether it was verified.
-fn get_space(
-    checker: &ProofChecker<'_>,
-    name: &str,
-    height: Option<u64>,
-) -> Result<(api::Space, bool)> {
-    let path = paths::space(name) + &query(height, &["proof=true"]);
-    Ok(checker.get_verified::<api::Space>(&path, name)?)
+    let writers: Vec<String> = summary.writers.iter().map(|w| names.show(w)).collect();
+    let pairs = [
+        ("space", name.to_owned()),
+        ("owner", names.show(&summary.owner)),
+        ("writers", writers.join(", ")),
+        ("changes", grouped(summary.changes)),
+        ("deposit", grouped(space.deposit.0)),
+    ];
+    query.print_entry((&space.state_proof, verified), document, &pairs)
 }
 
 /// The first records of a range, and the key after them.
 fn get_list(
-    (checker, client): Node<'_>,
+    query: &Query<'_>,
     space: &SpaceArgs,
     range: &KeyRange,
-    height: Option<Height>,
 ) -> Result<(SpaceRecords, Option<Vec<u8>>)> {
+    let (checker, client, height) = (query.checker, query.client, query.args.height.map(Height));
     let limit = space.limit.and_then(|limit| usize::try_from(limit).ok());
     if !space.all {
-        let found = get_range(
-            checker,
-            client,
-            (&space.space, range),
-            limit.unwrap_or(LIMIT_DEFAULT),
-            height,
-        )?;
+        let limit = limit.unwrap_or(LIMIT_DEFAULT);
+        let found = get_range(checker, client, (&space.space, range), limit, height)?;
         let list = SpaceRecords {
             records: found.records,
             state_proof: found.state_proof,
@@ -180,19 +135,9 @@ fn get_list(
 }
 
 /// Lists records of a space at one height.
-fn list_records(
-    context: &Context,
-    (checker, client): Node<'_>,
-    (space, range): (&SpaceArgs, &KeyRange),
-    args: &QueryArgs,
-) -> Result {
-    let name = space.space.as_str();
-    let (list, next) = get_list((checker, client), space, range, args.height.map(Height))?;
-    let SpaceRecords {
-        records,
-        state_proof,
-        verified,
-    } = list;
+fn list_records(query: &Query<'_>, space: &SpaceArgs, range: &KeyRange) -> Result {
+    let (name, (list, next)) = (&space.space, get_list(query, space, range)?);
+    let (records, state, verified) = (list.records, &list.state_proof, list.verified);
     let (next_hex, is_complete) = (next.as_ref().map(hex::encode), verified && space.all);
     let rest = next.clone().map(|next| range.clone().continued_at(next));
     let next = next.map(|key| String::from_utf8_lossy(&key).into_owned());
@@ -201,35 +146,26 @@ fn list_records(
         "records": records,
         "next": next,
         "next_hex": next_hex,
-        "height": state_proof.height,
-        "state_root": state_proof.state_root,
-        "verified": verified,
         "complete": is_complete,
     });
-    context.out.result(&document, || {
-        let complete = match (is_complete, verified) {
-            (true, _) => "yes: proven that no record is missing",
-            (false, true) => "not proven: the node may have left records out; --all proves it",
-            (false, false) => "not proven",
-        };
-        let more = rest.map(|rest| {
-            let options = options_for(&rest, space.hex);
-            let height = state_proof.height;
-            format!(
-                "\nThere are more. Give these options to continue: --height={height} {options}\n"
-            )
-        });
-        let summary = fields(&[
-            ("space", name.to_owned()),
-            ("records", grouped(records.len() as u64)),
-            ("height", grouped(state_proof.height.0)),
-            ("state root", state_proof.state_root.to_string()),
-            ("verified", verification_text(checker, verified)),
-            ("complete", complete.into()),
-        ]);
-        summary + &record_table(&records) + &more.unwrap_or_default()
+    let complete = match (is_complete, verified) {
+        (true, _) => "yes: proven that no record is missing",
+        (false, true) => "not proven: the node may have left records out; --all proves it",
+        (false, false) => "not proven",
+    };
+    let more = rest.map(|rest| {
+        let options = options_for(&rest, space.hex);
+        let height = state.height;
+        format!("\nThere are more. Give these options to continue: --height={height} {options}\n")
     });
-    Ok(())
+    let mut pairs = vec![
+        ("space", name.clone()),
+        ("records", grouped(records.len() as u64)),
+    ];
+    pairs.extend(query.state_pairs((state, verified)));
+    pairs.push(("complete", complete.into()));
+    let text = || fields(&pairs) + &record_table(&records) + more.as_deref().unwrap_or_default();
+    query.print((state, verified), document, &text)
 }
 
 /// The options that select the keys of a range. They are in hex unless a shell passes all as they are.

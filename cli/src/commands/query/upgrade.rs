@@ -4,14 +4,15 @@
 
 use super::QueryArgs;
 use crate::{
-    api::{ChainParameters, Upgrade, UpgradeApproval, UpgradeValidator},
     commands::upgrade::{best_informed, has_approved, name, tally},
-    context::Context,
     failure::{Failure, Result},
-    proofs::verification_text,
-    table::{fields, grouped, or_dash, table},
+    nodes::{context::Context, proofs::verification_text},
+    output::table::{fields, grouped, or_dash, table},
 };
-use client::{paths, query};
+use client::{
+    api::{ChainParameters, Upgrade, UpgradeApproval, UpgradeValidator},
+    paths, query,
+};
 use ledger::units::Height;
 use serde_json::json;
 

@@ -3,10 +3,8 @@
 use super::{RestoreArgs, print};
 use crate::{
     commands::settings::{SettingsArgs, host_config},
-    context::Context,
     failure::{Failure, Result},
-    nodes::remotes,
-    recovery::{restore_report::RestoreReport, workspace::Workspace},
+    nodes::{context::Context, remotes},
     testnet::create::create_host,
 };
 use clap::{Args, builder::NonEmptyStringValueParser};
@@ -19,6 +17,7 @@ use ledger::{
     units::Power,
 };
 use node::config::{Config, NodeDir, Remote, read_key, write_remotes};
+use recovery::{restore_report::RestoreReport, workspace::Workspace};
 use std::path::{Path, PathBuf};
 
 #[derive(Debug, Args)]

@@ -7,15 +7,9 @@ use super::{
     snapshot::{CompletenessArgs, TrustArgs},
 };
 use crate::{
-    context::Context,
     failure::{Failure, Result},
     names::Names,
-    recovery::{
-        RecoveryOptions, replaced,
-        replay::{Recovery, recover},
-        restore_report::RestoreReport,
-        workspace::Workspace,
-    },
+    nodes::context::Context,
     testnet::{
         Testnet,
         create::{Plan, SuccessorPlan, VALIDATORS_MAX, create_successor, make_dir},
@@ -29,9 +23,14 @@ use ledger::{
     units::Height,
 };
 use node::config::read_key;
+use recovery::{
+    RecoveryOptions, replaced,
+    replay::{Recovery, recover},
+    restore_report::RestoreReport,
+    workspace::Workspace,
+};
 use std::path::{Path, PathBuf};
 
-/// `tintype restore`
 #[derive(Debug, Args)]
 #[command(mut_arg("genesis", |arg| arg.help("Verify the sources with this genesis of the old network [default: only check that they are consistent]")))]
 pub struct RestoreArgs {
@@ -164,7 +163,7 @@ impl RestoreArgs {
             context.out.note(&format!("warning: {why}"));
             report.warnings.push(why);
         }
-        report.save(&context.dir)
+        Ok(report.save(&context.dir)?)
     }
 }
 

@@ -6,17 +6,18 @@
 mod quorum;
 
 use crate::{
-    api,
-    context::Context,
     failure::{Exit, Failure, Result},
     names::typed::{TypedIdentities, is_address, is_public_key, is_secret},
+    nodes::context::Context,
 };
-use client::{Client, paths};
+use client::{Client, api, paths};
 use ledger::{
-    hash::{Address, Hash},
+    hash::{Address, ChainId, Hash},
     keys::{PublicKey, SecretKey},
-    transaction::Operation,
-    units::Power,
+    meaning::Meaning,
+    transaction::{Operation, Transaction, TransactionError},
+    units::{Height, Nonce, Power},
+    untrusted::Untrusted,
 };
 use serde::Serialize;
 use std::time::{Duration, Instant};
@@ -67,6 +68,9 @@ impl Review<'_> {
     /// Says which accounts the operations create, and asks a person at a terminal about bare hex.
     pub fn run(&self, operations: &[Operation]) -> Result<Findings> {
         let mut findings = self.inspect(operations)?;
+        if operations.len() > 1 && !findings.new_accounts.is_empty() {
+            self.refuse_excess(operations)?;
+        }
         for address in &findings.new_accounts {
             let name = self
                 .typed
@@ -90,37 +94,73 @@ impl Review<'_> {
         self.refuse_replaced_keys()?;
         let (mut findings, mut changes) = (Findings::default(), Vec::new());
         for operation in operations {
-            match operation {
-                Operation::Transfer { to, .. }
-                    if !findings.new_accounts.contains(to) && self.is_new_address(to)? =>
+            match operation.meaning() {
+                Meaning::Transfer { to, .. }
+                    if !findings.new_accounts.contains(&to) && self.is_new_address(&to)? =>
                 {
-                    findings.new_accounts.push(*to);
+                    findings.new_accounts.push(to);
                     findings.has_unchecked |= self.typed.is_unchecked(&to.0);
                 }
-                Operation::CreateSpace { writers, .. } | Operation::SetWriters { writers, .. } => {
+                Meaning::CreateSpace { writers, .. } | Meaning::SetWriters { writers, .. } => {
                     for writer in writers.iter().filter(|w| self.typed.is_unchecked(&w.0)) {
                         findings.has_unchecked |= self.is_new_address(writer)?;
                     }
                 }
-                other => {
-                    if let Some(fees) = other.approved_fees().filter(|fees| !fees.are_zero())
-                        && self.is_new_address(&fees.collector)?
-                    {
-                        findings.new_accounts.push(fees.collector);
-                        findings.has_unchecked |= self.typed.is_unchecked(&fees.collector.0);
-                    }
-                    if let Some(change) = other.validator_change() {
-                        findings.has_unchecked |= self.is_unconfirmed_key(&change.public_key)?;
-                        changes.extend(change.replaces.map(|old| (old.address(), Power(0))));
-                        changes.push((change.public_key.address(), change.power));
-                    }
+                Meaning::ApproveFees(fees)
+                    if !fees.are_zero() && self.is_new_address(&fees.collector)? =>
+                {
+                    findings.new_accounts.push(fees.collector);
+                    findings.has_unchecked |= self.typed.is_unchecked(&fees.collector.0);
                 }
+                Meaning::ApproveValidator(change) => {
+                    findings.has_unchecked |= self.is_unconfirmed_key(&change.public_key)?;
+                    changes.extend(change.replaces.map(|old| (old.address(), Power(0))));
+                    changes.push((change.public_key.address(), change.power));
+                }
+                _ => {}
             }
         }
         if !changes.is_empty() && !self.consent.force {
             quorum::check(self, &changes)?;
         }
         Ok(findings)
+    }
+
+    /// Refuses a batch that exceeds the chain's limits, as the node would after the notes about
+    /// accounts that it then never creates.
+    fn refuse_excess(&self, operations: &[Operation]) -> Result {
+        // The other operations have limits of their own.
+        let limited = |operation: &Operation| match operation.meaning() {
+            Meaning::Transfer { .. }
+            | Meaning::CreateSpace { .. }
+            | Meaning::SetWriters { .. }
+            | Meaning::Put { .. }
+            | Meaning::Delete { .. } => operation.clone(),
+            _ => Operation::TakeSnapshot,
+        };
+        // Only a signed transaction can be measured. This one stays here.
+        let (key, chain) = (SecretKey::from_seed([1; 32]), ChainId::default());
+        let draft = Transaction {
+            chain,
+            sender: key.public_key(),
+            nonce: Nonce(0),
+            last_valid: Height(0),
+            operations: operations.iter().map(limited).collect(),
+        };
+        let limits = self
+            .get::<api::ChainParameters>(paths::PARAMETERS)?
+            .parameters;
+        let draft = Untrusted::new(draft.sign(&key)).verify(&chain);
+        let Err(why) = draft.and_then(|draft| draft.check_limits(&limits)) else {
+            return Ok(());
+        };
+        let code = match why {
+            TransactionError::TooLarge { .. } => "too_large",
+            TransactionError::OperationCount { .. } => "operation_count",
+            _ => "out_of_bounds",
+        };
+        Err(Failure::new(Exit::Refused, code, why.to_string())
+            .help("split the batch, and keep names, keys and values within the chain's limits"))
     }
 
     /// Refuses a name that the genesis has for one key, and the chain for another one. Nobody may

@@ -5,13 +5,12 @@
 
 use super::Review;
 use crate::{
-    api,
     commands::changes::validator_sets,
-    context::running_client,
     failure::{Exit, Failure, Result},
-    table::grouped,
+    nodes::running_client,
+    output::table::grouped,
 };
-use client::paths;
+use client::{api, paths};
 use ledger::{hash::Address, units::Power, validators::ValidatorSet};
 use std::{
     collections::{BTreeMap, BTreeSet},

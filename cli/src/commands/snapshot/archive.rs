@@ -2,20 +2,20 @@
 
 use super::{completeness::CompletenessArgs, trust::TrustArgs};
 use crate::{
-    context::Context,
     failure::{Exit, Failure, Result},
-    recovery::{
-        completeness::Completeness,
-        loaded_archive::{store_failure, write_chunks},
-        report::{Report, VALID, progress_bar},
-        stored::StoredSnapshot,
-        trust::Trust,
-    },
+    nodes::context::Context,
     testnet::Testnet,
 };
 use ::node::versions;
-use indicatif::ProgressBar;
 use ledger::{light::Checkpoint, store::DirLock};
+use recovery::{
+    completeness::Completeness,
+    loaded_archive::{store_failure, write_chunks},
+    observer::Observer,
+    report::{Report, VALID},
+    stored::StoredSnapshot,
+    trust::Trust,
+};
 use snapshot::store::Store;
 
 /// Verifies a snapshot completely, without a node.
@@ -30,23 +30,18 @@ pub fn verify(
 ) -> Result {
     let trust = trust.resolve(context)?;
     let mut stored = StoredSnapshot::open(from, &trust)?;
-    let bar = progress_bar(context.out, stored.manifest().totals().bytes);
-    let bytes = stored.for_each_chunk(|chunk| {
-        bar.inc(chunk.chunk.subtree().totals().bytes);
+    let advance = context.out.progress(stored.manifest().totals().bytes);
+    let bytes = stored.for_each_chunk(&mut |chunk| {
+        advance(chunk.chunk.subtree().totals().bytes);
         Ok(())
     });
-    bar.finish_and_clear();
+    drop(advance);
     let (mut bytes, supplement) = (bytes?, stored.supplement()?);
     if let StoredSnapshot::File(_, archive, _) = &stored {
         bytes = archive.offset();
     }
-    let complete = completeness.check(
-        context,
-        &Completeness::of(
-            stored.manifest().header(),
-            supplement.as_ref().map(|s| &s.picture),
-        ),
-    )?;
+    let found = Completeness::of(stored.manifest().header(), supplement.as_ref());
+    let complete = completeness.check(context, &found)?;
     let report = Report::of(stored.name(), stored.manifest(), bytes)
         .with_picture(supplement.as_ref(), complete);
     context.out.result(&report, || report.text(VALID));
@@ -93,9 +88,9 @@ pub fn import(
         error => error.into(),
     })?;
     let store = Store::open_supported(&snapshots).map_err(|e| store_failure(&e))?;
-    let bar = progress_bar(context.out, stored.manifest().totals().bytes);
-    let imported = import_chunks(&store, &mut stored, &bar);
-    bar.finish_and_clear();
+    let advance = context.out.progress(stored.manifest().totals().bytes);
+    let imported = import_chunks(&store, &mut stored, &*advance);
+    drop(advance);
     if imported.is_err() {
         // Frees the disk space. The node's next start would do it, too.
         let _ = store.sweep();
@@ -117,12 +112,12 @@ pub fn import(
     Ok(())
 }
 
-fn import_chunks(store: &Store, stored: &mut StoredSnapshot, bar: &ProgressBar) -> Result<u64> {
+fn import_chunks(store: &Store, stored: &mut StoredSnapshot, advance: &dyn Fn(u64)) -> Result<u64> {
     let manifest = stored.manifest().clone();
     let _pin = store.pin(manifest.chunk_ids());
     let bytes = write_chunks(store, manifest.id(), |write| {
-        stored.for_each_chunk(|chunk| {
-            bar.inc(chunk.chunk.subtree().totals().bytes);
+        stored.for_each_chunk(&mut |chunk| {
+            advance(chunk.chunk.subtree().totals().bytes);
             write(chunk)
         })
     })?;
@@ -135,16 +130,20 @@ fn import_chunks(store: &Store, stored: &mut StoredSnapshot, bar: &ProgressBar) 
 }
 
 #[cfg(test)]
+#[path = "../../../recovery/src/fixtures.rs"]
+mod fixtures;
+
+#[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{output::Output, recovery::fixtures::snapshot};
+    use crate::output::Output;
     use ::node::config::{Config, NodeDir};
     use ledger::units::Height;
 
     /// Imports a snapshot that is split into chunks of `cut` bytes into a new node's folder. Returns the heights of the snapshots that the
     /// node then has.
     fn imported(cut: Option<u64>) -> Result<Vec<Height>> {
-        let snapshot = snapshot(7, cut);
+        let snapshot = fixtures::snapshot(7, cut);
         let folder = tempfile::tempdir().unwrap();
         let file = snapshot.export(folder.path());
         let dir = NodeDir::new(folder.path());

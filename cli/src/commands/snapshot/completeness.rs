@@ -1,12 +1,12 @@
 //! Warns or fails if an archive or a backup lacks anything.
 
 use crate::{
-    context::Context,
     failure::{Exit, Failure, Result},
     names::Names,
-    recovery::completeness::Completeness,
+    nodes::context::Context,
 };
 use clap::Args;
+use recovery::completeness::Completeness;
 
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub struct CompletenessArgs {

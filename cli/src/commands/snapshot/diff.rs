@@ -2,11 +2,11 @@
 
 use super::{source::SnapshotSource, trust::TrustArgs};
 use crate::{
-    context::Context,
-    differences::Differences,
     failure::{Failure, Result},
     names::Names,
-    table::short,
+    nodes::context::Context,
+    output::table::short,
+    text::differences::Differences,
 };
 use ledger::{hash::StateRoot, units::Height};
 use serde::Serialize;

@@ -2,19 +2,18 @@
 
 use super::{completeness::CompletenessArgs, source::open_on_any_node, trust::TrustArgs};
 use crate::{
-    context::Context,
     failure::{Failure, Result},
-    recovery::{
-        backup::{Backup, BackupProgress},
-        export::{Destination, Exporter},
-        node_snapshot::SnapshotHeight,
-        place::BackupPlace,
-        report::{Report, VALID},
-    },
+    nodes::context::Context,
 };
 use clap::Args;
+use recovery::{
+    backup::{Backup, BackupProgress},
+    export::{Destination, Exporter},
+    node_snapshot::SnapshotHeight,
+    place::BackupPlace,
+    report::{Report, VALID},
+};
 
-/// `tintype snapshot export`
 #[derive(Debug, Args)]
 pub struct ExportArgs {
     /// Height of the snapshot, or `latest` for the newest one with a picture of the waiting transactions
@@ -54,8 +53,8 @@ pub fn run(context: &Context, args: &ExportArgs) -> Result {
             (bucket, _) => Destination::Objects(bucket),
         },
         force: args.force,
-        out: context.out,
-        judge: &|found| args.completeness.check(context, found),
+        observer: &context.out,
+        judge: &|found| Ok(args.completeness.check(context, found)?),
     };
     if let Some(every) = args.every {
         let backup = Backup {
@@ -63,7 +62,7 @@ pub fn run(context: &Context, args: &ExportArgs) -> Result {
             trust,
             every,
             keep: args.keep,
-            nodes: &|| context.clients_best_first(),
+            nodes: &|| Ok(context.clients_best_first()?),
             known_nodes: context.selection()?.nodes.len(),
             progress: &|progress| {
                 if let BackupProgress::Snapshot(report) = progress {
@@ -71,7 +70,7 @@ pub fn run(context: &Context, args: &ExportArgs) -> Result {
                 }
             },
         };
-        return backup.follow_snapshots(args.height);
+        return Ok(backup.follow_snapshots(args.height)?);
     }
     let mut snapshot = open_on_any_node(context, args.height, &trust)?;
     let height = snapshot.manifest.height();

@@ -2,14 +2,14 @@
 
 use crate::{
     failure::Result,
-    recovery::{
-        RecoveryOptions,
-        replay::{Recovery, recover},
-        waiting_outcome::WaitingOutcome,
-        workspace::Workspace,
-    },
-    table::counted,
+    output::table::counted,
     testnet::create::{SuccessorPlan, now},
+};
+use recovery::{
+    RecoveryOptions,
+    replay::{Recovery, recover},
+    waiting_outcome::WaitingOutcome,
+    workspace::Workspace,
 };
 
 /// Plans a testnet with the newest state of another network and what was waiting there, from a

@@ -10,20 +10,17 @@ mod take;
 mod trust;
 
 use crate::{
-    api,
-    context::Context,
     failure::{Exit, Failure, Result},
     names::{DEFAULT_SENDER, Names},
-    recovery::{
-        node_snapshot::{SnapshotHeight, no_snapshot},
-        trust::{Trust, newer_snapshot},
+    nodes::{
+        context::Context,
+        sender::{Options, sender},
     },
-    sender::{Options, sender},
-    table::{fields, grouped, or_dash, short, table},
+    output::table::{fields, grouped, or_dash, short, table},
     testnet::create::FAUCET,
 };
 use clap::Subcommand;
-use client::{Client, light_block_or_later, paths};
+use client::{Client, api, light_block_or_later, paths};
 pub use completeness::CompletenessArgs;
 use export::ExportArgs;
 pub use fork::{fork_plan, fork_text};
@@ -34,12 +31,19 @@ use ledger::{
     transaction::Operation,
     units::Height,
 };
+use recovery::{
+    node_snapshot::{SnapshotHeight, no_snapshot},
+    trust::{Trust, newer_snapshot},
+};
 use serde::Serialize;
 use snapshot::{
     chunk::ChunkId,
     manifest::{ManifestError, UntrustedManifest},
 };
-use std::{path::PathBuf, time::Duration};
+use std::{
+    path::{Path, PathBuf},
+    time::Duration,
+};
 use take::{take_on_one_node, wait_for_snapshot};
 pub use trust::TrustArgs;
 
@@ -55,7 +59,6 @@ S3 object stores:
   Set AWS_ALLOW_HTTP=true for a server without TLS.
   Requires a build with `cargo build --release --features s3`.";
 
-/// `tintype snapshot ...`
 #[derive(Debug, Subcommand)]
 pub enum SnapshotCommand {
     /// List the snapshots of a node, newest first
@@ -131,15 +134,26 @@ pub fn run(context: &Context, command: &SnapshotCommand) -> Result {
         } => archive::verify(context, from, trust, *completeness),
         SnapshotCommand::Diff { left, right, trust } => diff::run(context, left, right, trust),
         SnapshotCommand::Take {
-            from, local: false, ..
+            from,
+            local,
+            token_file,
         } => match from {
+            _ if *local => take_locally(context, token_file.as_deref(), false),
             Some(from) => take_on_all_nodes(context, from),
-            None => take_with_default_key(context).unwrap_or_else(|| run_on_node(context, command)),
+            None => {
+                take_with_default_key(context).unwrap_or_else(|| take_locally(context, None, true))
+            }
         },
         SnapshotCommand::Show { height, trust } => {
             context.read(|client| show(context, client, *height, trust))
         }
-        SnapshotCommand::List | SnapshotCommand::Take { .. } => run_on_node(context, command),
+        SnapshotCommand::List => {
+            let list: api::Snapshots = context
+                .only_client("snapshot list")?
+                .get(paths::SNAPSHOTS)?;
+            context.out.result(&list, || list_text(&list));
+            Ok(())
+        }
     }
 }
 
@@ -158,11 +172,7 @@ fn take_with_default_key(context: &Context) -> Option<Result> {
 fn take_on_all_nodes(context: &Context, from: &str) -> Result {
     let key = Names::of(&context.dir).secret(from)?;
     let client = context.client()?;
-    let options = Options {
-        nonce: None,
-        valid_for: None,
-        wait: Some(REQUEST_TIMEOUT),
-    };
+    let options = Options::waiting(Some(REQUEST_TIMEOUT));
     let sender = sender(&client, context)?;
     let sent = sender.send(&key, &[Operation::TakeSnapshot], options);
     let answer = sent.map_err(|error| match &*error.code {
@@ -192,32 +202,18 @@ fn show(context: &Context, client: &Client, height: SnapshotHeight, trust: &Trus
     Ok(())
 }
 
-/// Runs the commands that are about one node.
-fn run_on_node(context: &Context, command: &SnapshotCommand) -> Result {
-    let client = context.only_client(match command {
-        SnapshotCommand::List => "snapshot list",
-        _ => "snapshot take --local",
-    })?;
-    match command {
-        SnapshotCommand::List => {
-            let list: api::Snapshots = client.get(paths::SNAPSHOTS)?;
-            context.out.result(&list, || list_text(&list));
-        }
-        SnapshotCommand::Take {
-            local, token_file, ..
-        } => {
-            if !local {
-                let message = format!(
-                    "only {} takes a snapshot, without the waiting transactions, because neither {FAUCET} nor {DEFAULT_SENDER} has both a key here and an account; to ask all nodes, name another key with --from",
-                    client.name()
-                );
-                context.out.note(&message);
-            }
-            let taken = take_on_one_node(context, client, token_file.as_deref())?;
-            context.out.result(&taken, || text(&taken));
-        }
-        _ => {}
+/// `lacks_key` says that the user has not asked for this.
+fn take_locally(context: &Context, token_file: Option<&Path>, lacks_key: bool) -> Result {
+    let client = context.only_client("snapshot take --local")?;
+    if lacks_key {
+        let message = format!(
+            "only {} takes a snapshot, without the waiting transactions, because neither {FAUCET} nor {DEFAULT_SENDER} has both a key here and an account; to ask all nodes, name another key with --from",
+            client.name()
+        );
+        context.out.note(&message);
     }
+    let taken = take_on_one_node(context, client, token_file)?;
+    context.out.result(&taken, || text(&taken));
     Ok(())
 }
 
@@ -252,7 +248,9 @@ impl CheckedSnapshot {
         };
         let bytes = hex::decode(&answer.manifest_hex).map_err(|e| invalid_manifest(&e))?;
         let claimed = UntrustedManifest::decode(&bytes).map_err(|error| match error {
-            ManifestError::Newer(found) => newer_snapshot(&format!("of {}", client.name()), found),
+            ManifestError::Newer(found) => {
+                newer_snapshot(&format!("of {}", client.name()), found).into()
+            }
             _ => invalid_manifest(&error),
         })?;
         let manifest = claimed.id().0;
@@ -269,10 +267,10 @@ impl CheckedSnapshot {
                 &what,
                 &claimed.light_block(),
                 &HeaderPath::new(),
-                |height| {
+                &mut |height| {
                     let block = light_block_or_later(client, height);
                     lacks_header |= !block.as_ref().is_ok_and(|b| b.header.height == height);
-                    Ok(block?)
+                    block
                 },
             );
             match path.and_then(|path| trust.verify(&what, claimed, &path)) {
@@ -286,25 +284,18 @@ impl CheckedSnapshot {
                 }
                 // The manifest may be valid, but cannot be verified.
                 Err(_) if lacks_header => {}
-                Err(failure) => return Err(failure),
+                Err(failure) => return Err(failure.into()),
             }
         }
-        let api::Snapshot {
-            height,
-            root,
-            entries,
-            bytes,
-            new_bytes,
-            ..
-        } = answer.snapshot.clone();
+        let listed = &answer.snapshot;
         Ok(Self {
-            height,
-            root,
+            height: listed.height,
+            root: listed.root,
             manifest,
-            entries,
+            entries: listed.entries,
             chunks,
-            bytes,
-            new_bytes,
+            bytes: listed.bytes,
+            new_bytes: listed.new_bytes,
             verified,
         })
     }
@@ -314,7 +305,7 @@ impl CheckedSnapshot {
         let row = |c: &Chunk| vec![c.hash.to_string(), figure(c.entries), figure(c.bytes)];
         let rows: Vec<Vec<String>> = self.chunks.iter().map(row).collect();
         let verified = if self.verified {
-            "yes: certificate and chunks are valid"
+            recovery::report::VALID
         } else {
             "no: cannot be verified with the local genesis"
         };
@@ -346,20 +337,14 @@ fn list_text(list: &api::Snapshots) -> String {
     if list.snapshots.is_empty() {
         return "no snapshots yet".into();
     }
-    let rows: Vec<Vec<String>> = list
-        .snapshots
-        .iter()
-        .map(|s| {
-            let counts = [s.entries, s.chunks, s.bytes, s.new_bytes].map(grouped);
-            let mut row = vec![grouped(s.height.0), short(&s.root)];
-            row.extend(counts);
-            row
-        })
-        .collect();
-    table(
-        &["HEIGHT", "ROOT", "ENTRIES", "CHUNKS", "BYTES", "NEW-BYTES"],
-        &rows,
-    )
+    let row = |s: &api::Snapshot| {
+        let mut row = vec![grouped(s.height.0), short(&s.root)];
+        row.extend([s.entries, s.chunks, s.bytes, s.new_bytes].map(grouped));
+        row
+    };
+    let rows: Vec<Vec<String>> = list.snapshots.iter().map(row).collect();
+    let headers = ["HEIGHT", "ROOT", "ENTRIES", "CHUNKS", "BYTES", "NEW-BYTES"];
+    table(&headers, &rows)
 }
 
 fn text(snapshot: &api::Snapshot) -> String {

@@ -1,17 +1,17 @@
 //! Reads snapshots from a node, a file or an object store. Manifests and chunks are verified.
 
 use crate::{
-    context::Context,
     failure::{Failure, Result},
-    recovery::{
-        node_snapshot::{NodeSnapshot, SnapshotHeight},
-        objects::BucketSnapshot,
-        stored::StoredSnapshot,
-        trust::{Trust, archive_failure},
-    },
+    nodes::context::Context,
 };
 use client::from_any_node;
 use ledger::{light::HeaderPath, state::tree::Part, units::Height};
+use recovery::{
+    node_snapshot::{NodeSnapshot, SnapshotHeight},
+    objects::BucketSnapshot,
+    stored::StoredSnapshot,
+    trust::{Trust, archive_failure},
+};
 use snapshot::{
     archive::ArchiveFile, chunk::VerifiedChunk, compare::ChunkSource, manifest::Manifest,
 };
@@ -59,7 +59,13 @@ pub fn open_on_any_node(
         let mut nodes = context.clients()?;
         nodes.retain(|other| other.url() != client.url());
         nodes.insert(0, client.clone());
-        NodeSnapshot::open(nodes, height.resolve(client)?, trust, &HeaderPath::new())
+        let height = height.resolve(client)?;
+        Ok(NodeSnapshot::open(
+            nodes,
+            height,
+            trust,
+            &HeaderPath::new(),
+        )?)
     })
 }
 
@@ -73,7 +79,7 @@ impl ChunkSource for SnapshotSource {
             Self::File(name, file) => all
                 .map(|chunk| {
                     file.load_chunk(chunk)
-                        .map_err(|e| archive_failure(name, &e))
+                        .map_err(|e| archive_failure(name, &e).into())
                 })
                 .collect(),
             Self::Bucket(objects) => {

@@ -1,16 +1,14 @@
 //! Takes a snapshot on one node, or waits until all have written one that the chain was asked for.
 
 use crate::{
-    api,
-    context::{Context, running_client},
     failure::{Failure, Result},
-    input,
     names::Names,
-    nodes::REMOTE_TIMEOUT,
+    nodes::{REMOTE_TIMEOUT, context::Context, running_client},
 };
-use client::{Client, Readiness, paths};
+use client::{Client, Readiness, api, paths};
 use ledger::units::Height;
 use node::config::{NodeDir, decode_text, parse_key};
+use recovery::input;
 use std::{
     path::Path,
     time::{Duration, Instant},
@@ -21,7 +19,6 @@ const TAKE_TIMEOUT: Duration = Duration::from_secs(300);
 /// How long the other nodes are watched after the first one has the snapshot.
 const OTHERS_TIMEOUT: Duration = Duration::from_secs(5);
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(1500);
-/// How often to ask whether the snapshot is there.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Far more than a token has.
 const TOKEN_BYTES_MAX: u64 = 4 << 10;

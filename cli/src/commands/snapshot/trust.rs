@@ -1,16 +1,16 @@
 //! The options that say what a snapshot is verified with.
 
 use crate::{
-    context::Context,
     failure::{Failure, Result},
-    recovery::{
-        RecoveryOptions,
-        trust::{Trust, read_genesis},
-    },
+    nodes::context::Context,
     testnet::Testnet,
 };
 use clap::Args;
 use ledger::light::Checkpoint;
+use recovery::{
+    RecoveryOptions,
+    trust::{Trust, read_genesis},
+};
 use std::path::PathBuf;
 
 #[derive(Clone, Debug, Default, Args)]

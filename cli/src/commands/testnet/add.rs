@@ -2,23 +2,28 @@
 
 use super::fund;
 use crate::{
-    api::{self, Origin},
     commands::{
         approvals::{Approving, deadline_of, wait_for_height},
         changes::{Change, ChangeState},
         validator::default_name,
     },
-    context::{Context, best_client, running_client},
     failure::{Failure, Result},
-    interrupt::{self, UnfinishedWork},
-    nodes::{status::Poller, view},
-    output::Output,
-    sender::Options,
-    table::visible,
-    testnet::{Member, Testnet, create, launch, process::running_process},
+    nodes::{
+        ask_all, best_client, context::Context, running_client, sender::Options, status::Poller,
+        view,
+    },
+    output::{
+        Output,
+        interrupt::{self, UnfinishedWork},
+        table::visible,
+    },
+    testnet::{Member, Testnet, create, launch},
 };
 use clap::{Args, ValueEnum};
-use client::Client;
+use client::{
+    Client,
+    api::{self, Origin},
+};
 use indicatif::{HumanBytes, ProgressBar, ProgressStyle};
 use ledger::{
     light::Checkpoint,
@@ -35,7 +40,6 @@ const FOLLOW_TIMEOUT_S: u64 = 600;
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// `tintype testnet add`
 #[derive(Clone, Debug, Args)]
 pub struct AddArgs {
     /// Name of the node [default: the next free node0, node1, ...]
@@ -72,23 +76,17 @@ pub enum SyncArg {
     Blocks,
 }
 
-impl From<SyncArg> for SyncMode {
-    fn from(way: SyncArg) -> Self {
-        match way {
-            SyncArg::Auto => Self::Auto,
-            SyncArg::Snapshot => Self::Snapshot,
-            SyncArg::Blocks => Self::Blocks,
-        }
-    }
-}
-
 /// # Errors
 /// If the node does not start, does not sync in time, or is not approved as a validator.
 pub fn run(context: &Context, args: &AddArgs) -> Result {
     let testnet = context.testnet()?;
     let others = other_nodes(context, &testnet, "")?;
     let sync = Sync {
-        mode: args.sync.into(),
+        mode: match args.sync {
+            SyncArg::Auto => SyncMode::Auto,
+            SyncArg::Snapshot => SyncMode::Snapshot,
+            SyncArg::Blocks => SyncMode::Blocks,
+        },
         backfill: args.backfill,
         trust: args.trust,
         spaces: args.space.clone(),
@@ -129,10 +127,7 @@ pub(super) fn other_nodes(context: &Context, testnet: &Testnet, name: &str) -> R
         let dir = context.dir.display();
         let message =
             format!("no other node in {dir} is running, so there is nothing to sync from");
-        return Err(
-            Failure::new(crate::failure::Exit::Unreachable, "unreachable", message)
-                .help("start the testnet with `tintype testnet`"),
-        );
+        return Err(Failure::unreachable(message).help("start the testnet with `tintype testnet`"));
     }
     Ok(others)
 }
@@ -192,7 +187,10 @@ pub(super) fn wait_until_synced(
     let name = &member.name;
     let mut problems = Vec::new();
     while Instant::now() < deadline {
-        let client = running_process(member).map(|info| Client::new(name, &info.http));
+        let client = member
+            .dir
+            .running()
+            .map(|info| Client::new(name, &info.http));
         let Some(client) = client else {
             bar.finish_and_clear();
             let message = format!("{name} stopped while it was syncing");
@@ -231,15 +229,8 @@ pub(super) fn wait_until_synced(
 
 /// The latest height of all nodes. They are asked in parallel, so several silent nodes cost no more time than one.
 fn highest(nodes: &[Client]) -> Option<Height> {
-    std::thread::scope(|scope| {
-        let ask = |node: &'_ Client| node.status(ANSWER_TIMEOUT).ok().map(|status| status.height);
-        let threads: Vec<_> = nodes
-            .iter()
-            .map(|node| scope.spawn(move || ask(node)))
-            .collect();
-        let heights = threads.into_iter().filter_map(|thread| thread.join().ok()?);
-        heights.max()
-    })
+    let heights = ask_all(nodes, |node| Some(node.status(ANSWER_TIMEOUT).ok()?.height));
+    heights.into_iter().flatten().max()
 }
 
 fn progress_bar(out: Output) -> ProgressBar {
@@ -320,20 +311,11 @@ fn make_validator(context: &Context, member: &Member, others: &[Client]) -> Resu
         .ok_or_else(|| crate::testnet::not_running("every other node"))?;
     let client = &client;
     let state = &ChangeState::of(context, client, None)?;
-    let power = state
-        .latest()
-        .iter()
-        .map(|v| v.power)
-        .min()
-        .unwrap_or(Power(1));
-    let options = Options {
-        nonce: None,
-        valid_for: None,
-        wait: Some(Duration::from_secs(60)),
-    };
+    let least = state.latest().iter().map(|v| v.power).min();
+    let options = Options::waiting(Some(Duration::from_secs(60)));
     let change = &Change::Validator(ValidatorChange {
         name: default_name(&member.name, &public_key, state),
-        ..ValidatorChange::of_power(public_key, power)
+        ..ValidatorChange::of_power(public_key, least.unwrap_or(Power(1)))
     });
     let client = &client.clone().with_deadline(Some(deadline_of(options)));
     let approving = Approving {
@@ -343,16 +325,14 @@ fn make_validator(context: &Context, member: &Member, others: &[Client]) -> Resu
         change,
         options,
     };
-    let height = approving
-        .by_all()?
-        .answer
-        .height
-        .unwrap_or_default()
-        .after(2);
+    let approved_at = approving.by_all()?.answer.height.unwrap_or_default();
     // The new node may be a block behind, and not know yet that it is a validator.
-    let new = running_process(member).map(|info| Client::new(&member.name, &info.http));
+    let new = member
+        .dir
+        .running()
+        .map(|info| Client::new(&member.name, &info.http));
     let nodes: Vec<&Client> = [client].into_iter().chain(&new).collect();
-    wait_for_height(&nodes, height, deadline_of(options))
+    wait_for_height(&nodes, approved_at.after(2), deadline_of(options))
 }
 
 #[cfg(test)]
@@ -360,15 +340,9 @@ mod tests {
     use super::*;
 
     fn status(sync: &serde_json::Value) -> api::Status {
-        let hash = "00".repeat(32);
-        let value = json!({
-            "name": "node4", "version": "0", "public_key": hash, "chain_id": hash, "chain_name": "c",
-            "validator": false, "voting": false, "ready": false, "height": 0, "block_hash": null,
-            "block_time": null, "state_root": hash, "last_block_transactions": 0,
-            "earliest_block": null, "peers": 0, "p2p": [], "mempool": 0, "snapshot": null,
-            "sync": sync, "alarm": null, "stands_still_seconds": null,
-        });
-        serde_json::from_value(value).unwrap()
+        let mut status = crate::nodes::fake_node::status("node4", 0, false, &[]);
+        status["sync"] = sync.clone();
+        serde_json::from_value(status).unwrap()
     }
 
     #[test]

@@ -1,8 +1,8 @@
 //! `tintype testnet down`: stops all nodes, and the launcher if it runs in another terminal.
 
 use crate::{
-    context::Context,
     failure::{Failure, Result},
+    nodes::context::Context,
     testnet::{Testnet, lock, process},
 };
 use rustix::process::Signal;

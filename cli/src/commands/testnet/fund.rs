@@ -1,23 +1,23 @@
 //! `tintype testnet fund`: transfers money from the testnet's faucet.
 
 use crate::{
-    api::TransactionAnswer,
     commands::review::{Consent, Review},
-    context::Context,
     failure::{Failure, Result},
     names::{Names, typed::TypedIdentities},
-    sender::{Options, sender},
+    nodes::{
+        context::Context,
+        sender::{Options, sender},
+    },
     testnet::create::FAUCET,
-    transaction_text::text,
+    text::transaction::text,
 };
 use clap::Args;
-use client::Client;
+use client::{Client, api::TransactionAnswer};
 use ledger::{transaction::Operation, units::Amount};
 use std::time::Duration;
 
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// `tintype testnet fund`
 #[derive(Clone, Debug, Args)]
 pub struct FundArgs {
     /// Account: a name or an address
@@ -69,10 +69,6 @@ pub(super) fn send_as_faucet(
         Failure::not_found(message)
             .help("transfer from an account with `tintype tx transfer`, or create a new testnet")
     })?;
-    let options = Options {
-        nonce: None,
-        valid_for: None,
-        wait,
-    };
+    let options = Options::waiting(wait);
     Ok(sender(client, context)?.send(&faucet, operations, options)?)
 }

@@ -1,21 +1,21 @@
 //! `tintype testnet logs NAME`: shows a node's log.
 
 use crate::{
-    context::Context,
     failure::{Failure, Result},
-    table::visible,
+    nodes::context::Context,
+    output::table::visible,
+    testnet::process,
 };
 use clap::Args;
 use serde_json::json;
 use std::{
     fs::{self, File},
-    io::{self, BufRead, BufReader, Read, Seek, SeekFrom},
+    io::{self, BufRead, BufReader, Read, Seek},
     os::unix::fs::MetadataExt,
     path::Path,
     time::Duration,
 };
 
-/// `tintype testnet logs`
 #[derive(Clone, Debug, Args)]
 pub struct LogsArgs {
     /// Name of the node
@@ -38,31 +38,15 @@ pub fn run(context: &Context, args: &LogsArgs) -> Result {
     let member = context.testnet()?.member(&args.name)?;
     let path = member.dir.log_file();
     let failed = |e: io::Error| Failure::io("cannot read", &path, &e);
-    let mut file = File::open(&path).map_err(failed)?;
-    let start = file
-        .metadata()
-        .map_err(failed)?
-        .len()
-        .saturating_sub(TAIL_BYTES);
-    file.seek(SeekFrom::Start(start)).map_err(failed)?;
-    let mut tail = Vec::new();
-    (&file)
-        .take(TAIL_BYTES)
-        .read_to_end(&mut tail)
-        .map_err(failed)?;
-    let unfinished = match args.follow {
-        true => tail.split_off(
-            tail.iter()
-                .rposition(|&b| b == b'\n')
-                .map_or(0, |at| at + 1),
-        ),
-        false => Vec::new(),
-    };
+    let (file, mut tail) = process::tail(&path, TAIL_BYTES).map_err(failed)?;
+    let finished = tail
+        .iter()
+        .rposition(|&b| b == b'\n')
+        .map_or(0, |at| at + 1);
+    let unfinished = tail.split_off(if args.follow { finished } else { tail.len() });
     let text = String::from_utf8_lossy(&tail);
     let lines: Vec<&str> = text.lines().collect();
-    let last = lines
-        .get(lines.len().saturating_sub(args.lines)..)
-        .unwrap_or_default();
+    let last = &lines[lines.len().saturating_sub(args.lines)..];
     if !args.follow {
         let document =
             json!({"name": member.name, "file": path.display().to_string(), "lines": last});

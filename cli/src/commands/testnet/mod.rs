@@ -13,15 +13,14 @@ mod up;
 pub use up::{explorer_address, start_in_background};
 
 use crate::{
-    context::Context,
     failure::{Failure, Result},
+    nodes::context::Context,
     testnet::Testnet,
 };
 use clap::{Args, Subcommand};
 use node::config::{NodeDir, remotes_file};
 use std::path::Path;
 
-/// `tintype testnet [...]`
 #[derive(Debug, Args)]
 pub struct TestnetArgs {
     /// `up` if no command is given.

@@ -1,12 +1,15 @@
 //! `tintype testnet kill|stop|start|pause|resume NAME`: controls the process of one node.
 
 use crate::{
-    context::Context,
     failure::{Failure, Result},
-    recovery::replaced,
-    testnet::{Member, launch, not_running, process},
+    nodes::context::Context,
+    testnet::{
+        Member, launch, not_running,
+        process::{self, ProcessState},
+    },
 };
 use clap::Args;
+use recovery::replaced;
 use rustix::process::Signal;
 use serde_json::json;
 use std::time::{Duration, Instant};
@@ -63,33 +66,16 @@ pub(super) fn start(context: &Context, args: &StartArgs) -> Result {
 }
 
 pub(super) fn pause(context: &Context, args: &NameArgs) -> Result {
-    send_signal(
-        context,
-        args,
-        Signal::STOP,
-        process::ProcessState::Paused,
-        "paused",
-    )
+    send_signal(context, args, Signal::STOP, ProcessState::Paused)
 }
 
 pub(super) fn resume(context: &Context, args: &NameArgs) -> Result {
-    send_signal(
-        context,
-        args,
-        Signal::CONT,
-        process::ProcessState::Running,
-        "running",
-    )
+    send_signal(context, args, Signal::CONT, ProcessState::Running)
 }
 
 /// Sends a signal, and waits until the process is in the state `wanted`.
-fn send_signal(
-    context: &Context,
-    args: &NameArgs,
-    signal: Signal,
-    wanted: process::ProcessState,
-    state: &str,
-) -> Result {
+fn send_signal(context: &Context, args: &NameArgs, signal: Signal, wanted: ProcessState) -> Result {
+    let state = format!("{wanted:?}").to_lowercase();
     let member = context.testnet()?.member(&args.name)?;
     process::signal(&member, signal)?;
     let deadline = Instant::now() + Duration::from_secs(30);
@@ -102,6 +88,6 @@ fn send_signal(
         }
         std::thread::sleep(Duration::from_millis(10));
     }
-    print_state(context, &member, state);
+    print_state(context, &member, &state);
     Ok(())
 }

@@ -3,8 +3,8 @@
 use super::add::{other_nodes, show_synced, wait_until_synced};
 use crate::{
     commands::node::set_blocks_aside,
-    context::Context,
     failure::Result,
+    nodes::context::Context,
     testnet::{launch, process},
 };
 use clap::Args;
@@ -13,7 +13,6 @@ use std::time::Duration;
 /// How long the node may take to sync by default.
 const TIMEOUT_S: u64 = 600;
 
-/// `tintype testnet resync`
 #[derive(Clone, Debug, Args)]
 pub struct ResyncArgs {
     /// Name of the node

@@ -2,11 +2,12 @@
 
 use super::start_in_background;
 use crate::{
-    api,
-    context::{Context, running_client},
     failure::{Failure, Result},
-    interrupt::{self, Postponed, UnfinishedWork},
-    table::{short, table},
+    nodes::{ask_all, context::Context, running_client},
+    output::{
+        interrupt::{self, Postponed, UnfinishedWork},
+        table::{short, table},
+    },
     testnet::{
         Member, Testnet,
         create::now,
@@ -17,7 +18,7 @@ use crate::{
     },
 };
 use clap::Args;
-use client::{Client, paths};
+use client::{Client, api, paths};
 use ledger::units::Height;
 use serde_json::{Value, json};
 use std::{fs::File, io::Write, time::Duration};
@@ -38,14 +39,7 @@ pub(super) fn save(context: &Context, args: &SavedArgs) -> Result {
     let testnet = context.testnet()?;
     launch::check_versions(&testnet.members()?)?;
     saved::check_name(&testnet, &args.name)?;
-    let was_running = testnet
-        .members()?
-        .iter()
-        .any(|m| running_client(m).is_some());
-    if !was_running {
-        // Only a running node knows the present validators.
-        start_in_background(context, &testnet)?;
-    }
+    let was_running = ensure_running(context, &testnet)?;
     take_snapshots(&testnet)?;
     let stopped = StoppedNodes::stop(context, &testnet, was_running)?;
     let running = stopped.ready.iter().map(|member| member.name.clone());
@@ -68,14 +62,7 @@ pub(super) fn load(context: &Context, args: &SavedArgs) -> Result {
     let testnet = context.testnet()?;
     launch::check_versions(&testnet.members()?)?;
     let saved = saved::prepare(&testnet, &args.name)?;
-    let was_running = testnet
-        .members()?
-        .iter()
-        .any(|m| running_client(m).is_some());
-    if !was_running {
-        // Only a running node knows the present validators.
-        start_in_background(context, &testnet)?;
-    }
+    let was_running = ensure_running(context, &testnet)?;
     let has_outside_peers = has_outside_peers(&testnet.members()?);
     let mut stopped = StoppedNodes::stop(context, &testnet, was_running)?;
     if let Err(failure) = saved::mark_load(saved.chain_id, &stopped.members, now()) {
@@ -100,6 +87,16 @@ pub(super) fn load(context: &Context, args: &SavedArgs) -> Result {
         );
     }
     Ok(())
+}
+
+/// Only a running node knows the present validators. Returns whether one ran already.
+fn ensure_running(context: &Context, testnet: &Testnet) -> Result<bool> {
+    let members = testnet.members()?;
+    let was_running = members.iter().any(|m| running_client(m).is_some());
+    if !was_running {
+        start_in_background(context, testnet)?;
+    }
+    Ok(was_running)
 }
 
 /// Whether a node has more peers than there are other nodes of the testnet with a process.
@@ -133,12 +130,9 @@ fn take_snapshots(testnet: &Testnet) -> Result {
         }
     };
     let members = testnet.members()?;
-    std::thread::scope(|scope| {
-        for client in members.iter().filter_map(running_client) {
-            // If a node refuses, its copy only takes longer to load.
-            scope.spawn(move || take(&client).ok());
-        }
-    });
+    let running: Vec<Client> = members.iter().filter_map(running_client).collect();
+    // If a node refuses, its copy only takes longer to load.
+    ask_all(&running, |client| take(client).ok());
     Ok(())
 }
 
@@ -229,12 +223,7 @@ impl StoppedNodes {
     fn start(self, context: &Context, testnet: &Testnet) -> Result {
         // Starting nodes takes the same lock.
         drop(self.lock);
-        // `None` unless a launcher runs in the foreground.
-        let launcher_lock = lock::holder(testnet)?.map(|_| testnet.lock_file());
-        let launcher_lock = launcher_lock.as_ref();
-        launch::start(context.out, testnet, &self.running, launcher_lock, &|| {
-            false
-        })?;
+        launch::start_again(context.out, testnet, &self.running)?;
         drop(self.postponed);
         let ready: Vec<Client> = self.ready.iter().filter_map(running_client).collect();
         // The copy is saved or loaded, and the nodes run. Without a quorum they cannot do more.

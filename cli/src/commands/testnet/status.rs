@@ -2,13 +2,11 @@
 
 use super::up::show_explorer;
 use crate::{
-    context::Context,
     failure::Result,
-    nodes::{status::Poller, view},
+    nodes::{context::Context, status::Poller, view},
 };
 use clap::Args;
 
-/// `tintype testnet status`
 #[derive(Clone, Copy, Debug, Args)]
 pub struct StatusArgs {
     /// Keep updating until Ctrl-C
@@ -20,12 +18,7 @@ pub fn run(context: &Context, args: &StatusArgs) -> Result {
     let testnet = context.testnet()?;
     let mut poller = Poller::new(&testnet)?;
     if args.watch {
-        return view::watch(
-            context.out,
-            &mut poller,
-            "Press Ctrl-C to exit; the nodes keep running",
-            || context.out.is_stdout_closed(),
-        );
+        return view::watch_until_closed(context.out, &mut poller);
     }
     let status = poller.patient().poll()?;
     context

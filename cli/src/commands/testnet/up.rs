@@ -2,15 +2,16 @@
 
 use crate::{
     commands::snapshot::{fork_plan, fork_text},
-    context::Context,
     failure::{Exit, Failure, Result},
-    interrupt::StopSignals,
     nodes::{
+        context::Context,
         status::{NetworkStatus, NodeStatus, Poller},
         view,
     },
-    recovery::{replaced, undone::Undone},
-    table::{grouped, visible},
+    output::{
+        interrupt::StopSignals,
+        table::{grouped, visible},
+    },
     testnet::{
         Member, Testnet,
         create::{self, KeepArgs, Plan, create_successor},
@@ -20,8 +21,9 @@ use crate::{
     },
 };
 use clap::Args;
-use ledger::{genesis::Generated, units::Height};
+use ledger::genesis::Generated;
 use node::{config::is_origin, platform::BROWSER_OPENER};
+use recovery::{replaced, undone::Undone};
 use serde::Serialize;
 use std::{
     process::{Command, Stdio},
@@ -33,7 +35,6 @@ const FIRST_BLOCK_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long nodes may take to stop after their launcher died.
 const ORPHANS_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// `tintype testnet [up]`
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
 pub struct UpArgs {
     /// Number of validators in a new testnet [default: 4]
@@ -49,7 +50,7 @@ pub struct UpArgs {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(..=Generated::COUNT_MAX))]
     pub entries: Option<u64>,
     /// Protocol version that a new testnet begins with; a fork keeps that of its source [default: the newest]
-    #[arg(long, value_name = "N", conflicts_with = "fork", value_parser = crate::version::parse_protocol)]
+    #[arg(long, value_name = "N", conflicts_with = "fork", value_parser = crate::output::version::parse_protocol)]
     pub protocol: Option<u32>,
     /// Use ports from this one on, two per node; also moves an existing testnet [default: free ports from 26000]
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1024..))]
@@ -125,24 +126,17 @@ pub fn run(context: &Context, args: &UpArgs) -> Result {
     }
     let launcher_lock = (!args.detach).then(|| testnet.lock_file());
     let is_interrupted = || signals.is_set();
-    let (mut children, _) = launch::start(
+    let mut children = launch::start(
         context.out,
         &testnet,
         &members,
-        launcher_lock.as_ref(),
+        launcher_lock.as_deref(),
         &is_interrupted,
     )?;
     show_explorer(context, &testnet, args.open)?;
     let mut poller = Poller::new(&testnet)?;
     let result = if args.detach {
-        show_first_block(
-            context,
-            first_height(&testnet)?,
-            undone,
-            &mut poller,
-            &members,
-            &is_interrupted,
-        )
+        show_first_block(context, undone, &mut poller, &members, &is_interrupted)
     } else {
         let footer = "Press Ctrl-C to stop all nodes. Run other commands in another terminal";
         let is_over = || {
@@ -225,13 +219,7 @@ pub fn start_in_background(context: &Context, testnet: &Testnet) -> Result {
     let never = || false;
     launch::start(context.out, testnet, &members, None, &never)?;
     let mut poller = Poller::new(testnet)?;
-    let first = first_height(testnet)?;
-    first_block(&mut poller, first, FIRST_BLOCK_TIMEOUT, &never).map(drop)
-}
-
-/// The height of the state that the nodes start from.
-fn first_height(testnet: &Testnet) -> Result<Height> {
-    Ok(testnet.genesis()?.base_height())
+    first_block(&mut poller, testnet, FIRST_BLOCK_TIMEOUT, &never).map(drop)
 }
 
 /// The address of the explorer. It has the chain id, so that the page need not trust its node. `None` if no node runs.
@@ -241,7 +229,7 @@ fn first_height(testnet: &Testnet) -> Result<Height> {
 pub fn explorer_address(testnet: &Testnet) -> Result<Option<String>> {
     let chain = testnet.genesis()?.chain_id();
     let members = testnet.members()?;
-    let running = members.iter().find_map(process::running_process);
+    let running = members.iter().find_map(|member| member.dir.running());
     Ok(running.map(|node| format!("{}/#chain={chain}", node.http)))
 }
 
@@ -278,24 +266,19 @@ fn describe_chain(context: &Context, testnet: &Testnet, is_new: bool) -> Result 
         testnet.dir().display()
     ));
     if let Some(generated) = genesis.generated {
-        context.out.note(&generated_note(generated));
+        let (count, space) = (grouped(generated.count), Generated::SPACE);
+        let key = generated.key(0);
+        context.out.note(&format!(
+            "the chain has {count} generated records; try `tintype query record {space} {key}`"
+        ));
     }
     Ok(())
 }
 
-/// Tells the user how to query a generated record.
-fn generated_note(generated: Generated) -> String {
-    let (count, space) = (grouped(generated.count), Generated::SPACE);
-    let key = generated.key(0);
-    format!("the chain has {count} generated records; try `tintype query record {space} {key}`")
-}
-
 fn stop(context: &Context, testnet: &Testnet, started: &[Member], signals: &StopSignals) {
-    if !context.out.is_json() {
-        context
-            .out
-            .note("stopping all nodes; press Ctrl-C again to kill them");
-    }
+    context
+        .out
+        .tell("stopping all nodes; press Ctrl-C again to kill them");
     signals.reset();
     // Includes nodes that were added from another terminal.
     let members = testnet.members().unwrap_or_else(|_| started.to_vec());
@@ -315,7 +298,6 @@ struct Started<'a> {
 /// Waits until the first block is committed, and shows the testnet's status.
 fn show_first_block(
     context: &Context,
-    height: Height,
     undone: Option<Undone>,
     poller: &mut Poller,
     members: &[Member],
@@ -325,20 +307,21 @@ fn show_first_block(
         [] => FIRST_BLOCK_TIMEOUT,
         [first, ..] => process::with_genesis_time(FIRST_BLOCK_TIMEOUT, first),
     };
-    let status = first_block(poller, height, limit, is_interrupted)?;
+    let status = first_block(poller, &context.testnet()?, limit, is_interrupted)?;
     let status = &status;
     let text = || view::render_for(context.out, status);
     context.out.result(&Started { status, undone }, text);
     Ok(())
 }
 
-/// Waits until a node that is ready has a block above `height`. Before that, nodes refuse transactions.
+/// Waits until a node that is ready has a new block. Before that, nodes refuse transactions.
 fn first_block(
     poller: &mut Poller,
-    height: Height,
+    testnet: &Testnet,
     limit: Duration,
     is_interrupted: &dyn Fn() -> bool,
 ) -> Result<NetworkStatus> {
+    let height = testnet.genesis()?.base_height();
     let deadline = Instant::now() + limit;
     loop {
         let status = poller.poll()?;

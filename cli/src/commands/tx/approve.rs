@@ -4,15 +4,19 @@
 use super::{TxArgs, TxCommand, dry_run_status, signed};
 use crate::{
     commands::{
-        approvals::{Approving, WithApproval, check_not_made, deadline_of, no_validator_key},
+        approvals::{
+            Approving, WithApproval, check_not_made, deadline_of, no_validator_key, not_a_validator,
+        },
         changes::{Change, ChangeState, Progress},
         review::{Findings, Review},
     },
-    context::Context,
     failure::{Exit, Failure, Result},
     names::{Names, typed::TypedIdentities},
-    sender::{Options, sender},
-    table::fields,
+    nodes::{
+        context::Context,
+        sender::{Options, sender},
+    },
+    output::table::fields,
 };
 use client::Client;
 use ledger::{keys::SecretKey, state::entries::APPROVAL_BLOCKS, transaction::SignedTransaction};
@@ -51,7 +55,7 @@ pub fn run(context: &Context, args: &TxArgs, named: Option<SecretKey>) -> Result
         context,
         client: &client,
         typed: &typed,
-        consent: args.consent(),
+        consent: args.consent(args.force),
     };
     let thinking = review.run(&[change.operation()])?.thinking;
     let approving = Approving {
@@ -137,9 +141,7 @@ fn sign(approving: &Approving<'_>, keys: &[SecretKey]) -> Result {
         return Err(signed::which_key());
     };
     if approving.state.voters().get(&key.address()).is_none() {
-        let message = format!("{} is not a validator", key.address().to_bech32());
-        return Err(Failure::new(Exit::Refused, "not_a_validator", message)
-            .help("run this command with the --dir or the --key of a validator"));
+        return Err(not_a_validator(key));
     }
     // People carry it to another host, and the usual validity can end in minutes.
     let options = Options {

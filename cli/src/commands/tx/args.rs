@@ -4,7 +4,7 @@ use crate::{
     commands::{
         fees::FeesArgs, parameter::ParameterArgs, review::Consent, validator::ValidatorCommand,
     },
-    sender::Options,
+    nodes::sender::Options,
 };
 use clap::{Args, Subcommand};
 use ledger::{hash::ChainId, units::Nonce};
@@ -62,7 +62,6 @@ pub struct SendArgs {
     pub yes: bool,
 }
 
-/// `tintype tx ...`
 #[derive(Debug, Args)]
 pub struct TxArgs {
     #[command(flatten)]
@@ -116,7 +115,8 @@ pub enum TxCommand {
     },
     /// Send several operations in one transaction: either all of them apply or none
     Batch {
-        /// A JSON list of operations as in `tintype query tx --json`, or `-` for standard input
+        /// A JSON list of operations as in `tintype query tx --json`, or `-` for standard input.
+        /// It can also have the kinds `deploy`, `call` and `renounce`
         file: PathBuf,
     },
     /// Send a transaction that was signed with --sign-only. Sending it again has no further effect
@@ -186,20 +186,11 @@ impl Deref for TxArgs {
     }
 }
 
-impl TxArgs {
-    pub(super) const fn consent(&self) -> Consent {
-        Consent {
-            force: self.force,
-            ..self.send.consent()
-        }
-    }
-}
-
 impl SendArgs {
-    pub(super) const fn consent(&self) -> Consent {
+    pub(super) const fn consent(&self, force: bool) -> Consent {
         Consent {
             yes: self.yes || self.dry_run,
-            force: false,
+            force,
         }
     }
 

@@ -1,23 +1,55 @@
 //! Reads the operations of `tx batch`. Whatever could mean two things is refused.
 
 use crate::{
-    api,
+    commands::module_file::read_code,
     failure::{Failure, Result},
     names::typed::TypedIdentities,
-    secrets::concealed,
 };
-use ledger::{program::Action, transaction::Operation, units::Amount};
+use client::api;
+use ledger::{program::Action, text::secrets::concealed, transaction::Operation, units::Amount};
+use recovery::input;
 use serde::{Deserialize, Deserializer, de};
 use serde_json::{Map, Value, value::RawValue};
-use std::fmt;
+use std::{fmt, path::Path};
 
+/// Each kind, with the fields that it needs and those that it may have.
+const KINDS: [(&str, &[&str], &[&str]); 12] = [
+    ("transfer", &["to", "amount"], &[]),
+    ("create_space", &["space"], &["writers"]),
+    ("set_writers", &["space", "writers"], &[]),
+    (
+        "put",
+        &["space"],
+        &["key", "key_hex", "value", "value_hex", "if_version"],
+    ),
+    ("delete", &["space"], &["key", "key_hex", "if_version"]),
+    ("deploy", &["program", "file"], &[]),
+    ("call", &["program", "method"], &["arguments", "amount"]),
+    ("renounce", &["program"], &[]),
+    ("approve_validator", &["public_key", "power"], &[]),
+    ("approve_parameters", &["parameters"], &[]),
+    ("take_snapshot", &[], &[]),
+    ("act_as", &["account"], &[]),
+];
 /// The fields of an operation that have addresses. Names are accepted there, too.
 const ADDRESS_FIELDS: [&str; 3] = ["to", "account", "writers"];
 
-/// Parses a JSON list of operations, or the document of `tintype query tx --json` that has one.
+/// Reads a JSON list of operations, or the document of `tintype query tx --json` that has one.
 /// That document names a sender, so the default key must not sign it unasked.
-pub fn parse_operations(
+pub fn read_operations(
+    file: &Path,
+    typed: &mut TypedIdentities<'_>,
+    is_signer_named: bool,
+) -> Result<Vec<Operation>> {
+    let text = input::text(file, input::TEXT_BYTES_MAX)?;
+    let folder = file.parent().unwrap_or(file);
+    parse_operations(&text, folder, typed, is_signer_named)
+}
+
+/// The files that the operations name are relative to `folder`.
+fn parse_operations(
     text: &str,
+    folder: &Path,
     typed: &mut TypedIdentities<'_>,
     is_signer_named: bool,
 ) -> Result<Vec<Operation>> {
@@ -37,10 +69,47 @@ pub fn parse_operations(
         )
         .help("name the sender with --from or --key"));
     }
+    // A slip anywhere in the file comes before the advice to create an unknown account.
+    for (number, fields) in (1..).zip(&list) {
+        check_form(&fields.given).map_err(|why| invalid(&format!("operation {number}"), &why))?;
+    }
     let numbered = (1..).zip(list);
     numbered
-        .map(|(number, fields)| operation(number, fields, typed))
+        .map(|(number, fields)| operation(number, fields, folder, typed))
         .collect()
+}
+
+/// Checks the kind of an operation, and the names and types of its fields.
+fn check_form(given: &Map<String, Value>) -> std::result::Result<(), String> {
+    let kind = given.get("kind").ok_or("the field `kind` is missing")?;
+    let found = KINDS.iter().find(|(name, ..)| kind == name);
+    let (kind, needed, optional) = found.ok_or_else(|| format!("there is no kind {kind}"))?;
+    // A misspelled `if_version` must not be ignored.
+    for (name, value) in given.iter().filter(|(name, _)| *name != "kind") {
+        if !needed.contains(&name.as_str()) && !optional.contains(&name.as_str()) {
+            return Err(format!("`{kind}` has no field {name:?}"));
+        }
+        let is_texts = |list: &Vec<Value>| list.iter().all(Value::is_string);
+        let (fits, wanted) = match name.as_str() {
+            "arguments" | "key_hex" | "value" | "value_hex" | "if_version" if value.is_null() => {
+                continue;
+            }
+            "amount" | "power" | "if_version" => (
+                Amount::deserialize(value).is_ok(),
+                "a whole number from 0 to 2^64 - 1, such as 1500",
+            ),
+            "writers" => (value.as_array().is_some_and(is_texts), "a list of accounts"),
+            "parameters" => (value.is_object(), "an object"),
+            _ => (value.is_string(), "a text in quotes"),
+        };
+        if !fits {
+            return Err(format!("the field `{name}` of `{kind}` must be {wanted}"));
+        }
+    }
+    match needed.iter().find(|name| !given.contains_key(**name)) {
+        Some(name) => Err(format!("`{kind}` needs the field `{name}`")),
+        None => Ok(()),
+    }
 }
 
 fn operation(
@@ -49,11 +118,37 @@ fn operation(
         mut given,
         arguments,
     }: Fields,
+    folder: &Path,
     typed: &mut TypedIdentities<'_>,
 ) -> Result<Operation> {
     let wrong = |why: &dyn fmt::Display| invalid(&format!("operation {number}"), why);
-    if given.get("kind").is_some_and(|kind| kind == "call") {
-        return call(given, &arguments).map_err(|e| wrong(&e));
+    let in_field = |name: &str, failure: Failure| Failure {
+        message: format!("operation {number}, field `{name}`: {failure}"),
+        ..failure
+    };
+    let text = |name: &str| given.get(name).and_then(Value::as_str).unwrap_or_default();
+    if given.contains_key("program") {
+        let code;
+        let action = match text("kind") {
+            "deploy" => {
+                (code, _) =
+                    read_code(&folder.join(text("file"))).map_err(|e| in_field("file", e))?;
+                Action::Deploy { code: &code }
+            }
+            "renounce" => Action::Renounce,
+            _ => {
+                let amount = given.get("amount").map(Amount::deserialize).transpose();
+                Action::Call {
+                    method: text("method"),
+                    amount: amount.map_err(|e| wrong(&e))?.unwrap_or_default(),
+                    arguments: arguments.as_bytes(),
+                }
+            }
+        };
+        action
+            .check(text("program"), number)
+            .map_err(|e| wrong(&e))?;
+        return Ok(action.operation(text("program")));
     }
     // Any key can be removed.
     let is_removal = given
@@ -72,50 +167,27 @@ fn operation(
             }
             _ => Ok(()),
         };
-        resolved.map_err(|failure| Failure {
-            message: format!("operation {number}: {failure}"),
-            ..failure
-        })?;
+        resolved.map_err(|failure| in_field(name, failure))?;
     }
-    let operation: api::Operation =
-        serde_json::from_value(given.clone().into()).map_err(|e| wrong(&e))?;
-    // A misspelled `if_version` must not be ignored.
-    let known = serde_json::to_value(&operation).unwrap_or_default();
-    if let Some(unknown) = given.keys().find(|name| known.get(name.as_str()).is_none()) {
-        return Err(wrong(&format!("there is no field {unknown:?}")));
-    }
+    let operation: api::Operation = serde_json::from_value(given.into()).map_err(|e| wrong(&e))?;
     operation.into_signable().map_err(|e| wrong(&e))
 }
 
-/// A call is easier to write in this form than as the `put` that it is.
-fn call(
-    mut given: Map<String, Value>,
-    arguments: &str,
-) -> std::result::Result<Operation, Box<dyn std::error::Error>> {
-    #[derive(Deserialize)]
-    #[serde(deny_unknown_fields)]
-    struct Call {
-        program: String,
-        method: String,
-        #[serde(default)]
-        amount: Amount,
-    }
-    given.remove("kind");
-    given.remove("arguments");
-    let call: Call = serde_json::from_value(given.into())?;
-    let action = Action::Call {
-        method: &call.method,
-        amount: call.amount,
-        arguments: arguments.as_bytes(),
-    };
-    action.check(&call.program, 0)?;
-    Ok(action.operation(&call.program))
-}
-
 fn invalid(what: &str, why: &dyn fmt::Display) -> Failure {
-    Failure::usage(format!("invalid {what}: {}", concealed(&why.to_string()))).help(
-        "write a JSON list such as [{\"kind\": \"transfer\", \"to\": \"bob\", \"amount\": 5}]; the kind `call` calls a program",
-    )
+    let form = |(kind, needed, optional): (&str, &[&str], &[&str])| {
+        let optional = optional.iter().map(|name| format!("[{name}]"));
+        let fields: Vec<String> = needed
+            .iter()
+            .map(|&name| name.into())
+            .chain(optional)
+            .collect();
+        format!("{kind}({})", fields.join(", "))
+    };
+    let help = format!(
+        r#"write a JSON list such as [{{"kind": "transfer", "to": "bob", "amount": 5}}]. The kinds and their fields are {}"#,
+        KINDS.map(form).join(", ")
+    );
+    Failure::usage(format!("invalid {what}: {}", concealed(&why.to_string()))).help(help)
 }
 
 /// Replaces a text, or each text in a list.
@@ -178,11 +250,11 @@ mod tests {
     use super::*;
     use crate::names::Names;
     use ledger::hash::Address;
-    use std::path::Path;
 
     fn parse(text: &str) -> Result<Vec<Operation>> {
         parse_operations(
             text,
+            Path::new("/nowhere"),
             &mut TypedIdentities::new(&Names::of(Path::new("/nowhere"))),
             true,
         )

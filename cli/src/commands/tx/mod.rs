@@ -12,15 +12,13 @@ pub use args::{SendArgs, TxArgs, TxCommand};
 
 use super::changes::Change;
 use crate::{
-    context::Context,
     failure::{Exit, Failure, Result},
-    input,
     names::{DEFAULT_SENDER, Names, Signer, typed::TypedIdentities},
-    secrets::concealed,
-    sender::sender,
+    nodes::{context::Context, sender::sender},
 };
-use ledger::{keys::SecretKey, transaction::Operation};
+use ledger::{keys::SecretKey, text::secrets::concealed, transaction::Operation};
 use node::config::read_key;
+use recovery::input;
 use std::path::Path;
 use submit::{Submission, dry_run_status};
 
@@ -30,13 +28,7 @@ pub fn run(context: &Context, args: &TxArgs) -> Result {
         return send_signed(context, args, &names, file);
     }
     if let TxCommand::Upgrade { version } = args.command {
-        return upgrade::run(
-            context,
-            args,
-            version,
-            args.force,
-            approver(context, args, &names)?,
-        );
+        return upgrade::run(context, args, version, approver(context, args, &names)?);
     }
     let mut typed = TypedIdentities::new(&names);
     match operations::of(&mut typed, args) {
@@ -45,7 +37,11 @@ pub fn run(context: &Context, args: &TxArgs) -> Result {
             // Loads the key before reporting an unknown name, so that an invalid key file is the first error.
             let signer = signer(context, args, &names)?;
             let operations = operations?.unwrap_or_default();
-            submit(&submission(context, args, &typed), &signer, operations)
+            submit(
+                &Submission::new(context, args, args.force, &typed),
+                &signer,
+                operations,
+            )
         }
     }
 }
@@ -53,26 +49,9 @@ pub fn run(context: &Context, args: &TxArgs) -> Result {
 /// Signs and sends one operation as `tx` would, for other commands.
 pub fn submit_one(context: &Context, args: &SendArgs, operation: Operation) -> Result {
     let names = Names::of(&context.dir);
-    let submission = Submission {
-        context,
-        args,
-        consent: args.consent(),
-        typed: &TypedIdentities::new(&names),
-    };
+    let typed = TypedIdentities::new(&names);
+    let submission = Submission::new(context, args, false, &typed);
     submit(&submission, &named_signer(args, &names)?, vec![operation])
-}
-
-fn submission<'a>(
-    context: &'a Context,
-    args: &'a TxArgs,
-    typed: &'a TypedIdentities<'a>,
-) -> Submission<'a> {
-    Submission {
-        context,
-        args,
-        consent: args.consent(),
-        typed,
-    }
 }
 
 fn submit(submission: &Submission<'_>, signer: &Signer, operations: Vec<Operation>) -> Result {
@@ -97,7 +76,7 @@ fn send_signed(context: &Context, args: &TxArgs, names: &Names, file: &Path) -> 
         return upgrade::send_signed(context, args, version, signed);
     }
     let typed = TypedIdentities::new(names);
-    let submission = submission(context, args, &typed);
+    let submission = Submission::new(context, args, args.force, &typed);
     let (client, findings) = submission.review(&transaction.operations)?;
     if let [only] = transaction.operations.as_slice()
         && let Some(change) = Change::of(only)

@@ -2,11 +2,10 @@
 
 use super::{
     args::{SpaceCommand, TxArgs, TxCommand},
-    batch::parse_operations,
+    batch::read_operations,
 };
 use crate::{
     failure::Result,
-    input,
     names::{
         Names,
         typed::{TypedIdentities, is_secret},
@@ -18,17 +17,13 @@ use ledger::{
     units::{Amount, Version},
 };
 use node::config::keys_in;
+use recovery::input;
 
 /// The operations to send. `None` for changes that several validators must approve.
 pub fn of(typed: &mut TypedIdentities<'_>, args: &TxArgs) -> Result<Option<Vec<Operation>>> {
     let (command, is_signer_named) = (&args.command, args.from.is_some() || args.key.is_some());
     if let TxCommand::Batch { file } = command {
-        return parse_operations(
-            &input::text(file, input::TEXT_BYTES_MAX)?,
-            typed,
-            is_signer_named,
-        )
-        .map(Some);
+        return read_operations(file, typed, is_signer_named).map(Some);
     }
     Ok(operation(typed, command)?.map(|operation| vec![operation]))
 }

@@ -3,9 +3,9 @@
 use super::SendArgs;
 use crate::{
     commands::review::confirm_hex,
-    context::Context,
     failure::{Exit, Failure, Result},
     names::typed::TypedIdentities,
+    nodes::context::Context,
     testnet::Testnet,
 };
 use ledger::{

@@ -2,22 +2,29 @@
 
 use super::{SendArgs, signed};
 use crate::{
-    api::{DryRun, EntryChange, TransactionAnswer},
     commands::{
         approvals::deadline_of,
         review::{Consent, Findings, Review},
     },
-    context::Context,
-    differences::summary,
     failure::{Exit, Failure, Result},
     names::{Names, typed::TypedIdentities},
-    proofs::{proof_checker, verification_text},
-    sender::sender,
-    table::{fields, table},
-    transaction_text::{pairs, receipt_pairs, with_receipt},
+    nodes::{
+        context::Context,
+        proofs::{proof_checker, verification_text},
+        sender::sender,
+    },
+    output::table::{fields, table},
+    text::{
+        differences::summary,
+        transaction::{pairs, receipt_pairs, with_facts},
+    },
 };
-use client::{Client, Explained, PROGRAM_FAILED_CODE, get_receipt};
-use ledger::{keys::SecretKey, transaction::Operation};
+use client::{
+    Client, Explained, PROGRAM_FAILED_CODE,
+    api::{DryRun, EntryChange, TransactionAnswer, TransactionFacts},
+    get_receipt,
+};
+use ledger::{keys::SecretKey, meaning::use_programs, transaction::Operation};
 use serde_json::{Value, json};
 
 /// What a command needs to send any transaction.
@@ -28,15 +35,24 @@ pub(super) struct Submission<'a> {
     pub typed: &'a TypedIdentities<'a>,
 }
 
-impl Submission<'_> {
+impl<'a> Submission<'a> {
+    pub(super) fn new(
+        context: &'a Context,
+        args: &'a SendArgs,
+        force: bool,
+        typed: &'a TypedIdentities<'a>,
+    ) -> Self {
+        Self {
+            context,
+            args,
+            consent: args.consent(force),
+            typed,
+        }
+    }
+
     /// Chooses a node and reviews the operations. The client ends its requests at the timeout.
     pub(super) fn review(&self, operations: &[Operation]) -> Result<(Client, Findings)> {
-        let Self {
-            context,
-            consent,
-            typed,
-            ..
-        } = *self;
+        let (context, consent, typed) = (self.context, self.consent, self.typed);
         let deadline = deadline_of(self.args.options());
         let attempt = || {
             let client = context.client()?.with_deadline(Some(deadline));
@@ -77,7 +93,7 @@ impl Submission<'_> {
         let (sender, options) = (sender(&client, context)?, args.options());
         if args.dry_run {
             let answer = sender.dry_run_explained(key, &operations, options)?;
-            return self.show_dry_run(answer, &findings);
+            return self.show_dry_run(answer, &operations, &findings);
         }
         if args.sign_only {
             signed::print(context, &sender.sign(key, &operations, options)?);
@@ -90,15 +106,22 @@ impl Submission<'_> {
         )
     }
 
-    fn show_dry_run(&self, mut answer: Explained<DryRun>, findings: &Findings) -> Result {
+    fn show_dry_run(
+        &self,
+        mut answer: Explained<DryRun>,
+        operations: &[Operation],
+        findings: &Findings,
+    ) -> Result {
         let receipt = answer.receipt.take();
         if receipt.as_ref().is_some_and(|r| r.error.is_some()) {
             answer.answer.code = Some(PROGRAM_FAILED_CODE.into());
         }
-        let document = with_receipt(json!(findings.beside(&answer)), receipt.as_ref());
+        let mut facts = TransactionFacts::of_user(operations, None, receipt);
+        facts.failure.clone_from(&answer.code);
+        let document = with_facts(json!(findings.beside(&answer)), &facts);
         self.context.out.result(&document, || {
             let mut head = vec![("status", dry_run_status(&answer))];
-            head.extend(receipt.iter().flat_map(receipt_pairs));
+            head.extend(facts.receipt.iter().flat_map(receipt_pairs));
             fields(&head) + &changes_text(&answer.changes, self.typed.names)
         });
         match answer.code {
@@ -115,8 +138,8 @@ impl Submission<'_> {
         findings: &Findings,
     ) -> Result {
         let (mut document, mut lines) = (json!(findings.beside(answer)), pairs(answer));
-        let uses_programs = operations.iter().any(|o| o.program_action().is_some());
-        if uses_programs && answer.height.is_some() {
+        let mut facts = TransactionFacts::of_user(operations, None, None);
+        if use_programs(operations) && answer.height.is_some() {
             let (receipt, verified, verdict) = self.receipt(answer).map_err(|failure| {
                 let id = answer.id.unwrap_or_default();
                 let message = format!(
@@ -128,22 +151,20 @@ impl Submission<'_> {
                     .help(help)
                     .with_details(answer)
             })?;
-            document = with_receipt(document, Some(&receipt));
             document["verified"] = verified.into();
             lines.extend(receipt_pairs(&receipt));
             lines.push(("verified", verdict));
+            facts.receipt = Some(receipt);
         }
-        self.context.out.result(&document, || fields(&lines));
+        self.context
+            .out
+            .result(&with_facts(document, &facts), || fields(&lines));
         Ok(())
     }
 
     /// Asks one node after the other, since the one that has committed the transaction may be gone.
-    fn receipt(&self, answer: &TransactionAnswer) -> Result<(crate::api::Receipt, bool, String)> {
-        let mut found = Err(Failure::new(
-            Exit::Unreachable,
-            "unreachable",
-            "no node answers",
-        ));
+    fn receipt(&self, answer: &TransactionAnswer) -> Result<(client::api::Receipt, bool, String)> {
+        let mut found = Err(Failure::unreachable("no node answers"));
         for client in self.context.clients_best_first()? {
             let client = client.with_min_height(answer.height);
             let checker = proof_checker(&self.context.dir, &client)?;

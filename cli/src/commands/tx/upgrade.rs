@@ -3,18 +3,20 @@
 
 use super::{TxArgs, signed};
 use crate::{
-    api::{Upgrade, UpgradeValidator},
     commands::{
-        approvals::no_validator_key,
-        upgrade::{approved_power, ask, best_informed, has_approved, name, tally, unsupported},
+        approvals::{no_validator_key, not_a_validator},
+        upgrade::{ask, best_informed, has_approved, name, power_of, tally, unsupported},
     },
-    context::Context,
     failure::{Exit, Failure, Result},
     names::Names,
-    sender::sender,
-    table::{fields, grouped},
+    nodes::{context::Context, sender::sender},
+    output::table::{fields, grouped},
 };
-use client::{Client, light_block, paths};
+use client::{
+    Client,
+    api::{Upgrade, UpgradeValidator},
+    light_block, paths,
+};
 use ledger::{
     codec,
     hash::Address,
@@ -50,13 +52,7 @@ struct Report {
 }
 
 /// Approves with the key `approver`, or with every local validator key if that is `None`.
-pub fn run(
-    context: &Context,
-    args: &TxArgs,
-    version: u32,
-    force: bool,
-    approver: Option<SecretKey>,
-) -> Result {
+pub fn run(context: &Context, args: &TxArgs, version: u32, approver: Option<SecretKey>) -> Result {
     if let Some(last_valid) = args.last_valid {
         return sign_offline(context, args, version, Height(last_valid), approver);
     }
@@ -69,14 +65,14 @@ pub fn run(
         let (client, upgrade) = best_informed(context)?;
         check_version(&upgrade, version)?;
         let knows_all = upgrade.validators.iter().all(|v| v.supports.is_some());
-        if force || knows_all || Instant::now() >= deadline {
+        if args.force || knows_all || Instant::now() >= deadline {
             break (client.with_deadline(Some(end)), upgrade);
         }
         std::thread::sleep(POLL_INTERVAL);
     };
     let chain = sender(&client, context)?.chain();
     let keys = validator_keys(context, &before, approver)?;
-    if !force {
+    if !args.force {
         check_support(&client, &before, version)?;
     }
     let last_valid = before
@@ -182,13 +178,9 @@ fn validator_keys(
             .iter()
             .any(|v| v.address == key.address())
     };
-    let help = "run this command with the --dir or the --key of a validator";
     match approver {
         Some(key) if is_validator(&key) => Ok(vec![key]),
-        Some(key) => {
-            let message = format!("{} is not a validator", key.address().to_bech32());
-            Err(Failure::new(Exit::Refused, "not_a_validator", message).help(help))
-        }
+        Some(key) => Err(not_a_validator(&key)),
         None => {
             let mut keys = Vec::new();
             for member in context.members()? {
@@ -241,7 +233,7 @@ fn send(
             answer => answer?,
         };
     }
-    let has_quorum = approved_power(&now, version) >= now.power_needed.0;
+    let has_quorum = power_of(&now, &|v| has_approved(v, version)) >= now.power_needed;
     while now.protocol < version {
         let report = Report::new(&now, version, &[]);
         let message = format!(
@@ -336,17 +328,13 @@ impl Report {
     fn new(upgrade: &Upgrade, protocol: u32, signers: &[Address]) -> Self {
         let approves =
             |v: &UpgradeValidator| has_approved(v, protocol) || signers.contains(&v.address);
-        let power_of = |counts: &dyn Fn(&UpgradeValidator) -> bool| {
-            let counted = upgrade.validators.iter().filter(|v| counts(v));
-            Power(counted.fold(0, |sum, v| v.power.0.saturating_add(sum)))
-        };
         Self {
             status: "pending",
             protocol,
             height: None,
-            power: power_of(&approves),
+            power: power_of(upgrade, &approves),
             power_needed: upgrade.power_needed,
-            total_power: power_of(&|_| true),
+            total_power: power_of(upgrade, &|_| true),
             message: format!("approved by {}", tally(upgrade, approves)),
             help: CLIENTS_FIRST,
         }

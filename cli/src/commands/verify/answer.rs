@@ -1,23 +1,24 @@
 //! `tintype verify answer`: verifies a saved answer offline, field by field, with the chain's genesis or a trusted block.
 
 use crate::{
-    api::{Account, Block, ChainParameters, Record, Space, Validators},
-    context::Context,
     failure::{Failure, Result},
-    input,
     names::Names,
-    table::{fields, grouped},
+    nodes::context::Context,
+    output::table::{fields, grouped},
     testnet::Testnet,
 };
 use clap::Args;
-use client::{Answer, ProofChecker, WaitingProof};
+use client::{
+    Answer, ProofChecker, WaitingProof,
+    api::{Account, Block, ChainParameters, Record, Space, Validators},
+};
 use ledger::{hash::StateRoot, light::Checkpoint, state::entries::Entry, units::Height};
 use node::config::read_genesis;
+use recovery::input;
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Map, Value, json};
 use std::path::PathBuf;
 
-/// `tintype verify answer`
 #[derive(Debug, Args)]
 pub struct AnswerArgs {
     /// File with an answer for an account, record, space, block, the validators or the parameters, or a proof from `picture prove`

@@ -5,16 +5,15 @@ mod chain;
 mod roots;
 
 use crate::{
-    context::Context,
     failure::{Exit, Failure, Result},
-    table::{fields, or_dash},
+    nodes::context::Context,
+    output::table::{fields, or_dash},
 };
 use ::node::audit::{self, verify_ledger};
 use clap::Subcommand;
 use ledger::units::Height;
 use serde::Serialize;
 
-/// `tintype verify ...`
 #[derive(Debug, Subcommand)]
 pub enum VerifyCommand {
     /// Compare the state roots of all nodes and remotes, or of those in --node

@@ -1,13 +1,13 @@
 //! `tintype verify roots`: compares the state roots of all nodes, and names those that it could not.
 
 use crate::{
-    context::Context,
     failure::{Exit, Failure, Result},
     nodes::{
         KnownNode, Selection,
+        context::Context,
         roots::{NodeRoot, Roots, compare_nodes},
     },
-    table::{counted, table},
+    output::table::{counted, table},
 };
 use ledger::units::Height;
 use std::time::Duration;
@@ -32,9 +32,7 @@ pub fn run(context: &Context, height: Option<Height>) -> Result {
         context.out.result(&roots, || text(&roots));
         return Ok(());
     };
-    if !context.out.is_json() {
-        context.out.text(&text(&roots));
-    }
+    context.out.text(&text(&roots));
     roots.agree &= failure.exit == Exit::Unreachable;
     Err(failure.with_details(&roots))
 }
@@ -58,25 +56,13 @@ fn failure(selection: &Selection, roots: &Roots, is_alone: bool) -> Option<Failu
         "start the other nodes or let them catch up; `tintype status` shows their heights";
     if !roots.agree {
         let help = "compare the states with `tintype diff NODE NODE`, and check a node's blocks with `tintype verify ledger NAME`";
-        return Some(
-            Failure::new(
-                Exit::Disagreement,
-                "roots_differ",
-                format!("state roots differ at height {height}"),
-            )
-            .help(help),
-        );
+        let message = format!("state roots differ at height {height}");
+        return Some(Failure::new(Exit::Disagreement, "roots_differ", message).help(help));
     }
     if roots.left_out.iter().any(|node| node.has_other_chain) {
         let help = "check its URL with `tintype remote list`, and its genesis.json";
-        return Some(
-            Failure::new(
-                Exit::Disagreement,
-                "other_chain",
-                format!("not compared: {reasons}"),
-            )
-            .help(help),
-        );
+        let message = format!("not compared: {reasons}");
+        return Some(Failure::new(Exit::Disagreement, "other_chain", message).help(help));
     }
     if is_alone {
         let mut message = format!("nothing was compared: only one node has height {height}");
@@ -95,8 +81,7 @@ fn failure(selection: &Selection, roots: &Roots, is_alone: bool) -> Option<Failu
     selection.nodes.iter().any(is_needed).then(|| {
         let (agreeing, all) = (roots.with_root().len(), selection.nodes.len());
         let message = format!("only {agreeing} of {all} nodes were compared; {reasons}");
-        Failure::new(Exit::Unreachable, "unreachable", message)
-            .help("start the node, or name the others with --node")
+        Failure::unreachable(message).help("start the node, or name the others with --node")
     })
 }
 
@@ -139,7 +124,7 @@ fn text(roots: &Roots) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fake_node::{node, status};
+    use crate::nodes::fake_node::{node, status};
     use client::Client;
     use serde_json::json;
 

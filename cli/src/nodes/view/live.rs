@@ -3,7 +3,7 @@
 //! A redraw moves the cursor up by the lines that it drew last. So no line may be wider than the
 //! terminal, and all must fit on the screen.
 
-use super::{agreement_line, cut, parts_within, render, width};
+use super::{agreement_line, cut, parts_within, width};
 use crate::{
     failure::Result,
     nodes::status::{NetworkStatus, NodeStatus, Poller},
@@ -12,8 +12,13 @@ use crate::{
 use std::time::{Duration, Instant};
 
 const REFRESH_INTERVAL: Duration = Duration::from_millis(500);
-/// How often to check whether to stop.
 const STOP_CHECK_INTERVAL: Duration = Duration::from_millis(50);
+
+/// For a command that only watches. It ends when its reader goes away.
+pub fn watch_until_closed(out: Output, poller: &mut Poller) -> Result {
+    let footer = "Press Ctrl-C to exit; the nodes keep running";
+    watch(out, poller, footer, || out.is_stdout_closed())
+}
 
 /// Shows the nodes until `is_over` returns true. A terminal is redrawn in place. Otherwise the
 /// table is printed when something other than the height changes, or with `--json` a document when
@@ -48,7 +53,7 @@ pub fn watch(
             .as_ref()
             .is_none_or(|last| summary(last) != summary(&status))
         {
-            out.text(&render(&status));
+            out.text(&super::render_for(out, &status));
         }
         last = Some(status);
         let next = Instant::now() + REFRESH_INTERVAL;

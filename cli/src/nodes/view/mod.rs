@@ -3,11 +3,11 @@
 mod live;
 mod notes;
 
-pub use live::watch;
+pub use live::{watch, watch_until_closed};
 
 use super::status::{NetworkStatus, NodeStatus, State};
-use crate::{
-    output::Output,
+use crate::output::{
+    Output,
     table::{grouped, or_dash, short, table},
 };
 
@@ -35,16 +35,9 @@ const EARLIEST: &str = "EARLIEST";
 /// Names and states are not cut to fewer characters than this.
 const CELL_CHARS_MIN: usize = 7;
 
-fn render(status: &NetworkStatus) -> String {
-    render_within(status, usize::MAX)
-}
-
 /// Formats the table for the width of the terminal, or in full for a file.
 pub fn render_for(out: Output, status: &NetworkStatus) -> String {
-    match out.columns() {
-        Some(columns) => render_within(status, columns),
-        None => render(status),
-    }
+    render_within(status, out.columns().unwrap_or(usize::MAX))
 }
 
 fn render_within(status: &NetworkStatus, columns: usize) -> String {
@@ -160,53 +153,22 @@ fn row(node: &NodeStatus, status: &NetworkStatus) -> Vec<String> {
         _ => format!("{}{role}", node.state.name()),
     };
     let is_running = node.state == State::Running;
-    let agreement = match (&status.agreement, &node.alarm) {
-        (_, Some(_)) => "ALARM".into(),
-        _ if node.stands_still_seconds.is_some() => {
-            let seconds = node.stands_still_seconds.unwrap_or_default();
-            format!("no block for {seconds} s")
-        }
-        (Some(a), None) if node.compared && a.nodes > 1 => {
-            let verb = if a.agree { "agrees" } else { "DISAGREES" };
-            format!("{verb} at {}", a.height)
-        }
-        _ => "-".into(),
-    };
+    let transactions = node.sent_transactions.unwrap_or(node.transactions);
     vec![
         node.name.clone(),
         state,
         or_dash(node.http.as_deref()),
-        if is_running {
-            node.peers.to_string()
-        } else {
-            "-".into()
-        },
+        or_dash(is_running.then_some(node.peers)),
         or_dash(node.height.map(|h| grouped(h.0))),
-        if is_running {
-            grouped(node.transactions)
-        } else {
-            "-".into()
-        },
+        or_dash(is_running.then(|| grouped(transactions))),
         or_dash(node.state_root.map(|root| short(&root))),
         or_dash(node.snapshot.map(|s| format!("{} {:.8}", s.height, s.root))),
-        agreement,
+        agreement(node, status).0,
     ]
 }
 
 fn row_narrow(node: &NodeStatus, status: &NetworkStatus) -> Vec<String> {
     let mut cells = row(node, status);
-    let agreement = match (&status.agreement, &node.alarm) {
-        (_, Some(_)) => "ALARM",
-        _ if node.stands_still_seconds.is_some() => "STUCK",
-        (Some(a), None) if node.compared && a.nodes > 1 => {
-            if a.agree {
-                "yes"
-            } else {
-                "NO"
-            }
-        }
-        _ => "-",
-    };
     let is_idle = node.state == State::Running && node.sync.is_none() && node.alarm.is_none();
     let short_role = match (node.validator, node.voting) {
         _ if node.other_chain_text(status.chain_id).is_some() => None,
@@ -214,24 +176,29 @@ fn row_narrow(node: &NodeStatus, status: &NetworkStatus) -> Vec<String> {
         (true, false) if is_idle => Some("no vote"),
         _ => None,
     };
-    let changed = [
-        (1, short_role.map(str::to_owned)),
-        (
-            2,
-            node.http
-                .as_ref()
-                .map(|url| url.trim_start_matches("http://").to_owned()),
-        ),
-        (6, node.state_root.map(|root| format!("{root:.8}"))),
-        (7, node.snapshot.map(|s| grouped(s.height.0))),
-        (8, Some(agreement.to_owned())),
-    ];
-    for (at, text) in changed {
-        if let (Some(cell), Some(text)) = (cells.get_mut(at), text) {
-            *cell = text;
-        }
+    if let Some(role) = short_role {
+        cells[1] = role.to_owned();
     }
+    cells[2] = cells[2].trim_start_matches("http://").to_owned();
+    cells[6] = or_dash(node.state_root.map(|root| format!("{root:.8}")));
+    cells[7] = or_dash(node.snapshot.map(|s| grouped(s.height.0)));
+    cells[8] = agreement(node, status).1.to_owned();
     cells
+}
+
+/// The last cell of a row, for a wide and for a narrow table.
+fn agreement(node: &NodeStatus, status: &NetworkStatus) -> (String, &'static str) {
+    let compared = status
+        .agreement
+        .as_ref()
+        .filter(|a| node.compared && a.nodes > 1);
+    match (node.stands_still_seconds, compared) {
+        _ if node.alarm.is_some() => ("ALARM".into(), "ALARM"),
+        (Some(seconds), _) => (format!("no block for {seconds} s"), "STUCK"),
+        (_, Some(a)) if a.agree => (format!("agrees at {}", a.height), "yes"),
+        (_, Some(a)) => (format!("DISAGREES at {}", a.height), "NO"),
+        _ => ("-".into(), "-"),
+    }
 }
 
 #[cfg(test)]

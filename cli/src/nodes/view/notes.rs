@@ -2,10 +2,10 @@
 //! window shows the first ones.
 
 use crate::{
-    api::AbsentValidator,
     nodes::status::{NetworkStatus, NodeStatus, State},
-    table::{counted, grouped, visible},
+    output::table::{counted, grouped, visible},
 };
+use client::api::AbsentValidator;
 
 pub(super) fn below_table(status: &NetworkStatus) -> Vec<String> {
     let mut lines = Vec::new();

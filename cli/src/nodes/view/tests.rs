@@ -7,6 +7,10 @@ use ledger::{
     units::Height,
 };
 
+fn render(status: &NetworkStatus) -> String {
+    render_within(status, usize::MAX)
+}
+
 fn status() -> NetworkStatus {
     let root = StateRoot([0xab; 32]);
     let height = Height(123_456);
@@ -22,7 +26,7 @@ fn status() -> NetworkStatus {
     };
     NetworkStatus {
         chain_id: Some(ChainId([1; 32])),
-        absence: crate::api::Absence::default(),
+        absence: client::api::Absence::default(),
         reported_by: None,
         dir: "testnet".into(),
         agreement: Some(Agreement {
@@ -109,7 +113,7 @@ fn first_blocks_and_versions_are_shown_if_they_matter() {
 #[test]
 fn a_syncing_node_shows_its_progress_and_no_agreement() {
     let mut status = status();
-    let sync = crate::api::SyncProgress {
+    let sync = client::api::SyncProgress {
         mode: "blocks".into(),
         height: Height(1245),
         peers: 3,
@@ -123,7 +127,7 @@ fn a_syncing_node_shows_its_progress_and_no_agreement() {
         assert!(row.contains("syncing 1103/1245"), "{text}");
         assert!(row.ends_with('-'), "{text}");
     }
-    status.nodes[1].sync = Some(crate::api::SyncProgress {
+    status.nodes[1].sync = Some(client::api::SyncProgress {
         bytes_done: 30,
         bytes_total: 120,
         ..sync

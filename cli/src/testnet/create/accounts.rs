@@ -10,7 +10,6 @@ use std::fs;
 
 /// The first accounts in the genesis of a new testnet. More are called account5, account6 and so on.
 pub const ACCOUNTS: [&str; 4] = ["alice", "bob", "carol", "dave"];
-/// The initial balance of each account.
 pub const BALANCE: Amount = Amount(1_000_000);
 /// The account that `testnet fund` transfers from.
 pub const FAUCET: &str = "faucet";
@@ -18,7 +17,6 @@ const FAUCET_BALANCE: Amount = Amount(1_000_000_000_000);
 /// The key that may act as any account, on a fork that allows this.
 pub const IMPERSONATOR: &str = "impersonator";
 
-/// The accounts of a new testnet, and its faucet.
 pub(super) fn create_accounts(testnet: &Testnet, count: usize) -> Result<Vec<GenesisAccount>> {
     let more = (ACCOUNTS.len() + 1..).map(|number| format!("account{number}"));
     let names = ACCOUNTS.into_iter().map(str::to_owned).chain(more);

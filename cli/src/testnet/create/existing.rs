@@ -72,49 +72,29 @@ fn check_no_mounts(testnet: &Testnet) -> Result {
 
 fn check_matches_plan(testnet: &Testnet, plan: &Plan) -> Result {
     let genesis = testnet.genesis()?;
-    let other = |actual: String, requested: String| {
-        let dir = testnet.dir().display();
-        let message = format!("the testnet in {dir} has {actual}, not {requested}");
-        Err(Failure::failed("other_testnet", message).help(
-            "remove the option to resume it, replace it with --fresh, or choose another --dir",
-        ))
-    };
-    let validators = genesis.validators.len();
-    match plan.validators {
-        Some(asked) if asked != validators => {
-            return other(format!("{validators} validators"), asked.to_string());
-        }
-        _ => {}
-    }
-    let interval = genesis.parameters.snapshot_interval;
-    match plan.snapshot_interval {
-        Some(asked) if asked != interval => {
-            let actual = format!("a snapshot every {interval} blocks");
-            return other(actual, format!("every {asked}"));
-        }
-        _ => {}
-    }
+    let (validators, interval) = (
+        genesis.validators.len(),
+        genesis.parameters.snapshot_interval,
+    );
     let accounts = genesis.accounts.iter().filter(|a| a.name != FAUCET).count();
-    match plan.accounts {
-        Some(asked) if asked != accounts => {
-            return other(format!("{accounts} accounts"), asked.to_string());
-        }
-        _ => {}
-    }
-    let protocol = genesis.protocol_version;
-    if let Some(asked) = plan.protocol.filter(|asked| *asked != protocol) {
-        return other(
-            format!("a genesis of protocol {protocol}"),
-            asked.to_string(),
-        );
-    }
     let entries = genesis.generated.map_or(0, |generated| generated.count);
-    match plan.entries {
-        Some(asked) if asked != entries => {
-            other(format!("{entries} generated records"), asked.to_string())
-        }
-        _ => Ok(()),
-    }
+    let protocol = genesis.protocol_version;
+    let found = if let Some(asked) = plan.validators.filter(|n| *n != validators) {
+        format!("{validators} validators, not {asked}")
+    } else if let Some(asked) = plan.snapshot_interval.filter(|n| *n != interval) {
+        format!("a snapshot every {interval} blocks, not every {asked}")
+    } else if let Some(asked) = plan.accounts.filter(|n| *n != accounts) {
+        format!("{accounts} accounts, not {asked}")
+    } else if let Some(asked) = plan.protocol.filter(|n| *n != protocol) {
+        format!("a genesis of protocol {protocol}, not {asked}")
+    } else if let Some(asked) = plan.entries.filter(|n| *n != entries) {
+        format!("{entries} generated records, not {asked}")
+    } else {
+        return Ok(());
+    };
+    let message = format!("the testnet in {} has {found}", testnet.dir().display());
+    Err(Failure::failed("other_testnet", message)
+        .help("remove the option to resume it, replace it with --fresh, or choose another --dir"))
 }
 
 fn check_same_chain(testnet: &Testnet) -> Result {

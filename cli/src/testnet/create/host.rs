@@ -6,7 +6,7 @@ use super::{
 };
 use crate::{
     failure::{Failure, Result},
-    recovery::{replaced, replay::Recovery, restore_report::RestoreReport, workspace::Workspace},
+    output::observer::NOTES,
     testnet::Testnet,
 };
 use ledger::{
@@ -15,6 +15,7 @@ use ledger::{
     store::{Wal, disk, volume},
 };
 use node::config::{Config, NodeDir, write_key};
+use recovery::{replaced, replay::Recovery, restore_report::RestoreReport, workspace::Workspace};
 
 /// The folder may be new, or come from `tintype init` with this key. The genesis is written last, so
 /// an interrupted run can be repeated.
@@ -47,14 +48,11 @@ pub fn create_host(
         .try_for_each(|left| volume::clear(left))?;
     remove_staging(&staging)?;
     let prepare = || -> Result<_> {
-        let mut workspace = Workspace::create(&staging.dir().join(WORKSPACE))?;
+        let mut workspace = Workspace::create(&staging.dir().join(WORKSPACE), NOTES)?;
         let (recovery, genesis) = load(&mut workspace)?;
         let report = RestoreReport::new(&recovery, &genesis)?;
-        Ok((
-            recovery.write_first_block(&genesis, std::slice::from_ref(key), workspace)?,
-            genesis,
-            report,
-        ))
+        let first = recovery.write_first_block(&genesis, std::slice::from_ref(key), workspace)?;
+        Ok((first, genesis, report))
     };
     let (first, genesis, report) = prepare().inspect_err(|_| {
         // The second one succeeds only if the folder is empty.

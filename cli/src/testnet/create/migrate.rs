@@ -15,13 +15,7 @@ use super::{
 };
 use crate::{
     failure::{Failure, Result},
-    recovery::{
-        replaced,
-        replay::Recovery,
-        restore_report::{REPORT_FILE, RestoreReport},
-        trust::read_genesis,
-        workspace::Workspace,
-    },
+    output::observer::NOTES,
     testnet::{
         ORIGINALS, Testnet,
         copy::{copy, sync_tree},
@@ -34,6 +28,13 @@ use ledger::{
     units::Amount,
 };
 use node::config::NodeDir;
+use recovery::{
+    replaced,
+    replay::Recovery,
+    restore_report::{REPORT_FILE, RestoreReport},
+    trust::read_genesis,
+    workspace::Workspace,
+};
 use std::path::{Path, PathBuf};
 
 const BUILDING: &str = ".migration-building";
@@ -197,7 +198,7 @@ impl Migration {
         let staging = self.dir.join(BUILDING);
         disk::remove_dir(&staging)?;
         let build = || {
-            let mut workspace = Workspace::create(&staging.join(WORKSPACE))?;
+            let mut workspace = Workspace::create(&staging.join(WORKSPACE), NOTES)?;
             let (recovery, genesis) = load(&mut workspace)?;
             let report = RestoreReport::new(&recovery, &genesis)?;
             let first = recovery.write_first_block(&genesis, &self.keys()?, workspace)?;
@@ -241,7 +242,7 @@ impl Migration {
             } else {
                 continue;
             };
-            files.sort_by_key(|file| file == GENESIS);
+            ledger::sorting::by_key(&mut files, |file| file == GENESIS);
             files.iter().try_for_each(|file| {
                 durable_move(&staged.join(file), &self.dir.join(name).join(file))
             })?;

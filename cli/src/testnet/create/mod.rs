@@ -20,10 +20,7 @@ pub use staging::make_dir;
 pub use successor::{SuccessorPlan, create_successor};
 
 use super::{Testnet, network_config};
-use crate::{
-    failure::{Failure, Result},
-    recovery::{restore_report::RestoreReport, workspace::Workspace},
-};
+use crate::failure::{Failure, Result};
 use accounts::{ACCOUNTS, create_account, create_accounts};
 use ledger::{
     genesis::{Genesis, GenesisValidator, PROTOCOL_VERSION},
@@ -32,8 +29,10 @@ use ledger::{
 };
 use node::config::random_key;
 use nodes::create_node;
+use recovery::{restore_report::RestoreReport, workspace::Workspace};
 pub use retention::{KeepArgs, shared_retention};
-use staging::{move_into_place, remove_staging};
+use staging::move_into_place;
+use staging::remove_staging;
 use std::{path::Path, time::SystemTime};
 use successor::install;
 
@@ -141,7 +140,6 @@ fn chain_name(dir: &Path) -> String {
     format!("{stem}-{suffix}")
 }
 
-/// The current time.
 pub fn now() -> TimestampMs {
     let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
     TimestampMs(since.map_or(0, |d| u64::try_from(d.as_millis()).unwrap_or(u64::MAX)))

@@ -7,7 +7,6 @@ use crate::{
 use ledger::genesis::{Generated, Parameters};
 use std::collections::BTreeSet;
 
-/// The default number of validators.
 pub const VALIDATORS: usize = 4;
 /// All validators run on this machine, so their number is limited.
 pub const VALIDATORS_MAX: usize = 100;

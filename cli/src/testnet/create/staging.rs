@@ -2,9 +2,9 @@
 
 use crate::{
     failure::{Failure, Result},
-    recovery::restore_report::REPORT_FILE,
     testnet::Testnet,
 };
+use recovery::restore_report::REPORT_FILE;
 use std::{fs, io::ErrorKind, path::Path};
 
 /// Creates the folder of a testnet, so that it can be locked.

@@ -8,11 +8,12 @@ use super::{
 };
 use crate::{
     failure::{Failure, Result},
-    recovery::{replay::Recovery, workspace::Workspace},
+    output::observer::NOTES,
     testnet::{Testnet, copy::share},
 };
 use ledger::keys::SecretKey;
 use node::config::NodeDir;
+use recovery::{replay::Recovery, workspace::Workspace};
 use std::fs;
 
 /// How to create a testnet that continues another network.
@@ -49,7 +50,7 @@ pub fn create_successor(
     let staging = testnet.staging();
     remove_staging(&staging)?;
     let load_and_create = || {
-        let mut workspace = Workspace::create(&staging.dir().join(WORKSPACE))?;
+        let mut workspace = Workspace::create(&staging.dir().join(WORKSPACE), NOTES)?;
         let successor = load(&mut workspace)?;
         create(testnet, &staging, plan, Some((&successor, workspace)))?;
         move_into_place(testnet, &staging)?;

@@ -6,10 +6,26 @@ use ledger::genesis::Generated;
 use node::config::{Config, Sync, SyncMode, parse_key, write_key};
 use std::fs;
 
-#[test]
-fn a_testnet_is_created_once_and_then_resumed() {
+fn empty() -> (tempfile::TempDir, Testnet) {
     let folder = tempfile::tempdir().unwrap();
     let testnet = Testnet::at(folder.path());
+    (folder, testnet)
+}
+
+fn one_validator() -> Plan {
+    Plan {
+        validators: Some(1),
+        ..Plan::default()
+    }
+}
+
+fn add(testnet: &Testnet, name: Option<&str>) -> Result<crate::testnet::Member> {
+    add_node(testnet, name, Sync::default(), Default::default())
+}
+
+#[test]
+fn a_testnet_is_created_once_and_then_resumed() {
+    let (_folder, testnet) = empty();
     assert!(ensure(&testnet, &Plan::default()).unwrap());
     let chain = testnet.genesis().unwrap().chain_id();
     assert!(!ensure(&testnet, &Plan::default()).unwrap());
@@ -36,23 +52,13 @@ fn a_testnet_is_created_once_and_then_resumed() {
     assert_eq!(added.dir.config().unwrap().p2p.peers.len(), VALIDATORS);
     assert_eq!(added.dir.config().unwrap().sync, by_snapshot);
     assert_eq!(added.dir.genesis().unwrap().chain_id(), chain);
-    assert_eq!(
-        add_node(&testnet, Some("node4"), Sync::default(), Default::default())
-            .unwrap_err()
-            .code,
-        "exists"
-    );
+    assert_eq!(add(&testnet, Some("node4")).unwrap_err().code, "exists");
 }
 
 #[test]
 fn a_failed_node_leaves_no_folder() {
-    let folder = tempfile::tempdir().unwrap();
-    let testnet = Testnet::at(folder.path());
-    let plan = Plan {
-        validators: Some(1),
-        ..Plan::default()
-    };
-    ensure(&testnet, &plan).unwrap();
+    let (_folder, testnet) = empty();
+    ensure(&testnet, &one_validator()).unwrap();
     let of_no_name = Sync {
         spaces: vec![String::new()],
         ..Sync::default()
@@ -68,20 +74,18 @@ fn a_failed_node_leaves_no_folder() {
     let file = testnet.node_dir("node0").key_file();
     let key = fs::read(&file).unwrap();
     fs::write(&file, "no key").unwrap();
-    add_node(&testnet, Some("sp3"), Sync::default(), Default::default()).unwrap_err();
+    add(&testnet, Some("sp3")).unwrap_err();
     assert!(!testnet.node_dir("sp3").path().exists());
     fs::write(&file, key).unwrap();
-    add_node(&testnet, Some("sp3"), Sync::default(), Default::default()).unwrap();
+    add(&testnet, Some("sp3")).unwrap();
 }
 
 #[test]
 fn an_existing_testnet_must_match_the_options() {
-    let folder = tempfile::tempdir().unwrap();
-    let testnet = Testnet::at(folder.path());
+    let (_folder, testnet) = empty();
     let of = |entries| Plan {
-        validators: Some(1),
         entries,
-        ..Plan::default()
+        ..one_validator()
     };
     assert!(ensure(&testnet, &of(Some(1_000))).unwrap());
     let genesis = testnet.genesis().unwrap();
@@ -108,22 +112,15 @@ fn an_existing_testnet_must_match_the_options() {
 /// Simulates several `testnet add` commands at the same time.
 #[test]
 fn nodes_added_concurrently_get_distinct_names_and_ports() {
-    let folder = tempfile::tempdir().unwrap();
-    let testnet = Testnet::at(folder.path());
-    let plan = Plan {
-        validators: Some(1),
-        ..Plan::default()
-    };
-    ensure(&testnet, &plan).unwrap();
+    let (_folder, testnet) = empty();
+    ensure(&testnet, &one_validator()).unwrap();
     let together = std::sync::Barrier::new(6);
-    let add = || {
+    let add_together = || {
         together.wait();
-        add_node(&testnet, None, Sync::default(), Default::default())
-            .unwrap()
-            .name
+        add(&testnet, None).unwrap().name
     };
     let mut names = std::thread::scope(|scope| {
-        let threads: Vec<_> = (0..6).map(|_| scope.spawn(add)).collect();
+        let threads: Vec<_> = (0..6).map(|_| scope.spawn(add_together)).collect();
         let names = threads.into_iter().map(|thread| thread.join().unwrap());
         names.collect::<Vec<_>>()
     });
@@ -145,8 +142,7 @@ fn nodes_added_concurrently_get_distinct_names_and_ports() {
 /// The genesis is written last, so without it the creation was interrupted.
 #[test]
 fn an_interrupted_creation_is_started_again() {
-    let folder = tempfile::tempdir().unwrap();
-    let testnet = Testnet::at(folder.path());
+    let (folder, testnet) = empty();
     create_node(&testnet, &Config::named("node0"), &random_key()).unwrap();
     let failure = ensure(&testnet, &Plan::default()).unwrap_err();
     assert_eq!(
@@ -174,12 +170,10 @@ fn a_folder_with_other_files_is_not_changed() {
 /// Everything is checked before anything is deleted. If `--fresh` cannot work, the existing testnet stays.
 #[test]
 fn a_failed_fresh_start_deletes_nothing() {
-    let folder = tempfile::tempdir().unwrap();
-    let testnet = Testnet::at(folder.path());
+    let (folder, testnet) = empty();
     let fresh = Plan {
-        validators: Some(1),
         fresh: true,
-        ..Plan::default()
+        ..one_validator()
     };
     assert!(ensure(&testnet, &fresh).unwrap());
     let chain = testnet.genesis().unwrap().chain_id();
@@ -222,8 +216,7 @@ fn a_failed_fresh_start_deletes_nothing() {
 
 #[test]
 fn a_node_with_only_a_key_gets_its_missing_files() {
-    let folder = tempfile::tempdir().unwrap();
-    let testnet = Testnet::at(folder.path());
+    let (_folder, testnet) = empty();
     ensure(&testnet, &Plan::default()).unwrap();
     let dir = testnet.node_dir("node3");
     let key = fs::read(dir.key_file()).unwrap();
@@ -252,14 +245,9 @@ fn a_node_with_only_a_key_gets_its_missing_files() {
 
 #[test]
 fn a_node_of_another_chain_is_rejected() {
-    let (one, two) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let (a, b) = (Testnet::at(one.path()), Testnet::at(two.path()));
-    let plan = Plan {
-        validators: Some(1),
-        ..Plan::default()
-    };
-    ensure(&a, &plan).unwrap();
-    ensure(&b, &plan).unwrap();
+    let ((_one, a), (_two, b)) = (empty(), empty());
+    ensure(&a, &one_validator()).unwrap();
+    ensure(&b, &one_validator()).unwrap();
     fs::copy(a.genesis_file(), b.node_dir("node0").genesis_file()).unwrap();
     assert_eq!(
         ensure(&b, &Plan::default()).unwrap_err().code,
@@ -269,12 +257,10 @@ fn a_node_of_another_chain_is_rejected() {
 
 #[test]
 fn a_node_cannot_have_the_name_of_a_testnet_file_in_any_case() {
-    let folder = tempfile::tempdir().unwrap();
-    let testnet = Testnet::at(folder.path());
+    let (_folder, testnet) = empty();
     ensure(&testnet, &Plan::default()).unwrap();
     for name in ["Keys", "saved", "SENDING", "Launcher.lock"] {
-        let failure =
-            add_node(&testnet, Some(name), Sync::default(), Default::default()).unwrap_err();
+        let failure = add(&testnet, Some(name)).unwrap_err();
         assert_eq!(failure.exit, Exit::Usage, "{name}");
     }
 }

@@ -6,7 +6,7 @@
 use super::{Member, not_running};
 use crate::failure::{Failure, Result};
 use node::{
-    config::{RunInfo, wait_for_ending_processes},
+    config::wait_for_ending_processes,
     platform::{self, Process},
 };
 use rustix::process::Signal;
@@ -36,11 +36,6 @@ pub enum ProcessState {
     /// Suspended with SIGSTOP.
     Paused,
     Stopped,
-}
-
-/// The addresses of the node, if it is running and has bound its ports.
-pub fn running_process(member: &Member) -> Option<RunInfo> {
-    member.dir.running()
 }
 
 pub fn process_state(member: &Member) -> ProcessState {
@@ -97,18 +92,15 @@ pub fn spawn(member: &Member, launcher_lock: Option<&Path>) -> Result<Child> {
             format!("cannot find the program's own executable: {e}"),
         )
     })?;
-    let dir = member
-        .dir
-        .path()
-        .canonicalize()
-        .map_err(|e| Failure::io("cannot use", member.dir.path(), &e))?;
+    let real = |path: &Path| {
+        path.canonicalize()
+            .map_err(|e| Failure::io("cannot use", path, &e))
+    };
+    let dir = real(member.dir.path())?;
     let mut command = Command::new(&program);
     command.arg("node").arg("--dir").arg(&dir);
     if let Some(launcher_lock) = launcher_lock {
-        let path = launcher_lock
-            .canonicalize()
-            .map_err(|e| Failure::io("cannot use", launcher_lock, &e))?;
-        command.arg("--until-lock-freed").arg(path);
+        command.arg("--until-lock-freed").arg(real(launcher_lock)?);
     }
     // Its own process group, so that Ctrl-C in the terminal reaches only the launcher.
     command
@@ -130,13 +122,13 @@ pub fn wait_started(
     member: &Member,
     child: &mut Child,
     is_interrupted: &dyn Fn() -> bool,
-) -> Result<RunInfo> {
+) -> Result {
     let name = &member.name;
     let limit = with_genesis_time(START_TIMEOUT, member);
     let deadline = Instant::now() + limit;
     loop {
-        if let Some(info) = running_process(member).filter(|info| info.pid == child.id()) {
-            return Ok(info);
+        if member.dir.running().map(|info| info.pid) == Some(child.id()) {
+            return Ok(());
         }
         if let Ok(Some(status)) = child.try_wait() {
             let message = format!("{name} failed to start ({status}): {}", log_end(member));
@@ -165,7 +157,6 @@ pub fn with_genesis_time(limit: Duration, member: &Member) -> Duration {
     limit + Duration::from_secs(count / GENESIS_ENTRIES_PER_S)
 }
 
-/// The failure for a start that was interrupted.
 pub fn interrupted() -> Failure {
     Failure::new(
         crate::failure::Exit::Interrupted,
@@ -175,16 +166,14 @@ pub fn interrupted() -> Failure {
     .help("run the same command again to resume")
 }
 
-/// Whether there is disk space left for a log.
 fn has_disk_space(member: &Member) -> bool {
     let disk = rustix::fs::statvfs(member.dir.path());
     disk.is_ok_and(|disk| disk.f_bavail.saturating_mul(disk.f_frsize) >= DISK_FREE_MIN_BYTES)
 }
 
-/// The last lines of a node's log.
 fn log_end(member: &Member) -> String {
-    let text = tail(&member.dir.log_file(), 4096).unwrap_or_default();
-    last_message(&text).unwrap_or_else(|| "its log is empty".into())
+    let end = tail(&member.dir.log_file(), 4096).map_or(Vec::new(), |(_, end)| end);
+    last_message(&String::from_utf8_lossy(&end)).unwrap_or_else(|| "its log is empty".into())
 }
 
 /// Maximum number of lines from the end of a log.
@@ -206,14 +195,14 @@ fn last_message(log: &str) -> Option<String> {
     Some(message.join(" | "))
 }
 
-/// The last `bytes` bytes of a file, as text.
-fn tail(path: &Path, bytes: u64) -> std::io::Result<String> {
+/// Reads the last `bytes` bytes of a file. The file stays open behind them.
+pub fn tail(path: &Path, bytes: u64) -> std::io::Result<(fs::File, Vec<u8>)> {
     let mut file = fs::File::open(path)?;
     let start = file.metadata()?.len().saturating_sub(bytes);
     file.seek(SeekFrom::Start(start))?;
     let mut content = Vec::new();
-    file.take(bytes).read_to_end(&mut content)?;
-    Ok(String::from_utf8_lossy(&content).into_owned())
+    (&file).take(bytes).read_to_end(&mut content)?;
+    Ok((file, content))
 }
 
 pub fn signal(member: &Member, signal: Signal) -> Result<Process> {

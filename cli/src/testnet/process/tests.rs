@@ -1,6 +1,7 @@
 //! Tests which process gets a signal, and how the end of a log is reported.
 
 use super::*;
+use node::config::RunInfo;
 
 #[test]
 fn the_last_message_of_a_log_has_all_its_lines() {

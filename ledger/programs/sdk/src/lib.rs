@@ -18,6 +18,8 @@
 mod address;
 #[cfg(target_arch = "wasm32")]
 mod allocator;
+#[cfg(not(target_arch = "wasm32"))]
+mod cargo;
 mod host;
 mod method;
 #[cfg(not(target_arch = "wasm32"))]

@@ -1,9 +1,12 @@
-//! A chain for unit tests, in the test's own process and without a network.
+//! A chain for unit tests, without a network.
 //!
 //! It compiles the package to WebAssembly once, and executes signed transactions with the code that
 //! nodes run, with the same limits and fuel. Each transaction gets a block, one second after the last.
 //! Unlike a new testnet, it takes no deposits, so balances change only by what is paid.
 //! Its JSON values keep every digit, so compare a `u128` with `json!(number)`.
+//!
+//! The chain runs in the installed `tintype` if this SDK is of its version. Otherwise the first test
+//! compiles the package `engine` beside the SDK, which does the same.
 //!
 //! ```no_run
 //! use tintype_sdk::{json, testing::Chain};
@@ -13,19 +16,20 @@
 //! assert_eq!(chain.query("count", ()), Ok(json!(2)));
 //! ```
 
-use crate::{Address, Value};
-use ledger::{
-    hash::ChainId,
-    keys::SecretKey,
-    program::{Action, address_of, receipt::Receipt, vm::Compiled},
-    state::{Execution, Outcome, State},
-    test_chain,
-    transaction::{Operation, Transaction},
-    units::{Amount, Height, TimestampMs},
-    untrusted::Untrusted,
+use crate::{Address, Value, cargo, json};
+use serde::{Serialize, de::DeserializeOwned};
+use std::{
+    env, fs,
+    io::{BufRead, BufReader, Write},
+    path::{Path, PathBuf},
+    process::{Child, Command, Stdio},
+    sync::{Mutex, OnceLock},
 };
-use serde::Serialize;
-use std::{env, fs, process::Command, sync::OnceLock};
+
+/// The folder with the SDK and the engine.
+const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
+/// `tintype` fails with these arguments unless the folder has its own SDK.
+const ENGINE_ARGUMENTS: [&str; 3] = ["program", "engine", FOLDER];
 
 /// The name under which the program is deployed.
 pub const PROGRAM: &str = "program";
@@ -44,10 +48,13 @@ pub struct Called {
 }
 
 /// Methods return the message of a failed transaction as their error, and panic for an unknown account.
-pub struct Chain {
-    id: ChainId,
-    state: State,
-    time: u64,
+pub struct Chain(Mutex<Child>);
+
+impl Drop for Chain {
+    fn drop(&mut self) {
+        // Waiting closes the engine's input, which ends it.
+        let _ = self.0.get_mut().map(Child::wait);
+    }
 }
 
 impl Default for Chain {
@@ -59,18 +66,13 @@ impl Default for Chain {
 impl Chain {
     /// A chain on which alice has deployed the package under test, at height 1.
     pub fn new() -> Self {
-        let account = |name| test_chain::alice(&key(name), BALANCE);
-        let accounts = ACCOUNTS.map(account).into();
-        let mut genesis = test_chain::genesis("test", &test_chain::keys(100, 1), accounts);
-        genesis.parameters.entry_deposit = Amount(0);
-        let mut chain = Self {
-            id: genesis.chain_id(),
-            state: State::genesis(&genesis).expect("the genesis is valid"),
-            time: 1_800_000_000_000,
-        };
-        static CODE: OnceLock<Vec<u8>> = OnceLock::new();
-        let code = CODE.get_or_init(build);
-        let deployed = chain.send(ACCOUNTS[0], Action::Deploy { code }.operation(PROGRAM));
+        static BUILT: OnceLock<(Vec<u8>, PathBuf)> = OnceLock::new();
+        let (code, engine) = BUILT.get_or_init(|| (build(), find_engine()));
+        let mut engine = Command::new(engine);
+        engine.args(ENGINE_ARGUMENTS).stdin(Stdio::piped());
+        let engine = engine.stdout(Stdio::piped()).spawn();
+        let chain = Self(Mutex::new(engine.expect("the engine starts")));
+        let deployed = chain.send(json!({"Deploy": code}));
         deployed.expect("the program can be deployed");
         chain
     }
@@ -93,178 +95,140 @@ impl Chain {
         method: &str,
         arguments: impl Serialize,
     ) -> Result<Called, String> {
-        let call = Action::Call {
-            method,
-            amount: Amount(amount),
-            arguments: &json(arguments),
-        };
-        called(
-            self.send(caller, call.operation(PROGRAM))?
-                .unwrap_or_default(),
-        )
+        self.send(json!({"Call": [seed(caller), amount, method, text(arguments)]}))
     }
 
     /// Runs a method that only reads, with alice as its caller.
     pub fn query(&self, method: &str, arguments: impl Serialize) -> Result<Value, String> {
-        let (caller, time) = (key(ACCOUNTS[0]).address(), TimestampMs(self.time));
-        let receipt = self
-            .state
-            .query((PROGRAM, method), &json(arguments), caller, time);
-        Ok(called(receipt.map_err(|why| why.to_string())?)?.result)
+        Ok(self
+            .send(json!({"Query": [method, text(arguments)]}))?
+            .result)
     }
 
     /// Has alice give up the right to replace the program.
     pub fn renounce(&mut self) {
-        let renounced = self.send(ACCOUNTS[0], Action::Renounce.operation(PROGRAM));
-        renounced.expect("alice owns the program");
+        self.send(json!("Renounce"))
+            .expect("alice owns the program");
     }
 
     /// Has alice write a record in a space of her own, for the program to read.
     pub fn put(&mut self, space: &str, key: &str, value: impl AsRef<[u8]>) {
-        if self.state.space(space).is_none() {
-            let (space, writers) = (space.into(), Vec::new());
-            let created = self.send(ACCOUNTS[0], Operation::CreateSpace { space, writers });
-            created.expect("the space can be created");
-        }
-        let put = Operation::Put {
-            space: space.into(),
-            key: key.into(),
-            value: value.as_ref().into(),
-            expected: None,
-        };
-        self.send(ACCOUNTS[0], put).expect("alice may write");
+        let written = self.send(json!({"Put": [space, key, value.as_ref()]}));
+        written.expect("alice may write");
     }
 
     /// A record of the program's space.
     pub fn record(&self, key: &str) -> Option<Value> {
-        let record = self.state.record(PROGRAM, key.as_bytes())?;
-        Some(value(&String::from_utf8_lossy(&record.value)))
+        let record: Option<String> = self.ask(json!({"Record": key})).expect("it has no error");
+        record.as_deref().map(value)
     }
 
     /// The address of an account, or of [`PROGRAM`].
     pub fn address(&self, name: &str) -> Address {
-        Address(match name {
-            PROGRAM => address_of(PROGRAM).0,
-            name => key(name).address().0,
-        })
+        self.account(name).0
     }
 
     /// The balance of an account, or of [`PROGRAM`].
     pub fn balance(&self, name: &str) -> u64 {
-        let address = ledger::hash::Address(self.address(name).0);
-        self.state.account(&address).unwrap_or_default().balance.0
+        self.account(name).1
     }
 
     /// The height of the last block. The next call or query sees the one after it.
     pub fn height(&self) -> u64 {
-        self.state.height().0
+        self.skip(0, 0).0
     }
 
     /// The time that the next call or query sees, in milliseconds.
     pub fn time(&self) -> u64 {
-        self.time
+        self.skip(0, 0).1
     }
 
     /// Makes empty blocks.
     pub fn skip_blocks(&mut self, count: u64) {
-        for _ in 0..count {
-            self.state = Execution::new(&self.state).finish().state;
-            self.time += 1000;
-        }
+        self.skip(count, 0);
     }
 
     /// Moves the clock on without a block.
     pub fn skip_time(&mut self, ms: u64) {
-        self.time += ms;
+        self.skip(0, ms);
     }
 
-    fn send(&mut self, sender: &str, operation: Operation) -> Result<Option<Receipt>, String> {
-        let key = key(sender);
-        let transaction = Transaction {
-            chain: self.id,
-            sender: key.public_key(),
-            nonce: self.state.account(&key.address()).unwrap_or_default().nonce,
-            last_valid: Height(u64::MAX),
-            operations: vec![operation],
-        };
-        let verified = Untrusted::new(transaction.sign(&key)).verify(&self.id);
-        let verified = verified.map_err(|why| why.to_string())?;
-        let mut execution = Execution::new(&self.state).at(TimestampMs(self.time));
-        let outcome = execution.apply(&verified).map_err(|why| why.to_string())?;
-        let mut executed = execution.finish();
-        (self.state, self.time) = (executed.state, self.time + 1000);
-        match (executed.receipts.pop(), outcome) {
-            (receipt, Outcome::APPLIED) => Ok(receipt),
-            (receipt, failed) => Err(receipt
-                .and_then(|r| r.error)
-                .map_or(failed.message(), |e| e.message)),
-        }
+    fn account(&self, name: &str) -> (Address, u64) {
+        let seed = (name != PROGRAM).then(|| seed(name));
+        self.ask(json!({"Account": seed})).expect("it has no error")
+    }
+
+    /// Returns the height and the time afterwards.
+    fn skip(&self, blocks: u64, ms: u64) -> (u64, u64) {
+        self.ask(json!({"Skip": [blocks, ms]}))
+            .expect("it has no error")
+    }
+
+    fn send(&self, request: Value) -> Result<Called, String> {
+        let (result, events, fuel): (Option<String>, Vec<(String, String)>, _) =
+            self.ask(request)?;
+        let events = events.into_iter().map(|(name, data)| (name, value(&data)));
+        Ok(Called {
+            result: result.as_deref().map(value).unwrap_or_default(),
+            events: events.collect(),
+            fuel,
+        })
+    }
+
+    fn ask<T: DeserializeOwned>(&self, request: Value) -> Result<T, String> {
+        let mut engine = self.0.lock().expect("the engine runs");
+        let input = engine.stdin.as_mut().expect("it is a pipe");
+        let written = input.write_all(format!("{request}\n").as_bytes());
+        // Nothing follows the one line, so the buffer loses nothing.
+        let mut output = BufReader::new(engine.stdout.as_mut().expect("it is a pipe"));
+        let mut line = String::new();
+        let read = written.and_then(|()| output.read_line(&mut line));
+        read.expect("the engine runs");
+        serde_json::from_str(&line).expect("the engine answers")
     }
 }
 
-fn key(name: &str) -> SecretKey {
-    let found = (1..).zip(ACCOUNTS).find(|(_, known)| *known == name);
-    let (seed, _) =
-        found.unwrap_or_else(|| panic!("the accounts are {ACCOUNTS:?}, and not {name:?}"));
-    test_chain::key(seed)
+fn seed(name: &str) -> usize {
+    let found = ACCOUNTS.iter().position(|known| *known == name);
+    1 + found.unwrap_or_else(|| panic!("the accounts are {ACCOUNTS:?}, and not {name:?}"))
 }
 
-fn json(arguments: impl Serialize) -> Vec<u8> {
-    let json = serde_json::to_vec(&arguments).expect("the arguments can be written as JSON");
-    if json == b"null" { Vec::new() } else { json }
+fn text(arguments: impl Serialize) -> String {
+    let json = serde_json::to_string(&arguments).expect("the arguments can be written as JSON");
+    if json == "null" { String::new() } else { json }
 }
 
 fn value(text: &str) -> Value {
     serde_json::from_str(text).unwrap_or_else(|_| text.into())
 }
 
-fn called(mut receipt: Receipt) -> Result<Called, String> {
-    if let Some(error) = receipt.error {
-        return Err(error.message);
-    }
-    let call = receipt.calls.pop().unwrap_or_default();
-    Ok(Called {
-        result: call.result.as_deref().map(value).unwrap_or_default(),
-        events: call
-            .events
-            .into_iter()
-            .map(|e| (e.name, value(&e.data)))
-            .collect(),
-        fuel: receipt.fuel,
+/// Cargo runs tests in the folder of their package.
+fn build() -> Vec<u8> {
+    let code = cargo::build(Path::new(".")).and_then(|(_, file)| fs::read(file));
+    code.unwrap_or_else(|why| {
+        let target = cargo::TARGET;
+        panic!("cannot build the program: {why}. It needs `rustup target add {target}`")
     })
 }
 
-/// Cargo runs tests in the folder of their package.
-fn build() -> Vec<u8> {
-    let mut cargo = Command::new(env::var_os("CARGO").unwrap_or("cargo".into()));
-    cargo.args(["build", "--release", "--target", "wasm32-unknown-unknown"]);
-    let ended = cargo
-        .arg("--message-format=json-render-diagnostics")
-        .output();
-    let ended = ended.expect("Cargo can be run");
-    let module = |line: &str| {
-        let message: Value = serde_json::from_str(line).ok()?;
-        let mut files = message["filenames"]
-            .as_array()?
-            .iter()
-            .filter_map(Value::as_str);
-        fs::read(files.find(|file| file.ends_with(".wasm"))?).ok()
+fn find_engine() -> PathBuf {
+    let fits = |program: &&str| {
+        let ended = Command::new(program).args(ENGINE_ARGUMENTS).output();
+        ended.is_ok_and(|ended| ended.status.success())
     };
-    let code = String::from_utf8_lossy(&ended.stdout)
-        .lines()
-        .rev()
-        .find_map(module);
-    let Some(code) = code.filter(|_| ended.status.success()) else {
-        let messages = String::from_utf8_lossy(&ended.stderr);
-        panic!(
-            "cannot build the program. Is the target installed? `rustup target add wasm32-unknown-unknown`\n{messages}"
-        );
-    };
-    // This says more than the receipt of a deployment.
-    if let Err(why) = Compiled::new(&code) {
-        panic!("{why}");
+    // `tintype program new` and `build` note their own path there.
+    let noted = fs::read_to_string(format!("{FOLDER}/tintype-path")).unwrap_or_default();
+    if let Some(program) = [&noted, "tintype"].into_iter().find(fits) {
+        return program.into();
     }
-    code
+    // A test is the file TARGET/debug/deps/NAME.
+    let test = env::current_exe().expect("the test has a path");
+    let target = test.ancestors().nth(3).expect("Cargo has built the test");
+    let mut cargo = Command::new("cargo");
+    cargo.args(["build", "--target-dir"]).arg(target);
+    let ended = cargo.current_dir(format!("{FOLDER}/engine")).status();
+    assert!(ended.is_ok_and(|e| e.success()), "cannot build the engine");
+    target.join("debug/tintype-engine")
 }
 
 #[cfg(test)]

@@ -8,9 +8,9 @@ use crate::{
     light::{HeaderPath, LightError, PictureError, PictureRecord, TrustedHeader},
     picture::{Pictures, TxIdPrefix, WaitingReport},
     state::entries::Entry,
-    test_chain::{certify, key, keys, validator_set},
-    transaction::{Operation, SignedTransaction, Transaction},
-    units::{Height, Nonce},
+    test_chain::{self, certify, key, keys, validator_set},
+    transaction::{Operation, SignedTransaction},
+    units::Height,
 };
 use std::collections::BTreeSet;
 
@@ -34,14 +34,8 @@ fn sample(later: &[SecretKey]) -> Sample {
         }
     });
     let sign = |key: &SecretKey, operation| {
-        let transaction = Transaction {
-            chain: chain.genesis.chain_id(),
-            sender: key.public_key(),
-            nonce: Nonce(0),
-            last_valid: Height(100),
-            operations: vec![operation],
-        };
-        transaction.sign(key)
+        let operations = vec![operation];
+        test_chain::signed(chain.genesis.chain_id(), key, 0, 100, operations)
     };
     let waiting = [20, 21, 22].map(|seed| sign(&key(seed), Operation::TakeSnapshot));
     let page = WaitingReport {

@@ -1,11 +1,15 @@
 //! Checks and compiles a module.
 
 use super::{Call, Usage, host, shortage::guarded};
-use crate::program::{
-    is_method_name,
-    limits::{
-        CALL_DEPTH_MAX, CODE_BYTES_MAX, MEMORY_BYTES_MAX, STACK_BYTES_MAX, TABLE_ELEMENTS_MAX, fuel,
+use crate::{
+    program::{
+        is_method_name,
+        limits::{
+            CALL_DEPTH_MAX, CODE_BYTES_MAX, MEMORY_BYTES_MAX, STACK_BYTES_MAX, TABLE_ELEMENTS_MAX,
+            fuel,
+        },
     },
+    sorting,
 };
 use std::fmt;
 use wasmi::{
@@ -27,7 +31,6 @@ pub struct Compiled {
     size: ModuleSize,
 }
 
-/// Why code cannot be deployed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{reason}{}", detail.as_ref().map(|text| format!(": {text}")).unwrap_or_default())]
 pub struct InvalidCode {
@@ -110,7 +113,7 @@ impl Compiled {
     pub fn methods(&self) -> Vec<&str> {
         let names = self.module.exports().map(|export| export.name());
         let mut methods: Vec<&str> = names.filter(|name| self.has_method(name)).collect();
-        methods.sort_unstable();
+        sorting::by(&mut methods, Ord::cmp);
         methods
     }
 

@@ -7,6 +7,7 @@ use crate::{
     fees::Fees,
     genesis::Parameters,
     hash::Address,
+    meaning::Meaning,
     outcome::{Code, Outcome},
     program::receipt::ProgramError,
     state::entries::{
@@ -108,64 +109,62 @@ impl<'e, 'a> Attempt<'e, 'a> {
 
     pub fn operation(&mut self, operation: &Operation) -> Result<(), Abort> {
         let sender = self.account;
-        match operation {
-            Operation::Transfer { to, amount } => self.transfer(sender, *to, *amount),
-            Operation::CreateSpace { space, writers } => {
+        match operation.meaning() {
+            Meaning::Transfer { to, amount } => self.transfer(sender, to, amount),
+            Meaning::CreateSpace { space, writers } => {
                 self.create_space((sender, sender), space, writers)
             }
-            Operation::SetWriters { space, writers } => {
-                let mut entry: Space = self.read(space.as_str())?.ok_or(Code::SpaceNotFound)?;
+            Meaning::SetWriters { space, writers } => {
+                let mut entry: Space = self.read(space)?.ok_or(Code::SpaceNotFound)?;
                 if entry.owner != sender {
                     return Err(Code::NotTheOwner.into());
                 }
                 entry.writers = sorted_without_duplicates(writers);
-                self.write(space.as_str(), &entry);
+                self.write(space, &entry);
                 Ok(())
             }
-            Operation::Put { space, .. } if space.is_empty() => self.reserved_operation(operation),
-            Operation::Put {
+            Meaning::Put {
                 space,
                 key,
                 value,
                 expected,
             } => self.put(
                 (sender, sender),
-                &(space.clone(), key.clone()),
+                &(space.into(), key.into()),
                 value,
-                *expected,
+                expected,
             ),
-            Operation::Delete {
+            Meaning::Delete {
                 space,
                 key,
                 expected,
-            } => self.delete(sender, &(space.clone(), key.clone()), *expected),
-            Operation::Approve { proposal } => self.approve(sender, proposal),
+            } => self.delete(sender, &(space.into(), key.into()), expected),
+            Meaning::Program { program, action } => self.run_action(program, action),
+            Meaning::ApproveValidator(change) if change.is_of_power() => {
+                let (public_key, power) = (change.public_key, change.power);
+                self.approve(sender, &Proposal::Validator { public_key, power })
+            }
+            Meaning::ApproveValidator(change) => self.approve_validator_change(sender, change),
+            Meaning::ApproveParameters(new) => self.approve(sender, &Proposal::Parameters(*new)),
+            Meaning::ApproveFees(fees) => self.approve_fees(sender, fees),
             // A report is the only operation of its transaction, and is applied without an attempt.
-            Operation::ReportWaiting(_) => Ok(()),
-            Operation::TakeSnapshot => {
+            Meaning::ReportWaiting(_) => Ok(()),
+            Meaning::TakeSnapshot => {
                 self.requests_snapshot = true;
                 Ok(())
             }
-            Operation::ActAs { account } => {
+            Meaning::ActAs { account } => {
                 if self.read(&())? != Some(Impersonator(self.sender)) {
                     return Err(Code::NotTheImpersonator.into());
                 }
-                self.account = *account;
+                self.account = account;
                 Ok(())
             }
+            // The limits have refused these already, like all that the protocol in force lacks.
+            Meaning::ApproveProtocol(_) | Meaning::Receipts(_) | Meaning::Unknown(_) => {
+                Err(Code::SpaceNotFound.into())
+            }
         }
-    }
-
-    /// The limits have refused these already under protocols that lack them.
-    fn reserved_operation(&mut self, operation: &Operation) -> Result<(), Abort> {
-        if let Some((program, action)) = operation.program_action() {
-            return self.program_action(program, action);
-        }
-        if let Some(fees) = operation.approved_fees() {
-            return self.approve_fees(self.account, fees);
-        }
-        let change = operation.validator_change().ok_or(Code::SpaceNotFound)?;
-        self.approve_validator_change(self.account, change)
     }
 
     pub fn transfer(&mut self, sender: Address, to: Address, amount: Amount) -> Result<(), Abort> {
@@ -187,7 +186,6 @@ impl<'e, 'a> Attempt<'e, 'a> {
         self.credit(to, receiver, amount)
     }
 
-    /// The deposit for a new entry.
     const fn entry_deposit(&self) -> Amount {
         self.execution.parent.parameters().entry_deposit
     }

@@ -4,6 +4,7 @@ use super::{ExecutedBlock, Execution, Inadmissible};
 use crate::{
     block::{Block, Header},
     hash::{StateRoot, TxId, ValidatorSetHash},
+    meaning::Role,
     state::State,
     transaction::VerifiedTransaction,
     units::{Height, TimestampMs},
@@ -89,7 +90,7 @@ impl<'a> Execution<'a> {
 
 /// The transactions that are executed, and the pages of receipts after them.
 fn split_pages(all: &[VerifiedTransaction]) -> (&[VerifiedTransaction], &[VerifiedTransaction]) {
-    let pages = all.iter().rev().take_while(|t| t.is_receipts_page());
+    let pages = all.iter().rev().take_while(|t| t.role() == Role::Receipts);
     all.split_at(all.len() - pages.count())
 }
 

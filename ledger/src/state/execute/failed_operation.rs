@@ -6,7 +6,6 @@ use crate::{
     transaction::{Operation, outcome_message},
 };
 
-/// The operation at which a transaction failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FailedOperation {
     /// Its position in the transaction, from 0.

@@ -11,6 +11,7 @@ use super::{
 use crate::{
     fees::Fees,
     hash::Address,
+    meaning::Meaning,
     outcome::Code,
     program::limits::TRANSACTION_FUEL_MAX,
     state::{
@@ -41,10 +42,12 @@ impl Prepayment {
     ) -> Self {
         let governs = |operation: &Operation| {
             matches!(
-                operation,
-                Operation::Approve { .. } | Operation::TakeSnapshot
-            ) || operation.validator_change().is_some()
-                || operation.approved_fees().is_some()
+                operation.meaning(),
+                Meaning::ApproveValidator(_)
+                    | Meaning::ApproveParameters(_)
+                    | Meaning::ApproveFees(_)
+                    | Meaning::TakeSnapshot
+            )
         };
         let is_validator = || voters.get(&transaction.sender()).is_some();
         let is_impersonator = || state.entry(&()) == Ok(Some(Impersonator(transaction.sender())));

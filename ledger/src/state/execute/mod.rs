@@ -38,9 +38,10 @@ use crate::{
     fees::Fees,
     genesis::Parameters,
     hash::{Address, TransactionIdsHash, TransactionsRoot, TxId},
+    meaning::Reason,
     outcome::Outcome,
     picture::{Pictures, ReportBudget, ReportError, WaitingReport},
-    program::receipt::{PROGRAM_FAILED, ProgramError, Receipt},
+    program::receipt::{ProgramError, Receipt},
     protocol::Rules,
     transaction::{TransactionError, VerifiedTransaction},
     units::{Amount, Height, Nonce, TimestampMs},
@@ -104,10 +105,8 @@ pub struct Execution<'a> {
 /// Keys and encoded values by place. The value is `None` if the entry was removed.
 type Overlay = BTreeMap<Place, (Vec<u8>, Option<Vec<u8>>)>;
 
-/// The result of executing a block.
 #[derive(Clone, Debug)]
 pub struct ExecutedBlock {
-    /// The state after the block.
     pub state: State,
     /// The outcome of each transaction, in order.
     pub outcomes: Vec<(TxId, Outcome)>,
@@ -261,7 +260,7 @@ impl<'a> Execution<'a> {
             }
             Err((position, Abort::Failed(outcome))) => (position, outcome, None),
             Err((position, Abort::Program(error))) => {
-                (position, PROGRAM_FAILED.into(), Some(error))
+                (position, Reason::Program.code().into(), Some(error))
             }
             Err((_, Abort::Unreadable(entry))) => return Err(entry),
         };

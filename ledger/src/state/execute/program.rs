@@ -41,7 +41,7 @@ impl State {
             amount: Amount(0),
             arguments,
         };
-        let error = match attempt.program_action(program, call) {
+        let error = match attempt.run_action(program, call) {
             Ok(()) => None,
             Err(Abort::Program(error)) => Some(error),
             Err(Abort::Failed(outcome)) => Some(Kind::Trap.because(outcome.message())),
@@ -57,7 +57,7 @@ impl State {
 }
 
 impl Attempt<'_, '_> {
-    pub(super) fn program_action(&mut self, name: &str, action: Action<'_>) -> Result<(), Abort> {
+    pub(super) fn run_action(&mut self, name: &str, action: Action<'_>) -> Result<(), Abort> {
         self.run.usage.burn(fuel::OPERATION)?;
         let missing = || Kind::NotFound.because(format_args!("there is no program {name}"));
         match (action, self.program(name)?) {

@@ -1,15 +1,26 @@
-//! Keeps count of what the programs of a transaction and of a block have used.
+//! Keeps count of what the programs of a transaction and of a block have used, and puts their
+//! receipts into pages.
 
 use super::Execution;
 use crate::{
     hash::{ChainId, Hash},
+    keys::SecretKey,
+    meaning::Meaning,
     program::{
         limits::{BLOCK_FUEL_MAX, BLOCK_RECEIPTS_BYTES_MAX},
-        receipt::{CallReceipt, Pages, Receipt},
+        receipt::{CallReceipt, PAGE_BYTES, Receipt},
         vm::{Compiled, Usage},
     },
+    transaction::{Transaction, VerifiedTransaction},
+    units::{Height, Nonce},
 };
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, LazyLock},
+};
+
+static SIGNER: LazyLock<SecretKey> =
+    LazyLock::new(|| SecretKey::from_seed(*b"tintype: the receipts of a block"));
 
 /// What the programs of one transaction have done so far.
 #[derive(Default)]
@@ -46,6 +57,45 @@ impl BlockPrograms {
     }
 }
 
+/// The pages of a block under execution.
+#[derive(Debug, Default)]
+pub(super) struct Pages {
+    /// JSON arrays without their closing bracket.
+    open: Vec<Vec<u8>>,
+    pub bytes: usize,
+}
+
+impl Pages {
+    pub(super) fn add(&mut self, receipt: &Receipt) {
+        #[expect(clippy::expect_used, reason = "own types encode")]
+        let json = serde_json::to_vec(receipt).expect("own types encode");
+        self.bytes += json.len() + 1;
+        match self.open.last_mut() {
+            Some(page) if page.len() + json.len() + 2 <= PAGE_BYTES => {
+                page.push(b',');
+                page.extend(json);
+            }
+            _ => self.open.push([b"[", &json[..]].concat()),
+        }
+    }
+
+    /// The height makes the ids of equal pages in different blocks differ.
+    pub(super) fn sign(self, chain: ChainId, height: Height) -> Vec<VerifiedTransaction> {
+        let sign = |mut value: Vec<u8>| {
+            value.push(b']');
+            let page = Transaction {
+                chain,
+                sender: SIGNER.public_key(),
+                nonce: Nonce(0),
+                last_valid: height,
+                operations: vec![Meaning::Receipts(&value).operation()],
+            };
+            VerifiedTransaction::signed_here(page, &SIGNER)
+        };
+        self.open.into_iter().map(sign).collect()
+    }
+}
+
 impl Execution<'_> {
     /// Whether the block may take another transaction that uses programs.
     pub const fn has_room_for_programs(&self) -> bool {
@@ -57,7 +107,6 @@ impl Execution<'_> {
         self.programs.fuel
     }
 
-    /// The receipt of the last transaction that used programs.
     pub fn last_receipt(&self) -> Option<&Receipt> {
         self.programs.receipts.last()
     }

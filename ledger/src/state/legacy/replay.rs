@@ -39,7 +39,6 @@ pub enum LegacyError {
 
 type Result<T = ()> = std::result::Result<T, LegacyError>;
 
-/// A state of protocol 2.
 #[derive(Clone, Debug)]
 pub struct LegacyState {
     height: Height,

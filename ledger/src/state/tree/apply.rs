@@ -25,7 +25,6 @@ const PARALLEL_SORT_MIN: usize = 4096;
 /// Half or twice as many gain nothing in `ledger/benches/tree`.
 const GROUP_CHANGES_MAX: usize = 128;
 
-/// A change to be made.
 struct Edit<'a> {
     place: &'a [u8; 32],
     /// The entry to insert; `None` removes the one at this place.
@@ -92,7 +91,7 @@ fn sorted<'a>(batch: &'a [Change<'_>]) -> Vec<Edit<'a>> {
 ///
 /// The sort key has the first 64 bits that are not the same in all places. These are almost always enough.
 fn order(batch: &[Change<'_>]) -> Vec<(u64, usize)> {
-    use rayon::slice::ParallelSliceMut;
+    use crate::parallel::prelude::*;
     let first = batch.first().map_or([0; 32], |change| change.place.0);
     let shared = batch
         .iter()
@@ -230,7 +229,7 @@ fn update_both(
     let mut left = || update_part(left, lefts, batch_len);
     let mut right = || update_part(right, rights, batch_len);
     if batch_len >= PARALLEL_CHANGES_MIN {
-        rayon::join(left, right)
+        crate::parallel::join(left, right)
     } else {
         (left(), right())
     }

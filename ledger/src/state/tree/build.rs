@@ -91,7 +91,7 @@ pub(super) fn build(slots: &mut [Slot<'_>]) -> Option<Subtree> {
     let (at, middle) = split(slots)?;
     let (left, right) = slots.split_at_mut(middle);
     let half = |slots: &mut [Slot<'_>]| sealed(build(slots));
-    let (left, right) = rayon::join(|| half(left), || half(right));
+    let (left, right) = crate::parallel::join(|| half(left), || half(right));
     join_neighbours(at, leading_bits, left, right)
 }
 

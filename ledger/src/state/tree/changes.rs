@@ -14,9 +14,7 @@ use std::iter::Peekable;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Difference<'a> {
     pub place: Place,
-    /// The entry in the old tree.
     pub old: Option<EntryRef<'a>>,
-    /// The entry in the new tree.
     pub new: Option<EntryRef<'a>>,
 }
 

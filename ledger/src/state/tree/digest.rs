@@ -63,7 +63,6 @@ impl Message {
     }
 }
 
-/// The hash of the empty tree.
 pub(super) fn empty() -> Hash {
     static EMPTY: LazyLock<Hash> = LazyLock::new(|| hash(Domain::TreeEmpty, &[]));
     *EMPTY
@@ -115,7 +114,6 @@ fn leaf_message(place: &[u8; 32], key: &[u8], value_len: u32, value_hash: &Hash)
     })
 }
 
-/// The hash of a leaf, from its value.
 #[inline]
 pub(super) fn entry(place: &[u8; 32], key: &[u8], bytes: &[u8]) -> Hash {
     leaf(place, key, len_u32(bytes.len()), &value(bytes))

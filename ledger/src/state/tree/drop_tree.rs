@@ -26,7 +26,7 @@ fn drop_subtree(subtree: Subtree) {
     let entries = subtree.totals().entries;
     match into_children(subtree.node) {
         Some((left, right)) if entries >= PARALLEL_ENTRIES_MIN => {
-            rayon::join(|| drop_subtree(left), || drop_subtree(right));
+            crate::parallel::join(|| drop_subtree(left), || drop_subtree(right));
         }
         Some((left, right)) => free_nodes(vec![right.node, left.node]),
         None => {}

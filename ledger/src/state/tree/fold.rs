@@ -20,7 +20,6 @@ pub struct Part {
     pub totals: Totals,
 }
 
-/// The tree that parts fold to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FoldedTree {
     pub root: StateRoot,

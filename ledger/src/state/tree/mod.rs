@@ -108,14 +108,12 @@ pub struct EntryRef<'a> {
     pub value: &'a [u8],
 }
 
-/// A change to the entry at one place.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Change<'a> {
     pub place: Place,
     pub op: Op<'a>,
 }
 
-/// The kind of a change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Op<'a> {
     /// Inserts an entry, or replaces the one at this place.
@@ -124,7 +122,6 @@ pub enum Op<'a> {
     Remove,
 }
 
-/// The key or the value of an entry is too large for the tree.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "the entry at {place} has a key of {key_bytes} bytes and a value of {value_bytes}, \

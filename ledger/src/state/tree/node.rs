@@ -47,7 +47,6 @@ pub(super) enum Loaded<'a> {
 }
 
 impl Node {
-    /// The node, after loading it if necessary.
     #[inline]
     pub(super) fn loaded(&self) -> Loaded<'_> {
         match self {
@@ -56,7 +55,6 @@ impl Node {
         }
     }
 
-    /// Prefetches the reference count.
     #[inline]
     pub(super) fn prefetch_ref_count(&self) {
         match self {
@@ -67,7 +65,6 @@ impl Node {
 }
 
 impl InnerNode {
-    /// The node, after loading it if necessary.
     #[inline]
     pub(super) fn loaded(&self) -> &Inner {
         match self {
@@ -281,7 +278,6 @@ impl Subtree {
         first_difference(self.leading_bits(), place)
     }
 
-    /// Whether both are the same node in memory.
     pub(super) fn is_same_node(&self, other: &Self) -> bool {
         match (&self.node, &other.node) {
             (Node::Inner(a), Node::Inner(b)) => Arc::ptr_eq(a, b),

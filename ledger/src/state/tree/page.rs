@@ -36,7 +36,6 @@ const _: () = assert!(
 /// The most bytes that a page with several entries may have. A page is copied as a whole when one of its entries changes.
 pub(super) const PAGE_BYTES_MAX: u64 = 4096;
 
-/// The offset of the places.
 const PLACES_OFFSET: usize = 2;
 
 /// The number of hashes in a page with `n` entries: those of the leaves, and of the inner nodes except the topmost.
@@ -153,7 +152,6 @@ impl Page {
         prefetch::value(&bytes[..needed]);
     }
 
-    /// Prefetches the reference count.
     #[inline]
     pub(super) fn prefetch_ref_count(&self) {
         prefetch::ref_count(&self.0[..]);
@@ -335,7 +333,6 @@ impl Starts<'_> {
     }
 }
 
-/// A node inside a page.
 pub(super) struct PageNode {
     /// The entries below it.
     range: Range<usize>,
@@ -353,7 +350,6 @@ impl PageNode {
         }
     }
 
-    /// The bit at which the children split, and the children.
     #[inline]
     fn children(&self, places: &[[u8; 32]]) -> (u16, Self, Self) {
         let Range { start, end } = self.range;
@@ -416,7 +412,6 @@ impl<'p> PageParts<'p> {
         }
     }
 
-    /// Whether the node still has to be hashed.
     #[inline]
     pub(super) fn is_pending(&self, node: &PageNode) -> bool {
         let Range { start, end } = node.range;

@@ -58,7 +58,6 @@ pub enum PrefixError {
 }
 
 impl Prefix {
-    /// The prefix of all places.
     pub const ROOT: Self = Self {
         bits: Place([0; 32]),
         len: 0,
@@ -90,7 +89,6 @@ impl Prefix {
         &self.bits
     }
 
-    /// The length in bits.
     pub fn bit_count(&self) -> u16 {
         self.len
     }

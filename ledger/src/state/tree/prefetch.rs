@@ -1,6 +1,5 @@
 //! Hints to the processor to load memory that will be needed soon. They return at once.
 
-/// The size of a cache line.
 const LINE_BYTES: usize = 64;
 
 /// Loads all bytes of a value.

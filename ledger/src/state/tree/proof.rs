@@ -58,7 +58,6 @@ impl Leaf {
     }
 }
 
-/// The end of the path.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 enum End {
     Empty,
@@ -71,7 +70,6 @@ enum End {
     Other(Leaf),
 }
 
-/// Why a proof is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProofError {
     #[error("the proof leads to root {found:.16}, not {expected:.16}")]

@@ -223,7 +223,6 @@ impl<'a> NodeRef<'a> {
         })
     }
 
-    /// Whether all places below this node are before `place`.
     fn is_before(&self, place: &Place) -> bool {
         let last_of = |prefix: &[u8; 32], len: u16| {
             let at = first_difference(prefix, &place.0);
@@ -243,7 +242,6 @@ impl<'a> NodeRef<'a> {
     }
 }
 
-/// The search for the entries in a range.
 pub(super) struct RangeSearch<'a> {
     range: PlaceRange,
     limits: PageLimits,

@@ -68,7 +68,6 @@ fn recycled<'a>(mut jobs: Vec<Job<'_>>) -> Vec<Job<'a>> {
     jobs.into_iter().map(|_| unreachable!("cleared")).collect()
 }
 
-/// The bit at which the children of a node split, and the children.
 type Children<'t> = (u16, SummaryCell<'t>, SummaryCell<'t>);
 
 /// A node to be hashed after its children.

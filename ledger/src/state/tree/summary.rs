@@ -18,7 +18,6 @@ pub struct Totals {
 }
 
 impl Totals {
-    /// The totals of one entry.
     #[inline]
     pub(super) fn of_entry(key_bytes: usize, value_bytes: usize) -> Self {
         Self {
@@ -90,7 +89,6 @@ impl InnerMessage {
     /// Offsets of the summaries of the children.
     const LEFT: usize = 3;
     const RIGHT: usize = Self::LEFT + 48;
-    /// The length of the data.
     pub(super) const LEN: usize = Self::RIGHT + 48;
 
     /// The bytes before the children.
@@ -100,7 +98,6 @@ impl InnerMessage {
         [Domain::TreeInner as u8, high, low]
     }
 
-    /// The padded data.
     pub(super) fn blocks(&self) -> [Block; 2] {
         let mut blocks = [[0; BLOCK_BYTES]; 2];
         let flat = blocks.as_flattened_mut();

@@ -130,7 +130,6 @@ impl ArmedFault {
     }
 }
 
-/// Counts operations without a fault.
 pub fn count_operations() -> ArmedFault {
     crash_at(u64::MAX)
 }

@@ -16,19 +16,15 @@ pub mod fault;
 /// The kind of an operation that changes the disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Op {
-    /// Creates a file or a folder.
     Create,
-    /// Writes to a file.
     Write,
     /// Changes the length of a file.
     Truncate,
     /// Makes the content of a file durable.
     Sync,
-    /// Renames a file or a folder.
     Rename,
     /// Makes the names in a folder durable.
     SyncDir,
-    /// Removes a file or a folder.
     Remove,
 }
 
@@ -159,7 +155,6 @@ pub(super) fn publish(temporary: &Path, path: &Path) -> Result<()> {
     fsync_dir(parent_of(path))
 }
 
-/// Writes all of `bytes` at `offset`.
 pub fn write_at(file: &File, path: &Path, bytes: &[u8], offset: u64) -> Result<()> {
     fault::record_write(file, offset, bytes.len() as u64);
     if let Some(part) = fault::torn_write(bytes.len()).and_then(|part| bytes.get(..part)) {

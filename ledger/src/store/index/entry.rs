@@ -71,7 +71,6 @@ impl IndexEntry {
     }
 }
 
-/// A block to be indexed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BlockEntry {
     pub height: Height,

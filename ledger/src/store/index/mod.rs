@@ -137,7 +137,6 @@ impl Index {
         Some((span.last, span.last_hash))
     }
 
-    /// The length of all files.
     pub fn bytes(&self) -> Result<u64> {
         let sealed: u64 = self.partitions().sealed.iter().map(|p| p.bytes()).sum();
         Ok(sealed + self.0.open.bytes()?)
@@ -230,7 +229,6 @@ impl Index {
         }
     }
 
-    /// Deletes all entries.
     pub fn clear(&self) -> Result<()> {
         self.remove(Height(u64::MAX), &self.lock_writes())?;
         // Entries of another log must not come back after a crash.

@@ -100,7 +100,6 @@ impl Partition {
         &self.extent.span
     }
 
-    /// The length of the file.
     pub const fn bytes(&self) -> u64 {
         let filter = filter::blocks(self.extent.entries).saturating_mul(filter::BLOCK_BYTES as u64);
         self.filter_offset().saturating_add(filter)

@@ -50,7 +50,6 @@ pub struct WalEntry {
     pub payload: Vec<u8>,
 }
 
-/// The result of [`Wal::open`].
 #[derive(Debug)]
 pub struct WalOpened {
     pub wal: Wal,
@@ -223,7 +222,6 @@ impl Wal {
         self.unrecorded
     }
 
-    /// The length of the file.
     pub fn bytes(&self) -> u64 {
         self.file.len()
     }

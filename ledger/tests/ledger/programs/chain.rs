@@ -6,8 +6,8 @@ use ledger::{
     program::{Action, receipt::Receipt},
     state::{ExecutedBlock, Execution, Outcome, State},
     test_chain,
-    transaction::{Operation, Transaction, VerifiedTransaction},
-    units::{Amount, Height, Nonce, TimestampMs},
+    transaction::{Operation, VerifiedTransaction},
+    units::{Amount, TimestampMs},
     untrusted::Untrusted,
 };
 
@@ -103,16 +103,10 @@ impl Chain {
         operations: Vec<Operation>,
     ) -> VerifiedTransaction {
         let account = self.state.account(&key.address()).unwrap_or_default();
-        let transaction = Transaction {
-            chain: self.id,
-            sender: key.public_key(),
-            nonce: Nonce(account.nonce.0 + later),
-            last_valid: Height(u64::MAX),
-            operations,
-        };
-        Untrusted::new(transaction.sign(key))
-            .verify(&self.id)
-            .unwrap()
+
+        let signed =
+            test_chain::signed(self.id, key, account.nonce.0 + later, u64::MAX, operations);
+        Untrusted::new(signed).verify(&self.id).unwrap()
     }
 
     pub fn execute(&self, transactions: &[VerifiedTransaction]) -> ExecutedBlock {

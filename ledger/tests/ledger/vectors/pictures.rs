@@ -11,9 +11,9 @@ use ledger::{
     light::{LightBlock, PictureRecord, TrustedHeader},
     picture::{Pictures, TxIdPrefix, WaitingReport},
     state::{Execution, State, entries::Entry},
-    test_chain::{alice, committed_block, genesis},
-    transaction::{Operation, SignedTransaction, Transaction},
-    units::{Amount, Height, Nonce},
+    test_chain::{self, alice, committed_block, genesis},
+    transaction::{Operation, SignedTransaction},
+    units::{Amount, Height},
     untrusted::Untrusted,
 };
 use serde_json::{Value, json};
@@ -28,14 +28,8 @@ struct Chain {
 }
 
 fn sign(genesis: &Genesis, key: &SecretKey, nonce: u64, operation: Operation) -> SignedTransaction {
-    let transaction = Transaction {
-        chain: genesis.chain_id(),
-        sender: key.public_key(),
-        nonce: Nonce(nonce),
-        last_valid: Height(100),
-        operations: vec![operation],
-    };
-    transaction.sign(key)
+    let operations = vec![operation];
+    test_chain::signed(genesis.chain_id(), key, nonce, 100, operations)
 }
 
 /// Executes and commits a block with these transactions.

@@ -165,7 +165,6 @@ impl SlotPool {
 }
 
 impl Slot {
-    /// Completes when the slot is evicted.
     pub(super) async fn evicted(&mut self) {
         let _ = (&mut self.evicted).await;
     }
@@ -183,7 +182,6 @@ impl Drop for Slot {
     }
 }
 
-/// The client that sent a request.
 #[derive(Clone, Debug)]
 pub(super) struct Client {
     /// The address that its slots are counted by: see [`limit_address`].

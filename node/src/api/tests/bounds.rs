@@ -1,12 +1,12 @@
 //! The API's limits: a client that reaches one does not lock others out.
 
-use super::{client, error_code, test_api};
+use super::{client, error_code, hex_of, local, test_api};
 use crate::api::guard::{
     self, BODIES_BYTES_MAX, CLIENT_REQUESTS_MAX, REQUESTS_MAX, STREAMS_MAX, WAITS_MAX,
 };
 use axum::{
     body::{Body, Bytes},
-    http::Request,
+    http::{Request, request::Builder},
 };
 use futures_util::{StreamExt, stream};
 use std::{convert::Infallible, iter, time::Duration};
@@ -56,14 +56,15 @@ async fn a_client_with_very_many_waits_is_answered_early() {
     assert!(waited.contains(&(OTHER, true)));
 }
 
+/// The head of a submission that declares this length.
+fn submission(bytes: usize) -> Builder {
+    let request = local("POST", "/v1/transactions").header("content-length", bytes);
+    request.header("content-type", "application/json")
+}
+
 fn endless(bytes: usize) -> Request<Body> {
     let never = stream::pending::<Result<Bytes, Infallible>>();
-    Request::post("/v1/transactions")
-        .header("host", "localhost")
-        .header("content-type", "application/json")
-        .header("content-length", bytes)
-        .body(Body::from_stream(never))
-        .unwrap()
+    submission(bytes).body(Body::from_stream(never)).unwrap()
 }
 
 /// Bodies that never end are dropped at the timeout. Until then they block neither short requests nor other bodies.
@@ -79,12 +80,9 @@ async fn endless_bodies_block_nobody() {
             let answer = timeout(SOON, api.get(path)).await;
             assert_eq!(answer.expect("it is answered at once").0, 200);
         }
-        let transaction = hex::encode(ledger::codec::encode(&api.node.transfer(0, 1)));
+        let transaction = hex_of(&api.node.transfer(0, 1));
         let body = format!("[\"{transaction}\"]");
-        let request = Request::post("/v1/transactions")
-            .header("host", "localhost")
-            .header("content-type", "application/json")
-            .header("content-length", body.len());
+        let request = submission(body.len());
         let answer = timeout(SOON, api.send(request.body(body.into()).unwrap())).await;
         assert_eq!(answer.expect("it is taken at once").0, 200);
     };
@@ -103,12 +101,9 @@ async fn endless_bodies_block_nobody() {
 async fn a_body_uses_memory_until_it_is_answered() {
     let api = test_api();
     api.node.answers_paused.send_replace(true);
-    let transaction = hex::encode(ledger::codec::encode(&api.node.transfer(0, 1)));
+    let transaction = hex_of(&api.node.transfer(0, 1));
     let bulk = |_| {
-        let request = Request::post("/v1/transactions")
-            .header("host", "localhost")
-            .header("content-type", "application/json")
-            .header("content-length", 4 << 20);
+        let request = submission(4 << 20);
         api.send(request.body(format!("[\"{transaction}\"]").into()).unwrap())
     };
     let all = stream::iter(0..40).map(bulk).buffer_unordered(40);
@@ -125,18 +120,13 @@ async fn a_body_uses_memory_until_it_is_answered() {
     );
 }
 
-/// Slow requests of one client leave room for others.
 #[tokio::test(start_paused = true)]
 async fn very_many_requests_of_one_client_leave_room_for_others() {
     let api = test_api();
     api.node.answers_paused.send_replace(true);
-    let transaction = hex::encode(ledger::codec::encode(&api.node.transfer(0, 1)));
+    let transaction = hex_of(&api.node.transfer(0, 1));
     let submit = |_| {
-        let request = Request::post("/v1/transactions")
-            .header("host", "localhost")
-            .header("content-type", "application/json")
-            .header("content-length", transaction.len() + 2)
-            .extension(client(FLOODER));
+        let request = submission(transaction.len() + 2).extension(client(FLOODER));
         api.send(request.body(format!("\"{transaction}\"").into()).unwrap())
     };
     let flood = stream::iter(0..2 * REQUESTS_MAX).map(submit);
@@ -157,7 +147,7 @@ async fn a_transaction_is_accepted_although_its_client_disconnects() {
     let api = test_api();
     api.node.answers_paused.send_replace(true);
     let transaction = api.node.transfer(0, 1);
-    let body = format!("\"{}\"", hex::encode(ledger::codec::encode(&transaction)));
+    let body = format!("\"{}\"", hex_of(&transaction));
     let arrived = async {
         while api.node.inner().submissions == 0 {
             tokio::task::yield_now().await;
@@ -181,19 +171,14 @@ async fn a_transaction_is_accepted_although_its_client_disconnects() {
 #[tokio::test]
 async fn snapshots_taken_at_once() {
     let api = test_api();
-    let take = || {
-        let request = Request::post("/v1/snapshots").header("host", "localhost");
-        let request = request.header("authorization", format!("Bearer {}", super::TOKEN));
-        api.send(request.body(Body::empty()).unwrap())
-    };
     let in_progress = guard::try_acquire(&api.limits.snapshots, "snapshots");
-    let (status, body) = take().await;
+    let (status, body) = api.take_snapshot().await;
     assert_eq!(
         (status.as_u16(), error_code("second", &body).as_str()),
         (503, "busy")
     );
     drop(in_progress);
-    assert_eq!(take().await.0, 200);
+    assert_eq!(api.take_snapshot().await.0, 200);
 }
 
 /// Regression: a client that waited for a snapshot kept the whole node running, and a restarted node found its index locked.
@@ -201,9 +186,7 @@ async fn snapshots_taken_at_once() {
 async fn a_stopping_node_does_not_wait_for_a_requested_snapshot() {
     let api = test_api();
     api.node.inner().snapshots_hang = true;
-    let request = Request::post("/v1/snapshots").header("host", "localhost");
-    let request = request.header("authorization", format!("Bearer {}", super::TOKEN));
-    let taking = api.send(request.body(Body::empty()).unwrap());
+    let taking = api.take_snapshot();
     let stop = async {
         while api.limits.snapshots.available_permits() > 0 {
             tokio::task::yield_now().await;

@@ -1,7 +1,7 @@
 //! Addresses and hashes are accepted in all their forms, and errors repeat no secret.
 
-use super::test_api;
-use axum::{body::Body, http::Request};
+use super::{local, test_api};
+use axum::body::Body;
 use ledger::codec;
 use serde_json::{Value, json};
 
@@ -80,11 +80,7 @@ async fn no_error_repeats_a_misplaced_token() {
         "/v1/snapshots/{}",
     ] {
         let method = if path.contains("{}") { "GET" } else { "POST" };
-        let request = Request::builder()
-            .method(method)
-            .uri(path.replace("{}", &token));
-        let request = request
-            .header("host", "localhost")
+        let request = local(method, &path.replace("{}", &token))
             .header("authorization", format!("Bearer {token}"));
         let (status, body) = api.send(request.body(Body::empty()).unwrap()).await;
         let body = String::from_utf8(body).unwrap();

@@ -1,11 +1,8 @@
 //! What transactions do, the history of accounts, spaces and records, lists, dry runs, and events from a height on.
 
-use super::{TestApi, error_code, fake::FakeNode, test_api};
+use super::{TestApi, error_code, fake::FakeNode, local, test_api};
 use crate::api::types;
-use axum::{
-    body::Body,
-    http::{Request, StatusCode},
-};
+use axum::{body::Body, http::StatusCode};
 use futures_util::StreamExt;
 use ledger::{
     codec,
@@ -14,7 +11,6 @@ use ledger::{
     units::{Height, Version},
 };
 use serde_json::Value;
-use tower::ServiceExt;
 
 fn put(key: &[u8], expected: Option<u64>) -> Operation {
     Operation::Put {
@@ -135,8 +131,7 @@ async fn a_dry_run_shows_the_changes_and_sends_nothing() {
     commit_some(&api.node);
     let run = async |signed: SignedTransaction| {
         let body = serde_json::to_vec(&hex::encode(codec::encode(&signed))).unwrap();
-        let request = Request::post("/v1/transactions?dry_run=true")
-            .header("host", "localhost")
+        let request = local("POST", "/v1/transactions?dry_run=true")
             .header("content-type", "application/json");
         let (status, body) = api.send(request.body(Body::from(body)).unwrap()).await;
         assert_eq!(status, StatusCode::OK, "{}", String::from_utf8_lossy(&body));
@@ -167,12 +162,11 @@ async fn events(
     last_id: Option<&str>,
     count: usize,
 ) -> Vec<(String, Value)> {
-    let mut request = Request::get(format!("/v1/events{query}")).header("host", "localhost");
+    let mut request = local("GET", &format!("/v1/events{query}"));
     if let Some(id) = last_id {
         request = request.header("last-event-id", id);
     }
-    let request = request.body(Body::empty()).unwrap();
-    let response = api.router.clone().oneshot(request).await.unwrap();
+    let response = api.call(request).await;
     assert_eq!(response.status(), StatusCode::OK, "{query}");
     let mut body = response.into_body().into_data_stream().skip(1);
     let mut events = Vec::new();

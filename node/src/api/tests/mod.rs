@@ -2,6 +2,7 @@
 
 mod bad;
 mod bounds;
+mod description;
 mod explorer;
 mod fake;
 mod forms;
@@ -21,9 +22,11 @@ use super::{
 use axum::{
     Router,
     body::{Body, to_bytes},
-    http::{Request, StatusCode},
+    http::{Request, StatusCode, request::Builder},
+    response::Response,
 };
 use fake::FakeNode;
+use ledger::{codec, transaction::SignedTransaction};
 use serde::de::DeserializeOwned;
 use std::{net::IpAddr, sync::Arc};
 use tokio::sync::watch;
@@ -70,7 +73,6 @@ fn test_api_of(node: FakeNode, config: ApiConfig, loopback: bool) -> TestApi {
     }
 }
 
-/// A client with this address.
 fn client(address: [u8; 4]) -> Client {
     Client {
         address: IpAddr::from(address),
@@ -78,7 +80,28 @@ fn client(address: [u8; 4]) -> Client {
     }
 }
 
+/// A request to a host that the node answers for.
+fn local(method: &str, path: &str) -> Builder {
+    let request = Request::builder().method(method).uri(path);
+    request.header("host", "localhost")
+}
+
+fn hex_of(transaction: &SignedTransaction) -> String {
+    hex::encode(codec::encode(transaction))
+}
+
 impl TestApi {
+    async fn call(&self, request: Builder) -> Response {
+        let request = request.body(Body::empty()).unwrap();
+        self.router.clone().oneshot(request).await.unwrap()
+    }
+
+    async fn take_snapshot(&self) -> (StatusCode, Vec<u8>) {
+        let request = local("POST", "/v1/snapshots");
+        let request = request.header("authorization", format!("Bearer {TOKEN}"));
+        self.send(request.body(Body::empty()).unwrap()).await
+    }
+
     /// Sends a request unchanged, and reads the whole response.
     async fn send(&self, request: Request<Body>) -> (StatusCode, Vec<u8>) {
         let response = self.router.clone().oneshot(request).await.unwrap();
@@ -88,13 +111,9 @@ impl TestApi {
     }
 
     /// Sends a GET request as the client with this address.
-    async fn get_from(&self, address: [u8; 4], path: &str) -> axum::response::Response {
-        let request = Request::get(path).header("host", "127.0.0.1:26001");
-        let request = request
-            .extension(client(address))
-            .body(Body::empty())
-            .unwrap();
-        self.router.clone().oneshot(request).await.unwrap()
+    async fn get_from(&self, address: [u8; 4], path: &str) -> Response {
+        self.call(local("GET", path).extension(client(address)))
+            .await
     }
 
     async fn get(&self, path: &str) -> (StatusCode, Vec<u8>) {

@@ -6,7 +6,6 @@ use axum::{
     body::Body,
     http::{Method, Request, Response, StatusCode},
 };
-use tower::ServiceExt;
 
 const LISTED: &str = "http://localhost:3000";
 
@@ -20,9 +19,7 @@ async fn send(
     for (name, value) in headers {
         request = request.header(*name, *value);
     }
-    let request = request.header("host", "127.0.0.1:26001");
-    let request = request.body(Body::empty()).unwrap();
-    api.router.clone().oneshot(request).await.unwrap()
+    api.call(request.header("host", "127.0.0.1:26001")).await
 }
 
 fn header<'a>(response: &'a Response<Body>, name: &str) -> &'a str {

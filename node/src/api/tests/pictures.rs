@@ -1,12 +1,11 @@
 //! The transactions of a picture are found wherever they are by now.
 
-use super::{TestApi, test_api};
-use crate::handle::Backend;
+use super::{TestApi, hex_of, test_api};
+use crate::handle::Submitter;
 use api_types::PictureTransactions;
 use ledger::{
-    codec,
     picture::WaitingReport,
-    transaction::{Operation, SignedTransaction},
+    transaction::{IdentifiedTransaction, Operation, SignedTransaction},
     units::Height,
     untrusted::Untrusted,
 };
@@ -30,18 +29,16 @@ fn with_picture() -> (TestApi, Vec<SignedTransaction>) {
 
 async fn assert_returns(api: &TestApi, listed: &[SignedTransaction]) {
     let found: PictureTransactions = api.read("/v1/pictures/1/transactions").await;
-    let expected = listed
-        .iter()
-        .map(|signed| hex::encode(codec::encode(signed)));
+    let expected = listed.iter().map(hex_of);
     assert_eq!(found.transactions, Vec::from_iter(expected));
 }
 
 #[tokio::test]
 async fn a_block_during_the_request_hides_no_transaction() {
     let (api, listed) = with_picture();
-    api.node
-        .submit(listed.iter().cloned().map(Untrusted::new).collect())
-        .await;
+    let claims = listed.iter().cloned().map(Untrusted::new);
+    let claims = claims.map(IdentifiedTransaction::new).collect();
+    api.node.submit(claims).await;
     assert_returns(&api, &listed).await;
     api.node.inner().commits_meanwhile = true;
     assert_returns(&api, &listed).await;

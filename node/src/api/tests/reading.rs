@@ -1,12 +1,9 @@
 //! The successful answer of every path, parsed with the types that clients use.
 
-use super::{TOKEN, fake::FakeNode, test_api};
+use super::{fake::FakeNode, test_api};
 use crate::api::{error::ApiError, types};
 use ::snapshot::state_diff::decode_parts;
-use axum::{
-    body::Body,
-    http::{Request, StatusCode},
-};
+use axum::http::StatusCode;
 use ledger::{
     block::CertifiedHeader,
     codec,
@@ -15,7 +12,7 @@ use ledger::{
     state::{
         Code,
         entries::Key,
-        tree::{Place, PlaceRange, Proof, RANGE_PROOF_BYTES_MAX, RangeProof, fold},
+        tree::{PlaceRange, Proof, RANGE_PROOF_BYTES_MAX, RangeProof, fold},
     },
     transaction::Operation,
     units::{Amount, Height, Nonce, Version},
@@ -44,10 +41,10 @@ fn create_records(node: &FakeNode) {
 }
 
 /// Verifies the proof of an answer like a client that trusts only the genesis.
-fn check_proof(node: &FakeNode, state_proof: &types::StateProof, place: &Place, present: bool) {
+fn check_proof(node: &FakeNode, state_proof: &types::StateProof, key: &Key, present: bool) {
     let proof = hex::decode(state_proof.proof.as_ref().unwrap()).unwrap();
     let proof: Proof = codec::decode(&proof, 1 << 20).unwrap();
-    let found = proof.verify(state_proof.state_root, place).unwrap();
+    let found = proof.verify(state_proof.state_root, &key.place()).unwrap();
     assert_eq!(found.is_some(), present);
     let header = state_proof.header.as_ref().unwrap();
     assert_eq!(
@@ -130,12 +127,7 @@ async fn an_account_is_read_at_any_kept_height_and_proven() {
         let path = format!("/v1/accounts/{alice:.8}?height={height}&proof=true");
         let then: types::Account = api.read(&path).await;
         assert_eq!(then.account.balance, Amount(1_000_000 - 10 * height));
-        check_proof(
-            &api.node,
-            &then.state_proof,
-            &Key::Account(alice).place(),
-            true,
-        );
+        check_proof(&api.node, &then.state_proof, &Key::Account(alice), true);
     }
     let path = format!("/v1/accounts/{alice}?height=0&proof=true");
     let first: types::Account = api.read(&path).await;
@@ -163,8 +155,8 @@ async fn the_height_before_a_nodes_first_block_can_be_proven() {
     let path = format!("/v1/accounts/{alice}?height=2&proof=true");
     let then: types::Account = api.read(&path).await;
     assert!(then.state_proof.verified);
-    let place = Key::Account(alice).place();
-    check_proof(&api.node, &then.state_proof, &place, true);
+    let key = Key::Account(alice);
+    check_proof(&api.node, &then.state_proof, &key, true);
     let now: types::LightBlock = api.read("/v1/light/2").await;
     assert_eq!(now, second);
     for path in ["/v1/light/1", "/v1/blocks/2"] {
@@ -183,8 +175,8 @@ async fn a_missing_entry_is_proven_absent() {
     assert_eq!(status, StatusCode::NOT_FOUND);
     assert_eq!(super::error_code(&path, &body), "not_found");
     let document: types::ErrorDocument = serde_json::from_slice(&body).unwrap();
-    let place = Key::Account("ab".repeat(32).parse().unwrap()).place();
-    check_proof(&api.node, &document.absence.unwrap(), &place, false);
+    let key = Key::Account("ab".repeat(32).parse().unwrap());
+    check_proof(&api.node, &document.absence.unwrap(), &key, false);
 }
 
 #[tokio::test]
@@ -202,11 +194,11 @@ async fn records_of_any_bytes_are_found_by_their_percent_encoded_key() {
         (text.record.version, text.record.written_at),
         (Version(1), Height(1))
     );
-    let place = Key::Record {
+    let key = Key::Record {
         space: "notes".into(),
         key: b"a/b c".to_vec(),
     };
-    check_proof(&api.node, &text.state_proof, &place.place(), true);
+    check_proof(&api.node, &text.state_proof, &key, true);
     let bytes: types::Record = api.read("/v1/spaces/notes/records/%FF%00").await;
     assert_eq!(
         (bytes.record.value, bytes.record.value_hex.as_str()),
@@ -329,12 +321,7 @@ async fn validators_are_named_and_proven() {
     let found: types::Validators = api.read("/v1/validators?proof=true").await;
     assert_eq!(found.validators.len(), 1);
     assert_eq!(found.validators[0].name.as_deref(), Some("node0"));
-    check_proof(
-        &api.node,
-        &found.state_proof,
-        &Key::Validators.place(),
-        true,
-    );
+    check_proof(&api.node, &found.state_proof, &Key::Validators, true);
 }
 
 #[tokio::test]
@@ -344,22 +331,14 @@ async fn parameters_are_read_and_proven() {
     let found: types::ChainParameters = api.read("/v1/parameters?proof=true").await;
     let expected = crate::handle::Backend::genesis(&*api.node).parameters;
     assert_eq!(found.parameters, expected);
-    check_proof(
-        &api.node,
-        &found.state_proof,
-        &Key::Parameters.place(),
-        true,
-    );
+    check_proof(&api.node, &found.state_proof, &Key::Parameters, true);
 }
 
 #[tokio::test]
 async fn snapshots_are_taken_listed_and_shown() {
     let api = test_api();
     api.node.commit();
-    let request = Request::post("/v1/snapshots")
-        .header("host", "localhost")
-        .header("authorization", format!("Bearer {TOKEN}"));
-    let (status, body) = api.send(request.body(Body::empty()).unwrap()).await;
+    let (status, body) = api.take_snapshot().await;
     assert_eq!(status, StatusCode::OK);
     let taken: types::Snapshot = serde_json::from_slice(&body).unwrap();
     let list: types::Snapshots = api.read("/v1/snapshots").await;
@@ -375,96 +354,6 @@ async fn snapshots_are_taken_listed_and_shown() {
     assert_eq!(api.refused(&chunk("08")).await, (404, "not_found".into()));
     let short = "/v1/snapshots/1/chunks/0707".to_owned();
     assert_eq!(api.refused(&short).await, (400, "bad_request".into()));
-}
-
-/// A new path must be added here, too.
-/// Whether the description of a parameter says which values are allowed. Keys and positions can be any text.
-fn has_limits(parameter: &serde_json::Value) -> bool {
-    let (name, schema) = (&parameter["name"], &parameter["schema"]);
-    let is_any_text = ["key", "before", "arguments", "prefix", "from_key", "to_key"]
-        .iter()
-        .any(|any| name == any);
-    let limits = ["pattern", "maxLength", "maximum", "minimum"];
-    let has_limit = limits.iter().any(|limit| !schema[limit].is_null());
-    is_any_text || has_limit || schema["type"].to_string().contains("boolean")
-}
-
-const PATHS: [&str; 41] = [
-    "/health",
-    "/ready",
-    "/caught-up",
-    "/metrics",
-    "/openapi.json",
-    "/v1/status",
-    "/v1/genesis",
-    "/v1/transactions",
-    "/v1/transactions/{id}",
-    "/v1/accounts",
-    "/v1/accounts/{address}",
-    "/v1/accounts/{address}/transactions",
-    "/v1/spaces",
-    "/v1/spaces/{space}",
-    "/v1/spaces/{space}/range",
-    "/v1/programs/{program}/query/{method}",
-    "/v1/spaces/{space}/records",
-    "/v1/spaces/{space}/records/{key}",
-    "/v1/spaces/{space}/records/{key}/transactions",
-    "/v1/spaces/{space}/transactions",
-    "/v1/states/{height}/entries",
-    "/v1/states/{height}/parts",
-    "/v1/blocks/{name}",
-    "/v1/light/{name}",
-    "/v1/validators",
-    "/v1/parameters",
-    "/v1/log/{height}",
-    "/v1/past",
-    "/v1/pictures",
-    "/v1/pictures/{height}/bodies",
-    "/v1/pictures/{height}",
-    "/v1/pictures/{height}/transactions",
-    "/v1/snapshots",
-    "/v1/snapshots/{height}",
-    "/v1/snapshots/{height}/chunks/{id}",
-    "/v1/roots/{height}",
-    "/v1/events",
-    "/v1/network",
-    "/v1/outages",
-    "/v1/charts",
-    "/v1/upgrade",
-];
-
-#[tokio::test]
-async fn the_description_lists_every_path() {
-    let expected = BTreeSet::from(PATHS.map(str::to_owned));
-    let api = test_api();
-    let document: serde_json::Value = api.read("/openapi.json").await;
-    let paths = document["paths"].as_object().unwrap();
-    assert_eq!(paths.keys().cloned().collect::<BTreeSet<_>>(), expected);
-    let mut operations = BTreeSet::new();
-    for (path, item) in paths {
-        for (method, operation) in item.as_object().unwrap() {
-            let id = operation["operationId"].as_str().unwrap();
-            assert!(operations.insert(id), "{id} is not unique");
-            let summary = operation["summary"].as_str().unwrap_or_default();
-            assert!(!summary.is_empty(), "{method} {path} has no summary");
-            for parameter in operation["parameters"].as_array().into_iter().flatten() {
-                assert!(has_limits(parameter), "{method} {path}: {parameter}");
-            }
-        }
-        let real = path.replace(['{', '}'], "");
-        if item["get"].is_object() && path != "/v1/events" {
-            let (_, body) = api.get(&real).await;
-            let text = String::from_utf8_lossy(&body);
-            assert!(!text.contains("there is no path"), "{path}: {text}");
-        }
-    }
-    assert!(document["paths"]["/v1/transactions"]["post"].is_object());
-    let chunk = &document["paths"]["/v1/snapshots/{height}/chunks/{id}"]["get"];
-    let chunk = &chunk["responses"]["200"]["content"]["application/octet-stream"]["schema"];
-    let bytes = chunk["$ref"].as_str().unwrap().replace("#/", "/");
-    assert_eq!(document.pointer(&bytes).unwrap()["format"], "binary");
-    let take = &document["paths"]["/v1/snapshots"]["post"];
-    assert!(take["security"][0]["api_token"].is_array(), "{take}");
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! The API over real loopback connections.
 
-use super::{config, fake::FakeNode, test_api};
+use super::{config, fake::FakeNode, local, test_api};
 use crate::api::{serve, server::CONNECTIONS_MAX, types};
 use futures_util::StreamExt;
 use std::{
@@ -14,7 +14,6 @@ use tokio::{
     sync::oneshot,
     task::JoinHandle,
 };
-use tower::ServiceExt;
 
 struct ServedApi {
     node: Arc<FakeNode>,
@@ -175,9 +174,7 @@ async fn events_arrive_as_they_happen_and_end_when_the_node_stops() {
 #[tokio::test]
 async fn a_slow_listener_is_told_that_it_lagged() {
     let api = test_api();
-    let request = axum::http::Request::get("/v1/events").header("host", "localhost");
-    let request = request.body(axum::body::Body::empty()).unwrap();
-    let response = api.router.clone().oneshot(request).await.unwrap();
+    let response = api.call(local("GET", "/v1/events")).await;
     let mut body = response.into_body().into_data_stream();
     for _ in 0..10 {
         api.node.commit();

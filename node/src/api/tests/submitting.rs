@@ -1,6 +1,6 @@
 //! Submitting transactions in every format, and looking them up until they are in a block.
 
-use super::{TestApi, config, error_code, fake, test_api, test_api_of};
+use super::{TestApi, config, error_code, fake, hex_of, test_api, test_api_of};
 use crate::{
     api::{
         codes,
@@ -21,10 +21,6 @@ use ledger::{
 use std::collections::BTreeSet;
 
 const JSON: &str = "application/json";
-
-fn hex_of(transaction: &SignedTransaction) -> String {
-    hex::encode(codec::encode(transaction))
-}
 
 async fn submit_one(api: &TestApi, transaction: &SignedTransaction) -> (StatusCode, Vec<u8>) {
     let body = serde_json::to_vec(&hex_of(transaction)).unwrap();

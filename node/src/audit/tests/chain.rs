@@ -16,7 +16,6 @@ use ledger::{
 };
 use snapshot::store::{Store, write_snapshot};
 
-/// Transactions in each block.
 pub const TRANSACTIONS: u64 = 5;
 
 pub struct Chain {

@@ -30,7 +30,6 @@ fn audit(dir: &NodeDir) -> Report {
     verify_ledger(dir, &|_, _| ()).unwrap()
 }
 
-/// The fault that an audit finds in a damaged chain.
 fn fault_after(damage: impl FnOnce(&mut Chain)) -> Fault {
     let (_keep, dir) = folder();
     let mut chain = Chain::new(BLOCKS);

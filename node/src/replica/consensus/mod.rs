@@ -58,7 +58,6 @@ const QUEUED_HEIGHTS_MAX: usize = 2;
 /// Inputs that the library keeps for the next height. Their signatures are verified, so only validators can fill the room.
 const QUEUED_INPUTS_MAX: usize = 1024;
 
-/// Identifies a timer that consensus has requested.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TimerId(pub u64);
 
@@ -100,7 +99,6 @@ pub enum ConsensusError {
     /// The disk has failed.
     #[error(transparent)]
     Journal(#[from] JournalError),
-    /// The library has returned an error.
     #[error("the consensus library has failed: {0}")]
     Library(String),
 }

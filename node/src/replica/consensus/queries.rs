@@ -134,7 +134,6 @@ impl Consensus {
         from_core_proposal(&full.proposal)
     }
 
-    /// The number of timers that still matter.
     pub fn timer_count(&self) -> usize {
         self.host.timers.len()
     }

@@ -11,7 +11,6 @@ use ledger::{
 };
 use std::collections::BTreeMap;
 
-/// Votes that are kept for each signer.
 const VOTES_PER_SIGNER_MAX: usize = 32;
 /// Rounds for which proposals are kept, and proposals for each of them. One may have 4 MiB, so those of one height have 16 MiB at most.
 const PROPOSED_ROUNDS_MAX: u32 = 2;
@@ -19,7 +18,6 @@ const PROPOSALS_PER_ROUND_MAX: usize = 2;
 /// Polkas that are kept, one for each round. A node may be locked on the block of any of them.
 const POLKAS_MAX: usize = 64;
 
-/// The messages for one height.
 #[derive(Debug, Default)]
 pub(super) struct EarlyMessages {
     proposals: BTreeMap<Round, Vec<Message>>,

@@ -47,7 +47,6 @@ pub struct Equivocation {
     pub conflicts: Vec<Conflict>,
 }
 
-/// Why evidence is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidEvidence {
     #[error("the evidence cannot be decoded")]

@@ -6,7 +6,9 @@
 
 use ledger::{
     hash::Address,
+    meaning::Meaning,
     program::limits::{BLOCK_FUEL_MAX, TRANSACTION_FUEL_MAX},
+    sorting,
     state::Execution,
     transaction::VerifiedTransaction,
     units::TimestampMs,
@@ -87,11 +89,11 @@ pub(super) struct BlockShares<'a> {
 }
 
 fn programs_of(transaction: &VerifiedTransaction) -> impl Iterator<Item = &str> {
-    let actions = transaction
-        .operations
-        .iter()
-        .filter_map(|o| o.program_action());
-    actions.map(|(program, _)| program)
+    let operations = transaction.operations.iter();
+    operations.filter_map(|operation| match operation.meaning() {
+        Meaning::Program { program, .. } => Some(program),
+        _ => None,
+    })
 }
 
 impl<'a> BlockShares<'a> {
@@ -124,7 +126,7 @@ impl<'a> BlockShares<'a> {
             *compiling += added - receipt.fuel;
             // A failed transaction may not have reached all its programs.
             let reached = receipt.calls.iter().map(|call| call.program.as_str());
-            let reached: BTreeSet<&str> = reached.collect();
+            let reached: BTreeSet<&str> = sorting::collect(reached);
             self.programs
                 .extend(programs_of(transaction).filter(|name| reached.contains(name)));
         }

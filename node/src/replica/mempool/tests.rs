@@ -7,7 +7,7 @@ use ledger::{
     picture::TxIdPrefix,
     state::Execution,
     test_chain::{self, key},
-    transaction::{Operation, Transaction, TransactionError},
+    transaction::{Operation, TransactionError},
     units::{Amount, Height},
     untrusted::Untrusted,
 };
@@ -42,17 +42,11 @@ fn mempool(limits: Limits) -> Mempool {
 }
 
 fn transfer(from: u8, nonce: u64, last_valid: u64) -> VerifiedTransaction {
-    let signed = Transaction {
-        chain: CHAIN,
-        sender: key(from).public_key(),
-        nonce: Nonce(nonce),
-        last_valid: Height(last_valid),
-        operations: vec![Operation::Transfer {
-            to: key(4).address(),
-            amount: Amount(1),
-        }],
-    }
-    .sign(&key(from));
+    let operations = vec![Operation::Transfer {
+        to: key(4).address(),
+        amount: Amount(1),
+    }];
+    let signed = test_chain::signed(CHAIN, &key(from), nonce, last_valid, operations);
     Untrusted::new(signed).verify(&CHAIN).unwrap()
 }
 
@@ -64,14 +58,8 @@ fn large(from: u8, nonce: u64, records: u8) -> VerifiedTransaction {
         value: vec![n; 60 << 10],
         expected: None,
     };
-    let signed = Transaction {
-        chain: CHAIN,
-        sender: key(from).public_key(),
-        nonce: Nonce(nonce),
-        last_valid: Height(100),
-        operations: (0..records).map(put).collect(),
-    }
-    .sign(&key(from));
+    let operations = (0..records).map(put).collect();
+    let signed = test_chain::signed(CHAIN, &key(from), nonce, 100, operations);
     Untrusted::new(signed).verify(&CHAIN).unwrap()
 }
 

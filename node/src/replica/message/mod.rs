@@ -17,7 +17,6 @@ use serde::{Deserialize, Serialize};
 
 /// The maximum size of an encoded message: the ids of the largest block, and some room.
 pub const MESSAGE_BYTES_MAX: usize = 4 << 20;
-/// The most transactions in a proposed block.
 pub const PROPOSAL_TRANSACTIONS_MAX: usize = 64 << 10;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -66,7 +65,6 @@ impl VoteSet {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Message {
     Vote(SignedVote),
-    /// A proposal, with its block.
     Proposal(SignedProposal, Box<CompactBlock>),
     /// A quorum's prevotes for a block in one round.
     Polka(VoteSet),
@@ -109,7 +107,6 @@ impl Message {
         }
     }
 
-    /// The height that the message belongs to.
     pub fn height(&self) -> Height {
         match self {
             Self::Vote(v) => v.vote.height,

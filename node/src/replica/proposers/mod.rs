@@ -16,6 +16,7 @@ use super::Timeouts;
 use ledger::{
     block::Header,
     hash::Address,
+    sorting,
     units::{Round, TimestampMs},
     validators::ValidatorSet,
 };
@@ -42,7 +43,6 @@ const OUTLIERS_ONE_IN: usize = 8;
 /// Added to the time of recent proposals: clocks count whole milliseconds, and a machine may be busy for a moment.
 const MARGIN: Duration = Duration::from_millis(15);
 
-/// A validator's record as a proposer.
 #[derive(Debug, Default)]
 struct Record {
     failures: u32,
@@ -76,7 +76,6 @@ impl Record {
     }
 }
 
-/// What a replica has observed about proposers.
 #[derive(Debug, Default)]
 pub(super) struct Proposers {
     /// The validators that have failed a turn and not made up for it.
@@ -93,7 +92,6 @@ impl Proposers {
         self.records.len() <= validators && self.recent.len() <= RECENT_MAX
     }
 
-    /// Records that a height begins.
     pub(super) fn begin_height(&mut self, now: TimestampMs) {
         self.began = Some(now);
     }
@@ -110,7 +108,6 @@ impl Proposers {
         self.recent.push_back(took);
     }
 
-    /// Records that a validator has proposed an invalid block.
     pub(super) fn record_invalid_block(&mut self, proposer: Address) {
         let record = self.records.entry(proposer).or_default();
         record.proposed_invalid = true;
@@ -147,7 +144,7 @@ impl Proposers {
             return usual;
         }
         let mut recent: Vec<_> = self.recent.iter().copied().collect();
-        recent.sort_unstable();
+        sorting::by(&mut recent, Ord::cmp);
         let last = recent.len() - 1 - recent.len() / OUTLIERS_ONE_IN;
         let short = recent.get(last).map_or(usual.propose, |d| *d + MARGIN);
         Timeouts {
@@ -162,7 +159,9 @@ impl Proposers {
         let mut with_short_timeouts: Vec<_> = with_short_timeouts
             .filter_map(|(address, record)| Some((record.failures, set.get(address)?)))
             .collect();
-        with_short_timeouts.sort_by_key(|(failures, v)| (std::cmp::Reverse(*failures), v.address));
+        sorting::by_key(&mut with_short_timeouts, |(failures, v)| {
+            (std::cmp::Reverse(*failures), v.address)
+        });
         let mut power = 0;
         with_short_timeouts
             .into_iter()

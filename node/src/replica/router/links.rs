@@ -1,7 +1,7 @@
 //! The peers of a router: what each needs, and from that what this node asks of each.
 
 use super::{held::HeldMessage, packet::Needs};
-use ledger::{hash::Address, keys::PublicKey};
+use ledger::{hash::Address, keys::PublicKey, sorting};
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
@@ -106,7 +106,7 @@ impl Links {
     /// Decides who gets votes.
     pub fn serve(&mut self, own: &Address, validators: &BTreeSet<Address>) {
         let mut peers: Vec<_> = self.0.iter_mut().collect();
-        peers.sort_by_key(|(_, peer)| peer.link.stream);
+        sorting::by_key(&mut peers, |(_, peer)| peer.link.stream);
         let mut strangers = 0;
         for (address, peer) in peers {
             let asked = peer
@@ -115,7 +115,7 @@ impl Links {
                 .iter()
                 .flat_map(|needs| needs.signers.keys());
             peer.is_refused = false;
-            peer.served = asked.filter(|a| validators.contains(a)).copied().collect();
+            peer.served = sorting::collect(asked.filter(|a| validators.contains(a)).copied());
             if !peer.served.is_empty() && !peer.link.is_configured && !validators.contains(address)
             {
                 strangers += 1;
@@ -193,7 +193,7 @@ impl Links {
         let wanted = self.wanted(own, validators);
         let is_unreached = |signer: &&Address| *signer != own && !self.0.contains_key(signer);
         let unreached: BTreeSet<Address> =
-            validators.iter().filter(is_unreached).copied().collect();
+            sorting::collect(validators.iter().filter(is_unreached).copied());
         let mut relayed = wanted.clone();
         relayed.retain(|signer, _| unreached.contains(signer));
         let feeders = match validators.contains(own) {

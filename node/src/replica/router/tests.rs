@@ -76,7 +76,6 @@ fn certificate() -> Certificate {
 #[derive(Default)]
 struct Routers {
     routers: BTreeMap<u8, Router>,
-    /// What each node knows of its peers.
     links: BTreeMap<u8, Vec<PeerLink>>,
     /// Each copy that has arrived at a node.
     arrived: Vec<(u8, Message)>,
@@ -203,7 +202,6 @@ impl Routers {
         }
     }
 
-    /// The node of each copy.
     fn receivers(&self, message: &Message) -> Vec<u8> {
         let copies = self
             .arrived

@@ -61,7 +61,6 @@ impl Journal for MemoryJournal {
     }
 }
 
-/// A replica with its journal.
 struct Node {
     replica: Replica,
     journal: MemoryJournal,

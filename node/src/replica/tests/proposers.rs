@@ -3,9 +3,7 @@
 
 use super::*;
 use ledger::{
-    block::transaction_ids_hash,
-    transaction::{Operation, Transaction},
-    untrusted::Untrusted,
+    block::transaction_ids_hash, test_chain, transaction::Operation, untrusted::Untrusted,
 };
 
 /// Delivers every message to every node. If there are no messages, all timers expire.
@@ -172,14 +170,8 @@ fn large_transactions(count: u64) -> Vec<VerifiedTransaction> {
     };
     let transaction = |nonce| {
         let chain = genesis(5).chain_id();
-        let transaction = Transaction {
-            chain,
-            sender: alice().public_key(),
-            nonce: Nonce(nonce),
-            last_valid: Height(u64::MAX),
-            operations: (0..4).map(put).collect(),
-        };
-        let signed = transaction.sign(&alice());
+        let operations = (0..4).map(put).collect();
+        let signed = test_chain::signed(chain, &alice(), nonce, u64::MAX, operations);
         Untrusted::new(signed).verify(&chain).unwrap()
     };
     (1..=count).map(transaction).collect()

@@ -4,27 +4,20 @@ use super::*;
 use crate::replica::mempool::MempoolChange;
 use ledger::{
     state::Inadmissible,
-    transaction::{Operation, Transaction, VerifiedTransaction},
-    units::Nonce,
+    test_chain,
+    transaction::{Operation, VerifiedTransaction},
     untrusted::Untrusted,
 };
 
 /// A transaction of somebody who has no account.
 fn inadmissible() -> VerifiedTransaction {
     let (chain, stranger) = (genesis(5).chain_id(), SecretKey::from_seed([99; 32]));
-    let transaction = Transaction {
-        chain,
-        sender: stranger.public_key(),
-        nonce: Nonce(0),
-        last_valid: Height(10),
-        operations: vec![Operation::Transfer {
-            to: alice().address(),
-            amount: ledger::units::Amount(1),
-        }],
-    };
-    Untrusted::new(transaction.sign(&stranger))
-        .verify(&chain)
-        .unwrap()
+    let operations = vec![Operation::Transfer {
+        to: alice().address(),
+        amount: ledger::units::Amount(1),
+    }];
+    let signed = test_chain::signed(chain, &stranger, 0, 10, operations);
+    Untrusted::new(signed).verify(&chain).unwrap()
 }
 
 #[test]

@@ -19,7 +19,6 @@ const CLAIMS_MAX: usize = 512;
 /// Hashes of own blocks that are kept to compare claims with.
 const HASHES_MAX: usize = 100_000;
 
-/// From which height on a node may vote.
 #[derive(Clone, Debug)]
 pub enum VotingStart {
     /// At all heights: the node knows everything that it has signed.

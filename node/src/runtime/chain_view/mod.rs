@@ -17,7 +17,10 @@ pub mod validator_sets;
 
 pub use attestations::Difference;
 
-use super::{NodeError, jobs::Jobs, lock, monitoring::alarms::Alarms};
+use super::{
+    NodeError, lock,
+    monitoring::{alarms::Alarms, jobs::Jobs},
+};
 use crate::{
     handle::{HistoryPage, Position, ReadError},
     replica::{Alarm, Committed, Start},
@@ -48,7 +51,7 @@ use std::{
     ops::RangeInclusive,
     path::Path,
     sync::{
-        Arc, Mutex, MutexGuard,
+        Arc, Mutex,
         atomic::{AtomicBool, AtomicU64, Ordering},
     },
     time::{Duration, Instant},
@@ -58,7 +61,6 @@ use validator_sets::ValidatorSetStore;
 /// The chain stands still if no block comes for this time, plus twice the pause of an idle chain.
 const STANDSTILL: Duration = Duration::from_secs(10);
 
-/// The committed chain, as far as this node has it.
 pub struct ChainView {
     blocks: LogReader,
     index: TransactionIndex,
@@ -124,13 +126,9 @@ impl ChainView {
         })
     }
 
-    fn recent(&self) -> MutexGuard<'_, RecentStates> {
-        lock(&self.recent)
-    }
-
     /// Replaces the recent states with the one that the replica starts from.
     pub fn start_from(&self, start: &Start) {
-        self.recent().start_from(start);
+        lock(&self.recent).start_from(start);
     }
 
     /// Adds a block that became final. State and index entry are added under one lock, so whoever finds a transaction in the index also
@@ -145,7 +143,7 @@ impl ChainView {
         self.index.wait_for_room();
         self.keep_change(&block.header);
         let old = {
-            let mut recent = self.recent();
+            let mut recent = lock(&self.recent);
             self.index.add(indexed);
             recent.push(committed, Instant::now())
         };
@@ -164,7 +162,7 @@ impl ChainView {
     /// their blocks without notice.
     fn keep_change(&self, header: &Header) {
         let parent = |head: &CertifiedHeader| (head.header.height, head.header.validators);
-        let parent = self.recent().head.as_ref().map(parent);
+        let parent = lock(&self.recent).head.as_ref().map(parent);
         if let Some((height, _)) = parent.filter(|(_, set)| *set != header.validators)
             && let Err(error) = self.keep_headers(height..=height)
         {
@@ -174,32 +172,40 @@ impl ChainView {
 
     /// The height of the last state.
     pub fn latest(&self) -> Height {
-        let recent = self.recent();
+        let recent = lock(&self.recent);
         recent.newest().map(State::height).unwrap_or_default()
     }
 
     pub fn newest_state(&self) -> Option<State> {
-        self.recent().newest().cloned()
+        lock(&self.recent).newest().cloned()
     }
 
     /// The last block's certified header; `None` at the genesis.
     pub fn head(&self) -> Option<CertifiedHeader> {
-        self.recent().head.clone()
+        lock(&self.recent).head.clone()
     }
 
     /// The last state with its certified header.
     pub fn newest_certified(&self) -> Option<(State, CertifiedHeader)> {
-        let recent = self.recent();
+        let recent = lock(&self.recent);
         Some((recent.newest()?.clone(), recent.head.clone()?))
     }
 
     pub fn last_block_transactions(&self) -> u64 {
-        self.recent().last_block_transactions
+        lock(&self.recent).last_block_transactions
+    }
+
+    /// How many transactions of a recent block users have sent.
+    pub fn sent_transactions(&self, height: Height) -> Option<u64> {
+        let blocks = lock(&self.recent).last_blocks();
+        let found = blocks.iter().find(|b| b.block.header.height == height)?;
+        let sent = found.block.transactions.iter();
+        Some(sent.filter(|t| !t.is_made_by_node()).count() as u64)
     }
 
     /// The certified header of the state that this node started from. After a snapshot, the block log does not have this block.
     pub fn snapshot_header(&self) -> Option<CertifiedHeader> {
-        self.recent().snapshot_header.clone()
+        lock(&self.recent).snapshot_header.clone()
     }
 
     /// The state after a height, or the newest one.
@@ -207,7 +213,7 @@ impl ChainView {
     /// # Errors
     /// [`ReadError`] if it is not in memory.
     pub fn state(&self, height: Option<Height>) -> Result<StateView, ReadError> {
-        let recent = self.recent();
+        let recent = lock(&self.recent);
         let newest = recent.newest();
         let newest = newest.ok_or_else(|| ReadError::Unknown("the state".into()))?;
         let Some(asked) = height else {
@@ -226,21 +232,19 @@ impl ChainView {
 
     /// Keeps the state of a height in memory for a client that reads it page by page.
     pub fn keep_for_reader(&self, height: Height) {
-        self.recent().keep_for_reader(height, Instant::now());
+        lock(&self.recent).keep_for_reader(height, Instant::now());
     }
 
     /// The state root after a height, if it is known.
     pub fn root(&self, height: Height) -> Option<StateRoot> {
-        let recent = self.recent().root(height);
+        let recent = lock(&self.recent).root(height);
         recent.or_else(|| self.index.root(height))
     }
 
-    /// The lowest height in the block log.
     pub fn first_block(&self) -> Option<Height> {
         self.blocks.first()
     }
 
-    /// A block's record in the log.
     pub fn block_payload(&self, height: Height) -> Result<Option<Vec<u8>>, StoreError> {
         Ok(self.blocks.read(height)?.map(|record| record.payload))
     }
@@ -272,7 +276,6 @@ impl ChainView {
         self.index.history_start()
     }
 
-    /// Whether all blocks of the log are in the index on disk.
     pub fn is_indexed_from_first_block(&self) -> bool {
         let first = self.blocks.first();
         first.is_some() && self.index.begins_at() == first
@@ -328,7 +331,7 @@ impl ChainView {
     /// Returns those of the given transactions that are in one of the last blocks.
     pub fn recent_transactions(&self, ids: &[TxId]) -> Vec<VerifiedTransaction> {
         // Search without the lock: checking votes needs it too.
-        let blocks = self.recent().last_blocks();
+        let blocks = lock(&self.recent).last_blocks();
         let wanted: HashSet<&TxId> = ids.iter().collect();
         let transactions = blocks.iter().flat_map(|c| &c.block.transactions);
         transactions
@@ -339,7 +342,7 @@ impl ChainView {
 
     /// The validators that vote on the next block. A node without a state knows only those of the genesis.
     pub fn next_validators(&self) -> ValidatorSet {
-        match self.recent().newest() {
+        match lock(&self.recent).newest() {
             Some(state) => state.next_validators().clone(),
             None => self.validator_sets.of_genesis().clone(),
         }
@@ -349,7 +352,6 @@ impl ChainView {
         self.validator_sets.of_genesis()
     }
 
-    /// The validator set with a hash, if this node knows it.
     pub fn validator_set(&self, hash: &ValidatorSetHash) -> Option<ValidatorSet> {
         self.validator_sets.get(hash)
     }
@@ -361,7 +363,7 @@ impl ChainView {
 
     /// The validators that voted on the last block.
     pub fn validators(&self) -> Option<ValidatorSet> {
-        let recent = self.recent();
+        let recent = lock(&self.recent);
         Some(recent.newest()?.validators().current.clone())
     }
 
@@ -371,7 +373,7 @@ impl ChainView {
 
     /// How long no block has become final here, if that is longer than an idle chain may pause.
     pub fn stalled(&self) -> Option<Duration> {
-        let since = self.recent().committed_at.elapsed();
+        let since = lock(&self.recent).committed_at.elapsed();
         let paused = self.idle.saturating_mul(2).saturating_add(STANDSTILL);
         (since > paused).then_some(since)
     }
@@ -397,12 +399,12 @@ impl ChainView {
 
     /// Keeps the state that this node computed where the chain has another one, so that the two can be compared.
     pub fn keep_diverged(&self, state: State) {
-        self.recent().keep_diverged(state);
+        lock(&self.recent).keep_diverged(state);
     }
 
     /// This node's state at a height at which another node, or the chain, has a different one.
     pub fn disputed(&self) -> Option<State> {
-        self.recent().disputed().cloned()
+        lock(&self.recent).disputed().cloned()
     }
 
     /// Whether a validator's attestation is worth verifying: one for each height, and only near this node's own height.
@@ -425,7 +427,7 @@ impl ChainView {
 
     fn report(&self, differences: impl IntoIterator<Item = Difference>, alarms: &Alarms) {
         for difference in differences {
-            self.recent().keep_disputed(difference.height);
+            lock(&self.recent).keep_disputed(difference.height);
             let Difference {
                 node: peer,
                 height,
@@ -449,7 +451,6 @@ impl ChainView {
             .collect()
     }
 
-    /// How many attested roots agreed with this node's.
     pub fn attestations_agreed(&self) -> u64 {
         lock(&self.attestations).agreed_total
     }
@@ -457,6 +458,6 @@ impl ChainView {
     /// Pretends that the last block came earlier.
     #[cfg(test)]
     pub fn age(&self, by: Duration) {
-        self.recent().committed_at -= by;
+        lock(&self.recent).committed_at -= by;
     }
 }

@@ -7,7 +7,7 @@
 
 use ledger::units::Height;
 use std::{
-    collections::BTreeMap,
+    collections::HashMap,
     time::{Duration, Instant},
 };
 
@@ -21,8 +21,8 @@ const READING_MAX: Duration = Duration::from_secs(900);
 /// States of type `T` that clients read page by page.
 #[derive(Debug)]
 pub struct PagedReads<T> {
-    reads: BTreeMap<Height, Read>,
-    kept: BTreeMap<Height, T>,
+    reads: HashMap<Height, Read>,
+    kept: HashMap<Height, T>,
 }
 
 /// When the first and the last page of a state were read.
@@ -41,8 +41,8 @@ impl Read {
 impl<T> Default for PagedReads<T> {
     fn default() -> Self {
         Self {
-            reads: BTreeMap::new(),
-            kept: BTreeMap::new(),
+            reads: HashMap::new(),
+            kept: HashMap::new(),
         }
     }
 }
@@ -60,7 +60,7 @@ impl<T> PagedReads<T> {
         };
         self.reads.entry(height).or_insert(begun).last = now;
         while self.reads.len() > READ_MAX {
-            let longest_ago = self.reads.iter().min_by_key(|(_, read)| read.last);
+            let longest_ago = self.reads.iter().min_by_key(|(at, read)| (read.last, **at));
             if let Some(height) = longest_ago.map(|(height, _)| *height) {
                 self.reads.remove(&height);
             }

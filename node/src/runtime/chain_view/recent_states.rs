@@ -2,7 +2,7 @@
 
 use super::{disputed::Disputed, paged_reads::PagedReads};
 use crate::replica::{Committed, Start};
-use ledger::{block::CertifiedHeader, hash::StateRoot, state::State, units::Height};
+use ledger::{block::CertifiedHeader, hash::StateRoot, sorting, state::State, units::Height};
 use std::{
     collections::{BTreeMap, VecDeque},
     sync::Arc,
@@ -35,7 +35,7 @@ pub struct RecentStates {
 impl RecentStates {
     pub fn new(state: Option<State>, head: Option<CertifiedHeader>) -> Self {
         Self {
-            roots: state.iter().map(|s| (s.height(), s.root())).collect(),
+            roots: sorting::collect(state.iter().map(|s| (s.height(), s.root()))),
             states: state.into_iter().collect(),
             snapshot_header: head.clone(),
             head,
@@ -51,7 +51,7 @@ impl RecentStates {
     pub fn start_from(&mut self, start: &Start) {
         let Start { state, head, .. } = start;
         self.states = VecDeque::from([state.clone()]);
-        self.roots = BTreeMap::from([(state.height(), state.root())]);
+        self.roots = sorting::collect([(state.height(), state.root())]);
         self.head = head.clone();
         // Loading a large state takes long, and only then the node waits for blocks.
         self.committed_at = Instant::now();

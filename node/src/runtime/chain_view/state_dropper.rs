@@ -3,7 +3,7 @@
 //! A state of which a page is just being answered outlives this, and is freed in rayon's pool.
 
 use super::recent_states::OldStates;
-use crate::runtime::{background, jobs::Jobs};
+use crate::runtime::{monitoring::jobs::Jobs, threads::background};
 use std::sync::mpsc::{SyncSender, sync_channel};
 
 /// Old states that may wait to be dropped. If there are more, the caller drops them itself.

@@ -6,13 +6,14 @@
 //! only with the validators' approval, so their number needs no bound. A node that started from a snapshot has the sets from there on.
 
 use crate::runtime::{
-    jobs::{Job, Jobs},
     lock,
+    monitoring::jobs::{Job, Jobs},
 };
 use ledger::{
     codec,
     hash::ValidatorSetHash,
     keys::PublicKey,
+    sorting,
     state::{State, entries::ValidatorSets},
     store::{
         StoreError,
@@ -34,7 +35,8 @@ const SET_BYTES_MAX: usize = 32 << 10;
 /// The validators of these sets as peers. A node uses the same key to vote and to identify itself to peers.
 pub fn peers_of<'a>(sets: impl IntoIterator<Item = &'a ValidatorSet>) -> Vec<Peer> {
     let validators = sets.into_iter().flat_map(ValidatorSet::iter);
-    let keys: BTreeSet<PublicKey> = validators.map(|validator| validator.public_key).collect();
+    let keys: BTreeSet<PublicKey> =
+        sorting::collect(validators.map(|validator| validator.public_key));
     keys.iter().filter_map(Peer::from_public_key).collect()
 }
 
@@ -95,7 +97,6 @@ impl ValidatorSetStore {
         self.dir.join(hash.to_string())
     }
 
-    /// The set with a hash, if it is known.
     pub fn get(&self, hash: &ValidatorSetHash) -> Option<ValidatorSet> {
         if self.genesis.hash() == *hash {
             return Some(self.genesis.clone());

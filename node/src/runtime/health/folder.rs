@@ -3,11 +3,14 @@
 use crate::{
     config::NodeDir,
     runtime::{
-        clock,
-        identity::Identity,
-        jobs::{Job, Jobs},
-        monitoring::{clocks::block_in_future, diagnostics::WentBack},
-        replica_thread::evidence::EvidenceFolder,
+        monitoring::{
+            clocks::block_in_future,
+            diagnostics::WentBack,
+            jobs::{Job, Jobs},
+        },
+        services::identity::Identity,
+        storage::evidence::EvidenceFolder,
+        threads::clock,
     },
 };
 use ledger::{block::Header, genesis::Genesis, hash::Address, state::ValidatorNames};

@@ -10,25 +10,21 @@ mod tests;
 pub use folder::{StartFiles, problems_of_stopped};
 
 use super::{
-    jobs::Job,
     lock,
-    monitoring::{
-        absence::AbsenceWatch, alarms::Alarms, clocks::block_in_future, instruments::Instruments,
-        vote_inclusion::VoteInclusion,
-    },
-    network::peer_heads::PeerHistory,
-    replica_thread::{evidence::EvidenceFolder, now},
-    sync::SyncContext,
+    monitoring::{clocks::block_in_future, jobs::Job},
+    services::{Services, peer_heads::PeerHistory},
+    threads::clock::now,
 };
 use crate::{
-    handle::{Backend, VotesIncluded},
+    handle::StateReader,
     replica::{Alarm, WaitingFor},
+    tasks,
 };
 use ledger::{hash::Address, keys::PublicKey, units::Height};
 use obstacle::{Observations, obstacle};
 use std::{
     convert::Infallible,
-    sync::{Arc, Mutex},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
@@ -39,81 +35,60 @@ const NOT_VOTING_MIN: Duration = Duration::from_secs(10);
 /// The words by which `tintype status` knows that state roots still differ.
 pub const ANOTHER_ROOT: &str = "has signed another state root";
 
-pub struct Health {
-    context: Arc<SyncContext>,
-    pub alarms: Arc<Alarms>,
-    pub absence: Arc<AbsenceWatch>,
-    instruments: Arc<Instruments>,
-    vote_inclusion: Arc<VoteInclusion>,
-    evidence: Arc<EvidenceFolder>,
-    /// The last obstacle that was logged.
-    logged: Mutex<Option<String>>,
-    /// Since when this validator follows the chain without voting.
-    not_voting_since: Mutex<Option<Instant>>,
+/// Notices what the operator does to the folder, until the task is aborted.
+pub async fn watch_folder(services: &Arc<Services>, mut files: StartFiles) {
+    loop {
+        tokio::time::sleep(CHECK_EVERY).await;
+        let shared = Arc::clone(services);
+        // On a blocking thread, so that a slow disk does not hold up the network.
+        let checked = tasks::spawn_blocking(move || {
+            files.check(&shared.id, &shared.jobs);
+            shared.evidence.refresh(&shared.absence.validators());
+            files
+        });
+        match checked.await {
+            Ok(same) => files = same,
+            Err(error) => return services.jobs.fails(Job::Thread("folder"), error),
+        }
+    }
 }
 
-impl Health {
-    pub fn new(
-        context: &Arc<SyncContext>,
-        alarms: &Arc<Alarms>,
-        absence: &Arc<AbsenceWatch>,
-        instruments: &Arc<Instruments>,
-        vote_inclusion: &Arc<VoteInclusion>,
-        evidence: &Arc<EvidenceFolder>,
-    ) -> Arc<Self> {
-        Arc::new(Self {
-            context: Arc::clone(context),
-            alarms: Arc::clone(alarms),
-            absence: Arc::clone(absence),
-            instruments: Arc::clone(instruments),
-            vote_inclusion: Arc::clone(vote_inclusion),
-            evidence: Arc::clone(evidence),
-            logged: Mutex::default(),
-            not_voting_since: Mutex::default(),
-        })
+/// Judges a node by what the owners of its state know.
+pub struct Health<'a> {
+    services: &'a Services,
+}
+
+impl<'a> Health<'a> {
+    pub const fn of(services: &'a Services) -> Self {
+        Self { services }
     }
 
     /// Checks the node's health until the task is aborted.
-    pub async fn watch(&self, node: &dyn Backend) -> Infallible {
+    pub async fn watch(&self) -> Infallible {
         if let Some(why) = self.before_genesis() {
             tracing::warn!("{why}");
         }
         loop {
             tokio::time::sleep(CHECK_EVERY).await;
-            let head = node.head().map(|head| head.certificate.block);
-            self.context.diagnostics.record_own_head(head);
-            self.check_absence(node);
+            let head = self.services.head().map(|head| head.certificate.block);
+            self.services.diagnostics.record_own_head(head);
+            self.check_absence();
             self.check();
-        }
-    }
-
-    /// Notices what the operator does to the folder, until the task is aborted.
-    pub async fn watch_folder(self: &Arc<Self>, mut files: StartFiles) {
-        loop {
-            tokio::time::sleep(CHECK_EVERY).await;
-            let health = Arc::clone(self);
-            // On a blocking thread, so that a slow disk does not hold up the network.
-            let checked = tokio::task::spawn_blocking(move || {
-                files.check(&health.context.id, &health.context.jobs);
-                health.evidence.refresh(&health.absence.validators());
-                files
-            });
-            match checked.await {
-                Ok(same) => files = same,
-                Err(error) => return self.context.jobs.fails(Job::Thread("folder"), error),
-            }
         }
     }
 
     /// Why this node disagrees with the chain. On an abandoned branch that is no fault of its own.
     pub fn diverged(&self) -> Option<String> {
-        let went_back = self.context.diagnostics.went_back();
-        self.alarms.diverged().filter(|_| went_back.is_none())
+        let went_back = self.services.diagnostics.went_back();
+        self.services
+            .alarms
+            .diverged()
+            .filter(|_| went_back.is_none())
     }
 
     /// Logs a new obstacle. Raises an alarm as long as this validator does not vote, its votes do not count, or no block becomes final.
     fn check(&self) {
-        if self.alarms.needs_upgrade().is_some() {
+        if self.services.alarms.needs_upgrade().is_some() {
             return;
         }
         for alarm in self
@@ -122,11 +97,11 @@ impl Health {
             .chain(self.not_voting_alarm())
             .chain(self.wrong_clocks())
         {
-            self.alarms.raise(alarm);
+            self.services.alarms.raise(alarm);
         }
         let obstacle = self.obstacle();
         {
-            let mut logged = lock(&self.logged);
+            let mut logged = lock(&self.services.diagnostics.logged_obstacle);
             if *logged != obstacle
                 && let Some(obstacle) = &obstacle
             {
@@ -134,11 +109,11 @@ impl Health {
             }
             logged.clone_from(&obstacle);
         }
-        let Some(waiting) = self.context.replica.waiting_for() else {
+        let Some(waiting) = self.services.replica.waiting_for() else {
             return;
         };
         let height = waiting.height;
-        self.alarms.raise(match obstacle {
+        self.services.alarms.raise(match obstacle {
             Some(why) => Alarm::CannotFollow { height, why },
             None => Alarm::Stalled {
                 height,
@@ -149,8 +124,8 @@ impl Health {
 
     /// Says how long this node still waits for the time of the genesis, if it does.
     fn before_genesis(&self) -> Option<String> {
-        let left_ms = self.context.id.genesis.time.0.checked_sub(now().unix.0)?;
-        self.context.chain.head().is_none().then(|| {
+        let left_ms = self.services.id.genesis.time.0.checked_sub(now().unix.0)?;
+        self.services.chain.head().is_none().then(|| {
             format!(
                 "waiting for the genesis time: the chain begins in {} s. If it should have begun, check this machine's clock and `time` in \
                  genesis.json",
@@ -160,21 +135,21 @@ impl Health {
     }
 
     fn text_of(&self, waiting: &WaitingFor) -> String {
-        stalled::text(waiting, |validator| self.alarms.name_of(validator))
+        stalled::text(waiting, |validator| self.services.alarms.name_of(validator))
     }
 
     /// Why the node cannot follow the chain, if a reason is known.
     fn obstacle(&self) -> Option<String> {
-        let SyncContext {
+        let Services {
             id,
             network,
             chain,
             replica,
             heads,
-            status,
+            sync_status,
             diagnostics,
             ..
-        } = &*self.context;
+        } = self.services;
         if let Some(proof) = diagnostics.went_back() {
             return Some(proof.to_string());
         }
@@ -186,8 +161,9 @@ impl Health {
         let next = chain.latest().next();
         let has_next = |peer: &PeerHistory| peer.earliest_block.is_some_and(|first| first <= next);
         let executes_blocks = replica.is_running();
-        let waits_for_blocks =
-            executes_blocks && status.snapshot_progress().is_none() && chain.stalled().is_some();
+        let waits_for_blocks = executes_blocks
+            && sync_status.snapshot_progress().is_none()
+            && chain.stalled().is_some();
         obstacle(&Observations {
             waited: diagnostics.elapsed(),
             peers: network.peers().len(),
@@ -205,17 +181,17 @@ impl Health {
     /// Everything that prevents this node from working as it should, each as a sentence.
     pub fn problems(&self) -> Vec<String> {
         // All other problems would follow from this one, and blame healthy nodes.
-        if let Some(problem) = self.alarms.needs_upgrade() {
+        if let Some(problem) = self.services.alarms.needs_upgrade() {
             return vec![problem];
         }
-        if let Some(proof) = self.context.diagnostics.went_back() {
+        if let Some(proof) = self.services.diagnostics.went_back() {
             return vec![proof.to_string()];
         }
         let obstacle = self.obstacle();
         // A node that gets no blocks cannot tell what the chain waits for, and would blame healthy validators.
-        let waiting = self.context.replica.waiting_for();
+        let waiting = self.services.replica.waiting_for();
         let waiting = waiting
-            .filter(|waiting| obstacle.is_none() && waiting.height > self.context.chain.latest());
+            .filter(|waiting| obstacle.is_none() && waiting.height > self.services.chain.latest());
         let stalled = waiting.map(|waiting| {
             let (height, text) = (waiting.height, self.text_of(&waiting));
             format!("no block becomes final: height {height} waits for {text}")
@@ -235,25 +211,25 @@ impl Health {
         let problems = problems.chain(self.double_signers());
         let problems = problems.chain(self.differing_roots());
         let problems = problems.chain(self.wrong_clocks().into_iter().map(|a| a.to_string()));
-        let problems = problems.chain(self.context.jobs.problems());
-        let absent = self.absence.alarms();
+        let problems = problems.chain(self.services.jobs.problems());
+        let absent = self.services.absence.alarms();
         problems
             .chain(absent.iter().map(Alarm::to_string))
             .collect()
     }
 
     fn double_signers(&self) -> Vec<String> {
-        let own = self.context.id.public_key.address();
-        let name = |validator: &Address| self.alarms.label_of(validator);
-        self.evidence.problems(Some(own), name)
+        let own = self.services.id.public_key.address();
+        let name = |validator: &Address| self.services.alarms.label_of(validator);
+        self.services.evidence.problems(Some(own), name)
     }
 
     fn differing_roots(&self) -> Vec<String> {
-        let mut differing = self.context.chain.differing_validators();
+        let mut differing = self.services.chain.differing_validators();
         // A node that has diverged differs from all, and would blame healthy validators.
-        differing.retain(|_| self.alarms.diverged().is_none());
+        differing.retain(|_| self.services.alarms.diverged().is_none());
         let problem = |(key, height): (PublicKey, Height)| {
-            let name = self.alarms.label_of(&key.address());
+            let name = self.services.alarms.label_of(&key.address());
             format!(
                 "validator {name} {ANOTHER_ROOT} at height {height}. Compare the states with \
                  `tintype diff`, and restart the node that has diverged"
@@ -263,14 +239,14 @@ impl Health {
     }
 
     fn wrong_clocks(&self) -> Vec<Alarm> {
-        let SyncContext {
+        let Services {
             id,
             chain,
             diagnostics,
             ..
-        } = &*self.context;
+        } = self.services;
         let (own, height) = (id.public_key.address(), chain.latest());
-        let name = |validator: &Address| self.alarms.label_of(validator);
+        let name = |validator: &Address| self.services.alarms.label_of(validator);
         let mut wrong = diagnostics
             .clocks
             .wrong(own, &chain.next_validators(), name);
@@ -288,19 +264,19 @@ impl Health {
     }
 
     fn votes_missing(&self) -> Option<Alarm> {
-        let votes = self.context.replica.is_voting();
-        votes.then(|| self.vote_inclusion.alarm())?
+        let votes = self.services.replica.is_voting();
+        votes.then(|| self.services.vote_inclusion.alarm())?
     }
 
     /// Returned if this validator has followed the chain for a long time without voting.
     fn not_voting_alarm(&self) -> Option<Alarm> {
-        let SyncContext {
+        let Services {
             id, chain, replica, ..
-        } = &*self.context;
+        } = self.services;
         // A node that is catching up cannot know yet whether it may vote.
-        let is_catching_up = self.context.progress().is_some();
+        let is_catching_up = self.services.progress().is_some();
         let why = replica.why_not_voting().filter(|_| !is_catching_up);
-        let mut since = lock(&self.not_voting_since);
+        let mut since = lock(&self.services.diagnostics.not_voting_since);
         let Some(why) = why else {
             *since = None;
             return None;
@@ -311,10 +287,5 @@ impl Health {
             height: chain.latest(),
             why,
         })
-    }
-
-    /// How many of the last certificates made by other validators have this validator's vote.
-    pub fn votes_included(&self) -> Option<VotesIncluded> {
-        self.vote_inclusion.recent()
     }
 }

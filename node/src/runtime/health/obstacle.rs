@@ -6,7 +6,6 @@ use std::time::Duration;
 /// How long a node searches for peers before it reports that it finds none.
 const PATIENCE: Duration = Duration::from_secs(4);
 
-/// What the node has observed, as input for [`obstacle`].
 #[derive(Clone, Debug)]
 pub struct Observations {
     pub waited: Duration,

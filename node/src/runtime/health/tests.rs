@@ -11,14 +11,8 @@ use crate::{
         message::SignedVote,
     },
     runtime::{
-        chain_view::{ChainView, ChainViewInit},
-        identity::Identity,
-        monitoring::diagnostics::Diagnostics,
-        network::peer_heads::{PeerHeads, check_head},
-        recovery::recover,
-        replica_thread::{ReplicaHandle, evidence::EvidenceFolder},
-        snapshots::SnapshotService,
-        sync::{BannedPeers, SyncStatus, catch_up},
+        monitoring::diagnostics::Diagnostics, serve::OpenNode, services::peer_heads::check_head,
+        storage::recovery::recover, sync::catch_up,
     },
 };
 use ledger::{
@@ -42,7 +36,7 @@ const HEIGHT: u64 = 3;
 /// run.
 struct Node {
     _folder: TempDir,
-    health: Arc<Health>,
+    services: Arc<Services>,
     events: broadcast::Receiver<Event>,
     peer: Peer,
     _networks: [(Network, mpsc::Receiver<p2p::Event>); 2],
@@ -59,88 +53,42 @@ async fn network(
     Network::start(config).await.unwrap()
 }
 
-fn health(context: SyncContext, alarms: Alarms, dir: &NodeDir) -> Arc<Health> {
-    let (own, validators) = (
-        context.id.public_key.address(),
-        context.chain.next_validators(),
-    );
-    let absence = AbsenceWatch::open(dir.outages(), own, &validators, &context.jobs);
-    let evidence = EvidenceFolder::new(&dir.evidence(), &context.jobs);
-    Health::new(
-        &Arc::new(context),
-        &Arc::new(alarms),
-        &Arc::new(absence),
-        &Arc::new(Instruments::new("0")),
-        &Arc::new(VoteInclusion::new(own)),
-        &Arc::new(evidence),
-    )
-}
-
 async fn node() -> Node {
     let folder = tempfile::tempdir().unwrap();
     let dir = NodeDir::new(folder.path());
     let key = dir.create_identity().unwrap();
     dir.write_config(&Config::named("own")).unwrap();
     Chain::new(HEIGHT).write(&dir, 1);
-    let recovered = recover(dir.clone()).unwrap();
-    let genesis = recovered.genesis;
-    let (own, mut own_events) = network(key.clone(), &genesis, vec![]).await;
+    let mut recovered = recover(dir.clone()).unwrap();
+    recovered.config.timing.idle_block_interval_ms = 0;
+    let genesis = &recovered.genesis;
+    let (own, mut own_events) = network(key, genesis, vec![]).await;
     let other = SecretKey::from_seed([99; 32]);
-    let other = network(other, &genesis, own.listening()).await;
+    let other = network(other, genesis, own.listening()).await;
     let peer = loop {
         if let Some(p2p::Event::Connected { peer }) = own_events.recv().await {
             break peer;
         }
     };
-    let (sender, events) = broadcast::channel(64);
-    let written = folder.path().join("written.json");
-    let (snapshots, jobs) = (recovered.snapshots, recovered.jobs);
-    let (snapshots, _) = SnapshotService::start(
-        snapshots,
-        written,
-        Default::default(),
-        None,
-        sender.clone(),
-        &jobs,
-    )
-    .unwrap();
-    let init = ChainViewInit {
-        history: None,
-        blocks: recovered.blocks,
-        index: recovered.index,
-        state: recovered.folder.state,
-        head: recovered.folder.head,
-        failed_operations: recovered.failed_operations,
-        idle: Duration::ZERO,
-    };
-    let chain = ChainView::new(&genesis, &dir.validators(), init, &jobs).unwrap();
-    let (replica, _) = ReplicaHandle::new();
-    replica.set_running();
-    let alarms = Alarms::new(&key.public_key(), &genesis, sender.clone());
+    let (opened, ..) = OpenNode::open(recovered, &own, None, Default::default()).unwrap();
+    let mut services = opened.services;
+    services.replica.set_running();
     let started = Instant::now() - Duration::from_secs(60);
-    let context = SyncContext {
-        id: Arc::new(Identity::new("own".into(), key.public_key(), genesis)),
-        network: own.clone(),
-        chain: Arc::new(chain),
-        replica,
-        heads: Arc::new(PeerHeads::default()),
-        snapshots,
-        status: Arc::new(SyncStatus::new(sender)),
-        diagnostics: Arc::new(Diagnostics::open(dir.went_back(), started)),
-        disk: Default::default(),
-        jobs,
-        banned_peers: BannedPeers::default(),
-    };
+    Arc::get_mut(&mut services).unwrap().diagnostics = Diagnostics::open(dir.went_back(), started);
     Node {
         _folder: folder,
-        health: health(context, alarms, &dir),
-        events,
+        events: services.events.subscribe(),
+        services,
         peer,
         _networks: [(own, own_events), other],
     }
 }
 
 impl Node {
+    fn health(&self) -> Health<'_> {
+        Health::of(&self.services)
+    }
+
     /// The peer proves that it has later blocks. It has the blocks from `earliest` on, and a snapshot of the last one.
     fn report_later_block(&self, earliest: u64) {
         let later = Chain::new(HEIGHT + 2).blocks.pop().unwrap();
@@ -150,7 +98,7 @@ impl Node {
         };
         let height = head.header.height;
         let status = p2p::Status {
-            chain: self.health.context.id.chain_id,
+            chain: self.services.id.chain_id,
             version: PROTOCOL_VERSION,
             height,
             earliest_block: Height(earliest),
@@ -164,9 +112,9 @@ impl Node {
             }],
             evidence: None,
         };
-        let SyncContext {
+        let Services {
             id, chain, heads, ..
-        } = &*self.health.context;
+        } = &*self.services;
         assert!(check_head(chain, &id.chain_id, &head));
         chain.record_certified(height);
         heads.record(self.peer, status);
@@ -177,15 +125,15 @@ impl Node {
         &self,
         evidence: &[u8],
     ) -> Result<(), crate::replica::evidence::InvalidEvidence> {
-        let SyncContext { id, chain, .. } = &*self.health.context;
-        let (folder, alarms) = (&self.health.evidence, &self.health.alarms);
+        let Services { id, chain, .. } = &*self.services;
+        let (folder, alarms) = (&self.services.evidence, &self.services.alarms);
         folder.store_from_peer(evidence, Height::GENESIS, chain, id.chain_id, alarms)
     }
 
     /// Publishes what the replica's thread reports when no block has become final for a long time.
     fn wait_for(&self, waiting: Option<WaitingFor>) {
-        self.health.context.replica.set_waiting_for(waiting);
-        self.health.check();
+        self.services.replica.set_waiting_for(waiting);
+        self.health().check();
     }
 
     /// The names of the alarms since the last call.
@@ -202,7 +150,7 @@ impl Node {
 
 /// What the height after the last block waits for, if one validator is missing.
 fn waiting(node: &Node) -> WaitingFor {
-    let one = &node.health.context.id.genesis.validators[0];
+    let one = &node.services.id.genesis.validators[0];
     WaitingFor {
         height: Height(HEIGHT + 1),
         round: Round(3),
@@ -223,10 +171,10 @@ async fn the_alarm_is_raised_as_long_as_the_chain_stands_still() {
     node.wait_for(None);
     node.wait_for(waiting.clone());
     assert_eq!(node.alarms(), [""; 0]);
-    node.health.alarms.forget_recent();
+    node.services.alarms.forget_recent();
     node.wait_for(waiting);
     assert_eq!(node.alarms(), ["stands_still"]);
-    assert_eq!(node.health.alarms.totals().values().sum::<u64>(), 2);
+    assert_eq!(node.services.alarms.totals().values().sum::<u64>(), 2);
 }
 
 /// For a minute, one block a second comes without this validator's vote.
@@ -238,16 +186,16 @@ async fn a_validator_whose_votes_do_not_count_reports_it() {
         panic!("two blocks");
     };
     let begun = Instant::now();
-    node.health.context.replica.set_voting(true);
+    node.services.replica.set_voting(true);
     for second in 0..60 {
         let now = begun + Duration::from_secs(second);
-        let votes = &node.health.vote_inclusion;
+        let votes = &node.services.vote_inclusion;
         votes.record(&parent.block.header, None, true, now);
         votes.record(&block.block.header, Some(&parent.certificate), true, now);
     }
-    node.health.check();
+    node.health().check();
     assert_eq!(node.alarms(), ["votes_missing"]);
-    let problems = node.health.problems().concat();
+    let problems = node.health().problems().concat();
     assert!(
         problems.contains("this validator's votes do not count"),
         "{problems}"
@@ -261,18 +209,18 @@ async fn a_wiped_validator_that_cannot_vote_reports_what_it_needs() {
         power_present: Power(2),
         power_needed: Power(3),
     };
-    node.health.context.replica.set_not_voting(Some(why));
-    node.health.check();
+    node.services.replica.set_not_voting(Some(why));
+    node.health().check();
     assert_eq!(node.alarms(), [""; 0], "it may vote in a moment");
     let begun = Instant::now() - NOT_VOTING_MIN;
-    *lock(&node.health.not_voting_since) = Some(begun);
-    node.health.check();
+    *lock(&node.services.diagnostics.not_voting_since) = Some(begun);
+    node.health().check();
     assert_eq!(node.alarms(), ["not_voting"]);
-    let problems = node.health.problems().concat();
+    let problems = node.health().problems().concat();
     assert!(problems.contains("3 is needed"), "{problems}");
 
-    node.health.context.replica.set_not_voting(None);
-    assert_eq!(node.health.problems(), [""; 0]);
+    node.services.replica.set_not_voting(None);
+    assert_eq!(node.health().problems(), [""; 0]);
 }
 
 /// The replica's thread updates this only twice a second. The status must not show it when the height is over.
@@ -284,14 +232,14 @@ async fn a_height_that_is_over_is_not_reported_as_a_problem() {
         ..waiting(&node)
     };
     node.wait_for(Some(over));
-    assert_eq!(node.health.problems(), [""; 0]);
+    assert_eq!(node.health().problems(), [""; 0]);
 }
 
 /// Getting a large state can take a minute. That does not mean that blocks are missing.
 #[tokio::test]
 async fn a_node_that_has_just_loaded_its_state_does_not_miss_blocks() {
     let node = node().await;
-    let chain = &node.health.context.chain;
+    let chain = &node.services.chain;
     chain.age(Duration::from_secs(60));
     assert!(chain.stalled().is_some());
     chain.start_from(&Start {
@@ -309,9 +257,9 @@ async fn a_node_that_has_just_loaded_its_state_does_not_miss_blocks() {
 async fn a_node_that_gets_no_blocks_reports_it_and_blames_no_validator() {
     let mut node = node().await;
     let waiting = Some(waiting(&node));
-    node.health.context.chain.age(Duration::from_secs(60));
+    node.services.chain.age(Duration::from_secs(60));
     node.wait_for(waiting.clone());
-    let problems = node.health.problems().concat();
+    let problems = node.health().problems().concat();
     assert!(
         problems.contains("waits for prevotes of node"),
         "{problems}"
@@ -320,7 +268,7 @@ async fn a_node_that_gets_no_blocks_reports_it_and_blames_no_validator() {
 
     node.report_later_block(1);
     node.wait_for(waiting);
-    let problems = node.health.problems().concat();
+    let problems = node.health().problems().concat();
     assert!(problems.contains("no peer sends block 4"), "{problems}");
     assert!(!problems.contains("waits for"), "{problems}");
     assert_eq!(node.alarms(), ["cannot_follow"]);
@@ -333,10 +281,10 @@ async fn a_node_that_was_offline_for_too_long_asks_for_a_trusted_block() {
     node.report_later_block(HEIGHT + 2);
     let (_stop, stopping) = watch::channel(false);
     let sync = crate::config::Sync::default();
-    let has_newer = catch_up::before_start(&node.health.context, &sync, 1, stopping).await;
+    let has_newer = catch_up::before_start(&node.services, &sync, 1, stopping).await;
     assert!(!has_newer.unwrap());
     node.wait_for(Some(waiting(&node)));
-    let problems = node.health.problems().concat();
+    let problems = node.health().problems().concat();
     for words in ["no peer has block 4 any more", "--trust HEIGHT:HASH"] {
         assert!(problems.contains(words), "{problems}");
     }
@@ -347,13 +295,13 @@ async fn a_node_that_was_offline_for_too_long_asks_for_a_trusted_block() {
 #[tokio::test]
 async fn a_validator_with_another_root_is_a_problem_until_it_agrees() {
     let node = node().await;
-    let (health, chain) = (&node.health, &node.health.context.chain);
-    let validator = health.context.id.genesis.validators[0].public_key;
+    let (services, chain) = (&node.services, &node.services.chain);
+    let validator = services.id.genesis.validators[0].public_key;
     for (height, attested, problems) in [(2, 9, 1), (3, 1, 0)] {
         let (height, root) = (Height(height), StateRoot([attested; 32]));
-        chain.record_own_root(height, StateRoot([1; 32]), &health.alarms);
-        chain.record_attestation(validator, AttestedRoot { height, root }, &health.alarms);
-        let found = health.problems().concat();
+        chain.record_own_root(height, StateRoot([1; 32]), &services.alarms);
+        chain.record_attestation(validator, AttestedRoot { height, root }, &services.alarms);
+        let found = node.health().problems().concat();
         assert_eq!(found.matches(ANOTHER_ROOT).count(), problems, "{found}");
     }
 }
@@ -363,7 +311,7 @@ async fn a_validator_with_another_root_is_a_problem_until_it_agrees() {
 async fn a_peers_proof_of_double_signing_is_checked_and_passed_on() {
     let mut node = node().await;
     let validator = SecretKey::from_seed([1; 32]);
-    let chain = node.health.context.id.chain_id;
+    let chain = node.services.id.chain_id;
     let proof = |second: &SecretKey| {
         let proof = double_vote(chain, &validator, second);
         serde_json::to_vec(&proof).unwrap()
@@ -371,20 +319,19 @@ async fn a_peers_proof_of_double_signing_is_checked_and_passed_on() {
     let forged = proof(&SecretKey::from_seed([9; 32]));
     assert!(node.store_evidence(&forged).is_err());
     assert!(node.store_evidence(b"nonsense").is_err());
-    assert_eq!(node.health.evidence.newest(), None);
+    assert_eq!(node.services.evidence.newest(), None);
 
     let proof = proof(&validator);
     for _ in 0..2 {
         assert_eq!(node.store_evidence(&proof), Ok(()));
     }
     assert_eq!(node.alarms(), ["equivocation"]);
-    let shown = node.health.evidence.newest();
+    let shown = node.services.evidence.newest();
     assert_eq!(shown, Some(proof));
-    let problems = node.health.problems().concat();
+    let problems = node.health().problems().concat();
     assert!(problems.contains("two conflicting messages"), "{problems}");
 }
 
-/// Two votes of a validator. The second one is signed by `second`.
 fn double_vote(chain: ChainId, validator: &SecretKey, second: &SecretKey) -> Equivocation {
     let vote = |block, key: &SecretKey| {
         let vote = Vote {

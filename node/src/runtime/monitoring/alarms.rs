@@ -10,7 +10,7 @@ use ledger::{
     genesis::Genesis, hash::Address, keys::PublicKey, state::ValidatorNames, units::Height,
 };
 use std::{
-    collections::BTreeMap,
+    collections::HashMap,
     sync::Mutex,
     time::{Duration, Instant},
 };
@@ -26,7 +26,7 @@ pub struct Alarms {
     names: Mutex<ValidatorNames>,
     events: broadcast::Sender<Event>,
     /// How many alarms were reported, by their name.
-    totals: Mutex<BTreeMap<&'static str, u64>>,
+    totals: Mutex<HashMap<&'static str, u64>>,
     recent: Mutex<RecentAlarms>,
     /// Why this node disagrees with the chain, if it does.
     diverged: Mutex<Option<String>>,
@@ -93,7 +93,7 @@ impl Alarms {
     }
 
     /// How many alarms were reported, for each name.
-    pub fn totals(&self) -> BTreeMap<&'static str, u64> {
+    pub fn totals(&self) -> HashMap<&'static str, u64> {
         lock(&self.totals).clone()
     }
 
@@ -131,7 +131,7 @@ impl Alarms {
 
 /// When each alarm was last reported, by its name and the node it is about.
 #[derive(Debug, Default)]
-struct RecentAlarms(BTreeMap<(&'static str, Address), Instant>);
+struct RecentAlarms(HashMap<(&'static str, Address), Instant>);
 
 impl RecentAlarms {
     /// Whether an alarm is to be reported now. If so, records it as reported.

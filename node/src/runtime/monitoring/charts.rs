@@ -1,18 +1,15 @@
 //! Figures of the last hour, for charts. They survive a restart.
 
+use super::jobs::{Job, Jobs};
 use crate::{
-    handle::{CHART_INTERVAL, ChartSample, Handle},
+    handle::{Backend, CHART_INTERVAL, ChartSample},
     platform,
-    runtime::{
-        clock::now,
-        jobs::{Job, Jobs},
-        lock,
-    },
+    runtime::{lock, threads::clock::now},
+    tasks,
 };
 use ledger::store::disk::write_atomic;
 use std::{collections::VecDeque, convert::Infallible, path::PathBuf, sync::Mutex, time::Duration};
 
-/// The number of samples in an hour.
 const SAMPLES_MAX: usize = 720;
 /// The number of samples after which they are written to the file: one minute. A node that is killed loses those since then.
 const SAVE_AFTER: usize = 12;
@@ -49,7 +46,7 @@ impl Charts {
     /// Takes samples until the task is aborted. `committed` counts the transactions since the start.
     pub async fn watch(
         &self,
-        node: &Handle,
+        node: &dyn Backend,
         committed: impl Fn() -> u64,
         take_latency: impl Fn() -> Option<Duration>,
         jobs: &Jobs,
@@ -57,7 +54,7 @@ impl Charts {
         let mut before = committed();
         for number in 1_usize.. {
             tokio::time::sleep(CHART_INTERVAL).await;
-            let memory = tokio::task::spawn_blocking(platform::resident_bytes).await;
+            let memory = tasks::spawn_blocking(platform::resident_bytes).await;
             let (status, total) = (node.status(), committed());
             let latency = take_latency();
             let sample = ChartSample {

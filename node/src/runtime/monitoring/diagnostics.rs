@@ -42,6 +42,10 @@ impl fmt::Display for WentBack {
 
 pub struct Diagnostics {
     pub clocks: ValidatorClocks,
+    /// The last reason in the log why this node cannot follow the chain.
+    pub logged_obstacle: Mutex<Option<String>>,
+    /// Since when this validator follows the chain without voting.
+    pub not_voting_since: Mutex<Option<Instant>>,
     went_back: Mutex<Option<WentBack>>,
     /// Keeps `went_back`, so that the node does not serve its branch again after a restart.
     file: PathBuf,
@@ -53,11 +57,12 @@ pub struct Diagnostics {
 }
 
 impl Diagnostics {
-    /// Creates the record of a node that started at the given time.
     pub fn open(file: PathBuf, started: Instant) -> Self {
         Self {
             started,
             clocks: ValidatorClocks::default(),
+            logged_obstacle: Mutex::default(),
+            not_voting_since: Mutex::default(),
             went_back: Mutex::new(WentBack::read(&file)),
             file,
             had_peer: AtomicBool::new(false),
@@ -66,7 +71,6 @@ impl Diagnostics {
         }
     }
 
-    /// How long the node has run.
     pub fn elapsed(&self) -> Duration {
         self.started.elapsed()
     }
@@ -79,7 +83,6 @@ impl Diagnostics {
         self.had_peer.store(true, Ordering::Relaxed);
     }
 
-    /// Whether a node of another chain was reached.
     pub fn met_other_chain(&self) -> bool {
         self.met_other_chain.load(Ordering::Relaxed)
     }

@@ -7,6 +7,8 @@ pub mod changes;
 pub mod charts;
 pub mod clocks;
 pub mod diagnostics;
+pub mod disk;
 pub mod instruments;
+pub mod jobs;
 pub mod metrics;
 pub mod vote_inclusion;

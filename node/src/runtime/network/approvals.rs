@@ -3,8 +3,10 @@
 //! While approvals wait, a node sends all of them to every peer, again and again. So they also
 //! reach a peer that was down, behind, or ran an older program.
 
-use super::PeerService;
-use crate::replica::{Input, Refusal};
+use crate::{
+    replica::{Input, Refusal},
+    runtime::services::Services,
+};
 use futures_util::future::join_all;
 use ledger::{codec, transaction::SignedTransaction};
 use p2p::{APPROVALS_SENT_MAX, Fault, Payload, Peer, Request};
@@ -15,24 +17,24 @@ use tokio::time::timeout;
 const REPEAT_EVERY: Duration = Duration::from_secs(1);
 
 /// Sends the approvals that wait, until the future is dropped.
-pub async fn spread(service: &PeerService) -> Infallible {
+pub async fn spread(services: &Services) -> Infallible {
     loop {
-        let _ = timeout(REPEAT_EVERY, service.upgrades.added.notified()).await;
-        let Some(state) = service.chain.newest_state() else {
+        let _ = timeout(REPEAT_EVERY, services.upgrades.added.notified()).await;
+        let Some(state) = services.chain.newest_state() else {
             continue;
         };
-        let pool = service.upgrades.valid_after(&state);
+        let pool = services.upgrades.valid_after(&state);
         let encoded: Vec<Payload> = pool
             .iter()
             .map(|a| codec::encode(a.signed()).into())
             .collect();
         if !encoded.is_empty() {
-            service.replica.input(Input::UpgradeApprovals(pool));
+            services.replica.input(Input::UpgradeApprovals(pool));
         }
         for part in encoded.chunks(APPROVALS_SENT_MAX) {
-            let peers = service.network.peers().into_iter();
+            let peers = services.network.peers().into_iter();
             let requests = peers.map(|info| {
-                service
+                services
                     .network
                     .request(info.peer, Request::Approvals(part.to_vec()))
             });
@@ -42,21 +44,21 @@ pub async fn spread(service: &PeerService) -> Infallible {
 }
 
 /// Stores the approvals that a peer has sent. At most one signature is checked in vain.
-pub fn receive(service: &PeerService, peer: Peer, approvals: &[Payload]) {
-    let state = service.chain.newest_state();
-    let Some(state) = state.filter(|_| service.listens_to(peer)) else {
+pub fn receive(services: &Services, peer: Peer, approvals: &[Payload]) {
+    let state = services.chain.newest_state();
+    let Some(state) = state.filter(|_| services.listens_to(peer)) else {
         return;
     };
     for payload in approvals {
         let Ok(approval) = SignedTransaction::decode(&payload.0) else {
-            return service.network.penalize(peer, Fault::Malformed);
+            return services.network.penalize(peer, Fault::Malformed);
         };
-        if !service.upgrades.lacks(&approval) {
+        if !services.upgrades.lacks(&approval) {
             continue;
         }
-        match service.upgrades.add(approval, &state) {
+        match services.upgrades.add(approval, &state) {
             Ok(()) => {}
-            Err(Refusal::Invalid(_)) => return service.network.penalize(peer, Fault::Forged),
+            Err(Refusal::Invalid(_)) => return services.network.penalize(peer, Fault::Forged),
             // The peer may be at another height, or know more versions.
             Err(Refusal::Upgrade(why)) => {
                 tracing::debug!(%peer, %why, "an approval does not count")

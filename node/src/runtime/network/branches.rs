@@ -8,8 +8,13 @@
 //! shows a block that was made after the load. They answer its requests all the time. A node that
 //! knows that it is on an abandoned branch answers none.
 
-use super::{PeerService, peer_heads::check_head};
-use crate::runtime::monitoring::diagnostics::WentBack;
+use crate::{
+    handle::StateReader,
+    runtime::{
+        monitoring::diagnostics::WentBack,
+        services::{Services, peer_heads::check_head},
+    },
+};
 use ledger::{
     block::{CertifiedHeader, Header},
     light::LightBlock,
@@ -30,53 +35,53 @@ enum Branch {
 /// Whether this node can follow a peer, given the peer's last block. Records which of the two is on
 /// an abandoned branch.
 pub(super) async fn can_follow(
-    service: &PeerService,
+    services: &Services,
     peer: Peer,
     head: Option<&Header>,
     is_proven: bool,
 ) -> bool {
     let is_after = |time| is_proven && head.is_some_and(|head| head.time > time);
-    let load = service.branches.outside_of(peer);
-    let has_weight = is_proven || service.chain.is_validator(&peer.public_key());
-    let branch = match (head.filter(|_| has_weight), service.backend.head()) {
+    let load = services.branches.outside_of(peer);
+    let has_weight = is_proven || services.chain.is_validator(&peer.public_key());
+    let branch = match (head.filter(|_| has_weight), services.head()) {
         _ if load.is_some_and(|load| !is_after(load.time)) => Branch::Abandoned,
-        (Some(theirs), Some(own)) => compare(service, peer, (theirs, is_proven), &own).await,
+        (Some(theirs), Some(own)) => compare(services, peer, (theirs, is_proven), &own).await,
         _ => Branch::Same,
     };
-    service.branches.record(peer, branch != Branch::Abandoned);
+    services.branches.record(peer, branch != Branch::Abandoned);
     match branch {
         Branch::Same => true,
         // A node that follows some spaces has no blocks. The next snapshot replaces all it has.
-        Branch::Newer => service.chain.head().is_none(),
+        Branch::Newer => services.chain.head().is_none(),
         Branch::Abandoned => false,
     }
 }
 
 async fn compare(
-    service: &PeerService,
+    services: &Services,
     peer: Peer,
     (theirs, mut is_proven): (&Header, bool),
     own: &CertifiedHeader,
 ) -> Branch {
-    let (diagnostics, block) = (&service.diagnostics, own.certificate.block);
+    let (diagnostics, block) = (&services.diagnostics, own.certificate.block);
     diagnostics.record_own_head(Some(block));
     // A peer changes its history only by a restart, so one answer for each connection is enough.
-    let is_in_doubt = !service.heads.contains(&peer)
+    let is_in_doubt = !services.heads.contains(&peer)
         || diagnostics.went_back().is_some()
-        || service.alarms.diverged().is_some();
+        || services.alarms.diverged().is_some();
     let mut branch = branch_of(theirs, &own.header);
     if branch == Branch::Same
         && theirs.height > own.header.height
         && is_in_doubt
-        && let Some(next) = block_beside(service, peer, own).await
+        && let Some(next) = block_beside(services, peer, own).await
     {
-        is_proven = check_head(&service.chain, &service.id.chain_id, &next);
+        is_proven = check_head(&services.chain, &services.id.chain_id, &next);
         branch = Branch::Newer;
     }
     if branch == Branch::Newer {
         // If the validators have changed on this node's branch, it cannot verify the other one.
-        let validators = service.chain.next_validators();
-        is_proven |= service.branches.record_claim(peer, block, &validators);
+        let validators = services.chain.next_validators();
+        is_proven |= services.branches.record_claim(peer, block, &validators);
         if is_proven {
             let height = own.header.height;
             diagnostics.set_went_back(WentBack { block, height });
@@ -97,12 +102,12 @@ fn branch_of(theirs: &Header, own: &Header) -> Branch {
 
 /// The peer's block of the next height, not verified, if its parent is not this node's last block.
 async fn block_beside(
-    service: &PeerService,
+    services: &Services,
     peer: Peer,
     own: &CertifiedHeader,
 ) -> Option<CertifiedHeader> {
     let height = own.header.height.next();
-    let answer = service.network.request(peer, Request::Light { height });
+    let answer = services.network.request(peer, Request::Light { height });
     let Ok(Response::Light(Some(payload))) = answer.await else {
         return None;
     };

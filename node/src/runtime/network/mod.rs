@@ -5,27 +5,23 @@ mod branches;
 mod budget;
 mod envelopes;
 mod gossip;
-mod peer_branches;
-pub mod peer_heads;
-mod peer_service;
 mod pictured;
 mod request_limiter;
 mod requests;
 
 pub use gossip::GossipThreads;
-pub use peer_branches::PeerBranches;
-pub use peer_service::PeerService;
 
 use crate::{
     replica::{Alarm, Input},
     runtime::{
-        clock,
         monitoring::{clocks::ClockOffset, instruments::DropReason},
+        services::{Services, peer_heads::check_head},
+        threads::clock,
     },
+    tasks,
 };
-use ledger::{block::CertifiedHeader, codec, units::Height};
-use p2p::{Event, Fault, Payload, Peer, Request, Response};
-use peer_heads::check_head;
+use ledger::{block::CertifiedHeader, codec, sorting, units::Height};
+use p2p::{Event, Fault, Gossip, Payload, Peer, Request, Response, Verdict};
 use request_limiter::RequestLimiter;
 use std::{
     collections::{BTreeSet, HashMap},
@@ -38,12 +34,11 @@ use tokio::{sync::mpsc, task::JoinHandle};
 const ASK_HEADS_EVERY: Duration = Duration::from_secs(1);
 /// In how many of these turns a validator that keeps up asks each peer once.
 const TURNS_FOR_ALL_PEERS: usize = 5;
-/// The maximum size of a header with its certificate.
 const HEAD_BYTES_MAX: usize = 64 << 10;
 
 /// Serves peers until the network stops.
 pub async fn serve(
-    service: Arc<PeerService>,
+    services: Arc<Services>,
     gossip: GossipThreads,
     mut events: mpsc::Receiver<Event>,
 ) {
@@ -51,29 +46,51 @@ pub async fn serve(
     let mut head_requests = HeadRequests::default();
     let mut interval = tokio::time::interval(ASK_HEADS_EVERY);
     interval.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-    let mut spreading = std::pin::pin!(approvals::spread(&service));
-    let mut keeping = std::pin::pin!(pictured::keep(&service));
-    let mut linking = std::pin::pin!(service.relay.follow_links());
+    let mut spreading = std::pin::pin!(approvals::spread(&services));
+    let mut keeping = std::pin::pin!(pictured::keep(&services));
+    let mut linking = std::pin::pin!(services.relay.follow_links());
     loop {
         tokio::select! {
             never = &mut linking => match never {},
             never = &mut keeping => match never {},
             never = &mut spreading => match never {},
             event = events.recv() => match event {
-                Some(event) => handle(&service, event, &gossip, &limiter, &mut head_requests),
+                Some(event) => handle(&services, event, &gossip, &limiter, &mut head_requests),
                 None => return,
             },
             _ = interval.tick() => {
-                let connected: BTreeSet<Peer> =
-                    service.network.peers().into_iter().map(|info| info.peer).collect();
-                service.heads.retain(&connected);
-                service.branches.retain(&connected);
-                let addresses: BTreeSet<_> =
+                let peers = services.network.peers().into_iter();
+                let connected: BTreeSet<Peer> = sorting::collect(peers.map(|info| info.peer));
+                services.heads.retain(&connected);
+                services.branches.retain(&connected);
+                let addresses: Vec<_> =
                     connected.iter().map(|peer| peer.public_key().address()).collect();
-                service.diagnostics.clocks.retain(|address| addresses.contains(address));
-                head_requests.ask_due(&service, connected);
+                services.diagnostics.clocks.retain(|address| addresses.contains(address));
+                head_requests.ask_due(&services, connected);
             }
         }
+    }
+}
+
+impl Services {
+    /// Whether neither this node nor the peer is on a branch that the chain has left.
+    fn listens_to(&self, peer: Peer) -> bool {
+        self.branches.admits(peer) && self.diagnostics.went_back().is_none()
+    }
+
+    /// Counts a message that goes no further, and tells the network whether its peer is at fault.
+    fn drop_gossip(&self, gossip: &Gossip, reason: DropReason) {
+        self.instruments.count_dropped(reason);
+        self.network
+            .verdict(gossip.id, gossip.from, verdict_of(reason));
+    }
+}
+
+/// No honest peer forwards what is malformed or forged. All else depends on how far a node is.
+const fn verdict_of(reason: DropReason) -> Verdict {
+    match reason {
+        DropReason::Malformed | DropReason::Forged => Verdict::Reject,
+        _ => Verdict::Ignore,
     }
 }
 
@@ -89,27 +106,27 @@ struct HeadRequests {
 
 impl HeadRequests {
     /// A validator that keeps up with the chain learns little from the answers, and asks only some.
-    fn ask_due(&mut self, service: &Arc<PeerService>, connected: BTreeSet<Peer>) {
+    fn ask_due(&mut self, services: &Arc<Services>, connected: BTreeSet<Peer>) {
         self.tasks.retain(|_, task| !task.is_finished());
-        let (height, [before, last]) = (service.chain.latest(), self.heights);
+        let (height, [before, last]) = (services.chain.latest(), self.heights);
         (self.heights, self.turn) = ([last, height], self.turn.wrapping_add(1));
-        let keeps_up = service.replica.is_voting()
+        let keeps_up = services.replica.is_voting()
             && height > before
-            && service.chain.highest_certified() <= height.next()
-            && service.heads.count() >= connected.len();
+            && services.chain.highest_certified() <= height.next()
+            && services.heads.count() >= connected.len();
         let turns = if keeps_up { TURNS_FOR_ALL_PEERS } else { 1 };
         for peer in connected.into_iter().skip(self.turn % turns).step_by(turns) {
-            self.ask(service, peer);
+            self.ask(services, peer);
         }
     }
 
-    fn ask(&mut self, service: &Arc<PeerService>, peer: Peer) {
+    fn ask(&mut self, services: &Arc<Services>, peer: Peer) {
         if self.tasks.get(&peer).is_none_or(JoinHandle::is_finished) {
-            let service = Arc::clone(service);
-            let task = tokio::spawn(async move {
-                ask_head(Arc::clone(&service), peer).await;
-                ask_absence(&service, peer).await;
-                ask_clock(&service, peer).await;
+            let services = Arc::clone(services);
+            let task = tasks::spawn(async move {
+                ask_head(Arc::clone(&services), peer).await;
+                ask_absence(&services, peer).await;
+                ask_clock(&services, peer).await;
             });
             self.tasks.insert(peer, task);
         }
@@ -117,7 +134,7 @@ impl HeadRequests {
 }
 
 fn handle(
-    service: &Arc<PeerService>,
+    services: &Arc<Services>,
     event: Event,
     gossip_threads: &GossipThreads,
     limiter: &Arc<RequestLimiter>,
@@ -126,59 +143,58 @@ fn handle(
     match event {
         Event::Connected { peer } => {
             tracing::info!(%peer, "connected");
-            service.diagnostics.set_had_peer();
-            head_requests.ask(service, peer);
+            services.diagnostics.set_had_peer();
+            head_requests.ask(services, peer);
         }
         Event::Disconnected { peer } => {
             tracing::info!(%peer, "disconnected");
-            service.heads.remove(&peer);
-            service.branches.remove(&peer);
+            services.heads.remove(&peer);
+            services.branches.remove(&peer);
             let gone = peer.public_key().address();
-            service.diagnostics.clocks.retain(|other| *other != gone);
-            service
+            services.diagnostics.clocks.retain(|other| *other != gone);
+            services
                 .replica
                 .input(Input::PeerDisconnected(peer.public_key()));
         }
         Event::WrongChain { peer, theirs } => {
             tracing::warn!(%peer, theirs, "a peer belongs to another chain");
-            service.diagnostics.set_met_other_chain();
+            services.diagnostics.set_met_other_chain();
         }
-        Event::Gossip(gossip) if !service.listens_to(gossip.from) => {
-            service.drop_gossip(&gossip, DropReason::OtherBranch);
+        Event::Gossip(gossip) if !services.listens_to(gossip.from) => {
+            services.drop_gossip(&gossip, DropReason::OtherBranch);
         }
-        Event::Gossip(gossip) => gossip_threads.enqueue(service, gossip),
+        Event::Gossip(gossip) => gossip_threads.enqueue(services, gossip),
         // The abandoned blocks have valid certificates, so a new node would take them for the chain's.
-        Event::Request { .. } if service.diagnostics.went_back().is_some() => {}
+        Event::Request { .. } if services.diagnostics.went_back().is_some() => {}
         Event::Request {
             from,
             request,
             reply,
         } => {
-            let (service, limiter) = (Arc::clone(service), Arc::clone(limiter));
+            let (services, limiter) = (Arc::clone(services), Arc::clone(limiter));
             // The network limits how many requests wait, in total and for each peer.
-            tokio::spawn(async move {
+            tasks::spawn(async move {
                 if let Some(permit) = limiter
-                    .wait(&service.chain, &service.network, from, &request)
+                    .wait(&services.chain, &services.network, from, &request)
                     .await
                     && reply.is_awaited()
                 {
-                    requests::answer(&service, from, request, reply, permit).await;
+                    requests::answer(&services, from, request, reply, permit).await;
                 }
             });
         }
     }
 }
 
-/// Asks a peer for its latest block.
-async fn ask_head(service: Arc<PeerService>, peer: Peer) {
-    let Ok(Response::Status(mut status)) = service.network.request(peer, Request::Status).await
+async fn ask_head(services: Arc<Services>, peer: Peer) {
+    let Ok(Response::Status(mut status)) = services.network.request(peer, Request::Status).await
     else {
         return;
     };
     let head = match &status.head {
         Some(head) => match codec::decode::<CertifiedHeader>(&head.0, HEAD_BYTES_MAX) {
             Ok(head) if head.header.hash() == head.certificate.block => Some(head),
-            _ => return service.network.penalize(peer, Fault::Malformed),
+            _ => return services.network.penalize(peer, Fault::Malformed),
         },
         None => None,
     };
@@ -188,30 +204,30 @@ async fn ask_head(service: Arc<PeerService>, peer: Peer) {
     // A peer at the genesis has nothing to prove.
     let proven = head
         .as_ref()
-        .is_none_or(|head| check_head(&service.chain, &service.id.chain_id, head));
+        .is_none_or(|head| check_head(&services.chain, &services.id.chain_id, head));
     let header = head.as_ref().map(|head| &head.header);
-    if !branches::can_follow(&service, peer, header, proven).await {
+    if !branches::can_follow(&services, peer, header, proven).await {
         // Its height would make this node believe that it is behind.
-        return service.heads.remove(&peer);
+        return services.heads.remove(&peer);
     }
     if let Some(evidence) = status.evidence.take() {
-        store_evidence(&service, peer, evidence);
+        store_evidence(&services, peer, evidence);
     }
     if proven {
-        service.chain.record_certified(height);
+        services.chain.record_certified(height);
         // Blocks of a newer protocol may not even decode, but their headers do.
-        let supported = service.upgrades.software.chain_protocol;
+        let supported = services.upgrades.software.chain_protocol;
         let needed = head.map_or(0, |head| head.header.protocol_version);
         if needed > supported {
-            service.alarms.raise(Alarm::NeedsUpgrade {
+            services.alarms.raise(Alarm::NeedsUpgrade {
                 height,
                 needed,
                 supported,
             });
         }
     }
-    service.heads.record(peer, *status);
-    service.replica.input(Input::PeerHead {
+    services.heads.record(peer, *status);
+    services.replica.input(Input::PeerHead {
         peer: peer.public_key(),
         height,
         block,
@@ -221,26 +237,27 @@ async fn ask_head(service: Arc<PeerService>, peer: Peer) {
 
 /// Asks a validator who is absent, if this node does not know it from the votes. An older program
 /// is not asked, and counts as one that does not know.
-async fn ask_absence(service: &PeerService, peer: Peer) {
+async fn ask_absence(services: &Services, peer: Peer) {
     let reporter = peer.public_key().address();
-    if service.absence.needs_report(&reporter)
-        && let Ok(Response::Absence(report)) = service.network.request(peer, Request::Absence).await
+    if services.absence.needs_report(&reporter)
+        && let Ok(Response::Absence(report)) =
+            services.network.request(peer, Request::Absence).await
     {
         let report = report.as_ref().map(|report| &report.0[..]);
-        if service.absence.record_report(reporter, report).is_err() {
-            service.network.penalize(peer, Fault::Malformed);
+        if services.absence.record_report(reporter, report).is_err() {
+            services.network.penalize(peer, Fault::Malformed);
         }
     }
 }
 
 /// Asks a validator for the time. An older program is not asked.
-async fn ask_clock(service: &PeerService, peer: Peer) {
-    let (key, clocks) = (peer.public_key(), &service.diagnostics.clocks);
-    if !clocks.is_due(&key.address()) || !service.chain.is_validator(&key) {
+async fn ask_clock(services: &Services, peer: Peer) {
+    let (key, clocks) = (peer.public_key(), &services.diagnostics.clocks);
+    if !clocks.is_due(&key.address()) || !services.chain.is_validator(&key) {
         return;
     }
     let asked = clock::now().unix;
-    if let Ok(Response::Clock(theirs)) = service.network.request(peer, Request::Clock).await
+    if let Ok(Response::Clock(theirs)) = services.network.request(peer, Request::Clock).await
         && let Some(offset) = ClockOffset::measure(theirs, asked, clock::now().unix)
     {
         clocks.record(key.address(), offset);
@@ -248,23 +265,18 @@ async fn ask_clock(service: &PeerService, peer: Peer) {
 }
 
 /// Stores evidence of double signing that a peer sent. If a key is used on two machines, often only one of them notices it.
-fn store_evidence(service: &Arc<PeerService>, peer: Peer, evidence: Payload) {
-    if service.evidence.newest().as_ref() == Some(&evidence.0) {
+fn store_evidence(services: &Arc<Services>, peer: Peer, evidence: Payload) {
+    if services.evidence.newest().as_ref() == Some(&evidence.0) {
         return;
     }
-    let service = Arc::clone(service);
+    let services = Arc::clone(services);
     // On a blocking thread, since it may write to disk.
-    tokio::task::spawn_blocking(move || {
-        let PeerService {
-            id, chain, alarms, ..
-        } = &*service;
-        let above = service.branches.repeated_up_to(peer);
-        let stored =
-            service
-                .evidence
-                .store_from_peer(&evidence.0, above, chain, id.chain_id, alarms);
+    drop(tasks::spawn_blocking(move || {
+        let (folder, chain, id) = (&services.evidence, &services.chain, services.id.chain_id);
+        let above = services.branches.repeated_up_to(peer);
+        let stored = folder.store_from_peer(&evidence.0, above, chain, id, &services.alarms);
         if stored.is_err() {
-            service.network.penalize(peer, Fault::Malformed);
+            services.network.penalize(peer, Fault::Malformed);
         }
-    });
+    }));
 }

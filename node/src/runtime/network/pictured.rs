@@ -1,21 +1,22 @@
 //! Fetches the transactions that other nodes have reported for a picture and that this one lacks,
 //! so that any single node can export the whole picture. Also saves them.
 
-use super::PeerService;
-use crate::{handle::TransactionStatus, runtime::transactions::pictured::CommittedReport};
+use crate::{
+    handle::TransactionStatus,
+    runtime::{services::Services, transactions::pictured::CommittedReport},
+    tasks::spawn_blocking,
+};
 use futures_util::{StreamExt, stream};
 use ledger::{
     hash::TxId,
     picture::TxIdPrefix,
+    sorting,
     transaction::{SignedTransaction, VerifiedTransaction, verify_batch},
     units::Height,
 };
 use p2p::{BODIES_ASKED_MAX, Peer, Request, Response};
 use std::{collections::BTreeSet, convert::Infallible, sync::Arc, time::Duration};
-use tokio::{
-    task::spawn_blocking,
-    time::{sleep, timeout},
-};
+use tokio::time::{sleep, timeout};
 
 /// By then most transactions are in a block, and are neither fetched nor written.
 const CHECK_EVERY: Duration = Duration::from_millis(200);
@@ -28,31 +29,31 @@ const OTHER_PEERS_MAX: usize = 3;
 const BLOCKS_BEHIND_MAX: u64 = 100;
 
 /// Runs until the future is dropped.
-pub async fn keep(service: &Arc<PeerService>) -> Infallible {
+pub async fn keep(services: &Arc<Services>) -> Infallible {
     tokio::select! {
-        never = fetch_all(service) => never,
-        never = save(service) => never,
+        never = fetch_all(services) => never,
+        never = save(services) => never,
     }
 }
 
-async fn save(service: &Arc<PeerService>) -> Infallible {
+async fn save(services: &Arc<Services>) -> Infallible {
     loop {
-        service.pictured.is_unsaved().await;
+        services.pictured.is_unsaved().await;
         sleep(CHECK_EVERY).await;
-        let service = Arc::clone(service);
-        let _ =
-            spawn_blocking(move || service.pictured.save(service.snapshots.oldest_height())).await;
+        let services = Arc::clone(services);
+        let _ = spawn_blocking(move || services.pictured.save(services.snapshots.oldest_height()))
+            .await;
     }
 }
 
-async fn fetch_all(service: &Arc<PeerService>) -> Infallible {
+async fn fetch_all(services: &Arc<Services>) -> Infallible {
     loop {
-        service.pictured.has_reports().await;
+        services.pictured.has_reports().await;
         sleep(CHECK_EVERY).await;
-        let reports = service.pictured.take_reports();
-        if service.chain.highest_certified() <= service.chain.latest().after(BLOCKS_BEHIND_MAX) {
+        let reports = services.pictured.take_reports();
+        if services.chain.highest_certified() <= services.chain.latest().after(BLOCKS_BEHIND_MAX) {
             let fetch = |report| async {
-                let _ = timeout(PAGE_TIMEOUT, fetch_page(service, report)).await;
+                let _ = timeout(PAGE_TIMEOUT, fetch_page(services, report)).await;
             };
             stream::iter(reports)
                 .for_each_concurrent(PAGES_AT_ONCE, fetch)
@@ -62,47 +63,44 @@ async fn fetch_all(service: &Arc<PeerService>) -> Infallible {
 }
 
 /// The ids on a page that neither waited here nor are in a block.
-fn lacking(service: &PeerService, (page, own): &CommittedReport) -> Option<BTreeSet<TxId>> {
+fn lacking(services: &Services, (page, own): &CommittedReport) -> Option<BTreeSet<TxId>> {
     let report = page.report()?;
     let is_committed = |id: &TxId| {
         matches!(
-            service.backend.transaction(id),
+            services.transactions.status(id),
             TransactionStatus::Committed(_)
         )
     };
     let ids = report.from_clients.iter().chain(&report.from_other_nodes);
     let ids = ids.filter(|id| !own.contains(&TxIdPrefix::from(*id)) && !is_committed(id));
     let prefixes = report.from_validators.iter().filter(|prefix| {
-        !own.contains(prefix) && service.chain.transaction_id(&prefix.to_string()).is_err()
+        !own.contains(prefix) && services.chain.transaction_id(&prefix.to_string()).is_err()
     });
-    Some(
-        ids.copied()
-            .chain(prefixes.map(TxIdPrefix::padded))
-            .collect(),
-    )
+    let padded = prefixes.map(TxIdPrefix::padded);
+    Some(sorting::collect(ids.copied().chain(padded)))
 }
 
-async fn fetch_page(service: &Arc<PeerService>, report: CommittedReport) -> Option<()> {
+async fn fetch_page(services: &Arc<Services>, report: CommittedReport) -> Option<()> {
     let (height, reporter) = (
         report.0.report()?.height,
         Peer::from_public_key(&report.0.signed().transaction.sender)?,
     );
-    let shared = Arc::clone(service);
+    let shared = Arc::clone(services);
     let mut wanted = spawn_blocking(move || lacking(&shared, &report))
         .await
         .ok()??;
-    let kept = service
+    let kept = services
         .pictured
         .get(&Vec::from_iter(wanted.iter().copied()));
-    keep_wanted(service, height, &mut wanted, kept);
-    let others = service.network.peers().into_iter().map(|info| info.peer);
+    keep_wanted(services, height, &mut wanted, kept);
+    let others = services.network.peers().into_iter().map(|info| info.peer);
     let others = others
         .filter(|peer| *peer != reporter)
         .take(OTHER_PEERS_MAX);
     for peer in Vec::from_iter([reporter].into_iter().chain(others)) {
         while !wanted.is_empty()
-            && let Some(found) = request(service, peer, &wanted).await
-            && keep_wanted(service, height, &mut wanted, found)
+            && let Some(found) = request(services, peer, &wanted).await
+            && keep_wanted(services, height, &mut wanted, found)
         {}
     }
     if !wanted.is_empty() {
@@ -112,16 +110,19 @@ async fn fetch_page(service: &Arc<PeerService>, report: CommittedReport) -> Opti
 }
 
 async fn request(
-    service: &PeerService,
+    services: &Services,
     peer: Peer,
     wanted: &BTreeSet<TxId>,
 ) -> Option<Vec<VerifiedTransaction>> {
     let ids = wanted.iter().copied().take(BODIES_ASKED_MAX).collect();
-    let Ok(Response::Bodies(bodies)) = service.network.request(peer, Request::Bodies { ids }).await
+    let Ok(Response::Bodies(bodies)) = services
+        .network
+        .request(peer, Request::Bodies { ids })
+        .await
     else {
         return None;
     };
-    let chain = service.id.chain_id;
+    let chain = services.id.chain_id;
     let verify = move || {
         let claims = bodies
             .iter()
@@ -136,7 +137,7 @@ async fn request(
 
 /// Returns whether any was kept.
 fn keep_wanted(
-    service: &PeerService,
+    services: &Services,
     height: Height,
     wanted: &mut BTreeSet<TxId>,
     found: Vec<VerifiedTransaction>,
@@ -145,7 +146,7 @@ fn keep_wanted(
     for transaction in found {
         let id = transaction.id();
         if wanted.remove(&id) || wanted.remove(&TxIdPrefix::from(&id).padded()) {
-            has_kept |= service.pictured.add_fetched(height, transaction);
+            has_kept |= services.pictured.add_fetched(height, transaction);
         }
     }
     has_kept

@@ -79,7 +79,6 @@ impl EnvelopeSender {
         }
     }
 
-    /// Sends the waiting transactions.
     pub fn send(&mut self) {
         if self.waiting.is_empty() {
             return;

@@ -4,20 +4,20 @@
 
 mod effects;
 mod envelopes;
-pub mod evidence;
 mod fetch;
-pub mod journal;
 mod queue;
-mod replica_handle;
 
-pub use super::clock::now;
-pub use effects::{EffectHandler, Owners};
-pub use replica_handle::{ReplicaHandle, ReplicaRequest, ReportAccepted};
+pub use effects::EffectHandler;
 
-use crate::replica::{ConsensusError, Effect, Input, Replica};
-use journal::DiskJournal;
+use crate::{
+    replica::{ConsensusError, Effect, Input, Replica},
+    runtime::{
+        services::replica_handle::{ReplicaRequest, WAITING_MAX},
+        storage::journal::DiskJournal,
+        threads::clock::now,
+    },
+};
 use queue::{RequestQueue, Submission};
-use replica_handle::WAITING_MAX;
 use std::{
     sync::{
         Arc,
@@ -52,7 +52,7 @@ impl ReplicaThread {
         effects: EffectHandler,
         stop: Arc<AtomicBool>,
     ) -> Self {
-        journal.measure(&effects.owners.instruments);
+        journal.measure(&effects.services.instruments);
         journal.overlap_commits();
         Self {
             replica,
@@ -78,7 +78,7 @@ impl ReplicaThread {
             self.effects.envelopes.send_due(now);
             self.publish_obstacles(now);
             let due = self.effects.timers.first().into_iter();
-            let due = due.chain(self.effects.owners.relay.tick());
+            let due = due.chain(self.effects.services.relay.tick());
             let due = due.chain(self.effects.envelopes.next_due()).min();
             let wait = due.map_or(POLL_INTERVAL, |at| {
                 at.saturating_duration_since(now).min(POLL_INTERVAL)
@@ -98,9 +98,9 @@ impl ReplicaThread {
             return;
         }
         self.next_check = now + POLL_INTERVAL;
-        let stalled = self.effects.owners.chain.stalled().is_some();
+        let stalled = self.effects.services.chain.stalled().is_some();
         let waiting = stalled.then(|| self.replica.waiting_for()).flatten();
-        let handle = &self.effects.owners.replica;
+        let handle = &self.effects.services.replica;
         handle.set_waiting_for(waiting);
         handle.set_not_voting(self.replica.why_not_voting());
     }
@@ -185,14 +185,14 @@ impl ReplicaThread {
 
     fn apply(&mut self, effects: Vec<Effect>) -> Result<(), ConsensusError> {
         self.journal.finish_commit()?;
-        let handle = self.effects.owners.replica.clone();
+        let handle = self.effects.services.replica.clone();
         // Set the round before a new height is published. Otherwise votes for its first round would be compared with a later round of the
         // last height.
         handle.set_round(self.replica.round());
         for effect in effects {
             self.effects.apply(effect);
         }
-        self.effects.owners.relay.route(|_, _| ());
+        self.effects.services.relay.route(|_, _| ());
         handle.set_mempool_count(self.replica.mempool().count());
         handle.set_voting(self.replica.is_voting());
         Ok(())

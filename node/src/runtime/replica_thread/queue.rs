@@ -1,7 +1,9 @@
 //! Orders the requests that wait for the replica's thread: consensus first, then transactions and queries.
 
-use crate::replica::{Answers, Input, message::Message};
-use crate::runtime::replica_thread::ReplicaRequest;
+use crate::{
+    replica::{Answers, Input, message::Message},
+    runtime::services::replica_handle::ReplicaRequest,
+};
 use ledger::transaction::VerifiedTransaction;
 use std::{
     collections::VecDeque,
@@ -69,9 +71,6 @@ impl RequestQueue {
     }
 
     /// Returns the next request, if one arrives within the given time.
-    ///
-    /// # Errors
-    /// The channel's errors.
     pub fn next(&mut self, within: Duration) -> Result<ReplicaRequest, RecvTimeoutError> {
         self.receive();
         match self.pop() {

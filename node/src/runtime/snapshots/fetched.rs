@@ -42,7 +42,6 @@ impl SnapshotService {
         loaded
     }
 
-    /// Starts the threads that write fetched chunks.
     pub fn start_chunk_writer(&self) -> Result<ChunkWriter, StoreError> {
         ChunkWriter::start(&self.store)
     }

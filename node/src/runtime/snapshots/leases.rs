@@ -7,9 +7,11 @@
 //! At most [`SNAPSHOTS_MAX`] leased snapshots are kept: those that were asked for last. A peer that fetches a snapshot sends many
 //! requests a second. An attacker would have to send more, from as many identities. There are at most [`HOLDERS_MAX`] holders.
 
+use ledger::sorting;
 use snapshot::manifest::ManifestId;
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::{BTreeSet, HashMap},
+    hash::Hash,
     time::{Duration, Instant},
 };
 
@@ -20,21 +22,20 @@ pub const SNAPSHOTS_MAX: usize = 8;
 /// The maximum number of leases; more than a node has peers.
 const HOLDERS_MAX: usize = 256;
 
-/// The leases of holders of type `P`.
 #[derive(Debug)]
 pub struct Leases<P> {
     /// The snapshot that each holder asked for last, and when.
-    by_holder: BTreeMap<P, (ManifestId, Instant)>,
+    by_holder: HashMap<P, (ManifestId, Instant)>,
 }
 
 impl<P> Default for Leases<P> {
     fn default() -> Self {
-        let by_holder = BTreeMap::new();
+        let by_holder = HashMap::new();
         Self { by_holder }
     }
 }
 
-impl<P: Clone + Ord> Leases<P> {
+impl<P: Clone + Eq + Hash> Leases<P> {
     /// Renews a holder's lease, or moves it to another snapshot.
     pub fn renew(&mut self, holder: P, snapshot: ManifestId, now: Instant) {
         self.by_holder
@@ -51,7 +52,6 @@ impl<P: Clone + Ord> Leases<P> {
         self.by_holder.insert(holder, (snapshot, now));
     }
 
-    /// The snapshot that a holder asked for last.
     pub fn snapshot_of(&self, holder: &P) -> Option<ManifestId> {
         self.by_holder.get(holder).map(|(snapshot, _)| *snapshot)
     }
@@ -66,7 +66,6 @@ impl<P: Clone + Ord> Leases<P> {
             .min()
     }
 
-    /// The leased snapshots that must be kept.
     pub fn leased(&self, now: Instant) -> BTreeSet<ManifestId> {
         let mut asked_at: Vec<(Instant, ManifestId)> = self
             .by_holder
@@ -74,7 +73,7 @@ impl<P: Clone + Ord> Leases<P> {
             .filter(|(_, asked_at)| now.duration_since(*asked_at) < LEASE)
             .map(|(snapshot, asked_at)| (*asked_at, *snapshot))
             .collect();
-        asked_at.sort_unstable_by(|a, b| b.cmp(a));
+        sorting::by(&mut asked_at, |a, b| b.cmp(a));
         let mut leased = BTreeSet::new();
         for (_, snapshot) in asked_at {
             if leased.len() < SNAPSHOTS_MAX {

@@ -14,10 +14,12 @@ mod old_states;
 mod serving;
 
 use super::{
-    background,
-    jobs::{Job, Jobs},
     lock,
-    monitoring::metrics::SnapshotFigures,
+    monitoring::{
+        jobs::{Job, Jobs},
+        metrics::SnapshotFigures,
+    },
+    threads::background,
 };
 use crate::{
     config::Snapshots as Limits,
@@ -99,7 +101,7 @@ pub fn snapshot_info(manifest: &Manifest, new_bytes: u64) -> Snapshot {
 }
 
 /// Who is fetching a snapshot.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Holder {
     Peer(Peer),
     /// All clients of the HTTP interface.
@@ -116,9 +118,6 @@ struct Order {
 impl SnapshotService {
     /// Opens the service for a store, and starts the thread that writes snapshots. The thread ends after the last reference to the
     /// service is dropped and the snapshot being written is complete. The store must not be opened again before that.
-    ///
-    /// # Errors
-    /// If the thread cannot be started.
     pub fn start(
         store: Store,
         written_file: PathBuf,
@@ -297,9 +296,8 @@ impl SnapshotService {
         Ok(info)
     }
 
-    /// Records how many bytes a snapshot has added to the disk.
     fn record_size(&self, manifest: &Manifest, new_bytes: u64) {
-        let kept: BTreeSet<Hash> = self.store.manifests().iter().map(|m| m.id().0).collect();
+        let kept: Vec<Hash> = self.store.manifests().iter().map(|m| m.id().0).collect();
         let bytes = {
             let mut written = self.written();
             written.insert(manifest.id().0, new_bytes);
@@ -370,7 +368,6 @@ impl SnapshotService {
         }
     }
 
-    /// Reports damage that was found on disk.
     fn report_damage(&self) {
         for what in self.store.take_damage_reports() {
             self.is_damaged.store(true, Ordering::Relaxed);

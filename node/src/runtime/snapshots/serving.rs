@@ -40,14 +40,12 @@ impl SnapshotService {
         kept.map(|m| m.height()).min().unwrap_or_default()
     }
 
-    /// The certified header of the snapshot at a height.
     pub fn header(&self, height: Height) -> Option<CertifiedHeader> {
         let manifests = self.store.manifests();
         let found = manifests.iter().find(|m| m.height() == height);
         found.map(|manifest| manifest.certified())
     }
 
-    /// The encoded manifest of the snapshot at a height, for a client.
     pub fn manifest_at(&self, height: Height) -> Result<Vec<u8>, ReadError> {
         Ok(self.manifest_for_client(height)?.encode())
     }
@@ -74,7 +72,6 @@ impl SnapshotService {
         Ok(manifest)
     }
 
-    /// An encoded manifest, for a peer.
     pub fn manifest_for_peer(&self, peer: Peer, id: ManifestId) -> Option<Vec<u8>> {
         let manifest = self.store.read_manifest(&id).ok()?;
         self.leases().renew(Holder::Peer(peer), id, Instant::now());

@@ -4,7 +4,6 @@
 //! never replaced. Instead the node starts over from its folder, which is the same path as after a crash.
 
 use super::{
-    SyncContext,
     fetch::{FetchRequest, fetch},
     join::{POLL_INTERVAL, store_snapshot},
     plan::{LAG_MIN, snapshot_height_min},
@@ -13,7 +12,7 @@ use super::{
 use crate::{
     config::{Sync as SyncConfig, SyncMode},
     replica::NotVoting,
-    runtime::NodeError,
+    runtime::{NodeError, services::Services},
 };
 use ::snapshot::scope::Scope;
 use ledger::units::Height;
@@ -36,20 +35,18 @@ const RETRY_AFTER: Duration = Duration::from_secs(30);
 
 /// Catches up before the replica starts, on a node that is configured to use snapshots: waits a moment for peers to offer a newer
 /// snapshot, and fetches it. Returns whether the node should start over from it.
-///
-/// # Errors
-/// [`NodeError`] if the disk fails.
 pub async fn before_start(
-    context: &Arc<SyncContext>,
+    services: &Arc<Services>,
     sync: &SyncConfig,
     configured: usize,
     mut stopping: watch::Receiver<bool>,
 ) -> Result<bool, NodeError> {
     let begun = Instant::now();
     while begun.elapsed() < WAIT_FOR_OFFERS {
-        let histories = context.heads.histories();
-        if let Some(height_min) = snapshot_height_min(Some(1), context.chain.latest(), &histories) {
-            return fetch_in_time(context, sync, height_min, stopping).await;
+        let histories = services.heads.histories();
+        if let Some(height_min) = snapshot_height_min(Some(1), services.chain.latest(), &histories)
+        {
+            return fetch_in_time(services, sync, height_min, stopping).await;
         }
         if configured > 0 && histories.len() >= configured {
             break;
@@ -64,13 +61,13 @@ pub async fn before_start(
 
 /// Like [`fetch_ahead`], but gives up after [`FETCH_BEFORE_START_MAX`].
 async fn fetch_in_time(
-    context: &Arc<SyncContext>,
+    services: &Arc<Services>,
     sync: &SyncConfig,
     height_min: Height,
     mut stopping: watch::Receiver<bool>,
 ) -> Result<bool, NodeError> {
     let (give_up, given_up) = watch::channel(false);
-    let mut fetching = pin!(fetch_ahead(context, sync, height_min, given_up));
+    let mut fetching = pin!(fetch_ahead(services, sync, height_min, given_up));
     tokio::select! {
         is_ahead = &mut fetching => return is_ahead,
         () = tokio::time::sleep(FETCH_BEFORE_START_MAX) => {
@@ -84,17 +81,14 @@ async fn fetch_in_time(
 
 /// Catches up while the replica runs: when the node is so far behind that a snapshot is faster than blocks, fetches one. Returns when the
 /// node should start over, from a snapshot in its store or to vote. Otherwise it does not return.
-///
-/// # Errors
-/// [`NodeError`] if the disk fails.
 pub async fn while_running(
-    context: &Arc<SyncContext>,
+    services: &Arc<Services>,
     sync: &SyncConfig,
     mut stopping: watch::Receiver<bool>,
 ) -> Result<(), NodeError> {
     // This also applies in snapshot mode, since a running node is always a few blocks behind.
     let lag_min = (sync.mode != SyncMode::Blocks).then_some(LAG_MIN);
-    let start = context.chain.latest();
+    let start = services.chain.latest();
     loop {
         let stopped = async {
             let _ = stopping.wait_for(|stop| *stop).await;
@@ -107,21 +101,23 @@ pub async fn while_running(
             // The caller stops too, and drops this future.
             return std::future::pending().await;
         }
-        let why_not_voting = context.replica.why_not_voting();
-        if votes_after_restart(start, context.chain.latest(), why_not_voting.as_ref()) {
+        let why_not_voting = services.replica.why_not_voting();
+        if votes_after_restart(start, services.chain.latest(), why_not_voting.as_ref()) {
             tracing::info!(
                 "starting over to vote at the next height, for which the write-ahead log has what this node has signed"
             );
             return Ok(());
         }
-        let lag_min = lag_min.filter(|_| !is_with_validators(context));
-        let Some(height_min) =
-            snapshot_height_min(lag_min, context.chain.latest(), &context.heads.histories())
-        else {
-            context.diagnostics.set_no_snapshot(None);
+        let lag_min = lag_min.filter(|_| !is_with_validators(services));
+        let Some(height_min) = snapshot_height_min(
+            lag_min,
+            services.chain.latest(),
+            &services.heads.histories(),
+        ) else {
+            services.diagnostics.set_no_snapshot(None);
             continue;
         };
-        if fetch_ahead(context, sync, height_min, stopping.clone()).await? {
+        if fetch_ahead(services, sync, height_min, stopping.clone()).await? {
             return Ok(());
         }
         // The blocks were faster, or no peer sent a snapshot. That costs only time.
@@ -132,11 +128,11 @@ pub async fn while_running(
 /// Whether the validators are near this node's height. Anybody can offer a snapshot far ahead, and
 /// a failed attempt to fetch it delays the next one. Proof of a far height outweighs the validators'
 /// word, because this node's set may be out of date.
-fn is_with_validators(context: &SyncContext) -> bool {
-    context.chain.newest_state().is_some_and(|state| {
-        let (far, own) = (state.height().after(LAG_MIN), context.network.local());
-        let heads = &context.heads;
-        context.chain.highest_certified() < far
+fn is_with_validators(services: &Services) -> bool {
+    services.chain.newest_state().is_some_and(|state| {
+        let (far, own) = (state.height().after(LAG_MIN), services.network.local());
+        let heads = &services.heads;
+        services.chain.highest_certified() < far
             && heads.is_quorum_below(far, state.next_validators(), own)
     })
 }
@@ -153,30 +149,31 @@ fn votes_after_restart(start: Height, latest: Height, why_not: Option<&NotVoting
 /// Fetches the changes from this node's last snapshot to one at `height_min` or above. Returns whether that is ahead of the blocks
 /// executed by then.
 async fn fetch_ahead(
-    context: &Arc<SyncContext>,
+    services: &Arc<Services>,
     sync: &SyncConfig,
     height_min: Height,
     stopping: watch::Receiver<bool>,
 ) -> Result<bool, NodeError> {
-    let trust = trust::for_node_with_state(context, sync.trust, height_min, stopping.clone()).await;
+    let trust =
+        trust::for_node_with_state(services, sync.trust, height_min, stopping.clone()).await;
     let Some(trust) = trust else {
         return Ok(false);
     };
-    tracing::info!(own = %context.chain.latest(), snapshots_from = %trust.height_min, "this node is far behind: fetching a newer snapshot");
+    tracing::info!(own = %services.chain.latest(), snapshots_from = %trust.height_min, "this node is far behind: fetching a newer snapshot");
     let request = FetchRequest {
         trust,
         scope: Scope::Whole,
-        previous: context.snapshots.loaded(),
+        previous: services.snapshots.loaded(),
     };
-    let fetched = fetch(context, request, stopping).await?;
+    let fetched = fetch(services, request, stopping).await?;
     let Some(fetched) = fetched else {
         return Ok(false);
     };
-    let (state, _) = store_snapshot(context, fetched)?;
-    let is_ahead = state.height() > context.chain.latest();
+    let (state, _) = store_snapshot(services, fetched)?;
+    let is_ahead = state.height() > services.chain.latest();
     if !is_ahead {
         // Otherwise the target is removed after the node has started over.
-        context.snapshots.clear_sync_target()?;
+        services.snapshots.clear_sync_target()?;
     }
     Ok(is_ahead)
 }

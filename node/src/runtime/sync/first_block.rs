@@ -4,10 +4,9 @@
 //! with this node's key. Nodes ask each other for the block, and collect signatures until they have a
 //! quorum. Then the restored state becomes an ordinary snapshot.
 
-use super::SyncContext;
 use crate::{
     past::{Past, first_state},
-    runtime::NodeError,
+    runtime::{NodeError, services::Services},
 };
 use futures_util::future::join_all;
 use ledger::{
@@ -25,21 +24,21 @@ const FAILED: &str = "cannot use the restored state; run `tintype restore` again
 /// Waits for a quorum, and writes the first snapshot. Returns false if the chain has gone on, and no
 /// peer has its first block: then this node joins like a new one.
 pub async fn certify(
-    context: &SyncContext,
+    services: &Services,
     past: &Past,
     state_file: &Path,
 ) -> Result<bool, NodeError> {
     let mut first = past.first_block().map_err(NodeError::os(FAILED))?;
     let (height, mut logged) = (first.header.height, String::new());
     loop {
-        let has_gone_on = context.chain.highest_certified() > height;
+        let has_gone_on = services.chain.highest_certified() > height;
         let ask = |peer| {
             timeout(
                 ANSWER_TIMEOUT,
-                context.network.request(peer, Request::Light { height }),
+                services.network.request(peer, Request::Light { height }),
             )
         };
-        for answer in join_all(context.network.peers().iter().map(|info| ask(info.peer))).await {
+        for answer in join_all(services.network.peers().iter().map(|info| ask(info.peer))).await {
             if let Ok(Ok(Response::Light(Some(bytes)))) = answer
                 && let Ok(theirs) = LightBlock::decode(&bytes.0)
                 && add_signatures(&mut first, &theirs)
@@ -49,8 +48,8 @@ pub async fn certify(
                     .map_err(NodeError::os(FAILED))?;
             }
         }
-        let lacking = lacking(context, &first);
-        context.diagnostics.set_no_snapshot(lacking.as_deref());
+        let lacking = lacking(services, &first);
+        services.diagnostics.set_no_snapshot(lacking.as_deref());
         match lacking {
             None => break,
             Some(_) if has_gone_on => return Ok(false),
@@ -63,7 +62,7 @@ pub async fn certify(
         sleep(ASK_EVERY).await;
     }
     let state = first_state::read(state_file, &first.header).map_err(NodeError::os(FAILED))?;
-    let written = context.snapshots.take_now(state, first.certified()).await;
+    let written = services.snapshots.take_now(state, first.certified()).await;
     written.map_err(|error| NodeError::Sync(error.to_string()))?;
     remove_file(state_file)?;
     tracing::info!(%height, "a quorum has signed the first block of the restored chain");
@@ -97,15 +96,15 @@ fn add_signatures(own: &mut LightBlock, theirs: &LightBlock) -> bool {
 }
 
 /// Names the validators that have not signed. `None` if a quorum has.
-fn lacking(context: &SyncContext, first: &LightBlock) -> Option<String> {
+fn lacking(services: &Services, first: &LightBlock) -> Option<String> {
     let signatures = &first.certificate.signatures;
-    let (signed, absent): (Vec<_>, Vec<_>) = context.id.genesis.validators.iter().partition(|v| {
+    let (signed, absent): (Vec<_>, Vec<_>) = services.id.genesis.validators.iter().partition(|v| {
         signatures
             .iter()
             .any(|s| s.validator == v.public_key.address())
     });
     let names: Vec<&str> = absent.iter().map(|v| v.name.as_str()).collect();
     (!first.validators.is_quorum(Power(signed.iter().map(|v| v.power.0).sum()))).then(|| {
-        format!("the restored chain begins when a quorum is up, and still lacks {}; all must have the chain id {}", names.join(", "), context.id.chain_id)
+        format!("the restored chain begins when a quorum is up, and still lacks {}; all must have the chain id {}", names.join(", "), services.id.chain_id)
     })
 }

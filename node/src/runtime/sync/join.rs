@@ -4,14 +4,13 @@
 //! After a crash before the block log is reset, the folder has a complete snapshot, and the next start continues from it.
 
 use super::{
-    SyncContext,
     fetch::{FetchRequest, FetchedSnapshot, fetch},
     plan::{JoinConditions, Plan, plan},
     trust,
 };
 use crate::{
     config::{Sync as SyncConfig, SyncMode},
-    runtime::{NodeError, recovery::FIRST_SNAPSHOT_MISSING},
+    runtime::{NodeError, services::Services, storage::recovery::FIRST_SNAPSHOT_MISSING},
 };
 use ::snapshot::{manifest::LoadedSnapshot, scope::Scope};
 use ledger::{block::CertifiedHeader, state::State};
@@ -27,33 +26,28 @@ pub const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// How long a node waits before it searches again for a snapshot that it cannot do without.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How a new node gets its state.
 #[expect(clippy::large_enum_variant, reason = "a node joins once")]
 pub enum JoinResult {
     /// A state was fetched. The header belongs to its last block.
     State(State, Box<CertifiedHeader>),
     /// The node executes all blocks from the genesis on, for this reason.
     FromGenesis(&'static str),
-    /// The node was stopped meanwhile.
     Stopped,
 }
 
 /// Gets a state for a node that has none. If the chain continues another network, this waits until a peer has a snapshot.
-///
-/// # Errors
-/// [`NodeError`] if the disk fails.
 pub async fn join(
-    context: &Arc<SyncContext>,
+    services: &Arc<Services>,
     sync: &SyncConfig,
     configured: usize,
     mut stopping: watch::Receiver<bool>,
 ) -> Result<JoinResult, NodeError> {
     loop {
-        let why = match try_to_join(context, sync, configured, stopping.clone()).await? {
+        let why = match try_to_join(services, sync, configured, stopping.clone()).await? {
             JoinResult::FromGenesis(why) => why,
             result => return Ok(result),
         };
-        if context.id.genesis.continues.is_none() {
+        if services.id.genesis.continues.is_none() {
             tracing::info!(why, "starting from the genesis and executing all blocks");
             if sync.trust.is_some() {
                 tracing::info!(
@@ -63,7 +57,7 @@ pub async fn join(
             }
             return Ok(JoinResult::FromGenesis(why));
         }
-        context
+        services
             .diagnostics
             .set_no_snapshot(Some(FIRST_SNAPSHOT_MISSING));
         tokio::select! {
@@ -74,7 +68,7 @@ pub async fn join(
 }
 
 async fn try_to_join(
-    context: &Arc<SyncContext>,
+    services: &Arc<Services>,
     sync: &SyncConfig,
     configured: usize,
     mut stopping: watch::Receiver<bool>,
@@ -82,21 +76,21 @@ async fn try_to_join(
     let begun = Instant::now();
     // The genesis of a chain that continues another one gives no state to execute blocks on.
     let mode = match sync.mode {
-        SyncMode::Blocks if context.id.genesis.continues.is_some() => SyncMode::Snapshot,
+        SyncMode::Blocks if services.id.genesis.continues.is_some() => SyncMode::Snapshot,
         mode => mode,
     };
     loop {
         let conditions = JoinConditions {
-            peers: context.heads.count(),
-            offering: context.heads.count_offering(),
+            peers: services.heads.count(),
+            offering: services.heads.count_offering(),
             configured,
-            alone: matches!(context.id.genesis.validators.as_slice(), [one] if one.public_key == context.id.public_key),
+            alone: matches!(services.id.genesis.validators.as_slice(), [one] if one.public_key == services.id.public_key),
             waited: begun.elapsed(),
         };
         match plan(mode, conditions) {
             Plan::Snapshot => break,
             Plan::Blocks(why) => {
-                context.snapshots.clear_sync_target()?;
+                services.snapshots.clear_sync_target()?;
                 return Ok(JoinResult::FromGenesis(why));
             }
             Plan::Wait => {}
@@ -107,19 +101,19 @@ async fn try_to_join(
         }
     }
     tracing::info!("fetching a snapshot");
-    let trust = trust::for_new_node(context, sync.trust, stopping.clone()).await?;
+    let trust = trust::for_new_node(services, sync.trust, stopping.clone()).await?;
     let Some(trust) = trust else {
         return Ok(JoinResult::Stopped);
     };
     let request = FetchRequest {
         trust,
         scope: Scope::Whole,
-        previous: context.snapshots.loaded(),
+        previous: services.snapshots.loaded(),
     };
-    let fetched = fetch(context, request, stopping.clone()).await?;
+    let fetched = fetch(services, request, stopping.clone()).await?;
     match fetched {
         Some(fetched) => {
-            let (state, certified) = store_snapshot(context, fetched)?;
+            let (state, certified) = store_snapshot(services, fetched)?;
             Ok(JoinResult::State(state, Box::new(certified)))
         }
         None if *stopping.borrow() => Ok(JoinResult::Stopped),
@@ -131,7 +125,7 @@ async fn try_to_join(
 
 /// Makes a fetched snapshot this node's own. Its chunks are on disk already, and the manifest is written last.
 pub fn store_snapshot(
-    context: &SyncContext,
+    services: &Services,
     fetched: FetchedSnapshot,
 ) -> Result<(State, CertifiedHeader), NodeError> {
     let FetchedSnapshot {
@@ -144,10 +138,10 @@ pub fn store_snapshot(
         .map_err(|e| NodeError::Sync(e.to_string()))?;
     let certified = manifest.certified();
     // It links the validators that this node knew to the present ones, also after it is deleted.
-    if *manifest.validators() != context.chain.next_validators() {
-        context.chain.kept_headers.keep(&manifest.light_block())?;
+    if *manifest.validators() != services.chain.next_validators() {
+        services.chain.kept_headers.keep(&manifest.light_block())?;
     }
-    context.snapshots.add_fetched(snapshot, bytes)?;
+    services.snapshots.add_fetched(snapshot, bytes)?;
     drop(pin);
     Ok((state, certified))
 }

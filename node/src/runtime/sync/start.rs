@@ -2,7 +2,7 @@
 //! seconds, and would need as much memory again as a fetched state.
 
 use super::{
-    SyncContext, catch_up,
+    catch_up,
     join::{JoinResult, join},
 };
 use crate::{
@@ -11,27 +11,29 @@ use crate::{
     replica::Start,
     runtime::{
         NodeError,
-        recovery::{FolderState, genesis_state, wal},
-        replica_thread::journal::DiskJournal,
+        services::Services,
+        storage::{
+            journal::DiskJournal,
+            recovery::{FolderState, genesis_state, wal},
+        },
     },
+    tasks,
 };
 use ledger::{block::CertifiedHeader, units::Height};
 use std::sync::Arc;
 use tokio::sync::watch;
 
-/// How the node continues.
 pub enum Decision {
     /// Start the replica from this state.
     Start(Box<Start>),
     /// Open the folder again: it now has a newer snapshot.
     StartOver,
-    /// Stop the node.
     Stop,
 }
 
 /// Decides what the replica starts from: the state in the folder, one from a peer, or the genesis state.
 pub async fn choose_start(
-    context: &Arc<SyncContext>,
+    services: &Arc<Services>,
     config: &Config,
     folder_state: FolderState,
     journal: &mut DiskJournal,
@@ -47,7 +49,9 @@ pub async fn choose_start(
     let configured = config.p2p.peers.len();
     let set_origin = |from: &str, height, why: &str| {
         let (from, why) = (from.into(), why.into());
-        context.status.set_origin(Origin { from, height, why });
+        services
+            .sync_status
+            .set_origin(Origin { from, height, why });
     };
     let start_from = |state, head: Option<CertifiedHeader>, voting, wal| {
         Decision::Start(Box::new(Start {
@@ -67,26 +71,26 @@ pub async fn choose_start(
         // Not again after a snapshot was fetched: if peers take them faster than this node loads them, it would never run.
         let is_ahead = config.sync.mode == SyncMode::Snapshot
             && !fetched
-            && catch_up::before_start(context, &config.sync, configured, stopping.clone()).await?;
+            && catch_up::before_start(services, &config.sync, configured, stopping.clone()).await?;
         return Ok(match is_ahead {
             true => Decision::StartOver,
             false => start_from(state, head, voting, wal),
         });
     }
-    match join(context, &config.sync, configured, stopping.clone()).await? {
+    match join(services, &config.sync, configured, stopping.clone()).await? {
         JoinResult::Stopped => return Ok(Decision::Stop),
         JoinResult::FromGenesis(why) => set_origin("genesis", Height::GENESIS, why),
         JoinResult::State(state, certified) => {
             set_origin("snapshot", state.height(), "peers offered it");
             journal.begin_after(state.height())?;
-            context.snapshots.clear_sync_target()?;
+            services.snapshots.clear_sync_target()?;
             // The write-ahead log is still valid: the node has signed what is in it.
             let voting = wal::after_join(voting, journal.signed_up_to(), state.height());
             return Ok(start_from(state, Some(*certified), voting, Vec::new()));
         }
     }
-    let genesis = context.id.genesis.clone();
-    let made = tokio::task::spawn_blocking(move || genesis_state(&genesis)).await;
+    let genesis = services.id.genesis.clone();
+    let made = tasks::spawn_blocking(move || genesis_state(&genesis)).await;
     let state =
         made.map_err(|_| NodeError::Crashed("the task that creates the genesis state"))??;
     Ok(start_from(state, None, voting, wal))

@@ -3,8 +3,9 @@
 //! The hash identifies the block, whichever peer sends it: the header must have this hash, and it contains the hash of the validator set.
 //! No peer is penalized for sending another block, since the operator may have made a mistake.
 
-use super::SyncContext;
-use crate::runtime::{NodeError, chain_view::ChainView, jobs::Job, replica_thread};
+use crate::runtime::{
+    NodeError, chain_view::ChainView, monitoring::jobs::Job, services::Services, threads::clock,
+};
 use futures_util::{
     future::join_all,
     stream::{FuturesUnordered, StreamExt},
@@ -31,7 +32,6 @@ const GIVE_UP_AFTER: Duration = Duration::from_secs(60);
 /// How long, and with how many headers, a peer may take to prove its snapshot's validators.
 const HEADERS_TIMEOUT: Duration = Duration::from_secs(10);
 const HEADERS_MAX: usize = 256;
-/// The reason given if no peer answers.
 const NO_ANSWER: &str = "no peer answered";
 /// How long to wait before asking all peers again.
 const RETRY_AFTER: Duration = Duration::from_millis(500);
@@ -45,7 +45,7 @@ pub struct Trust {
 /// Whether a header is too old for its validators to be trusted. They may have sold or lost their keys since, and whoever has these could
 /// sign a false snapshot. The genesis's validators are always trusted, unless the operator names a block.
 pub fn has_expired(time: TimestampMs) -> bool {
-    is_older_than_trusted(time, replica_thread::now().unix)
+    is_older_than_trusted(time, clock::now().unix)
 }
 
 fn is_older_than_trusted(time: TimestampMs, now: TimestampMs) -> bool {
@@ -58,26 +58,26 @@ const EXPIRED: &str = "no snapshot can be verified: the last block of this node 
                        with --trust HEIGHT:HASH";
 
 /// Reports that no snapshot is fetched because of [`has_expired`]: in the log, and in the status if no peer has the next block.
-pub fn report_expired(context: &SyncContext, height: Height) {
+pub fn report_expired(services: &Services, height: Height) {
     tracing::warn!(%height, "{EXPIRED}");
-    context.diagnostics.set_no_snapshot(Some(EXPIRED));
+    services.diagnostics.set_no_snapshot(Some(EXPIRED));
 }
 
 /// The validators that a node with a state trusts for newer snapshots: those of its last block, or of a newer block that the operator
 /// trusts. `None` if the last block is too old and there is no such block. Then the node continues with blocks, whose certificates it
 /// verifies against its own state.
 pub async fn for_node_with_state(
-    context: &Arc<SyncContext>,
+    services: &Arc<Services>,
     checkpoint: Option<Checkpoint>,
     height_min: Height,
     stopping: watch::Receiver<bool>,
 ) -> Option<Trust> {
-    let head = context.chain.head();
+    let head = services.chain.head();
     let head = head.filter(|head| has_expired(head.header.time));
     let Some(own) = head.map(|head| head.header.height) else {
-        let own = context.chain.validators()?;
-        let proven = match is_next_block_gone(context) {
-            true => from_headers(context).await,
+        let own = services.chain.validators()?;
+        let proven = match is_next_block_gone(services) {
+            true => from_headers(services).await,
             false => None,
         };
         return Some(Trust {
@@ -86,10 +86,10 @@ pub async fn for_node_with_state(
         });
     };
     let Some(checkpoint) = checkpoint.filter(|checkpoint| checkpoint.height > own) else {
-        report_expired(context, own);
+        report_expired(services, own);
         return None;
     };
-    match from_checkpoint(context, checkpoint, stopping).await {
+    match from_checkpoint(services, checkpoint, stopping).await {
         Ok(trust) => trust.map(|trust| Trust {
             height_min: trust.height_min.max(height_min),
             ..trust
@@ -107,20 +107,20 @@ pub async fn for_node_with_state(
 /// # Errors
 /// [`NodeError::Trust`] if no peer sends the block, [`NodeError::Genesis`] if the genesis has no validators.
 pub async fn for_new_node(
-    context: &Arc<SyncContext>,
+    services: &Arc<Services>,
     checkpoint: Option<Checkpoint>,
     stopping: watch::Receiver<bool>,
 ) -> Result<Option<Trust>, NodeError> {
     if let Some(checkpoint) = checkpoint {
-        return from_checkpoint(context, checkpoint, stopping).await;
+        return from_checkpoint(services, checkpoint, stopping).await;
     }
     // Otherwise, a node that can verify no snapshot executes the blocks.
-    if (context.id.genesis.continues.is_some() || is_next_block_gone(context))
-        && let Some(trust) = from_headers(context).await
+    if (services.id.genesis.continues.is_some() || is_next_block_gone(services))
+        && let Some(trust) = from_headers(services).await
     {
         return Ok(Some(trust));
     }
-    let validators = context.id.genesis.validator_set();
+    let validators = services.id.genesis.validator_set();
     Ok(Some(Trust {
         validators: validators.map_err(|e| NodeError::Genesis(e.to_string()))?,
         height_min: Height(1),
@@ -128,23 +128,23 @@ pub async fn for_new_node(
 }
 
 /// Whether all peers have pruned the block that this node needs next.
-fn is_next_block_gone(context: &SyncContext) -> bool {
-    let next = context.chain.latest().next();
-    let mut peers = context.heads.histories().into_iter();
+fn is_next_block_gone(services: &Services) -> bool {
+    let next = services.chain.latest().next();
+    let mut peers = services.heads.histories().into_iter();
     !peers.any(|peer| peer.earliest_block.is_some_and(|first| first <= next))
 }
 
 /// The validators of the newest offered snapshot to which a peer's headers lead from this node's
 /// last block, or from the genesis. These headers are kept, so that others can follow them, too.
-async fn from_headers(context: &SyncContext) -> Option<Trust> {
-    let root = &TrustRoot::Header(match context.chain.head() {
+async fn from_headers(services: &Services) -> Option<Trust> {
+    let root = &TrustRoot::Header(match services.chain.head() {
         Some(head) => {
-            let block = LightBlock::new(head, context.chain.validators()?);
+            let block = LightBlock::new(head, services.chain.validators()?);
             TrustedHeader::block(block.checkpoint(), block).ok()?
         }
-        None => TrustedHeader::genesis(&context.id.genesis).ok()?,
+        None => TrustedHeader::genesis(&services.id.genesis).ok()?,
     });
-    let offers = context
+    let offers = services
         .heads
         .all()
         .into_iter()
@@ -152,17 +152,17 @@ async fn from_headers(context: &SyncContext) -> Option<Trust> {
             let height = status.snapshots.iter().map(|offer| offer.height).max()?;
             Some(tokio::time::timeout(
                 HEADERS_TIMEOUT,
-                follow_peer(context, root, peer, height),
+                follow_peer(services, root, peer, height),
             ))
         });
     let proven = join_all(offers).await.into_iter().flatten().flatten();
     let (newest, path) = proven.max_by_key(|(block, _)| block.header.height)?;
-    let is_change = newest.validators != context.chain.next_validators();
+    let is_change = newest.validators != services.chain.next_validators();
     let kept = path
         .values()
         .chain(is_change.then_some(&newest))
-        .try_for_each(|block| context.chain.kept_headers.keep(block));
-    context.jobs.report(Job::StoreValidators, kept);
+        .try_for_each(|block| services.chain.kept_headers.keep(block));
+    services.jobs.report(Job::StoreValidators, kept);
     Some(Trust {
         validators: newest.validators,
         height_min: Height(1),
@@ -171,14 +171,14 @@ async fn from_headers(context: &SyncContext) -> Option<Trust> {
 
 /// The verified header of `height`, and the headers that lead to it.
 async fn follow_peer(
-    context: &SyncContext,
+    services: &Services,
     root: &TrustRoot,
     peer: Peer,
     height: Height,
 ) -> Option<(LightBlock, HeaderPath)> {
     // A peer that has pruned a header sends the next one that it has.
     let ask = |height| async move {
-        let Ok(Response::Light(Some(bytes))) = context
+        let Ok(Response::Light(Some(bytes))) = services
             .network
             .request(peer, Request::Light { height })
             .await
@@ -221,7 +221,7 @@ async fn follow_peer(
 
 /// Asks peers for the trusted block until one sends it. `None` if the node was told to stop.
 async fn from_checkpoint(
-    context: &Arc<SyncContext>,
+    services: &Arc<Services>,
     checkpoint: Checkpoint,
     mut stopping: watch::Receiver<bool>,
 ) -> Result<Option<Trust>, NodeError> {
@@ -229,14 +229,14 @@ async fn from_checkpoint(
     let mut last = NO_ANSWER.to_owned();
     while begun.elapsed() < GIVE_UP_AFTER {
         let trust = tokio::select! {
-            trust = ask_all_peers(context, checkpoint, &mut last) => trust,
+            trust = ask_all_peers(services, checkpoint, &mut last) => trust,
             _ = stopping.wait_for(|stop| *stop) => return Ok(None),
         };
         if trust.is_some() {
             return Ok(trust);
         }
         let why = format!("no peer has sent the trusted block {checkpoint} yet: {last}");
-        context.diagnostics.set_no_snapshot(Some(&why));
+        services.diagnostics.set_no_snapshot(Some(&why));
         tokio::select! {
             () = tokio::time::sleep(RETRY_AFTER) => {}
             _ = stopping.wait_for(|stop| *stop) => return Ok(None),
@@ -272,7 +272,7 @@ pub async fn wait_for_false_block(chain: &ChainView, checkpoint: Checkpoint) -> 
 
 /// Asks all peers once for the trusted block. Stores in `last_error` why a peer did not send it.
 async fn ask_all_peers(
-    context: &SyncContext,
+    services: &Services,
     checkpoint: Checkpoint,
     last_error: &mut String,
 ) -> Option<Trust> {
@@ -280,9 +280,9 @@ async fn ask_all_peers(
     // Ask all peers at the same time, so that a silent one delays nothing.
     let ask = |peer| async move {
         let request = Request::Light { height };
-        (peer, context.network.request(peer, request).await)
+        (peer, services.network.request(peer, request).await)
     };
-    let peers = context.network.peers();
+    let peers = services.network.peers();
     let mut asked: FuturesUnordered<_> = peers.iter().map(|info| ask(info.peer)).collect();
     while let Some((peer, answer)) = asked.next().await {
         let payload = match answer {
@@ -293,10 +293,10 @@ async fn ask_all_peers(
             }
             _ => continue,
         };
-        match verify_block(context, checkpoint, &payload.0) {
+        match verify_block(services, checkpoint, &payload.0) {
             Ok(validators) => {
                 tracing::info!(%checkpoint, %peer, "received the trusted block");
-                context.diagnostics.set_no_snapshot(None);
+                services.diagnostics.set_no_snapshot(None);
                 return Some(Trust {
                     validators,
                     height_min: height,
@@ -314,7 +314,7 @@ async fn ask_all_peers(
 }
 
 fn verify_block(
-    context: &SyncContext,
+    services: &Services,
     checkpoint: Checkpoint,
     bytes: &[u8],
 ) -> Result<ValidatorSet, String> {
@@ -323,7 +323,7 @@ fn verify_block(
         return Err("peers have pruned it: trust a newer block".into());
     }
     let trusted = TrustedHeader::block(checkpoint, block).map_err(|e| e.to_string())?;
-    if trusted.chain() != context.id.chain_id {
+    if trusted.chain() != services.id.chain_id {
         return Err("it belongs to another chain than genesis.json".into());
     }
     Ok(trusted.validators().clone())

@@ -52,7 +52,6 @@ pub struct AcceptedFile {
 /// A record that was read from the file. Its signature is not verified yet.
 pub type Record = (Height, Untrusted<SignedTransaction>);
 
-/// The records that a file contained.
 pub type StoredRecords = Vec<Record>;
 
 /// The node's height when it dropped a transaction, and why it did.

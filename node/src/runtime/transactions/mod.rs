@@ -9,6 +9,7 @@ mod dropped;
 mod filed;
 pub mod pictured;
 mod restore;
+pub mod verifier;
 mod waiters;
 
 use crate::{
@@ -17,8 +18,8 @@ use crate::{
     replica::mempool::MempoolChange,
     runtime::{
         chain_view::index::TransactionIndex,
-        jobs::{Job, Jobs},
         lock,
+        monitoring::jobs::{Job, Jobs},
     },
 };
 use accepted_file::{Accepted, AcceptedFile, SYNC_AFTER, StoredRecords};
@@ -77,9 +78,6 @@ struct TrackedTransactions {
 impl TransactionTracker {
     /// Opens the file at `path`. Its records wait for [`TransactionTracker::take_restored`]. Also returns the thread that syncs the file. It
     /// ends when nothing uses the tracker and its index any more.
-    ///
-    /// # Errors
-    /// If the file cannot be read or written, or the thread cannot be started.
     pub fn open(
         path: &Path,
         index: TransactionIndex,
@@ -114,7 +112,6 @@ impl TransactionTracker {
         Ok((tracker, thread))
     }
 
-    /// Applies the changes in the mempool.
     pub fn apply(&self, changes: Vec<MempoolChange>, now: Instant) {
         let mut ended = Vec::new();
         {

@@ -6,8 +6,10 @@
 
 use crate::{
     replica::Committed,
-    runtime::jobs::{Job, Jobs},
-    runtime::lock,
+    runtime::{
+        lock,
+        monitoring::jobs::{Job, Jobs},
+    },
     versions::PICTURED_FORMAT,
 };
 use ledger::{

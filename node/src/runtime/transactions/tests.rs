@@ -6,7 +6,8 @@ use ledger::{
     hash::{Address, ChainId},
     keys::SecretKey,
     store::LogReader,
-    transaction::{Operation, Transaction},
+    test_chain,
+    transaction::Operation,
     units::{Amount, Nonce},
     untrusted::Untrusted,
 };
@@ -30,17 +31,11 @@ fn evicted(transaction: &VerifiedTransaction) -> MempoolChange {
 
 fn transfer_of(nonce: u64, amount: u64) -> VerifiedTransaction {
     let key = SecretKey::from_seed([1; 32]);
-    let signed = Transaction {
-        chain: CHAIN,
-        sender: key.public_key(),
-        nonce: Nonce(nonce),
-        last_valid: Height(100),
-        operations: vec![Operation::Transfer {
-            to: Address([2; 32]),
-            amount: Amount(amount),
-        }],
-    }
-    .sign(&key);
+    let operations = vec![Operation::Transfer {
+        to: Address([2; 32]),
+        amount: Amount(amount),
+    }];
+    let signed = test_chain::signed(CHAIN, &key, nonce, 100, operations);
     Untrusted::new(signed).verify(&CHAIN).unwrap()
 }
 

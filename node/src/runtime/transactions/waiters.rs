@@ -5,7 +5,7 @@ use crate::runtime::lock;
 use ledger::hash::TxId;
 use std::{
     collections::HashMap,
-    sync::{Arc, Mutex, MutexGuard},
+    sync::{Arc, Mutex},
 };
 use tokio::sync::Notify;
 
@@ -24,13 +24,8 @@ pub struct Waiter<'a> {
 }
 
 impl Waiters {
-    fn lock(&self) -> MutexGuard<'_, Waiting> {
-        lock(&self.0)
-    }
-
-    /// Begins to wait for a transaction.
     pub fn wait_for(&self, id: TxId) -> Waiter<'_> {
-        let mut waiting = self.lock();
+        let mut waiting = lock(&self.0);
         let (count, end) = waiting.entry(id).or_default();
         *count += 1;
         let end = Arc::clone(end);
@@ -43,7 +38,7 @@ impl Waiters {
 
     /// Wakes the clients that wait for these transactions.
     pub fn wake<'a>(&self, ids: impl IntoIterator<Item = &'a TxId>) {
-        let waiting = self.lock();
+        let waiting = lock(&self.0);
         if waiting.is_empty() {
             return;
         }
@@ -64,7 +59,7 @@ impl Waiter<'_> {
 
 impl Drop for Waiter<'_> {
     fn drop(&mut self) {
-        let mut waiting = self.waiters.lock();
+        let mut waiting = lock(&self.waiters.0);
         if let Some((count, _)) = waiting.get_mut(&self.id) {
             *count -= 1;
             if *count == 0 {
@@ -106,8 +101,8 @@ mod tests {
             assert!(is_over(not_yet.as_mut()), "its own end");
         }
         drop((first, other));
-        assert_eq!(waiters.lock().len(), 1, "one still waits");
+        assert_eq!(lock(&waiters.0).len(), 1, "one still waits");
         drop(second);
-        assert_eq!(waiters.lock().len(), 0, "none waits");
+        assert_eq!(lock(&waiters.0).len(), 0, "none waits");
     }
 }

@@ -8,7 +8,7 @@ pub mod file;
 use super::lock;
 use crate::{
     handle::Refusal,
-    runtime::jobs::{Job, Jobs},
+    runtime::monitoring::jobs::{Job, Jobs},
 };
 use api_types::{Upgrade, UpgradeApproval, UpgradeValidator};
 use ledger::{

@@ -212,9 +212,6 @@ pub(crate) fn verify_chain(
 
 /// Merges several consecutive patches into one. They are given from the newest to the oldest. Returns `None` if there
 /// are none, or if the result takes more than `uncompressed_bytes_max` bytes before compression.
-///
-/// # Errors
-/// [`ChunkError`] if one of them is invalid.
 pub fn compose(
     newest_first: &[Vec<u8>],
     uncompressed_bytes_max: u64,

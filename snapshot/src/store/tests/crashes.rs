@@ -50,7 +50,6 @@ fn assert_sound(store: &Store, step: u64) -> Vec<u64> {
     store.manifests().iter().map(|m| m.height().0).collect()
 }
 
-/// The chunks that the stored snapshots need.
 fn needed(store: &Store) -> BTreeSet<ChunkId> {
     let manifests = store.manifests();
     let index = store.index();

@@ -13,7 +13,6 @@ use std::sync::{
 };
 use tokio::net::TcpListener;
 
-/// Number of attacking peers.
 const PEERS: u8 = 10;
 /// Number of false addresses that each of them reports.
 const FALSE_ADDRESSES: usize = 32;

@@ -45,12 +45,7 @@ pub fn dated_ahead(scene: &mut Scene) -> Result<()> {
         }
         other => vec![other],
     });
-    scene.measure_during();
-    validator.replace_messages(|_, _| Vec::new());
-    scene.measure_without_attacker();
-    validator.behave_honestly();
-    scene.measure_after();
-    Ok(())
+    scene.withstand_and_miss((), &validator)
 }
 
 /// For later rounds, the validator proposes blocks that are as expensive to execute as possible, and turn out invalid only at the end.
@@ -80,10 +75,7 @@ pub fn costly(scene: &mut Scene) -> Result<()> {
             }
         }
     });
-    scene.measure_during();
-    drop(attack);
-    scene.measure_after();
-    Ok(())
+    scene.withstand(attack)
 }
 
 fn costly_transactions(validator: &Validator, head: &Head) -> Vec<VerifiedTransaction> {

@@ -4,7 +4,6 @@ use crate::{
     hostile_peers::{PeerFactory, Unanswered, claim_ahead},
     pause::pause,
     scene::Scene,
-    testnet::Node,
 };
 use anyhow::{Context, Result};
 use std::{sync::Arc, time::Duration};
@@ -30,10 +29,7 @@ pub fn false_heights(scene: &mut Scene) -> Result<()> {
     let crowd = factory.connect_crowd(FALSE_PEERS, &nodes, &claimed, hold)?;
     pause(Duration::from_secs(1));
     scene.restart(RESTARTED, AWAY)?;
-    scene.measure_during();
-    drop(crowd);
-    scene.measure_after();
-    Ok(())
+    scene.withstand(crowd)
 }
 
 /// A validator reports a head that does not exist to one that lost its data. After a few seconds it reports the true one.
@@ -45,7 +41,7 @@ pub fn false_head(scene: &mut Scene) -> Result<()> {
     validator.claim_status(claim_ahead(&status, AHEAD));
     let reporter = Arc::clone(&validator);
     scene.restart_after(RESTARTED, move |node| {
-        wipe(node)?;
+        harness::testnet::wipe(node.dir.path())?;
         std::thread::spawn(move || {
             pause(LIE_FOR);
             reporter.claim_status(None);
@@ -54,21 +50,5 @@ pub fn false_head(scene: &mut Scene) -> Result<()> {
     })?;
     scene.measure_during();
     scene.measure_after();
-    Ok(())
-}
-
-/// Deletes everything in a node's folder except its key.
-fn wipe(node: &Node) -> Result<()> {
-    for entry in std::fs::read_dir(node.dir.path())? {
-        let path = entry?.path();
-        if path == node.dir.key_file() {
-            continue;
-        }
-        if path.is_dir() {
-            std::fs::remove_dir_all(path)?;
-        } else {
-            std::fs::remove_file(path)?;
-        }
-    }
     Ok(())
 }

@@ -18,7 +18,6 @@ const CROWD: usize = 90;
 const CROWD_PACE_LEFT_MIN: f64 = 0.1;
 /// Time for the attackers to connect before the validator is restarted.
 const CONNECT_TIME: Duration = Duration::from_secs(2);
-/// How soon a closed connection is opened again.
 const REOPEN_AFTER: Duration = Duration::from_millis(50);
 /// The validator that is restarted during the attack.
 const RESTARTED: &str = "node2";

@@ -18,7 +18,6 @@ const DISCONNECTED: &str = "node3";
 const USER: u32 = 54_321;
 /// Long enough that only one side considers the connections dead.
 const DISCONNECTED_FOR: Duration = Duration::from_secs(70);
-/// How long the machine without power is down.
 const WITHOUT_POWER: Duration = Duration::from_secs(1);
 
 /// The network of a validator is down for a while.
@@ -70,7 +69,7 @@ fn run_as_another_user(scene: &Scene, node: &Node) -> Result<Child> {
         fs::set_permissions(folder, fs::Permissions::from_mode(0o711))?;
     }
     give(node.dir.path())?;
-    let mut command = scene.testnet.command()?;
+    let mut command = scene.testnet.command(&[]);
     command
         .arg("node")
         .arg("--dir")

@@ -8,7 +8,6 @@ use ledger::{
     envelope::{Attestation, AttestedRoot},
     hash::{BlockHash, StateRoot},
 };
-use node::replica::message::Message;
 use p2p::Channel;
 
 /// Most evidence against one validator that a node may keep, in bytes: 16 files of about 4 KB, and some reserve.
@@ -21,7 +20,7 @@ pub fn run(scene: &mut Scene) -> Result<()> {
         let height = head.next_height();
         for kind in [VoteKind::Prevote, VoteKind::Precommit] {
             for block in [None, Some(BlockHash(random_bytes()))] {
-                validator.publish(&Message::Vote(validator.vote(kind, height, 0, block)));
+                validator.publish_vote(kind, height, 0, block);
             }
         }
         for root in [StateRoot(random_bytes()), head.state.root()] {

@@ -4,7 +4,7 @@ use crate::{
     attack::Attack,
     hostile_peers::{HONEST_ADDRESS, PeerFactory, other_address},
     scene::Scene,
-    validator::{Validator, random_bytes, random_number},
+    validator::{Validator, random_bytes, random_number, sign},
 };
 use anyhow::Result;
 use ledger::{
@@ -13,8 +13,8 @@ use ledger::{
     envelope::Envelope,
     hash::{Address, BlockHash, ChainId},
     keys::SecretKey,
-    transaction::{Operation, Transaction},
-    units::{Amount, Height, Nonce},
+    transaction::Operation,
+    units::{Amount, Height},
 };
 use node::replica::message::{Message, VoteSet};
 use p2p::{Channel, Network};
@@ -83,10 +83,7 @@ fn from_a_validator(
             attacker.publish(&message(&attacker, head.next_height()));
         }
     });
-    scene.measure_during();
-    drop(attack);
-    scene.measure_after();
-    Ok(())
+    scene.withstand(attack)
 }
 
 /// A peer sends small envelopes: new ones, and old ones in new messages.
@@ -100,10 +97,7 @@ pub fn envelopes(scene: &mut Scene) -> Result<()> {
         send_new(peer.clone(), sender, SMALL_ENVELOPES_PER_SECOND),
         replay(peer, replayed, SMALL_ENVELOPES_PER_SECOND),
     );
-    scene.measure_during();
-    drop(attacks);
-    scene.measure_after();
-    Ok(())
+    scene.withstand(attacks)
 }
 
 /// A validator sends new envelopes, each with a transaction that is never executed.
@@ -115,10 +109,7 @@ pub fn new_envelopes(scene: &mut Scene) -> Result<()> {
         ..Sender::of(scene)?
     };
     let attack = send_new(validator.network.clone(), sender, NEW_ENVELOPES_PER_SECOND);
-    scene.measure_during();
-    drop(attack);
-    scene.measure_after();
-    Ok(())
+    scene.withstand(attack)
 }
 
 /// Several peers send messages to one node, which forwards them. Together they exceed what one peer may send.
@@ -181,22 +172,9 @@ impl Sender {
             to: Address([9; 32]),
             amount: Amount(1),
         };
-        let transaction = Transaction {
-            chain: self.chain,
-            sender: self.account.public_key(),
-            nonce: Nonce(nonce),
-            last_valid: Height(u64::MAX),
-            operations: vec![transfer],
-        };
-        let (number, epoch) = ((1, nonce), Height(0));
-        let transactions = vec![transaction.sign(&self.account)];
-        codec::encode(&Envelope::seal(
-            &self.origin,
-            &self.chain,
-            number,
-            epoch,
-            transactions,
-        ))
+        let signed = vec![sign(self.chain, &self.account, nonce, vec![transfer])];
+        let envelope = Envelope::seal(&self.origin, &self.chain, (1, nonce), Height(0), signed);
+        codec::encode(&envelope)
     }
 }
 
@@ -222,12 +200,7 @@ pub fn early_votes(scene: &mut Scene) -> Result<()> {
     let attack = Attack::on_each_block(&validator, |validator, head| {
         let height = head.next_height();
         for height in [height.next(), height] {
-            validator.publish(&Message::Vote(validator.vote(
-                VoteKind::Precommit,
-                height,
-                EARLY_ROUND,
-                None,
-            )));
+            validator.publish_vote(VoteKind::Precommit, height, EARLY_ROUND, None);
         }
     });
     scene.measure_during_idle();

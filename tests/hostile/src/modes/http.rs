@@ -10,11 +10,8 @@ use anyhow::Result;
 use std::{io, net::Ipv4Addr, time::Duration};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-/// Number of idle connections.
 const IDLE: usize = 1100;
-/// Number of clients that wait for a transaction.
 const WAITING: usize = 512;
-/// Number of event streams.
 const STREAMS: usize = 64;
 /// Time for all these connections to be opened.
 const CONNECT_TIME: Duration = Duration::from_secs(3);

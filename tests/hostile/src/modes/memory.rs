@@ -5,6 +5,7 @@ use crate::{
     hostile_peers::{PeerFactory, claim_ahead, other_address},
     raw::{Misbehavior, Peer},
     scene::Scene,
+    validator::sign,
 };
 use anyhow::{Context, Result};
 use ledger::{
@@ -14,8 +15,8 @@ use ledger::{
     envelope::Envelope,
     hash::ChainId,
     keys::SecretKey,
-    transaction::{Operation, SignedTransaction, Transaction},
-    units::{Height, Nonce, Round},
+    transaction::{Operation, SignedTransaction},
+    units::{Height, Round},
 };
 use p2p::{Channel, Payload, Request, Response};
 use std::sync::{
@@ -51,14 +52,7 @@ fn bulk(chain: ChainId, key: &SecretKey, nonce: u64, bytes: usize) -> SignedTran
         value: vec![nonce as u8; bytes],
         expected: None,
     };
-    Transaction {
-        chain,
-        sender: key.public_key(),
-        nonce: Nonce(nonce),
-        last_valid: Height(u64::MAX),
-        operations: vec![put],
-    }
-    .sign(key)
+    sign(chain, key, nonce, vec![put])
 }
 
 /// Peers subscribe to all gossip and never read it.
@@ -85,10 +79,7 @@ pub fn unread_gossip(scene: &mut Scene) -> Result<()> {
         let envelope = Envelope::seal(&key, &chain, (1, number), Height(0), transactions);
         let _ = sender.publish(Channel::Transactions, codec::encode(&envelope));
     });
-    scene.measure_during();
-    drop((attack, peers));
-    scene.measure_after();
-    Ok(())
+    scene.withstand((attack, peers))
 }
 
 /// Peers never send the last byte of their requests.
@@ -106,10 +97,7 @@ pub fn unfinished(scene: &mut Scene) -> Result<()> {
     let peers = (0..UNFINISHED_PEERS)
         .map(peer)
         .collect::<Result<Vec<_>>>()?;
-    scene.measure_during();
-    drop(peers);
-    scene.measure_after();
-    Ok(())
+    scene.withstand(peers)
 }
 
 /// Peers claim to be ahead, and answer requests for blocks with large blocks of other heights.
@@ -151,10 +139,7 @@ pub fn unwanted_blocks(scene: &mut Scene) -> Result<()> {
     let peers = (1..=UNWANTED_PEERS)
         .map(connect)
         .collect::<Result<Vec<_>>>()?;
-    scene.measure_during();
-    drop(peers);
-    scene.measure_after();
-    Ok(())
+    scene.withstand(peers)
 }
 
 /// A block that matches its header, with a certificate without signatures.

@@ -19,7 +19,6 @@ mod withheld;
 use crate::scene::Scene;
 use anyhow::Result;
 
-/// A mode of attack.
 pub struct Mode {
     pub name: &'static str,
     /// What the attacker does.

@@ -47,12 +47,7 @@ pub fn two_orders(scene: &mut Scene) -> Result<()> {
     let attack = Attack::on_each_block(&validator, move |validator, head| {
         propose_in_two_orders(validator, head, &peers);
     });
-    scene.measure_during();
-    drop(attack);
-    scene.measure_without_attacker();
-    validator.behave_honestly();
-    scene.measure_after();
-    Ok(())
+    scene.withstand_and_miss(attack, &validator)
 }
 
 fn propose_in_two_orders(validator: &Validator, head: &Head, peers: &[Network]) {
@@ -78,10 +73,5 @@ fn propose_in_two_orders(validator: &Validator, head: &Head, peers: &[Network]) 
     }
     crate::pause::pause(BEFORE_PREVOTE);
     let hash = wanted.header.hash();
-    validator.publish(&Message::Vote(validator.vote(
-        VoteKind::Prevote,
-        head.next_height(),
-        0,
-        Some(hash),
-    )));
+    validator.publish_vote(VoteKind::Prevote, head.next_height(), 0, Some(hash));
 }

@@ -26,7 +26,6 @@ const SLOW: Duration = Duration::from_secs(8);
 const SNAPSHOT_LIMIT: Duration = Duration::from_secs(60);
 /// How long a new node may take to join, or to start again.
 const JOIN_LIMIT: Duration = Duration::from_secs(30);
-/// The name of the new node.
 const NEWCOMER: &str = "newcomer";
 
 /// The peers offer snapshots that do not exist and are newer than all others.
@@ -108,10 +107,7 @@ fn join_among(
         scene.note(format!("the restarted node was ready after {seconds:.1} s"));
         scene.expect(ready.is_ok(), "the restarted node does not get ready");
     }
-    scene.measure_during();
-    drop(crowd);
-    scene.measure_after();
-    Ok(())
+    scene.withstand(crowd)
 }
 
 /// Runs a command of the `tintype` program, and checks that it succeeds within [`JOIN_LIMIT`]. Returns whether it succeeded.

@@ -36,10 +36,7 @@ pub fn greedy_peers(scene: &mut Scene) -> Result<()> {
         }))
     };
     let attacks = (1..=STRANGERS).map(attack).collect::<Result<Vec<_>>>()?;
-    scene.measure_during();
-    drop(attacks);
-    scene.measure_after();
-    Ok(())
+    scene.withstand(attacks)
 }
 
 fn pester(peer: &Network, validators: &[Address], height: Height) {

@@ -11,7 +11,6 @@ use ledger::{
     certificate::VoteKind, codec, hash::Address, keys::SecretKey, transaction::Operation,
     units::Amount,
 };
-use node::replica::message::Message;
 use p2p::{Channel, Network, Request, Response};
 use std::time::Duration;
 
@@ -32,12 +31,7 @@ pub fn run(scene: &mut Scene) -> Result<()> {
     let attack = Attack::on_each_block(&validator, move |validator, head| {
         attackers.propose(validator, head)
     });
-    scene.measure_during();
-    drop(attack);
-    scene.measure_without_attacker();
-    validator.behave_honestly();
-    scene.measure_after();
-    Ok(())
+    scene.withstand_and_miss(attack, &validator)
 }
 
 /// The hostile peers: one for each other node, and many around the victim.
@@ -114,11 +108,6 @@ impl Attackers {
         publish(&self.others);
         crate::pause::pause(BEFORE_PREVOTE);
         let hash = Some(block.header.hash());
-        validator.publish(&Message::Vote(validator.vote(
-            VoteKind::Prevote,
-            head.next_height(),
-            0,
-            hash,
-        )));
+        validator.publish_vote(VoteKind::Prevote, head.next_height(), 0, hash);
     }
 }

@@ -7,7 +7,7 @@ use libp2p::{
     request_response,
 };
 use p2p::{PROTOCOL_VERSION, REQUEST_BYTES_MAX};
-use std::io;
+use std::{future::pending, io};
 
 /// The gossip protocol. Here its streams are used like those of requests.
 pub const GOSSIP: &str = "/meshsub/1.1.0";
@@ -26,10 +26,6 @@ pub enum Frame {
 /// Encodes frames like the network crate: the length in four big-endian bytes, then the content.
 #[derive(Clone, Debug)]
 pub struct FrameCodec;
-
-async fn wait_forever<T>() -> T {
-    std::future::pending().await
-}
 
 async fn read<T: AsyncRead + Unpin + Send>(io: &mut T) -> io::Result<Frame> {
     let mut length = [0; 4];
@@ -55,7 +51,7 @@ impl request_response::Codec for FrameCodec {
         T: AsyncRead + Unpin + Send,
     {
         match protocol.as_ref() {
-            GOSSIP => wait_forever().await,
+            GOSSIP => pending().await,
             _ => read(io).await,
         }
     }
@@ -83,12 +79,12 @@ impl request_response::Codec for FrameCodec {
                 io.write_all(&vec![0; REQUEST_BYTES_MAX as usize - 1])
                     .await?;
                 io.flush().await?;
-                wait_forever().await
+                pending().await
             }
             Frame::Subscription(chain) => {
                 io.write_all(&subscription(&chain)).await?;
                 io.flush().await?;
-                wait_forever().await
+                pending().await
             }
         }
     }
@@ -104,7 +100,7 @@ impl request_response::Codec for FrameCodec {
     {
         match frame {
             Frame::Complete(bytes) => write(io, &bytes).await,
-            Frame::Unfinished | Frame::Subscription(_) => wait_forever().await,
+            Frame::Unfinished | Frame::Subscription(_) => pending().await,
         }
     }
 }

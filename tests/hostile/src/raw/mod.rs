@@ -3,7 +3,7 @@
 
 mod frames;
 
-use crate::{hostile_peers::HONEST_ADDRESS, relay, scene::Scene, testnet::Node};
+use crate::{hostile_peers::addresses, scene::Scene, testnet::Node};
 use anyhow::Result;
 use frames::{Frame, FrameCodec};
 use ledger::{codec, hash::ChainId};
@@ -21,7 +21,6 @@ use p2p::{PROTOCOL_VERSION, Payload, Request, Response};
 use serde::{Deserialize, Serialize};
 use std::{net::Ipv4Addr, time::Duration};
 
-/// How soon a lost connection is opened again.
 const REDIAL_AFTER: Duration = Duration::from_millis(300);
 /// Longer than any test.
 const NEVER: Duration = Duration::from_secs(24 * 3600);
@@ -53,7 +52,6 @@ impl Misbehavior {
         }
     }
 
-    /// The answer to a node that asks for peers.
     fn reported_peers(&self) -> Frame {
         let peers = self.reported_peers.iter();
         let peers = peers.map(|address| address.to_vec().into()).collect();
@@ -100,14 +98,7 @@ impl Peer {
         misbehavior: Misbehavior,
     ) -> Result<Self> {
         let chain = scene.testnet.genesis()?.chain_id();
-        let mut addresses = Vec::new();
-        for node in nodes {
-            let port = match source {
-                HONEST_ADDRESS => node.p2p_port,
-                source => relay::start(&scene.runtime, source, node.p2p_port)?,
-            };
-            addresses.push(format!("/ip4/127.0.0.1/tcp/{port}").parse()?);
-        }
+        let addresses = addresses(&scene.runtime, source, nodes)?;
         let _tokio = scene.runtime.enter();
         let swarm = swarm(&chain)?;
         Ok(Self(scene.runtime.spawn(live(

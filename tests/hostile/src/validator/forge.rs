@@ -7,9 +7,10 @@ use ledger::{
     codec,
     envelope::Envelope,
     genesis::PROTOCOL_VERSION,
-    hash::{BlockHash, StateRoot, TxId},
+    hash::{BlockHash, ChainId, StateRoot, TxId},
+    keys::SecretKey,
     state::Execution,
-    transaction::{Operation, Transaction, VerifiedTransaction},
+    transaction::{Operation, SignedTransaction, Transaction, VerifiedTransaction},
     units::{Height, Nonce, Round, TimestampMs},
     untrusted::Untrusted,
 };
@@ -31,8 +32,28 @@ pub fn random_number(below: u32) -> u32 {
     OsRng.next_u32() % below
 }
 
+/// Signs a transaction that never expires.
+pub fn sign(
+    chain: ChainId,
+    key: &SecretKey,
+    nonce: u64,
+    operations: Vec<Operation>,
+) -> SignedTransaction {
+    let transaction = Transaction {
+        chain,
+        sender: key.public_key(),
+        nonce: Nonce(nonce),
+        last_valid: Height(u64::MAX),
+        operations,
+    };
+    transaction.sign(key)
+}
+
 impl Validator {
-    /// Signs a vote.
+    pub fn publish_vote(&self, kind: VoteKind, height: Height, round: u32, on: Option<BlockHash>) {
+        self.publish(&Message::Vote(self.vote(kind, height, round, on)));
+    }
+
     pub fn vote(
         &self,
         kind: VoteKind,
@@ -152,14 +173,7 @@ impl Validator {
 
     /// Signs a transaction of its own account.
     pub fn transaction(&self, nonce: u64, operations: Vec<Operation>) -> VerifiedTransaction {
-        let transaction = Transaction {
-            chain: self.chain,
-            sender: self.key.public_key(),
-            nonce: Nonce(nonce),
-            last_valid: Height(u64::MAX),
-            operations,
-        };
-        let signed = Untrusted::new(transaction.sign(&self.key));
+        let signed = Untrusted::new(sign(self.chain, &self.key, nonce, operations));
         signed.verify(&self.chain).expect("it has just been signed")
     }
 

@@ -7,7 +7,7 @@ mod forge;
 mod peers;
 mod replica_thread;
 
-pub use forge::{random_bytes, random_number};
+pub use forge::{random_bytes, random_number, sign};
 
 use crate::{
     pause::wait_until,
@@ -79,7 +79,7 @@ pub struct Validator {
     stop: AtomicBool,
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -95,7 +95,7 @@ impl Validator {
             .filter_map(Node::height)
             .max()
             .context("no node answers")?;
-        let network_config = network_config(testnet, &node, chain)?;
+        let network_config = network_config(&node, chain)?;
         let (network, events) = runtime.block_on(Network::start(network_config))?;
         let (inputs, receiver) = std::sync::mpsc::channel();
         let validator = Arc::new(Self {
@@ -228,8 +228,8 @@ impl ServedTransactions {
     }
 }
 
-fn network_config(testnet: &Testnet, node: &Node, chain: ChainId) -> Result<p2p::Config> {
-    let Config { p2p, .. } = node::config::NodeDir::new(testnet.dir().join(&node.name)).config()?;
+fn network_config(node: &Node, chain: ChainId) -> Result<p2p::Config> {
+    let Config { p2p, .. } = node.dir.config()?;
     let parse = |addresses: &[String]| -> Result<Vec<p2p::Multiaddr>> {
         addresses
             .iter()

@@ -1,6 +1,7 @@
 //! The connections of a malicious validator: gossip and requests, so that its replica can follow the chain.
 
 use super::{Validator, lock};
+use crate::hostile_peers::HEAD_BYTES_MAX;
 use ledger::{
     block::{CertifiedHeader, CommittedBlock},
     codec,
@@ -16,12 +17,8 @@ use p2p::{Channel, Event, Gossip, Peer, Reply, Request, Response, Status, Verdic
 use std::{sync::Arc, time::Duration};
 use tokio::sync::mpsc::Receiver;
 
-/// How often peers are asked for their head.
 const ASK_HEADS_EVERY: Duration = Duration::from_secs(1);
-/// Number of blocks in one request.
 const BLOCKS_AT_ONCE: u32 = 64;
-/// Largest header with its certificate, in bytes.
-const HEAD_BYTES_MAX: usize = 64 << 10;
 
 /// Handles network events until the network stops.
 pub async fn serve(validator: Arc<Validator>, mut events: Receiver<Event>) {

@@ -6,7 +6,7 @@ use ledger::{
     block::{CertifiedHeader, CommittedBlock},
     genesis::Genesis,
     state::State,
-    units::{Height, TimestampMs},
+    units::Height,
 };
 use node::replica::{
     Config, Effect, Input, Journal, JournalError, Now, Replica, Start, Timeouts, Timer,
@@ -19,7 +19,7 @@ use std::{
         Arc,
         mpsc::{Receiver, RecvTimeoutError},
     },
-    time::{Duration, Instant, SystemTime, UNIX_EPOCH},
+    time::{Duration, Instant},
 };
 use tokio::runtime::Handle;
 
@@ -47,17 +47,11 @@ impl Journal for NoDisk {
     }
 }
 
-/// The current time.
 pub fn now() -> Now {
-    let since = SystemTime::now()
-        .duration_since(UNIX_EPOCH)
-        .unwrap_or_default();
-    Now {
-        unix: TimestampMs(since.as_millis() as u64),
-    }
+    let unix = cli::testnet::create::now();
+    Now { unix }
 }
 
-/// The replica with its timers.
 pub struct ReplicaThread {
     validator: Arc<Validator>,
     replica: Replica,

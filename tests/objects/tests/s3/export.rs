@@ -2,10 +2,11 @@
 //! because starting a network takes long.
 
 use crate::{
-    program::{Program, number},
+    program::Program,
     proxy::Proxy,
     server::{BUCKET, Server},
 };
+use harness::program::number;
 use serde_json::Value;
 use std::{
     collections::BTreeSet,
@@ -118,10 +119,9 @@ fn snapshots_are_put_into_a_bucket_and_nodes_start_from_them() {
     let unanswered = server.stop_answering("PUT", &format!("{FOLDER}/manifests/"));
     let mut killed = program.start(&world.export_line(old));
     while unanswered.recv_timeout(Duration::from_secs(1)).is_err() {
-        assert!(killed.try_wait().unwrap().is_none(), "the export has ended");
+        assert!(killed.process.is_running(), "the export has ended");
     }
-    killed.kill().unwrap();
-    killed.wait().unwrap();
+    drop(killed);
     server.resume_answering();
     program.fails(
         &format!("snapshot verify s3://{BUCKET}/{FOLDER}"),
@@ -208,11 +208,10 @@ fn old_backups_are_deleted(world: &World, before: u64) {
     let expected = Vec::from_iter(world.chunks(newest));
     let chunks = || server.names(&format!("{FOLDER}/chunks"));
     while server.names(&format!("{FOLDER}/manifests")).len() > 1 || chunks() != expected {
-        assert!(backup.try_wait().unwrap().is_none(), "the backup has ended");
+        assert!(backup.process.is_running(), "the backup has ended");
         std::thread::yield_now();
     }
-    backup.kill().unwrap();
-    backup.wait().unwrap();
+    drop(backup);
     program.fails(
         &format!("snapshot verify {}", world.url(before)),
         3,

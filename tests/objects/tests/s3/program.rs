@@ -1,11 +1,9 @@
 //! Runs the `tintype` program with the S3 server in its environment.
 
 use crate::server::{KEY, SECRET, Server};
+use harness::program::{RunningCommand, split_args, with_json};
 use serde_json::Value;
-use std::{
-    path::{Path, PathBuf},
-    process::{Child, Command, Stdio},
-};
+use std::path::{Path, PathBuf};
 
 /// The program and the folder for its commands. Dropping this stops a testnet in that folder.
 pub struct Program {
@@ -42,7 +40,7 @@ impl Program {
     }
 
     /// Starts a command with `--json`. The arguments are separated by spaces.
-    pub fn start(&self, line: &str) -> Child {
+    pub fn start(&self, line: &str) -> RunningCommand {
         let credentials = match self.profile {
             Some(name) => vec![("AWS_PROFILE", name)],
             None => vec![
@@ -50,31 +48,23 @@ impl Program {
                 ("AWS_SECRET_ACCESS_KEY", self.secret),
             ],
         };
-        Command::new(env!("CARGO_BIN_EXE_tintype-with-s3"))
-            // Inherited variables, such as `AWS_ENDPOINT_URL` or a proxy, could lead to a real
-            // server. Without keys, the program would ask a cloud's metadata address for some.
-            .env_clear()
-            .args(line.split(' '))
-            .arg("--json")
-            .env("TINTYPE_DIR", &self.dir)
+        let binary = std::env::var("TINTYPE_S3").expect("TINTYPE_S3 names a program with `s3`");
+        let program = harness::program::Program::new(binary, &self.dir);
+        let mut command = program.isolated_command(&with_json(&split_args(line)));
+        command
             .env("AWS_ENDPOINT", &self.endpoint)
             .env("AWS_ALLOW_HTTP", u8::from(self.is_http_allowed).to_string())
+            // Without keys, the program would ask a cloud's metadata address for some.
             .env("AWS_METADATA_ENDPOINT", &self.endpoint)
             .env("HOME", &self.dir)
             .envs(credentials)
-            .env("TMPDIR", std::env::temp_dir())
-            .stdin(Stdio::null())
-            .stdout(Stdio::piped())
-            .spawn()
-            .unwrap()
+            .env("TMPDIR", std::env::temp_dir());
+        RunningCommand::start(&mut command)
     }
 
     /// Runs a command, checks its exit code, and returns its JSON output.
     pub fn json(&self, line: &str, exit: i32) -> Value {
-        let output = self.start(line).wait_with_output().unwrap();
-        let text = String::from_utf8(output.stdout).unwrap();
-        assert_eq!(output.status.code(), Some(exit), "`{line}`: {text}");
-        serde_json::from_str(&text).unwrap_or_else(|e| panic!("`{line}`: {e}: {text}"))
+        self.start(line).finish_json(exit)
     }
 
     pub fn ok(&self, line: &str) -> Value {
@@ -97,15 +87,7 @@ impl Program {
 impl Drop for Program {
     fn drop(&mut self) {
         if self.dir.join("testnet.toml").exists() || self.dir.join("genesis.json").exists() {
-            let _ = self.start("testnet down").wait();
+            self.start("testnet down").finish();
         }
     }
-}
-
-/// The value of a numeric field.
-pub fn number(document: &Value, field: &str) -> u64 {
-    let value = &document[field];
-    value
-        .as_u64()
-        .unwrap_or_else(|| panic!("{field} is {value} in {document}"))
 }

@@ -37,13 +37,10 @@ fn put_back(dir: &Path, wanted: &Contents) {
 
 /// A stopped validator with leftovers that a start would remove, an archive, and the saved `copy`.
 fn stopped() -> (Testnet, NodeDir) {
-    let net = Testnet::up_on_own_ports("--validators 1");
+    let net = Testnet::up_with("--validators 1");
     net.ok("snapshot take");
     let archive = net.temp_path("archive");
-    net.program().json(
-        &["snapshot", "export", "latest", archive.to_str().unwrap()],
-        0,
-    );
+    net.ok(&format!("snapshot export latest {}", archive.display()));
     net.ok("testnet save copy");
     net.ok("testnet down");
     let dir = NodeDir::new(net.dir().join("node0"));
@@ -160,7 +157,7 @@ fn a_newer_saved_copy_replaces_nothing() {
 #[test]
 fn a_newer_archive_is_not_called_invalid() {
     let (net, dir) = stopped();
-    let restored = net.second();
+    let restored = Testnet::empty();
     let before = contents(dir.path());
     for (format, manifest, has) in [
         (FORMAT, Vec::new(), format!("archive format {FORMAT}")),

@@ -1,29 +1,31 @@
 //! `tintype query history`: the transactions of an account, a space or a record, newest first.
 
-use super::{Node, QueryArgs, name_or_prefix};
+use super::{Query, QueryArgs};
 use crate::{
-    api::{self, History, TransactionDetail},
-    context::Context,
     failure::{Failure, Result},
     names::Names,
-    operation_text::describe,
-    proofs::verification_text,
-    table::{fields, grouped, short, table},
+    nodes::{context::Context, proofs::verification_text},
+    output::table::{fields, grouped, short, table},
+    text::operation::describe,
 };
 use clap::Args;
-use client::{MissingHeights, ProofChecker, get_joined_history, paths};
-use ledger::{
-    hash::Address, outcome::Code, program::receipt::PROGRAM_FAILED, state::entries::Key,
-    units::Nonce,
+use client::{
+    MissingHeights,
+    api::{self, ExtendedDetail, History, TransactionDetail},
+    get_joined_history, get_program_history, get_receipt, paths,
 };
+use ledger::{hash::Address, state::entries::Key, units::Nonce};
 use serde_json::json;
+
+pub const NO_FAILED_CALLS: &str =
+    "warning: failed calls of programs are left out, because the node is of an older release";
 
 #[derive(Clone, Debug, Args)]
 pub struct HistoryArgs {
     /// Name or address of an account
     #[arg(required_unless_present = "space", conflicts_with = "space")]
     pub account: Option<String>,
-    /// Show what changed in this space
+    /// Show what changed in this space, and all calls of its program, also those that failed
     #[arg(long, value_name = "NAME")]
     pub space: Option<String>,
     /// With --space: show only the changes of this record
@@ -47,17 +49,11 @@ pub(super) fn run(context: &Context, args: &QueryArgs, what: &HistoryArgs) -> Re
         (None, Some(space), None) => Key::Space(space),
         (None, None, _) => return Err(Failure::usage("name an account or a space")),
     };
-    args.read(context, |client, checker| {
-        show_history(context, (checker, client), &subject, what)
-    })
+    args.read(context, &|query| show_history(query, &subject, what))
 }
 
-fn show_history(
-    context: &Context,
-    (checker, client): Node<'_>,
-    subject: &Key,
-    what: &HistoryArgs,
-) -> Result {
+fn show_history(query: &Query<'_>, subject: &Key, what: &HistoryArgs) -> Result {
+    let (context, checker, client) = (query.context, query.checker, query.client);
     let account = match subject {
         Key::Account(address) => Some(address),
         _ => None,
@@ -65,18 +61,26 @@ fn show_history(
     let before = what.before.as_deref();
     // Asked first, so that the history has at least the transactions that the account had made.
     let nonce = account.filter(|_| before.is_none());
-    let nonce = nonce
-        .map(|address| get_nonce(checker, address))
-        .transpose()?;
+    let get = |address: &Address| query.get::<api::Account>(&paths::account(address), address);
+    let nonce = nonce.map(get).transpose()?;
+    let nonce = nonce.map(|(answer, _)| answer.account.nonce);
     let limit = usize::try_from(what.limit).unwrap_or(usize::MAX);
     let others = context.others(client);
-    let joined = get_joined_history((checker, client), others, subject, before, limit)?;
+    let joined = match subject {
+        Key::Space(name) => get_program_history((checker, client), others, name, before, limit),
+        _ => get_joined_history((checker, client), others, subject, before, limit),
+    }?;
+    if joined.lacks_failed_calls {
+        context.out.note(NO_FAILED_CALLS);
+    }
     let (history, missing) = (&joined.page, joined.missing.as_slice());
     let has_sent = account.and_then(|address| has_all_sent(history, address, nonce));
     // Nonces say nothing of the blocks that were not searched.
     let has_sent = has_sent.filter(|has_all| !has_all || missing.is_empty());
+    let receipts = get_receipts(query, history)?;
+    let transactions = ExtendedDetail::all(history.transactions.clone(), receipts);
     let document = json!({
-        "transactions": history.transactions,
+        "transactions": transactions,
         "next": history.next,
         "from_height": history.from_height,
         "to_height": history.to_height,
@@ -87,8 +91,7 @@ fn show_history(
     });
     context.out.result(&document, || {
         let names = Names::of(&context.dir);
-        let transactions = history.transactions.iter();
-        let rows: Vec<Vec<String>> = transactions.map(|t| row(t, &names)).collect();
+        let rows: Vec<Vec<String>> = transactions.iter().map(|t| row(t, &names)).collect();
         let summary = fields(&[
             (
                 "heights",
@@ -109,6 +112,28 @@ fn show_history(
     Ok(())
 }
 
+/// The proven receipts of a page. A part of it may have come from another node.
+fn get_receipts(query: &Query<'_>, history: &History) -> Result<Vec<api::Receipt>> {
+    let (checker, client, mut receipts) = (query.checker, query.client, Vec::new());
+    for detail in &history.transactions {
+        let signed = detail
+            .content
+            .signed()
+            .filter(|one| one.transaction.uses_programs());
+        let Some(id) = signed.map(|one| one.id()) else {
+            continue;
+        };
+        let ask = |other| get_receipt(&checker.asking(&other), &other, &id).ok();
+        let found = get_receipt(checker, client, &id).or_else(|error| match error.kind {
+            client::ErrorKind::NotVerified => Err(error),
+            _ => query.context.others(client).find_map(ask).ok_or(error),
+        })?;
+        let missing = || checker.invalid_answer("a transaction with programs has no receipt");
+        receipts.push(found.ok_or_else(missing)?.0);
+    }
+    Ok(receipts)
+}
+
 fn completeness_text(missing: &[MissingHeights], has_all_sent: Option<bool>) -> String {
     let text = |gap: &MissingHeights| format!("{} to {}", gap.from, gap.to);
     let gaps: Vec<String> = missing.iter().map(text).collect();
@@ -123,12 +148,6 @@ fn completeness_text(missing: &[MissingHeights], has_all_sent: Option<bool>) -> 
             "not proven: all blocks were searched, but a node may have left transactions out".into()
         }
     }
-}
-
-fn get_nonce(checker: &ProofChecker<'_>, address: &Address) -> Result<Nonce> {
-    let path = paths::account(address) + "?proof=true";
-    let (answer, _) = checker.get_verified::<api::Account>(&path, address)?;
-    Ok(answer.account.nonce)
 }
 
 /// Whether the page has all transactions that the account sent in its range. `None` if this cannot be known. `nonce` is the number of
@@ -154,31 +173,23 @@ fn has_all_sent(history: &History, address: &Address, nonce: Option<Nonce>) -> O
     }
 }
 
-fn row(detail: &TransactionDetail, names: &Names) -> Vec<String> {
+fn row(detail: &ExtendedDetail, names: &Names) -> Vec<String> {
     vec![
-        grouped(detail.height.0),
-        short(&detail.id),
-        name_or_prefix(names, &detail.content.sender),
+        grouped(detail.base.height.0),
+        short(&detail.base.id),
+        names.name_or_prefix(&detail.base.content.sender),
         summary(detail, names),
     ]
 }
 
 /// What a transaction does, in one line.
-pub fn summary(detail: &TransactionDetail, names: &Names) -> String {
-    let operations = detail.content.operations.iter();
+pub fn summary(detail: &ExtendedDetail, names: &Names) -> String {
+    let signed = detail.base.content.signed();
+    let operations = signed.iter().flat_map(|one| &one.transaction.operations);
     let operations: Vec<String> = operations.map(|o| describe(o, names)).collect();
-    let text = operations.join("; ");
-    match detail.outcome {
-        Code::Applied => text,
-        PROGRAM_FAILED
-            if detail
-                .content
-                .signed()
-                .is_some_and(|s| s.transaction.uses_programs()) =>
-        {
-            format!("failed ({}): {text}", client::PROGRAM_FAILED_CODE)
-        }
-        code => format!("failed ({}): {text}", client::code_text(code)),
+    match &detail.facts.failure {
+        None => operations.join("; "),
+        Some(code) => format!("failed ({code}): {}", operations.join("; ")),
     }
 }
 

@@ -2,6 +2,7 @@
 
 use super::*;
 use ledger::{
+    outcome::Code,
     test_chain::key,
     transaction::{Operation, Transaction},
     units::Height,

@@ -5,10 +5,9 @@
 //! reported.
 
 use crate::{
-    context::Context,
     failure::{Exit, Failure, Result},
-    nodes::KnownNode,
-    table::{fields, grouped, or_dash, table},
+    nodes::{KnownNode, context::Context},
+    output::table::{fields, grouped, or_dash, table},
     testnet::{Testnet, create::now},
 };
 use clap::Args;
@@ -26,7 +25,6 @@ use std::{cmp::Reverse, collections::BTreeMap, str::FromStr, time::Duration};
 
 const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// `tintype verify chain`
 #[derive(Debug, Args)]
 pub struct ChainArgs {
     /// Trust this block instead of the genesis. Get the hash from a source you trust
@@ -178,10 +176,11 @@ impl<'a> RespondingNodes<'a> {
                 Err(error) => last = Some(error.into()),
             }
         }
-        answering.sort_by_key(|(readiness, height, _)| (*readiness, *height));
+        ledger::sorting::by_key(&mut answering, |(readiness, height, _)| {
+            (*readiness, *height)
+        });
         let Some((best, ..)) = answering.first() else {
-            let no_response =
-                Failure::new(Exit::Unreachable, "unreachable", "no node is responding");
+            let no_response = Failure::unreachable("no node is responding");
             return Err(last.unwrap_or(no_response));
         };
         let equally_ready = answering
@@ -225,8 +224,7 @@ impl<'a> RespondingNodes<'a> {
                 }
             }
         }
-        let no_response =
-            || Failure::new(Exit::Unreachable, "unreachable", "no node is responding");
+        let no_response = || Failure::unreachable("no node is responding");
         Err(Failure {
             message: refusals.join("; "),
             ..first.unwrap_or_else(no_response)

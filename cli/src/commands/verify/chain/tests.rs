@@ -1,7 +1,7 @@
 //! Tests of the light client with fake nodes that agree, with one that lies, and with a forked chain.
 
 use super::*;
-use crate::fake_node;
+use crate::nodes::fake_node;
 use client::paths;
 use ledger::{
     block::Header,

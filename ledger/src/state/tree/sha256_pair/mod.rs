@@ -11,7 +11,6 @@ mod x86;
 
 use super::summary::{Block, InnerMessage};
 
-/// The initial state of SHA-256.
 const INITIAL: [u32; 8] = [
     0x6a09_e667,
     0xbb67_ae85,
@@ -33,7 +32,6 @@ pub(super) fn digest<const BLOCKS: usize>(message: &[Block; BLOCKS]) -> [u8; 32]
     portable(message)
 }
 
-/// The digests of two padded messages.
 #[inline]
 pub(super) fn digest_pair<const BLOCKS: usize>(messages: [&[Block; BLOCKS]; 2]) -> [[u8; 32]; 2] {
     #[cfg(target_arch = "x86_64")]

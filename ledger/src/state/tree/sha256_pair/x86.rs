@@ -176,7 +176,6 @@ fn to_words(bytes: __m128i) -> __m128i {
     _mm_shuffle_epi8(bytes, order)
 }
 
-/// Converts the state to a digest.
 #[inline]
 #[target_feature(enable = "sha,sse4.1")]
 fn digest_of([abef, cdgh]: [__m128i; 2]) -> [u8; 32] {
@@ -196,7 +195,6 @@ fn digest_of([abef, cdgh]: [__m128i; 2]) -> [u8; 32] {
     digest
 }
 
-/// Loads sixteen bytes.
 #[inline]
 #[target_feature(enable = "sha,sse4.1")]
 fn bytes_16(bytes: &[u8; 16]) -> __m128i {

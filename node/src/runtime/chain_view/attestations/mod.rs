@@ -12,9 +12,7 @@ use std::collections::BTreeMap;
 
 /// How many of this node's own roots are remembered. Every height is, since a node that has diverged attests its root at once.
 const HEIGHTS_MAX: usize = 1024;
-/// Nodes whose attestations are remembered.
 const NODES_MAX: usize = 512;
-/// Attestations of one node that are remembered.
 const ROOTS_PER_NODE_MAX: usize = 8;
 
 /// A node whose state root is not this node's.

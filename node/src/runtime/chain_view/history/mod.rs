@@ -16,14 +16,15 @@ use super::index::log_follower::LogFollower;
 use crate::{
     handle::{HistoryPage, Position, ReadError},
     runtime::{
-        NodeError, background,
-        jobs::{Job, Jobs},
-        lock,
+        NodeError, lock,
+        monitoring::jobs::{Job, Jobs},
+        threads::background,
     },
 };
 use ledger::{
     block::CommittedBlock,
     hash::{Domain, hash},
+    protocol::Rules,
     state::{block_subjects, entries::Key},
     store::{BlockEntry, Index, IndexFolder, IndexKey, LogReader, StoreError},
     units::Height,
@@ -61,7 +62,6 @@ struct UpdateSignals {
     stop: AtomicBool,
     /// Whether the index has failed and is not used any more.
     failed: AtomicBool,
-    /// Whether there are new blocks in the log.
     has_new: Mutex<bool>,
     changed: Condvar,
 }
@@ -119,7 +119,6 @@ impl History {
         self.signals.changed.notify_all();
     }
 
-    /// Waits until all blocks of the log are in the index.
     #[cfg(test)]
     fn wait_until_indexed(&self) {
         let is_behind = |_: &mut bool| self.disk.up_to() < self.log.last();
@@ -128,9 +127,6 @@ impl History {
     }
 
     /// The newest transactions that are about `subject`, or the newest ones before a position.
-    ///
-    /// # Errors
-    /// If the disk cannot be read.
     pub fn page(
         &self,
         subject: &Key,
@@ -221,7 +217,6 @@ impl Drop for History {
     }
 }
 
-/// The key of the transactions in the history of `subject`.
 fn key(subject: &Key) -> IndexKey {
     IndexKey::of(&hash(Domain::Place, &subject.encode()))
 }
@@ -234,9 +229,16 @@ fn read_entry(payload: &[u8]) -> Result<BlockEntry, String> {
     for (index, subjects) in (0..).zip(block_subjects(&block)) {
         keys.extend(subjects.iter().map(|subject| (key(subject), index)));
     }
+    // Release d95cb58 indexes no failed calls, and notes the block's own hash. With another hash,
+    // each of the two takes the index of the other for foreign, and rebuilds it.
+    let block_hash = header.hash();
+    let has_programs = Rules::of(header.protocol_version).is_ok_and(|rules| rules.runs_programs);
     Ok(BlockEntry {
         height: header.height,
-        hash: header.hash().into(),
+        hash: match has_programs {
+            true => hash(Domain::Place, &block_hash.0),
+            false => block_hash.into(),
+        },
         keys,
     })
 }

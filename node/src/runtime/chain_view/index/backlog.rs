@@ -1,9 +1,10 @@
 //! Final blocks that are not yet in the index on disk, and the thread that writes them there.
 
 use crate::runtime::{
-    background,
     chain_view::index::IndexedBlock,
-    jobs::{Job, Jobs},
+    lock,
+    monitoring::jobs::{Job, Jobs},
+    threads::background,
 };
 use ledger::{
     store::{Index, StoreError},
@@ -11,7 +12,7 @@ use ledger::{
 };
 use std::{
     collections::VecDeque,
-    sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Condvar, Mutex, PoisonError},
     thread::JoinHandle,
     time::Duration,
 };
@@ -47,7 +48,7 @@ struct Waiting {
 
 impl Backlog {
     pub fn push(&self, block: IndexedBlock) {
-        let mut waiting = self.waiting();
+        let mut waiting = lock(&self.waiting);
         waiting.transactions += block.transactions.len();
         waiting.blocks.push_back(Arc::new(block));
         if waiting.failed {
@@ -65,31 +66,34 @@ impl Backlog {
         let full = |w: &mut Waiting| w.transactions >= TRANSACTIONS_MAX && !w.failed && !w.stop;
         drop(
             self.removed
-                .wait_while(self.waiting(), full)
+                .wait_while(lock(&self.waiting), full)
                 .unwrap_or_else(PoisonError::into_inner),
         );
     }
 
-    /// Waits until all blocks are on disk.
     #[cfg(test)]
     pub fn wait_until_empty(&self) {
         let some = |w: &mut Waiting| !w.blocks.is_empty();
-        drop(self.removed.wait_while(self.waiting(), some).unwrap());
+        drop(self.removed.wait_while(lock(&self.waiting), some).unwrap());
     }
 
     /// The highest block that is neither here nor on disk, because the index has failed.
     pub fn dropped(&self) -> Option<Height> {
-        self.waiting().dropped
+        lock(&self.waiting).dropped
     }
 
     /// Returns the first answer that a waiting block gives, beginning with the newest.
     pub fn find<T>(&self, lookup: impl Fn(&IndexedBlock) -> Option<T>) -> Option<T> {
-        self.waiting().blocks.iter().rev().find_map(|b| lookup(b))
+        lock(&self.waiting)
+            .blocks
+            .iter()
+            .rev()
+            .find_map(|b| lookup(b))
     }
 
     /// Returns all answers that the waiting blocks give.
     pub fn collect<T>(&self, lookup: impl Fn(&IndexedBlock) -> Vec<T>) -> Vec<T> {
-        self.waiting()
+        lock(&self.waiting)
             .blocks
             .iter()
             .flat_map(|b| lookup(b))
@@ -101,7 +105,7 @@ impl Backlog {
         let nothing = |w: &mut Waiting| w.blocks.is_empty() && !w.stop;
         let waiting = self
             .added
-            .wait_while(self.waiting(), nothing)
+            .wait_while(lock(&self.waiting), nothing)
             .unwrap_or_else(PoisonError::into_inner);
         let few = |w: &mut Waiting| w.transactions < BATCH_TRANSACTIONS && !w.stop;
         let (waiting, _) = self
@@ -123,15 +127,11 @@ impl Backlog {
     pub fn remove_written(&self, count: usize) {
         // Drop the blocks without the lock: this thread has the lowest priority and could hold it for long.
         let written: Vec<_> = {
-            let mut waiting = self.waiting();
+            let mut waiting = lock(&self.waiting);
             (0..count).map_while(|_| waiting.pop()).collect()
         };
         self.removed.notify_all();
         drop(written);
-    }
-
-    fn waiting(&self) -> MutexGuard<'_, Waiting> {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -164,7 +164,7 @@ impl Worker {
 
 impl Drop for Worker {
     fn drop(&mut self) {
-        self.backlog.waiting().stop = true;
+        lock(&self.backlog.waiting).stop = true;
         self.backlog.added.notify_all();
         self.backlog.removed.notify_all();
         if let Some(thread) = self.thread.take() {
@@ -180,7 +180,7 @@ fn write_in_background(backlog: &Backlog, disk: &Index, jobs: &Jobs) {
             Job::WriteIndex,
             format!("{error}; the next start completes it"),
         );
-        backlog.waiting().failed = true;
+        lock(&backlog.waiting).failed = true;
         backlog.removed.notify_all();
     }
 }

@@ -62,7 +62,6 @@ impl IndexedBlock {
         ))
     }
 
-    /// What the index on disk keeps.
     pub(super) fn entry(&self) -> BlockEntry {
         let (height, hash) = (self.height, self.hash.into());
         let ids = self.transactions.iter();

@@ -24,7 +24,6 @@ pub struct LogFollower<'a> {
     pub stop: &'a AtomicBool,
     /// Called after each batch of new blocks, with the time that it took.
     pub after_batch: &'a dyn Fn(Duration),
-    /// Reads what the index keeps of a block from the block's record in the log.
     pub read_entry: fn(&[u8]) -> Result<BlockEntry, String>,
 }
 
@@ -35,11 +34,8 @@ impl LogFollower<'_> {
         let Some((height, hash)) = self.disk.last_block() else {
             return Ok(());
         };
-        if self
-            .log
-            .read(height)?
-            .is_none_or(|record| record.block_hash != hash)
-        {
+        let is_same = |record: BlockRecord| self.entry(&record).is_ok_and(|e| e.hash == hash);
+        if !self.log.read(height)?.is_some_and(is_same) {
             tracing::info!("rebuilding the {} from the block log", self.what);
             self.disk.clear()?;
         }

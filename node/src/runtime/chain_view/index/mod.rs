@@ -26,18 +26,21 @@ mod tests;
 
 pub use block::IndexedBlock;
 
-use crate::handle::{Inclusion, ReadError};
-use crate::runtime::{
-    NodeError,
-    chain_view::index::backlog::{Backlog, Worker},
-    jobs::{Job, Jobs},
-    lock,
+use crate::{
+    handle::{Inclusion, ReadError},
+    runtime::{
+        NodeError,
+        chain_view::index::backlog::{Backlog, Worker},
+        lock,
+        monitoring::jobs::{Job, Jobs},
+    },
 };
 use block::{BLOCK_POSITION, CachedBlocks};
 use ledger::{
     block::CommittedBlock,
     hash::{Hash, StateRoot, TxId},
     hash_prefix::HashPrefix,
+    sorting,
     store::{
         BlockEntry, BlockRecord, Index, IndexEntry, IndexFolder, IndexKey, LogReader, StoreError,
     },
@@ -224,7 +227,7 @@ impl TransactionIndex {
                     .flat_map(|block| search(block, &prefix)),
             );
         }
-        hits.sort_unstable();
+        sorting::by(&mut hits, Ord::cmp);
         hits.dedup();
         match hits.as_slice() {
             [] => Err(unknown()),

@@ -10,14 +10,13 @@ mod reports;
 mod roll_call;
 mod tolerance;
 
-use super::alarms::Alarms;
+use super::{
+    alarms::Alarms,
+    jobs::{Job, Jobs},
+};
 use crate::{
     replica::Alarm,
-    runtime::{
-        clock,
-        jobs::{Job, Jobs},
-        lock,
-    },
+    runtime::{lock, threads::clock},
 };
 use api_types::{Absence, AbsentValidator, FaultTolerance, Outage, Outages};
 use ledger::{
@@ -71,7 +70,6 @@ struct Findings {
 }
 
 impl AbsenceWatch {
-    /// `file` keeps the outages.
     pub fn open(file: PathBuf, own: Address, validators: &ValidatorSet, jobs: &Jobs) -> Self {
         Self {
             own,

@@ -14,11 +14,12 @@ mod tests;
 use crate::runtime::lock;
 use ledger::{
     hash::Address,
+    sorting,
     units::{Power, TimestampMs},
     validators::ValidatorSet,
 };
 use std::{
-    collections::BTreeMap,
+    collections::HashMap,
     fmt,
     sync::Mutex,
     time::{Duration, Instant},
@@ -86,7 +87,7 @@ pub fn block_in_future(block: TimestampMs, now: TimestampMs) -> Option<String> {
 
 /// The last offset of each connected validator, and when it was measured.
 #[derive(Default)]
-pub struct ValidatorClocks(Mutex<BTreeMap<Address, (Instant, ClockOffset)>>);
+pub struct ValidatorClocks(Mutex<HashMap<Address, (Instant, ClockOffset)>>);
 
 impl ValidatorClocks {
     pub fn is_due(&self, validator: &Address) -> bool {
@@ -120,7 +121,7 @@ impl ValidatorClocks {
         let power = |all: &[(ClockOffset, Address, u64)]| all.iter().map(|one| one.2).sum::<u64>();
         let against = power(&differing);
         if against > power(&agreeing) && validators.has_correct_validator(Power(against)) {
-            differing.sort_unstable();
+            sorting::by(&mut differing, Ord::cmp);
             let median = ClockOffset(-differing[differing.len() / 2].0.0);
             return vec![(own, median.problem("this node's clock", "the validators'"))];
         }

@@ -5,16 +5,16 @@
 
 mod page;
 
-use super::{absence::AbsenceWatch, alarms::Alarms, instruments::Instruments};
-use crate::{
-    handle::Status,
-    platform,
-    runtime::disk::{DiskUsage, VolumeUsage},
+use super::{
+    absence::AbsenceWatch,
+    alarms::Alarms,
+    disk::{DiskUsage, VolumeUsage},
+    instruments::Instruments,
 };
+use crate::{handle::Status, platform};
 use ledger::{hash::Address, units::Height};
 use page::{Labels, MetricsPage};
 
-/// What the metrics are read from.
 pub struct NodeFigures<'a> {
     pub status: &'a Status,
     pub protocol: u32,
@@ -35,7 +35,6 @@ pub struct NodeFigures<'a> {
     pub instruments: &'a Instruments,
 }
 
-/// Figures since the start, for metrics.
 pub struct SnapshotFigures {
     pub taken_total: u64,
     /// Snapshots that were skipped because the disk was too slow.

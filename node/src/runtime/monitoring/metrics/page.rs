@@ -11,7 +11,6 @@ use prometheus_client::{
     registry::{Metric, Registry},
 };
 
-/// The labels of one series.
 pub type Labels = Vec<(&'static str, String)>;
 
 /// Names are given without `tintype_` and `_total`, and help texts without their full stop.

@@ -38,7 +38,6 @@ struct TrackedVotes {
     recent: VecDeque<bool>,
     /// The latest certificates in a row without the vote.
     missing: Missing,
-    /// When the last certificate was counted.
     counted_at: Option<Instant>,
 }
 

@@ -12,13 +12,16 @@
 //!
 //! Envelopes that exceed a budget are ignored, and no peer is penalized.
 
-use super::{PeerService, budget::Budget};
+use super::budget::Budget;
 use crate::{
     replica::Input,
     runtime::{
         lock,
         monitoring::instruments::DropReason,
-        replica_thread::{ReplicaRequest, ReportAccepted},
+        services::{
+            Services,
+            replica_handle::{ReplicaRequest, ReportAccepted},
+        },
     },
 };
 use ledger::{
@@ -48,7 +51,6 @@ const ENVELOPE_COST: Duration = Duration::from_micros(500);
 /// What another node's envelope costs in addition if it was useless. Honest nodes send few of these,
 /// so a flood gets far less of the processor than the budget.
 const USELESS_SURCHARGE: Duration = Duration::from_millis(4);
-/// The cost of checking one transaction.
 const TRANSACTION_COST: Duration = Duration::from_micros(20);
 /// The cost of 1024 bytes: they are hashed, and encrypted for each peer.
 const KIBIBYTE_COST: Duration = Duration::from_micros(10);
@@ -69,7 +71,6 @@ pub struct EnvelopeFilter {
     checked: Mutex<HashSet<Signature>>,
 }
 
-/// The cost of an envelope's transactions.
 fn contents_cost(transactions: usize, bytes: usize) -> Duration {
     let count = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
     TRANSACTION_COST * count(transactions) + KIBIBYTE_COST * count(bytes >> 10)
@@ -187,27 +188,29 @@ struct OpenedEnvelope {
 }
 
 /// Checks gossiped envelopes, all their transactions in one batch, and passes these to the replica.
-pub fn check(service: &PeerService, filter: &Arc<EnvelopeFilter>, batch: Vec<Gossip>) {
-    let opened = batch
-        .into_iter()
-        .filter_map(|gossip| open(service, filter, gossip));
+pub fn check(
+    services: &Services,
+    filter: &Arc<EnvelopeFilter>,
+    batch: impl Iterator<Item = Gossip>,
+) {
+    let opened = batch.filter_map(|gossip| open(services, filter, gossip));
     let (envelopes, transactions): (Vec<_>, Vec<_>) = opened.unzip();
-    let verdicts = verify_sources(transactions, &service.id.chain_id);
+    let verdicts = verify_sources(transactions, &services.id.chain_id);
     for (envelope, verdicts) in envelopes.into_iter().zip(verdicts) {
-        pass_on(service, envelope, verdicts);
+        pass_on(services, envelope, verdicts);
     }
 }
 
 fn open(
-    service: &PeerService,
+    services: &Services,
     filter: &Arc<EnvelopeFilter>,
     gossip: Gossip,
 ) -> Option<(OpenedEnvelope, Vec<Untrusted<SignedTransaction>>)> {
-    let dropped = |reason| service.drop_gossip(&gossip, reason);
+    let dropped = |reason| services.drop_gossip(&gossip, reason);
     let envelope = Envelope::decode(&gossip.data);
     let envelope = envelope.map_err(|_| dropped(DropReason::Malformed)).ok()?;
-    let newest = service.chain.newest_state();
-    let Some(state) = newest.filter(|_| service.replica.is_running()) else {
+    let newest = services.chain.newest_state();
+    let Some(state) = newest.filter(|_| services.replica.is_running()) else {
         dropped(DropReason::NotReady);
         return None;
     };
@@ -216,10 +219,10 @@ fn open(
     let origin = claimed.id.origin;
     let from_validator = state.next_validators().get(&origin.address()).is_some();
     let contents_cost = contents_cost(claimed.transactions.len(), gossip.data.len());
-    let forwarder = (!from_validator).then(|| service.network.address_of(gossip.from));
+    let forwarder = (!from_validator).then(|| services.network.address_of(gossip.from));
     let admitted = filter.admit(claimed, contents_cost, forwarder, &state);
     admitted.map_err(dropped).ok()?;
-    let envelope = envelope.verify_origin(&service.id.chain_id);
+    let envelope = envelope.verify_origin(&services.id.chain_id);
     let envelope = envelope.map_err(|_| dropped(DropReason::Forged)).ok()?;
     let filter = Arc::clone(filter);
     let settle: ReportAccepted = match forwarder {
@@ -246,7 +249,7 @@ fn open(
     Some((opened, transactions.collect()))
 }
 
-fn pass_on(service: &PeerService, envelope: OpenedEnvelope, verdicts: Verdicts) {
+fn pass_on(services: &Services, envelope: OpenedEnvelope, verdicts: Verdicts) {
     let OpenedEnvelope {
         gossip,
         origin,
@@ -254,21 +257,21 @@ fn pass_on(service: &PeerService, envelope: OpenedEnvelope, verdicts: Verdicts) 
         from_validator,
         settle,
     } = envelope;
-    let verdict = |verdict| service.network.verdict(gossip.id, gossip.from, verdict);
+    let verdict = |verdict| services.network.verdict(gossip.id, gossip.from, verdict);
     let Ok(transactions) = verdicts.into_iter().collect::<Result<Vec<_>, _>>() else {
         // This is the fault of the origin, which has signed the envelope, and not of the peer that forwarded it.
         verdict(Verdict::Ignore);
-        service.instruments.count_dropped(DropReason::Forged);
+        services.instruments.count_dropped(DropReason::Forged);
         settle(0);
         if let Some(origin) = Peer::from_public_key(&origin) {
-            service.network.penalize(origin, p2p::Fault::Forged);
+            services.network.penalize(origin, p2p::Fault::Forged);
         }
         return;
     };
     // The origin sends to all its peers but a crowd, which fetches what it lacks.
     let all_have_it = from_validator
         && gossip.from.public_key() == origin
-        && !service
+        && !services
             .relay
             .route(|router, _| router.has_peer_without(&origin.address()));
     verdict(if all_have_it {
@@ -286,8 +289,8 @@ fn pass_on(service: &PeerService, envelope: OpenedEnvelope, verdicts: Verdicts) 
         report_accepted: Some(settle),
         permit: gossip.permit,
     };
-    if !service.replica.send(request) {
-        service.instruments.count_dropped(DropReason::QueueFull);
+    if !services.replica.send(request) {
+        services.instruments.count_dropped(DropReason::QueueFull);
     }
 }
 

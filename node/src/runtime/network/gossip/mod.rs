@@ -13,13 +13,11 @@
 
 mod consensus;
 
-use super::{
-    PeerService,
-    envelopes::{self, EnvelopeFilter},
-};
+use super::envelopes::{self, EnvelopeFilter};
 use crate::runtime::{
     monitoring::instruments::DropReason,
-    work_queue::{QueueLimits, WorkQueue, verifying_threads},
+    services::Services,
+    threads::work_queue::{QueueLimits, WorkQueue, verifying_threads},
 };
 use consensus::MessageChecker;
 use ledger::envelope::Attestation;
@@ -43,11 +41,13 @@ const WAIT_FOR_REPLICA_MAX: Duration = VERDICT_TIMEOUT.saturating_sub(Duration::
 const ENVELOPES_BATCH_BYTES: usize = 400 << 10;
 const CONSENSUS_BATCH_BYTES: usize = 16 << 10;
 
-/// The queues of all channels.
+/// A message, and when it was queued.
+type Queued = (Instant, Gossip);
+
 pub struct GossipThreads {
-    consensus: WorkQueue<(Instant, Gossip)>,
-    transactions: WorkQueue<Gossip>,
-    attestations: WorkQueue<Gossip>,
+    consensus: WorkQueue<Queued>,
+    transactions: WorkQueue<Queued>,
+    attestations: WorkQueue<Queued>,
 }
 
 impl GossipThreads {
@@ -55,55 +55,52 @@ impl GossipThreads {
     /// when the replica is about to run. When validators start together, one is the first, and those that start a moment later must not
     /// lose the messages that it sends only once.
     pub fn start(
-        service: &Arc<PeerService>,
+        services: &Arc<Services>,
         replica_starts: Receiver<Infallible>,
     ) -> io::Result<Self> {
         // Weak, so that a waiting thread keeps no part of a stopped node alive.
-        let weak = || Arc::downgrade(service);
+        let weak = || Arc::downgrade(services);
         let (vote_service, attestation_service) = (weak(), weak());
-        let mut checker = MessageChecker::new(service.signatures.clone());
-        let check_votes = move |batch: Vec<(Instant, Gossip)>| {
+        let mut checker = MessageChecker::new(services.signatures.clone());
+        let check_votes = move |batch: Vec<Queued>| {
             let waited = batch
                 .first()
                 .map(|(at, _)| at.elapsed())
                 .unwrap_or_default();
             // Returns at once when the other end of the channel was dropped: the replica runs.
             let _ = replica_starts.recv_timeout(WAIT_FOR_REPLICA_MAX.saturating_sub(waited));
-            if let Some(service) = vote_service.upgrade() {
+            if let Some(services) = vote_service.upgrade() {
                 let batch = batch.into_iter().map(|(_, gossip)| gossip);
-                consensus::check(&service, &mut checker, batch);
+                consensus::check(&services, &mut checker, batch);
             }
         };
-        let check_attestations = move |batch: Vec<Gossip>| {
-            if let Some(service) = attestation_service.upgrade() {
-                batch
-                    .iter()
-                    .for_each(|one| check_attestation(&service, one));
+        let check_attestations = move |batch: Vec<Queued>| {
+            if let Some(services) = attestation_service.upgrade() {
+                for (_, gossip) in &batch {
+                    check_attestation(&services, gossip);
+                }
             }
         };
         let filter = Arc::new(EnvelopeFilter::new());
         let check_envelopes = |_| {
-            let (service, filter) = (weak(), Arc::clone(&filter));
-            move |batch: Vec<Gossip>| {
-                if let Some(service) = service.upgrade() {
+            let (services, filter) = (weak(), Arc::clone(&filter));
+            move |batch: Vec<Queued>| {
+                if let Some(services) = services.upgrade() {
                     let count = batch.len();
-                    envelopes::check(&service, &filter, batch);
-                    service.replica.envelopes().record_checked(count);
+                    let batch = batch.into_iter().map(|(_, gossip)| gossip);
+                    envelopes::check(&services, &filter, batch);
+                    services.replica.envelopes().record_checked(count);
                 }
             }
         };
         let envelopes = (0..verifying_threads()).map(check_envelopes).collect();
-        let bytes = |gossip: &Gossip| gossip.data.len();
+
         let limits = |waiting_max, batch_max| QueueLimits {
             waiting_max,
             batch_max,
-            weight: bytes,
+            weight: |(_, gossip): &Queued| gossip.data.len(),
         };
-        let consensus = QueueLimits {
-            waiting_max: CONSENSUS_WAITING_MAX,
-            batch_max: CONSENSUS_BATCH_BYTES,
-            weight: |(_, gossip): &(Instant, Gossip)| gossip.data.len(),
-        };
+        let consensus = limits(CONSENSUS_WAITING_MAX, CONSENSUS_BATCH_BYTES);
         let transactions = limits(TRANSACTIONS_WAITING_MAX, ENVELOPES_BATCH_BYTES);
         let attestations = limits(ATTESTATIONS_WAITING_MAX, 0);
         Ok(Self {
@@ -115,44 +112,42 @@ impl GossipThreads {
     }
 
     /// Queues a message to be checked. If there is no room, it is ignored.
-    pub fn enqueue(&self, service: &PeerService, gossip: Gossip) {
-        let left_out = match gossip.channel {
-            Channel::Consensus => {
-                let queued = self.consensus.enqueue((Instant::now(), gossip));
-                queued.map_err(|(_, gossip)| gossip)
-            }
+    pub fn enqueue(&self, services: &Services, gossip: Gossip) {
+        let (channel, item) = (gossip.channel, (Instant::now(), gossip));
+        let left_out = match channel {
+            Channel::Consensus => self.consensus.enqueue(item),
             Channel::Transactions => {
-                let queued = self.transactions.enqueue(gossip);
-                queued.map(|()| service.replica.envelopes().record_queued())
+                let queued = self.transactions.enqueue(item);
+                queued.map(|()| services.replica.envelopes().record_queued())
             }
-            Channel::Attestations => self.attestations.enqueue(gossip),
+            Channel::Attestations => self.attestations.enqueue(item),
         };
-        if let Err(gossip) = left_out {
-            service.drop_gossip(&gossip, DropReason::QueueFull);
+        if let Err((_, gossip)) = left_out {
+            services.drop_gossip(&gossip, DropReason::QueueFull);
         }
     }
 }
 
 /// Checks an attested state root. Only validators' attestations count, since anybody can create keys at no cost. Each validator may
 /// attest one root for each height, so that it cannot make others check and forward more.
-fn check_attestation(service: &PeerService, gossip: &Gossip) {
+fn check_attestation(services: &Services, gossip: &Gossip) {
     let Ok(attestation) = Attestation::decode(&gossip.data) else {
-        return service.drop_gossip(gossip, DropReason::Malformed);
+        return services.drop_gossip(gossip, DropReason::Malformed);
     };
     let Attestation { claim, node, .. } = attestation.claim();
     let (node, height) = (*node, claim.height);
-    let chain = &service.chain;
+    let chain = &services.chain;
     if !chain.is_validator(&node) {
-        return service.drop_gossip(gossip, DropReason::UnknownSigner);
+        return services.drop_gossip(gossip, DropReason::UnknownSigner);
     }
     if !chain.needs_attestation(&node, height) {
-        return service.drop_gossip(gossip, DropReason::Superfluous);
+        return services.drop_gossip(gossip, DropReason::Superfluous);
     }
-    let Ok(Attestation { claim, .. }) = attestation.verify(&service.id.chain_id) else {
-        return service.drop_gossip(gossip, DropReason::Forged);
+    let Ok(Attestation { claim, .. }) = attestation.verify(&services.id.chain_id) else {
+        return services.drop_gossip(gossip, DropReason::Forged);
     };
-    service
+    services
         .network
         .verdict(gossip.id, gossip.from, Verdict::Accept);
-    chain.record_attestation(node, claim, &service.alarms);
+    chain.record_attestation(node, claim, &services.alarms);
 }

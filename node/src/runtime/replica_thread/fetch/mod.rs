@@ -5,16 +5,20 @@
 //! soon as one does not have what is missing, and only bodies that were asked for are verified. The replica says which validators to ask
 //! first. Other peers come after them, in random order.
 
-use super::{ReplicaHandle, ReplicaRequest};
 use crate::{
     replica::{FetchTargets, Input, message::Message},
-    runtime::lock,
+    runtime::{
+        lock,
+        services::replica_handle::{ReplicaHandle, ReplicaRequest},
+    },
+    tasks,
 };
 use ledger::{
     block::{Block, CommittedBlock},
     certificate::Certificate,
     hash::{BlockHash, ChainId, Domain, TxId, hash},
     keys::PublicKey,
+    sorting,
     transaction::{SignedTransaction, VerifiedTransaction, verify_batch},
     units::{Height, Round},
 };
@@ -42,7 +46,6 @@ struct Fetcher {
     chain_id: ChainId,
 }
 
-/// The fetches for blocks at the current height.
 pub struct BlockFetches {
     tokio: Tokio,
     fetcher: Fetcher,
@@ -51,7 +54,6 @@ pub struct BlockFetches {
     proposals: HashMap<BlockHash, BlockFetch>,
 }
 
-/// The fetch of one block's missing data.
 #[derive(Default)]
 struct BlockFetch {
     peers: Arc<Mutex<PeerOrder>>,
@@ -78,6 +80,10 @@ struct PeerOrder {
 struct Missing(Mutex<BTreeSet<TxId>>);
 
 impl Fetcher {
+    fn pass_on(&self, input: Input) {
+        self.replica.send(ReplicaRequest::Input(input));
+    }
+
     fn next_peer(&self, peers: &Mutex<PeerOrder>) -> Option<Peer> {
         lock(peers).next(&connected(&self.network))
     }
@@ -100,14 +106,14 @@ impl BlockFetches {
     /// Requests a block's missing bodies from peers that were not asked before, unless enough requests are already open.
     pub fn fetch_bodies(&mut self, targets: &FetchTargets, block: BlockHash, missing: Vec<TxId>) {
         let fetch = self.bodies.entry(block).or_default();
-        *fetch.missing.lock() = missing.into_iter().collect();
+        *fetch.missing.lock() = sorting::collect(missing);
         let until = *fetch
             .gossip_until
             .get_or_insert(Instant::now() + GOSSIP_WAIT_MAX);
         for _ in 0..fetch.new_task_count(&self.fetcher.network, targets) {
             let (peers, missing) = (Arc::clone(&fetch.peers), Arc::clone(&fetch.missing));
             let task = fetch_bodies(self.fetcher.clone(), peers, block, missing, until);
-            fetch.tasks.spawn_on(task, &self.tokio);
+            fetch.tasks.spawn_on(tasks::boxed(task), &self.tokio);
         }
     }
 
@@ -121,15 +127,14 @@ impl BlockFetches {
         for _ in 0..fetch.new_task_count(&self.fetcher.network, targets) {
             let peers = Arc::clone(&fetch.peers);
             let task = fetch_proposal(self.fetcher.clone(), peers, (height, round, block));
-            fetch.tasks.spawn_on(task, &self.tokio);
+            fetch.tasks.spawn_on(tasks::boxed(task), &self.tokio);
         }
     }
 
     /// Fetches committed blocks from a peer, starting at a height. The replica gets an answer even if the peer sends none.
     pub fn fetch_blocks(&self, from: PublicKey, height: Height, max: u32) {
-        let fetcher = self.fetcher.clone();
-        self.tokio
-            .spawn(fetch_blocks_from(fetcher, from, height, max));
+        let task = fetch_blocks_from(self.fetcher.clone(), from, height, max);
+        self.tokio.spawn(tasks::boxed(task));
     }
 
     /// Ends all fetches for proposals and bodies, since their height is final.
@@ -253,9 +258,7 @@ async fn fetch_proposal_from(
         return false;
     };
     let from = peer.public_key();
-    fetcher
-        .replica
-        .send(ReplicaRequest::Input(Input::Message { from, message }));
+    fetcher.pass_on(Input::Message { from, message });
     true
 }
 
@@ -295,10 +298,10 @@ async fn await_gossip(fetcher: &Fetcher, block: BlockHash, missing: &Missing) {
     for transaction in &transactions {
         missing.lock().remove(&transaction.id());
     }
-    fetcher.replica.send(ReplicaRequest::Input(Input::Bodies {
+    fetcher.pass_on(Input::Bodies {
         block,
         transactions,
-    }));
+    });
 }
 
 /// Fetches the missing bodies that a peer has.
@@ -320,10 +323,10 @@ async fn fetch_bodies_from(fetcher: &Fetcher, peer: Peer, block: BlockHash, miss
             .map(|b| hash(Domain::TransactionId, &b.0).into());
         let transactions = verify_bodies(fetcher.chain_id, missing.filter_missing(bodies)).await;
         if !transactions.is_empty() {
-            fetcher.replica.send(ReplicaRequest::Input(Input::Bodies {
+            fetcher.pass_on(Input::Bodies {
                 block,
                 transactions,
-            }));
+            });
         }
         // A full answer may lack some of the requested bodies. Any other answer has all that the peer has.
         let answered = if bytes < BODIES_BYTES_MAX {
@@ -344,7 +347,7 @@ async fn verify_bodies(chain_id: ChainId, bodies: Vec<Payload>) -> Vec<VerifiedT
         let verified = verify_batch(bodies.iter().filter_map(decode).collect(), &chain_id);
         verified.into_iter().flatten().collect()
     };
-    let verified = tokio::task::spawn_blocking(verify).await;
+    let verified = tasks::spawn_blocking(verify).await;
     verified.unwrap_or_default()
 }
 
@@ -354,8 +357,7 @@ async fn fetch_blocks_from(fetcher: Fetcher, from: PublicKey, height: Height, ma
         Some(peer) => request_blocks(&fetcher, peer, height, max).await,
         None => vec![],
     };
-    let input = Input::Blocks { peer: from, blocks };
-    fetcher.replica.send(ReplicaRequest::Input(input));
+    fetcher.pass_on(Input::Blocks { peer: from, blocks });
 }
 
 async fn request_blocks(
@@ -391,9 +393,7 @@ async fn request_blocks(
         // Only the blocks before the first invalid one can be used.
         blocks.iter().map_while(verify).collect::<Vec<_>>()
     };
-    tokio::task::spawn_blocking(verify)
-        .await
-        .unwrap_or_default()
+    tasks::spawn_blocking(verify).await.unwrap_or_default()
 }
 
 #[cfg(test)]

@@ -1,7 +1,10 @@
 //! Checks which peers are asked for missing data, and in which order.
 
 use super::*;
-use ledger::{codec, test_chain::key, transaction::Transaction, units::Nonce};
+use ledger::{
+    codec,
+    test_chain::{self, key},
+};
 use p2p::Multiaddr;
 
 const CHAIN: ChainId = ChainId([7; 32]);
@@ -78,14 +81,8 @@ async fn start(seed: u8, peers: Vec<Multiaddr>, bodies: Option<Vec<Payload>>) ->
 
 #[tokio::test]
 async fn the_next_peer_is_asked_when_one_lacks_what_is_missing() {
-    let transaction = Transaction {
-        chain: CHAIN,
-        sender: key(9).public_key(),
-        nonce: Nonce(0),
-        last_valid: Height(9),
-        operations: vec![],
-    };
-    let transaction = transaction.sign(&key(9));
+    let operations = vec![];
+    let transaction = test_chain::signed(CHAIN, &key(9), 0, 9, operations);
     let body = Payload(codec::encode(&transaction));
     let own = start(1, vec![], None).await;
     let silent = start(2, own.listening(), None).await;

@@ -14,8 +14,7 @@ mod tests;
 
 mod plan;
 
-use super::SyncContext;
-use crate::runtime::{background, jobs::Job};
+use crate::runtime::{monitoring::jobs::Job, services::Services, threads::background};
 use ledger::{
     block::CommittedBlock,
     store::{Prepender, StoreError},
@@ -41,17 +40,14 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
 const NICENESS: i32 = 19;
 
 /// Starts the thread. It ends when the first block is here, or soon after `stopping` becomes true.
-///
-/// # Errors
-/// If the thread cannot be started.
 pub fn start(
-    context: Arc<SyncContext>,
+    services: Arc<Services>,
     prepender: Prepender,
     stopping: watch::Receiver<bool>,
 ) -> std::io::Result<JoinHandle<()>> {
-    let (jobs, results) = (context.jobs.clone(), context.jobs.clone());
+    let (jobs, results) = (services.jobs.clone(), services.jobs.clone());
     let backfill = Backfill {
-        context,
+        services,
         prepender,
         stopping,
         tokio: Tokio::current(),
@@ -63,7 +59,7 @@ pub fn start(
 }
 
 struct Backfill {
-    context: Arc<SyncContext>,
+    services: Arc<Services>,
     prepender: Prepender,
     stopping: watch::Receiver<bool>,
     tokio: Tokio,
@@ -104,10 +100,10 @@ impl Backfill {
     /// Creates a plan that begins below the log's lowest block, once that block exists and is indexed. `None` if the node stops before.
     fn create_plan(&mut self) -> Result<Option<BackfillPlan<Peer>>, StoreError> {
         loop {
-            let chain = &self.context.chain;
+            let chain = &self.services.chain;
             if chain.is_indexed_from_first_block() {
                 let lowest = self.lowest(chain.first_block().unwrap_or_default())?;
-                let base = self.context.id.genesis.base_height();
+                let base = self.services.id.genesis.base_height();
                 return Ok(lowest.map(|lowest| BackfillPlan::below(&lowest, base)));
             }
             if self.stops_within(POLL_INTERVAL) {
@@ -117,17 +113,17 @@ impl Backfill {
     }
 
     fn lowest(&self, height: Height) -> Result<Option<CommittedBlock>, StoreError> {
-        let payload = self.context.chain.block_payload(height)?;
+        let payload = self.services.chain.block_payload(height)?;
         Ok(payload.and_then(|payload| CommittedBlock::from_log(&payload).ok()))
     }
 
     /// Whether this node has more urgent things to fetch.
     fn is_behind(&self) -> bool {
-        self.context.progress().is_some()
+        self.services.progress().is_some()
     }
 
     fn peers(&self) -> Vec<PeerBlocks<Peer>> {
-        let statuses = self.context.heads.all();
+        let statuses = self.services.heads.all();
         let peers = statuses.iter().map(|(peer, status)| PeerBlocks {
             peer: *peer,
             earliest: status.earliest_block,
@@ -142,7 +138,7 @@ impl Backfill {
             from,
             max: u32::try_from(count).unwrap_or(u32::MAX),
         };
-        let network = self.context.network.clone();
+        let network = self.services.network.clone();
         let stopping = &mut self.stopping;
         let answer = self.tokio.block_on(async {
             tokio::select! {
@@ -156,7 +152,7 @@ impl Backfill {
                 let blocks: Vec<&[u8]> = blocks.iter().map(|b| b.0.as_slice()).collect();
                 if let Err(error) = plan.record_answer(block_request, &blocks, now) {
                     tracing::warn!(%peer, %error, "a peer sent a wrong block and is not asked for blocks again");
-                    self.context.network.penalize(peer, Fault::WrongContent);
+                    self.services.network.penalize(peer, Fault::WrongContent);
                 }
             }
             // The peer no longer has the blocks, did not answer in time, or sent a malformed answer that the network has already
@@ -169,8 +165,8 @@ impl Backfill {
         let segment = plan.take_segment();
         self.prepender.prepend(&segment)?;
         // The index can be rebuilt from the log, so an error here only affects queries.
-        if let Err(error) = self.context.chain.index_earlier(&segment) {
-            self.context.jobs.fails(Job::IndexOlderBlocks, error);
+        if let Err(error) = self.services.chain.index_earlier(&segment) {
+            self.services.jobs.fails(Job::IndexOlderBlocks, error);
         }
         if let Some(first) = segment.first() {
             let (earliest, blocks) = (first.height, segment.len());

@@ -19,11 +19,11 @@ use ledger::{
     units::Height,
 };
 use std::{
-    collections::{BTreeMap, BTreeSet, VecDeque},
+    collections::{HashMap, HashSet, VecDeque},
+    hash::Hash,
     time::{Duration, Instant},
 };
 
-/// The most blocks in one request.
 const BLOCKS_PER_REQUEST_MAX: u64 = 64;
 /// After an answer with fewer bytes, the next request asks for more blocks.
 const ANSWER_BYTES: usize = 1 << 20;
@@ -50,7 +50,6 @@ pub struct BlockRequest<P> {
     pub count: u64,
 }
 
-/// What to do next.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BackfillStep<P> {
     /// Send this request, and report the result.
@@ -138,14 +137,13 @@ pub struct BackfillPlan<P> {
     collected_bytes: u64,
     blocks_per_request: u64,
     /// The number of the last request to each peer, so that they take turns.
-    asked: BTreeMap<P, u64>,
+    asked: HashMap<P, u64>,
     requests: u64,
-    paused: BTreeMap<P, Instant>,
-    banned_peers: BTreeSet<P>,
+    paused: HashMap<P, Instant>,
+    banned_peers: HashSet<P>,
 }
 
-impl<P: Copy + Ord> BackfillPlan<P> {
-    /// Begins below the lowest block of a log.
+impl<P: Copy + Ord + Hash> BackfillPlan<P> {
     pub fn below(lowest: &CommittedBlock, base: Height) -> Self {
         Self {
             wanted: NextBlock::below(lowest, base),
@@ -153,10 +151,10 @@ impl<P: Copy + Ord> BackfillPlan<P> {
             collected: VecDeque::new(),
             collected_bytes: 0,
             blocks_per_request: BLOCKS_PER_REQUEST_MAX,
-            asked: BTreeMap::new(),
+            asked: HashMap::new(),
             requests: 0,
-            paused: BTreeMap::new(),
-            banned_peers: BTreeSet::new(),
+            paused: HashMap::new(),
+            banned_peers: HashSet::new(),
         }
     }
 

@@ -2,8 +2,12 @@
 
 mod requests;
 
-use super::{SyncContext, trust::Trust};
-use crate::{handle::SyncProgress, runtime::NodeError};
+use super::trust::Trust;
+use crate::{
+    handle::SyncProgress,
+    runtime::{NodeError, services::Services},
+    tasks,
+};
 use ::snapshot::{
     chunk::ChunkId,
     manifest::{LoadedSnapshot, ManifestId},
@@ -14,7 +18,7 @@ use ::snapshot::{
         SyncFailure,
     },
 };
-use ledger::{keys::PublicKey, state::tree::Part};
+use ledger::{keys::PublicKey, sorting, state::tree::Part};
 use p2p::Peer;
 use std::{
     collections::BTreeSet,
@@ -33,7 +37,6 @@ const SEARCH_PATIENCE_MS: u64 = 3_000;
 /// How often the joiner is told the time.
 const TICK_EVERY: Duration = Duration::from_millis(100);
 
-/// Which snapshot to fetch.
 pub struct FetchRequest {
     pub trust: Trust,
     /// The part of the state.
@@ -51,17 +54,14 @@ pub struct FetchedSnapshot {
 }
 
 /// Fetches the newest trusted snapshot. Returns `None` if none can be fetched, or the node was told to stop.
-///
-/// # Errors
-/// [`NodeError`] if the disk fails.
 pub async fn fetch(
-    context: &Arc<SyncContext>,
+    services: &Arc<Services>,
     request: FetchRequest,
     stopping: watch::Receiver<bool>,
 ) -> Result<Option<FetchedSnapshot>, NodeError> {
-    let fetcher = SnapshotFetcher::new(Arc::clone(context), request, stopping)?;
-    let fetched = tokio::task::spawn_blocking(move || fetcher.run()).await;
-    context.status.set_progress(None);
+    let fetcher = SnapshotFetcher::new(Arc::clone(services), request, stopping)?;
+    let fetched = tasks::spawn_blocking(move || fetcher.run()).await;
+    services.sync_status.set_progress(None);
     fetched.map_err(|_| NodeError::Crashed("the thread that fetches snapshots"))?
 }
 
@@ -74,7 +74,7 @@ enum FetchStep {
 
 /// A joiner with everything that it needs to fetch a snapshot.
 struct SnapshotFetcher {
-    context: Arc<SyncContext>,
+    services: Arc<Services>,
     joiner: Joiner<Peer>,
     begun: Instant,
     inputs: Receiver<Input<Peer>>,
@@ -95,11 +95,11 @@ struct SnapshotFetcher {
 
 impl SnapshotFetcher {
     fn new(
-        context: Arc<SyncContext>,
+        services: Arc<Services>,
         request: FetchRequest,
         stopping: watch::Receiver<bool>,
     ) -> Result<Self, NodeError> {
-        let snapshots = &context.snapshots;
+        let snapshots = &services.snapshots;
         let FetchRequest {
             trust:
                 Trust {
@@ -112,7 +112,7 @@ impl SnapshotFetcher {
         // The target of an interrupted sync is verified like a peer's manifest.
         let resume = snapshots
             .read_sync_target()?
-            .and_then(|m| m.verify(&context.id.chain_id, &trusted).ok())
+            .and_then(|m| m.verify(&services.id.chain_id, &trusted).ok())
             .filter(|m| m.height() >= height_min)
             .map(Arc::new);
         if let Some(target) = &resume {
@@ -123,17 +123,17 @@ impl SnapshotFetcher {
         let keeps_target = scope == Scope::Whole || previous.is_none();
         // There may be many unknown peers, but only a limited number of validators.
         let keys = trusted.iter().map(|validator| &validator.public_key);
-        let validators = keys.filter_map(Peer::from_public_key).collect();
+        let validators = sorting::collect(keys.filter_map(Peer::from_public_key));
         let config = Config {
             scope,
             offer_window_ms: OFFER_WINDOW_MS,
             // The interval from the genesis. If the chain has changed it, the joiner relies on several peers offering the same snapshot.
-            snapshot_interval: context.id.genesis.parameters.snapshot_interval,
-            ..Config::new(context.id.chain_id, trusted, height_min)
+            snapshot_interval: services.id.genesis.parameters.snapshot_interval,
+            ..Config::new(services.id.chain_id, trusted, height_min)
         };
         let (input_sender, inputs) = channel();
         let joiner = Joiner::new(config, 0, snapshots.chunk_ids(), resume, previous);
-        let mut joiner = joiner.with_banned_peers(context.banned_peers.all());
+        let mut joiner = joiner.with_banned_peers(services.banned_peers.all());
         joiner.prefer(validators);
         Ok(Self {
             joiner,
@@ -148,7 +148,7 @@ impl SnapshotFetcher {
             keeps_target,
             pin: None,
             fetching: Instant::now(),
-            context,
+            services,
         })
     }
 
@@ -182,7 +182,7 @@ impl SnapshotFetcher {
             let now_ms = u64::try_from(self.begun.elapsed().as_millis()).unwrap_or(u64::MAX);
             if let Some(why) = self.joiner.search_problem(now_ms, SEARCH_PATIENCE_MS) {
                 let why = format!("none of the offered snapshots could be verified yet: {why}");
-                self.context.diagnostics.set_no_snapshot(Some(&why));
+                self.services.diagnostics.set_no_snapshot(Some(&why));
             }
             for output in self.joiner.handle(now_ms, input) {
                 match self.apply_output(output)? {
@@ -196,8 +196,8 @@ impl SnapshotFetcher {
 
     /// Tells the joiner which snapshots each peer offers, and which peers have disconnected.
     fn pass_offers(&mut self) {
-        let statuses = self.context.heads.all();
-        let now: BTreeSet<Peer> = statuses.iter().map(|(peer, _)| *peer).collect();
+        let statuses = self.services.heads.all();
+        let now: BTreeSet<Peer> = sorting::collect(statuses.iter().map(|(peer, _)| *peer));
         let gone: Vec<Peer> = self.known_peers.difference(&now).copied().collect();
         for peer in gone {
             let _ = self.input_sender.send(Input::Disconnected { peer });
@@ -232,21 +232,21 @@ impl SnapshotFetcher {
             }
             Output::Target(manifest) => {
                 (self.target, self.fetching) = (manifest.id(), Instant::now());
-                self.context.diagnostics.set_no_snapshot(None);
+                self.services.diagnostics.set_no_snapshot(None);
                 tracing::info!(
                     height = %manifest.height(), root = %manifest.root(),
                     chunks = manifest.chunks().len(), bytes = manifest.totals().bytes,
                     "fetching the chunks of a snapshot"
                 );
-                self.pin = Some(self.context.snapshots.pin(&manifest));
+                self.pin = Some(self.services.snapshots.pin(&manifest));
                 if self.keeps_target {
-                    self.context.snapshots.set_sync_target(&manifest)?;
+                    self.services.snapshots.set_sync_target(&manifest)?;
                 }
             }
             Output::Ban { peer, fault } => self.ban(peer, &fault),
             Output::Progress { progress, sources } => {
                 let progress = self.sync_progress(&progress, sources);
-                self.context.status.set_progress(Some(progress));
+                self.services.sync_status.set_progress(Some(progress));
             }
             Output::Done { tree, manifest } => {
                 return Ok(FetchStep::Done(LoadedSnapshot { manifest, tree }));
@@ -258,8 +258,8 @@ impl SnapshotFetcher {
 
     fn ban(&self, peer: Peer, fault: &ProvenFault) {
         tracing::warn!(%peer, %fault, "a peer sent wrong data for a snapshot and is not asked again");
-        self.context.banned_peers.add(peer);
-        self.context
+        self.services.banned_peers.add(peer);
+        self.services
             .network
             .penalize(peer, p2p::Fault::WrongContent);
     }
@@ -272,7 +272,7 @@ impl SnapshotFetcher {
         let mut senders: Vec<PublicKey> = Vec::new();
         let mut position_of = |source| {
             let key = match source {
-                ChunkSource::Store => self.context.id.public_key,
+                ChunkSource::Store => self.services.id.public_key,
                 ChunkSource::Peer(peer) => Peer::public_key(&peer),
             };
             let known = senders.iter().position(|sender| *sender == key);
@@ -299,7 +299,7 @@ impl SnapshotFetcher {
 
     /// Reads a chunk of the target from the store.
     fn read(&self, chunk: &Part) -> StoredChunk {
-        let snapshots = &self.context.snapshots;
+        let snapshots = &self.services.snapshots;
         let target = self.joiner.target();
         match target.map(|target| snapshots.load_chunk(target, chunk)) {
             Some(Ok(chunk)) => StoredChunk::Verified(chunk),
@@ -310,10 +310,10 @@ impl SnapshotFetcher {
 
     fn give_up(self, why: &SyncFailure) -> Result<(), NodeError> {
         tracing::warn!(%why, "cannot fetch a snapshot");
-        let diagnostics = &self.context.diagnostics;
+        let diagnostics = &self.services.diagnostics;
         diagnostics.set_no_snapshot(Some(&why.to_string()));
         self.writer.finish()?;
-        self.context.snapshots.clear_sync_target()?;
+        self.services.snapshots.clear_sync_target()?;
         Ok(())
     }
 

@@ -1,6 +1,7 @@
 //! Sends the joiner's requests to peers, and passes it their answers. Chunks are verified first.
 
 use super::SnapshotFetcher;
+use crate::tasks;
 use ::snapshot::{
     manifest::ManifestId,
     sync::{ChunkRequest, Input, ObjectId},
@@ -9,9 +10,9 @@ use p2p::{Peer, Request, Response};
 
 impl SnapshotFetcher {
     pub fn request_manifest(&self, peer: Peer, id: ManifestId) {
-        let (input_sender, network) = (self.input_sender.clone(), self.context.network.clone());
+        let (input_sender, network) = (self.input_sender.clone(), self.services.network.clone());
         let wanted = ObjectId::Manifest(id);
-        self.tokio.spawn(async move {
+        self.tokio.spawn(tasks::boxed(async move {
             let input = match network.request(peer, Request::Manifest { id: id.0 }).await {
                 Ok(Response::Manifest(Some(payload))) => Input::Manifest {
                     peer,
@@ -22,19 +23,19 @@ impl SnapshotFetcher {
                 Err(_) => Input::Failed { peer, wanted },
             };
             let _ = input_sender.send(input);
-        });
+        }));
     }
 
     /// Requests a chunk. The answer is verified on the thread pool, while the joiner continues.
     pub fn request_chunk(&self, peer: Peer, chunk: ChunkRequest) {
-        let (input_sender, network) = (self.input_sender.clone(), self.context.network.clone());
+        let (input_sender, network) = (self.input_sender.clone(), self.services.network.clone());
         let id = chunk.id();
         let wanted = ObjectId::Chunk(id);
         let request = Request::Chunk {
             id: id.0,
             base: chunk.base().map(|base| base.0),
         };
-        self.tokio.spawn(async move {
+        self.tokio.spawn(tasks::boxed(async move {
             let input = match network.request(peer, request).await {
                 Ok(Response::Chunk(Some(payload))) => {
                     // `verify` must not panic: in a task of `rayon::spawn`, that ends the process.
@@ -53,6 +54,6 @@ impl SnapshotFetcher {
                 Err(_) => Input::Failed { peer, wanted },
             };
             let _ = input_sender.send(input);
-        });
+        }));
     }
 }

@@ -1,6 +1,6 @@
 //! Decides whether a node fetches a snapshot or executes every block, from what its peers have. Pure.
 
-use crate::{config::SyncMode, runtime::network::peer_heads::PeerHistory};
+use crate::{config::SyncMode, runtime::services::peer_heads::PeerHistory};
 use ledger::units::Height;
 use std::time::Duration;
 

@@ -18,7 +18,7 @@ use ledger::{
 use serde::{Deserialize, Serialize};
 use std::{
     cmp::Reverse,
-    collections::BTreeMap,
+    collections::HashMap,
     time::{Duration, Instant},
 };
 
@@ -44,7 +44,7 @@ pub struct Absentee {
 
 /// The last report of each validator, and when it arrived.
 #[derive(Default)]
-pub struct Reports(BTreeMap<Address, (Instant, Report)>);
+pub struct Reports(HashMap<Address, (Instant, Report)>);
 
 impl Reports {
     /// Stores a validator's answer. `None` means that it does not know.
@@ -60,7 +60,7 @@ impl Reports {
         self.0.retain(|_, (at, _)| now < *at + VALID_FOR);
         let hash = validators.hash();
         let mut reporting = 0;
-        let mut claims: BTreeMap<Address, BTreeMap<Address, (Absentee, Power)>> = BTreeMap::new();
+        let mut claims: HashMap<Address, HashMap<Address, (Absentee, Power)>> = HashMap::new();
         for reporter in validators.iter() {
             let report = self.0.get(&reporter.address).map(|(_, report)| report);
             let Some(report) = report.filter(|report| report.validators == hash) else {
@@ -109,7 +109,7 @@ fn lowest_backed<T: Ord>(
     value: impl Fn(&Absentee) -> T,
 ) -> Option<T> {
     let mut values: Vec<_> = claims.iter().map(|(a, p)| (value(a), *p)).collect();
-    values.sort_unstable();
+    ledger::sorting::by(&mut values, Ord::cmp);
     let mut sum = 0;
     values.into_iter().find_map(|(value, power)| {
         sum += power.0;

@@ -21,6 +21,7 @@ use super::{
 use ledger::{
     certificate::{Certificate, Vote, VoteKind},
     hash::Address,
+    sorting,
     units::{Height, Round, TimestampMs},
     validators::ValidatorSet,
 };
@@ -87,7 +88,6 @@ pub struct RollCall {
     own: Address,
     /// The validators of the height that is being decided.
     validators: ValidatorSet,
-    /// These validators, without this node.
     voters: BTreeMap<Address, Voter>,
     missed: MissedVotes,
     own_last: Option<VotePosition>,
@@ -129,7 +129,7 @@ impl RollCall {
         };
         let others = validators.iter().filter(|v| v.address != self.own);
         let known = |address| self.voters.get(&address).copied().unwrap_or(joined);
-        self.voters = others.map(|v| (v.address, known(v.address))).collect();
+        self.voters = sorting::collect(others.map(|v| (v.address, known(v.address))));
         self.missed.set_validators(validators);
         self.validators = validators.clone();
     }

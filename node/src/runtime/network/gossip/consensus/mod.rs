@@ -1,18 +1,20 @@
 //! Checks consensus messages, from direct streams and from gossip. Valid ones go to the router,
 //! which relays them, and to the replica.
 
-use crate::replica::{
-    Input, Now,
-    filter::MessageFilter,
-    message::{Message, SignedVote},
-    router::{Packet, Router},
-    signature_cache::SignatureCache,
-    signer::{SignerError, signer},
-};
-use crate::runtime::{
-    monitoring::instruments::DropReason,
-    network::PeerService,
-    replica_thread::{ReplicaRequest, now},
+use crate::{
+    replica::{
+        Input, Now,
+        filter::MessageFilter,
+        message::{Message, SignedVote},
+        router::{Packet, Router},
+        signature_cache::SignatureCache,
+        signer::{SignerError, signer},
+    },
+    runtime::{
+        monitoring::instruments::DropReason,
+        services::{Services, replica_handle::ReplicaRequest},
+        threads::clock::now,
+    },
 };
 use ledger::{
     keys::PublicKey,
@@ -27,22 +29,24 @@ const BATCH_VOTES_MAX: usize = 256;
 
 /// Checks messages in the order of their arrival.
 pub(super) fn check(
-    service: &PeerService,
+    services: &Services,
     checker: &mut MessageChecker,
     batch: impl Iterator<Item = Gossip>,
 ) {
-    let messages: Vec<_> = batch.filter_map(|gossip| decode(service, gossip)).collect();
-    if let Some(state) = service.chain.newest_state() {
+    let messages: Vec<_> = batch
+        .filter_map(|gossip| decode(services, gossip))
+        .collect();
+    if let Some(state) = services.chain.newest_state() {
         let all = messages.iter().map(|(_, message)| message);
-        checker.verify_together(all, &ChainPosition::of(service, &state));
+        checker.verify_together(all, &ChainPosition::of(services, &state));
     }
     for (gossip, message) in messages {
-        pass_on(service, checker, gossip, message);
+        pass_on(services, checker, gossip, message);
     }
 }
 
 /// Also answers a peer that is stuck.
-fn decode(service: &PeerService, gossip: Gossip) -> Option<(Gossip, Message)> {
+fn decode(services: &Services, gossip: Gossip) -> Option<(Gossip, Message)> {
     let packet = match gossip.id.is_direct() {
         true => Packet::decode(&gossip.data),
         false => Message::decode(&gossip.data).map(Packet::Message),
@@ -51,24 +55,24 @@ fn decode(service: &PeerService, gossip: Gossip) -> Option<(Gossip, Message)> {
         Ok(Packet::Message(message)) => return Some((gossip, message)),
         Ok(stuck) => {
             let from = gossip.from.public_key();
-            service
+            services
                 .relay
                 .route(|router, now| router.help(&from, &stuck, now));
         }
-        Err(_) => service.drop_gossip(&gossip, DropReason::Malformed),
+        Err(_) => services.drop_gossip(&gossip, DropReason::Malformed),
     }
     None
 }
 
-fn pass_on(service: &PeerService, checker: &mut MessageChecker, gossip: Gossip, message: Message) {
-    let newest = service.chain.newest_state();
-    let Some(state) = newest.filter(|_| service.replica.is_running()) else {
-        return service.drop_gossip(&gossip, DropReason::NotReady);
+fn pass_on(services: &Services, checker: &mut MessageChecker, gossip: Gossip, message: Message) {
+    let newest = services.chain.newest_state();
+    let Some(state) = newest.filter(|_| services.replica.is_running()) else {
+        return services.drop_gossip(&gossip, DropReason::NotReady);
     };
     let from = gossip.from.public_key();
-    let timing = match checker.check(&message, from, &ChainPosition::of(service, &state)) {
+    let timing = match checker.check(&message, from, &ChainPosition::of(services, &state)) {
         Ok(timing) => timing,
-        Err(reason) => return service.drop_gossip(&gossip, reason),
+        Err(reason) => return services.drop_gossip(&gossip, reason),
     };
     let mut verdict = timing.verdict();
     if timing != MessageTiming::FarAhead {
@@ -76,26 +80,26 @@ fn pass_on(service: &PeerService, checker: &mut MessageChecker, gossip: Gossip, 
             router.receive(&from, message.clone(), !gossip.id.is_direct(), now);
             router.forwards_gossip_of(&from)
         };
-        if !service.relay.route(relay) && verdict == Verdict::Accept {
+        if !services.relay.route(relay) && verdict == Verdict::Accept {
             verdict = Verdict::Keep;
         }
         if let Message::Vote(SignedVote { vote, .. }) = &message {
             let is_direct = from.address() == vote.validator;
-            service.absence.record_vote(vote, is_direct);
+            services.absence.record_vote(vote, is_direct);
         }
     }
     // A verdict wakes the network's thread. For a direct message it is only credit, which a
     // validator does not need.
     if !gossip.id.is_direct() || state.next_validators().get(&from.address()).is_none() {
-        service.network.verdict(gossip.id, gossip.from, verdict);
+        services.network.verdict(gossip.id, gossip.from, verdict);
     }
     let request = ReplicaRequest::Gossip {
         input: Input::Message { from, message },
         report_accepted: None,
         permit: gossip.permit,
     };
-    if !service.replica.send(request) {
-        service.instruments.count_dropped(DropReason::QueueFull);
+    if !services.replica.send(request) {
+        services.instruments.count_dropped(DropReason::QueueFull);
     }
 }
 
@@ -128,10 +132,10 @@ struct ChainPosition<'a> {
 }
 
 impl<'a> ChainPosition<'a> {
-    fn of(service: &PeerService, state: &'a State) -> Self {
+    fn of(services: &Services, state: &'a State) -> Self {
         Self {
             current_height: state.height().next(),
-            round: service.replica.round(),
+            round: services.replica.round(),
             sets: state.validators(),
             now: now(),
         }

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::replica::message::{CompactBlock, SignedProposal, SignedVote, VoteSet};
-use crate::runtime::network::peer_service::verdict_of;
+use crate::runtime::network::verdict_of;
 use ledger::{
     block::{Header, transaction_ids_hash},
     certificate::{BlockProposal, Certificate, SignedContent, Vote, VoteKind},

@@ -1,0 +1,24 @@
+//! The requests that `tintype bench` makes for each transaction. They are not generic, so their
+//! JSON is handled by the code of this crate, which is optimised more than the program's own.
+
+use crate::{Client, Result, api::TransactionAnswer, paths};
+use ledger::{block::Header, hash::TxId, units::Height};
+use serde::Deserialize;
+use std::time::Duration;
+
+/// Submits encoded transactions, and does not wait for a block.
+pub fn submit(node: &Client, all: &[&[u8]], limit: Duration) -> Result<Vec<TransactionAnswer>> {
+    let all: Vec<String> = all.iter().map(const_hex::encode).collect();
+    node.post(paths::TRANSACTIONS, &all, limit)
+}
+
+/// A block as the node shows it. Nothing is verified.
+#[derive(Deserialize)]
+pub struct BlockIds {
+    pub header: Header,
+    pub transactions: Vec<TxId>,
+}
+
+pub fn block_ids(node: &Client, height: Height) -> Result<BlockIds> {
+    node.get(&paths::block(&height))
+}

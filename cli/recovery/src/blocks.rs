@@ -1,0 +1,209 @@
+//! Fetches blocks from nodes, checks that they continue a verified header, and holds them on disk.
+
+use crate::{error::io_error, trust::invalid_snapshot};
+use client::{Client, Error, ErrorKind, Result, light_block, light_block_or_later, paths};
+use ledger::{
+    block::{CommittedBlock, Header},
+    codec,
+    hash::{BlockHash, CertificateHash},
+    light::LightBlock,
+    state::legacy::matches_header,
+    store::frames,
+    units::Height,
+};
+use node::past::KnownValidators;
+use serde::de::DeserializeOwned;
+use std::{
+    collections::BTreeMap,
+    fs::File,
+    io::{self, Seek, SeekFrom},
+    time::Duration,
+};
+
+const PAGE_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// The first node's answer. If all fail, the first failure.
+pub fn from_any<T>(nodes: &[Client], mut ask: impl FnMut(&Client) -> Result<T>) -> Result<T> {
+    let mut first = None;
+    for node in nodes {
+        match ask(node) {
+            Ok(answer) => return Ok(answer),
+            Err(failure) => first = first.or(Some(failure)),
+        }
+    }
+    Err(first.unwrap_or_else(|| {
+        Error::new(
+            ErrorKind::Unreachable,
+            "unreachable",
+            "no node is responding",
+        )
+    }))
+}
+
+/// Like [`from_any`], but `None` if every node has pruned what is asked for.
+pub fn from_any_unless_pruned<T>(
+    nodes: &[Client],
+    mut ask: impl FnMut(&Client) -> Result<T>,
+) -> Result<Option<T>> {
+    let mut codes = Vec::new();
+    let found = from_any(nodes, |node| {
+        ask(node).inspect_err(|failure| codes.push(failure.code.clone()))
+    });
+    // A node that follows only some spaces never has blocks.
+    codes.retain(|code| code != "not_followed");
+    let is_pruned = !codes.is_empty() && codes.iter().all(|code| code == "pruned");
+    match found {
+        Err(_) if is_pruned => Ok(None),
+        found => found.map(Some),
+    }
+}
+
+pub fn fetch_header(nodes: &[Client], height: Height) -> Result<LightBlock> {
+    from_any(nodes, |node| light_block(node, &height.to_string()))
+}
+
+/// Like [`fetch_header`]. If all nodes have pruned it, returns the next header that one has.
+pub fn fetch_header_or_later(nodes: &[Client], height: Height) -> Result<LightBlock> {
+    fetch_header(nodes, height).or_else(|failure| {
+        let later = nodes
+            .iter()
+            .filter_map(|node| light_block_or_later(node, height).ok());
+        later.min_by_key(|block| block.header.height).ok_or(failure)
+    })
+}
+
+/// Requests an encoded list.
+pub fn fetch_page<T: DeserializeOwned>(node: &Client, path: &str) -> Result<Vec<T>> {
+    match node.fetch(path, PAGE_TIMEOUT)? {
+        (200, bytes) => codec::decode_unchecked(&bytes, usize::MAX)
+            .map_err(|error| invalid_snapshot(&format!("{path} from {}", node.name()), &error)),
+        (status, bytes) => Err(node.error_from(path, status, &bytes)),
+    }
+}
+
+/// Fetches and verifies some blocks after `last`, and adds their validators to `validators`.
+pub fn fetch_after(
+    node: &Client,
+    last: &Header,
+    validators: &mut KnownValidators,
+) -> Result<Vec<CommittedBlock>> {
+    let blocks = fetch_page(node, &paths::log(&last.height.next()))?;
+    verify_after(node, last, blocks, validators)
+}
+
+/// Verifies blocks from a node that follow `last`, and adds their validators to `validators`.
+pub fn verify_after(
+    node: &Client,
+    last: &Header,
+    blocks: Vec<CommittedBlock>,
+    validators: &mut KnownValidators,
+) -> Result<Vec<CommittedBlock>> {
+    let mut parent = last;
+    for block in &blocks {
+        if !validators.contains_key(&parent.next_validators) {
+            let set = light_block(node, &parent.height.next().to_string())?.validators;
+            validators.insert(set.hash(), set);
+        }
+        check_after(parent, block, validators).map_err(|why| {
+            invalid_snapshot(
+                &format!("block {} from {}", parent.height.next(), node.name()),
+                &why,
+            )
+        })?;
+        parent = &block.block.header;
+    }
+    Ok(blocks)
+}
+
+/// Whether this is the first block of a restored chain. Nothing can have waited at its height.
+pub fn is_first_restored(header: &Header) -> bool {
+    header.parent != BlockHash::default() && header.parent_certificate == CertificateHash::default()
+}
+
+/// Checks that a block is the certified child of `parent`, without executing it.
+pub fn check_after(
+    parent: &Header,
+    block: &CommittedBlock,
+    validators: &KnownValidators,
+) -> std::result::Result<(), String> {
+    let header = &block.block.header;
+    header
+        .check_alone(&parent.chain)
+        .and_then(|()| header.check_after(Some(parent)))
+        .map_err(|e| e.to_string())?;
+    if !validators.contains_key(&header.validators) {
+        return Err("its validators are missing".into());
+    }
+    check_alone(block, validators)
+}
+
+/// Checks a block against its header, and its certificate if its validators are known.
+pub fn check_alone(
+    block: &CommittedBlock,
+    validators: &KnownValidators,
+) -> std::result::Result<(), String> {
+    let header = &block.block.header;
+    if !matches_header(block) {
+        return Err("it does not match its header".into());
+    }
+    let verify = |set| {
+        block
+            .certificate
+            .verify_for(header.height, header.hash(), &header.chain, set)
+    };
+    validators
+        .get(&header.validators)
+        .map_or(Ok(()), verify)
+        .map_err(|e| e.to_string())
+}
+
+/// Blocks in a temporary file, because there may be more than memory holds.
+#[derive(Debug, Default)]
+pub struct BlockSpool {
+    file: Option<File>,
+    offsets: BTreeMap<Height, u64>,
+}
+
+impl BlockSpool {
+    pub fn push(&mut self, block: &CommittedBlock) -> Result {
+        let file = match &mut self.file {
+            Some(file) => file,
+            none => none.insert(tempfile::tempfile().map_err(|e| spool_failure(&e))?),
+        };
+        let offset = file.seek(SeekFrom::End(0)).map_err(|e| spool_failure(&e))?;
+        frames::write(file, block).map_err(|e| spool_failure(&e))?;
+        self.offsets.insert(block.block.header.height, offset);
+        Ok(())
+    }
+
+    pub fn get(&self, height: Height) -> Result<Option<CommittedBlock>> {
+        let read = |(mut file, offset): (&File, &u64)| {
+            file.seek(SeekFrom::Start(*offset))?;
+            frames::read(&mut file)
+        };
+        self.file
+            .as_ref()
+            .zip(self.offsets.get(&height))
+            .map(read)
+            .transpose()
+            .map_err(|e| spool_failure(&e))
+    }
+
+    pub fn heights(&self) -> impl DoubleEndedIterator<Item = Height> {
+        self.offsets.keys().copied()
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = Result<CommittedBlock>> {
+        self.heights()
+            .filter_map(|height| self.get(height).transpose())
+    }
+
+    pub fn keep_up_to(&mut self, last: Height) {
+        self.offsets.retain(|height, _| *height <= last);
+    }
+}
+
+fn spool_failure(error: &io::Error) -> Error {
+    io_error("cannot hold blocks in", &std::env::temp_dir(), error)
+        .help("set TMPDIR to a folder with more room")
+}

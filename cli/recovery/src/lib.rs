@@ -1,0 +1,86 @@
+//! Backups and recovery, as a library. `docs/recovery.md` is the runbook.
+//!
+//! ```text
+//! nodes ── export, backup ──► archive, backup ─┐
+//!                              node folders ───┴─► Sources ── replay ──► Recovery ── successor ──► new chain
+//! ```
+//! Every way back is the same: the newest snapshot, then all certified blocks, then what still waits.
+//!
+//! It prints nothing and handles no signals: the program that uses it is an [`observer::Observer`].
+//! Its errors are those of the client library, see [`error`].
+//!
+//! # Trust
+//! No node, file or bucket is trusted. The snapshot is verified with [`trust::Trust`], each later block
+//! with its certificate and by executing it, and each waiting transaction with its sender's signature.
+//!
+//! ```no_run
+//! use recovery::{RecoveryOptions, replay::recover};
+//!
+//! let recovery = recover(&["backups".into()], &RecoveryOptions::default(), None)?;
+//! println!("the backup reaches height {}", recovery.last.height);
+//! # Ok::<(), client::Error>(())
+//! ```
+
+mod atomic_file;
+pub mod backup;
+pub mod backup_monitor;
+mod base;
+mod block_follower;
+mod blocks;
+#[cfg_attr(not(feature = "s3"), path = "no_bucket.rs")]
+mod bucket;
+mod carry;
+mod collect;
+pub mod completeness;
+pub mod error;
+pub mod export;
+#[cfg(test)]
+mod fixtures;
+pub mod gaps;
+mod heights;
+pub mod input;
+pub mod loaded_archive;
+pub mod location;
+pub mod node_snapshot;
+pub mod objects;
+pub mod observer;
+mod older_blocks;
+mod older_node;
+pub mod parallel_requests;
+pub mod place;
+pub mod rehearsal;
+pub mod replaced;
+pub mod replay;
+pub mod report;
+pub mod restore_report;
+#[cfg(any(feature = "s3", test))]
+mod s3_settings;
+mod segments;
+mod sources;
+pub mod stored;
+pub mod successor;
+pub mod supplement;
+pub mod trust;
+pub mod undone;
+pub mod waiting_outcome;
+pub mod workspace;
+
+use ledger::{state::legacy::StoredGenesis, units::Height};
+
+#[derive(Debug, Default)]
+pub struct RecoveryOptions {
+    /// The last block to recover. `None` means all.
+    pub to_height: Option<Height>,
+    /// Sources of earlier chains, newest first. Only their blocks are used, as the past.
+    pub past: Vec<String>,
+    /// Whether to leave out what waits. An archive then gives the state of its snapshot.
+    pub drops_waiting: bool,
+    /// Whether an archive without a picture is an error.
+    pub needs_picture: bool,
+    pub trust: Option<trust::Trust>,
+    /// Trusted if there is no `trust`, and it is of the sources' chain.
+    pub local_genesis: Option<StoredGenesis>,
+    /// Whether the sources are used all the same if that genesis cannot verify them. A node that
+    /// joined by a snapshot lacks the headers for it.
+    pub is_own_data: bool,
+}

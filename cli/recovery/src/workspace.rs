@@ -1,0 +1,38 @@
+//! The folder in which a recovery writes what all nodes of the new chain begin with.
+
+use crate::{error::io_error, observer::Observer};
+use client::{Error, Result};
+use ledger::block::CommittedBlock;
+use node::{config::NodeDir, past::PastWriter};
+use snapshot::store::Store;
+use std::path::Path;
+
+pub struct Workspace {
+    /// It is laid out like a node's folder.
+    pub(super) dir: NodeDir,
+    pub(super) store: Store,
+    pub(super) past: PastWriter,
+    pub(super) observer: &'static dyn Observer,
+}
+
+impl Workspace {
+    pub fn create(path: &Path, observer: &'static dyn Observer) -> Result<Self> {
+        let dir = NodeDir::new(path);
+        let past =
+            PastWriter::create(&dir.past()).map_err(|e| io_error("cannot create", path, &e))?;
+        let store =
+            Store::open(&dir.snapshots()).map_err(|e| Error::failed("io", e.to_string()))?;
+        Ok(Self {
+            dir,
+            store,
+            past,
+            observer,
+        })
+    }
+
+    pub(super) fn keep(&mut self, block: &CommittedBlock) -> Result {
+        self.past
+            .append(block)
+            .map_err(|e| io_error("cannot write", &self.dir.past(), &e))
+    }
+}

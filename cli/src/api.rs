@@ -1,3 +1,0 @@
-//! The documents of the HTTP API.
-
-pub use client::api::*;

@@ -1,0 +1,26 @@
+//! Reads the WebAssembly module that `program build`, `program deploy` or `tx batch` names.
+
+use crate::failure::{Exit, Failure, Result};
+use ledger::{program::vm::Compiled, transaction::TRANSACTION_BYTES_MAX};
+use recovery::input;
+use std::path::Path;
+
+/// Reads a module, and checks it as the chain will.
+pub(super) fn read_code(file: &Path) -> Result<(Vec<u8>, Compiled)> {
+    let help =
+        "give the file that `tintype program build` names; docs/programs.md lists the limits";
+    if file.is_dir() {
+        return Err(Failure::usage(format!("{} is a folder", file.display())).help(help));
+    }
+    let code = input::bytes(file, 64 * TRANSACTION_BYTES_MAX as u64)?;
+    let compiled = match code.starts_with(b"\0asm") {
+        true => Compiled::new(&code).map_err(|why| why.to_string()),
+        // The engine would quote its first bytes.
+        false => Err("it is no WebAssembly module".to_owned()),
+    };
+    let compiled = compiled.map_err(|why| {
+        let message = format!("cannot use {}: {why}", file.display());
+        Failure::new(Exit::Refused, "invalid_code", message).help(help)
+    })?;
+    Ok((code, compiled))
+}

@@ -1,0 +1,158 @@
+//! Settings shared by all commands: the output, the folder, and the nodes to ask.
+
+// The paths that these have in a release.
+pub use crate::nodes::{best_client, running_client};
+use crate::{
+    failure::{Failure, Result},
+    nodes::{KnownNode, Selection, local_nodes},
+    output::Output,
+    testnet::{Member, Testnet},
+};
+use client::{Client, from_any_node};
+use ledger::units::Height;
+use node::config::NodeDir;
+use std::path::{Path, PathBuf};
+
+#[derive(Clone, Debug)]
+pub struct Context {
+    pub out: Output,
+    /// A testnet, the folder of a node, or a folder with remotes.
+    pub dir: PathBuf,
+    /// Whether `dir` was given by the user, or is the default.
+    pub dir_given: bool,
+    /// The nodes given with `--node`: names or URLs.
+    pub nodes: Vec<String>,
+}
+
+impl Context {
+    /// Checks that `--dir` is not a file. Otherwise each command would report a different missing file.
+    ///
+    /// # Errors
+    /// `not_a_testnet` if it is a file.
+    pub fn check_dir(&self) -> Result {
+        if self.dir.is_dir() || !self.dir.exists() {
+            return Ok(());
+        }
+        let message = format!("{} is a file, not a folder", self.dir.display());
+        Err(Failure::failed("not_a_testnet", message)
+            .help("set --dir or TINTYPE_DIR to the folder of a testnet or a node"))
+    }
+
+    /// The default name of a node in `dir`.
+    pub fn folder_name(&self) -> String {
+        let name = self.dir.file_name();
+        name.map_or("node".into(), |name| name.to_string_lossy().into_owned())
+    }
+
+    pub fn testnet(&self) -> Result<Testnet> {
+        Testnet::open(&self.dir)
+    }
+
+    /// The nodes given with `--node`, or else those of the folder and its remotes.
+    pub fn selection(&self) -> Result<Selection> {
+        Selection::of(&self.dir, &self.nodes)
+    }
+
+    /// See [`Selection::best`].
+    pub fn client(&self) -> Result<Client> {
+        self.selection()?.best()
+    }
+
+    /// See [`Selection::usable`].
+    pub fn clients(&self) -> Result<Vec<Client>> {
+        self.selection()?.usable()
+    }
+
+    /// [`Self::client`], and then the other running nodes.
+    pub fn clients_best_first(&self) -> Result<Vec<Client>> {
+        let (best, mut all) = (self.client()?, self.clients()?);
+        all.retain(|other| other.url() != best.url());
+        all.insert(0, best);
+        Ok(all)
+    }
+
+    /// Runs a command that only reads with the first node that has the data, see
+    /// [`Selection::readers`] and [`from_any_node`]. It must print after its last request.
+    pub fn read(&self, mut show: impl FnMut(&Client) -> Result) -> Result {
+        self.read_from(None, &mut show)
+    }
+
+    /// Like [`Self::read`], but only from nodes that have reached `min_height`.
+    pub fn read_from(
+        &self,
+        min_height: Option<Height>,
+        show: &mut dyn FnMut(&Client) -> Result,
+    ) -> Result {
+        let selection = self.selection()?;
+        if let Some(height) = min_height {
+            selection.wait_for(height)?;
+        }
+        let nodes = selection.readers()?;
+        from_any_node(nodes.map(|node| node.with_min_height(min_height)), show)?;
+        self.out.check_written()
+    }
+
+    /// The nodes that may have what `client` lacks. They are probed when the first one is needed.
+    pub fn others(&self, client: &Client) -> impl Iterator<Item = Client> {
+        let all = std::iter::once_with(|| self.selection()?.readers());
+        let all = all.flatten().flatten();
+        all.filter(|other| other.url() != client.url())
+    }
+
+    /// The node with this name or URL.
+    ///
+    /// # Errors
+    /// `not_found` if there is no such node, exit code 5 if it is not running.
+    pub fn client_for(&self, node: &str) -> Result<Client> {
+        Selection::of(&self.dir, &[node.to_owned()])?.best()
+    }
+
+    /// The node for a `command` about what one node has. In a node's folder, no remote stands in
+    /// for that node.
+    ///
+    /// # Errors
+    /// Exit code 2 if `--node` names several.
+    pub fn only_client(&self, command: &str) -> Result<Client> {
+        let mut selection = self.selection()?;
+        if selection.is_given && selection.nodes.len() > 1 {
+            let count = selection.nodes.len();
+            let message = format!("`{command}` takes one node, but --node names {count}");
+            return Err(Failure::usage(message).help("run it once for each node"));
+        }
+        if matches!(selection.nodes.first(), Some(KnownNode::Own(_))) {
+            selection.nodes.truncate(1);
+        }
+        selection.best()
+    }
+
+    /// The nodes whose folders are here, see [`local_nodes`].
+    pub fn members(&self) -> Result<Vec<Member>> {
+        let nodes = local_nodes(&self.dir)?;
+        Ok(nodes
+            .iter()
+            .filter_map(KnownNode::member)
+            .cloned()
+            .collect())
+    }
+
+    /// The folder of the node with this path or name. Without one, the folder set with `--dir`.
+    ///
+    /// # Errors
+    /// Exit code 2 if the folder is on another host, or none is named.
+    pub fn node_dir(&self, node: Option<&str>) -> Result<NodeDir> {
+        let dir = NodeDir::new(node.map_or(self.dir.as_path(), Path::new));
+        if dir.config_file().is_file() {
+            return Ok(dir);
+        }
+        let Some(node) = node else {
+            let message = format!("no node given, and {} is not one", self.dir.display());
+            return Err(Failure::usage(message).help("add the name or the folder of a node"));
+        };
+        let named = Selection::of(&self.dir, &[node.to_owned()])?.nodes;
+        let member = named.iter().find_map(KnownNode::member);
+        member.map(|member| member.dir.clone()).ok_or_else(|| {
+            Failure::usage(format!("the folder of {node} is not here"))
+                .help("this command reads the node's files: run it on the node's host, with --dir")
+        })
+    }
+}

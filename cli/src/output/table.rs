@@ -1,0 +1,75 @@
+//! Formats tables for people. Text from the network is escaped, see [`visible`].
+
+pub use ledger::text::shown::{counted, fields, grouped, short, visible};
+
+/// A longer cell does not widen its column, or one large value would be padded into every row.
+const COLUMN_CHARACTERS_MAX: usize = 256;
+
+/// Formats rows under headers. Each column is as wide as its widest cell, and no cell is cut.
+pub fn table(headers: &[&str], rows: &[Vec<String>]) -> String {
+    let headers: Vec<String> = headers.iter().map(|&h| h.to_owned()).collect();
+    let escaped = |row: &Vec<String>| row.iter().map(|cell| visible(cell).into_owned()).collect();
+    let rows: Vec<Vec<String>> = rows.iter().map(escaped).collect();
+    let mut widths = vec![0; headers.len()];
+    for row in std::iter::once(&headers).chain(&rows) {
+        for (width, cell) in widths.iter_mut().zip(row) {
+            let length = cell.chars().count();
+            if length <= COLUMN_CHARACTERS_MAX {
+                *width = length.max(*width);
+            }
+        }
+    }
+    let mut text = String::new();
+    for row in std::iter::once(&headers).chain(&rows) {
+        let cells: Vec<String> = row
+            .iter()
+            .zip(&widths)
+            .map(|(cell, &width)| format!("{cell:width$}"))
+            .collect();
+        text.push_str(cells.join("  ").trim_end());
+        text.push('\n');
+    }
+    text
+}
+
+pub fn or_dash<T: ToString>(value: Option<T>) -> String {
+    value.map_or_else(|| "-".into(), |v| v.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn control_characters_are_escaped() {
+        let forged = "5\r\nverified  yes\u{1b}[1A\u{7}\u{9b}\u{202e}";
+        let shown = r"5\r\nverified  yes\u{1b}[1A\u{7}\u{9b}\u{202e}";
+        assert_eq!(
+            fields(&[("value", forged.into())]),
+            format!("value  {shown}\n")
+        );
+        assert_eq!(
+            table(&["A"], &[vec![forged.into()]]),
+            format!("A\n{shown}\n")
+        );
+        assert_eq!(visible("Grüße, 世界"), "Grüße, 世界");
+    }
+
+    #[test]
+    fn numbers_are_grouped_by_thousands() {
+        let texts = [0, 7, 999, 1000, 1_234_567].map(grouped);
+        assert_eq!(texts, ["0", "7", "999", "1,000", "1,234,567"]);
+    }
+
+    #[test]
+    fn columns_are_as_wide_as_their_widest_cell() {
+        let rows = [
+            vec!["node0".into(), "1".into()],
+            vec!["n".into(), "22".into()],
+        ];
+        assert_eq!(
+            table(&["NODE", "X"], &rows),
+            "NODE   X\nnode0  1\nn      22\n"
+        );
+    }
+}

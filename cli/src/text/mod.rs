@@ -1,0 +1,5 @@
+//! Describes what happens on a chain in words, with the names that the user has for accounts.
+
+pub mod differences;
+pub mod operation;
+pub mod transaction;

@@ -1,0 +1,74 @@
+//! The outcome of a transaction, as text for people.
+
+use crate::output::table::{fields, grouped};
+use client::api::{
+    ProgramEvent, Receipt, TransactionAnswer, TransactionFacts, TransactionStatusKind,
+};
+use serde_json::{Value, json};
+
+pub fn text(answer: &TransactionAnswer) -> String {
+    fields(&pairs(answer))
+}
+
+/// The outcome of a transaction, as names and values.
+pub fn pairs(answer: &TransactionAnswer) -> Vec<(&'static str, String)> {
+    let status = match answer.status {
+        TransactionStatusKind::Committed => "committed".to_owned(),
+        TransactionStatusKind::Pending => "pending".to_owned(),
+        TransactionStatusKind::Unknown => format!("unknown: {}", answer.message),
+        TransactionStatusKind::Failed => format!("failed: {}", answer.message),
+    };
+    let mut pairs = vec![("status", status)];
+    let is_pending = answer.status == TransactionStatusKind::Pending;
+    pairs.extend(is_pending.then(|| ("message", answer.message.clone())));
+    pairs.extend(answer.code.clone().map(|code| ("code", code)));
+    pairs.extend(answer.id.map(|id| ("id", id.to_string())));
+    pairs.extend(answer.height.map(|h| ("height", grouped(h.0))));
+    pairs.extend(answer.block_hash.map(|hash| ("block", hash.to_string())));
+    pairs.extend(answer.state_root.map(|at| ("state root", at.to_string())));
+    pairs.extend(answer.elapsed_ms.map(|ms| ("time", format!("{ms} ms"))));
+    pairs
+}
+
+/// What the programs of a transaction did, as names and values.
+pub fn receipt_pairs(receipt: &Receipt) -> Vec<(&'static str, String)> {
+    let results = receipt.results_json();
+    let mut pairs: Vec<_> = results.map(|result| ("result", result)).collect();
+    pairs.extend(event_pairs(&receipt.events, |at| receipt.event_json(at)));
+    pairs.push(("fuel", grouped(receipt.fuel)));
+    pairs.extend((receipt.fee.0 > 0).then(|| ("fee", grouped(receipt.fee.0))));
+    pairs
+}
+
+/// `data` gives the JSON text of the event at an index.
+pub fn event_pairs(
+    events: &[ProgramEvent],
+    data: impl Fn(usize) -> String,
+) -> impl Iterator<Item = (&'static str, String)> {
+    events.iter().enumerate().map(move |(at, event)| {
+        let text = format!("{} {} {}", event.program, event.name, data(at));
+        ("event", text)
+    })
+}
+
+/// The JSON document of a transaction, with its typed fields and those of its receipt.
+pub fn with_facts(mut document: Value, facts: &TransactionFacts) -> Value {
+    if let (Some(fields), Value::Object(typed)) = (document.as_object_mut(), json!(facts)) {
+        fields.extend(typed);
+    }
+    if let Some(receipt) = document
+        .get("receipt")
+        .filter(|_| facts.receipt.is_some())
+        .cloned()
+    {
+        for name in ["result", "fuel", "fee", "events", "calls"] {
+            document[name] = receipt[name].clone();
+        }
+        if let Some(exact) = receipt.get("exact") {
+            document["exact"] = exact.clone();
+        }
+        // Only the document of a failed command has a field `error`.
+        document["program_error"] = receipt["error"].clone();
+    }
+    document
+}

@@ -1,0 +1,336 @@
+//! The typed fields of answers, and the one type that adds fields to a released document.
+//!
+//! Programs construct the released documents, so these cannot get more fields. The types here can
+//! only be written: a client that verifies derives them from the verified bytes, as the node does.
+
+use super::{
+    BlockEvent, ExtendedAnswer, ExtendedBlockEvent, ExtendedDetail, Receipt, TransactionAnswer,
+    TransactionDetail, TransactionStatusKind, programs::exact_json,
+};
+use ledger::{
+    hash::{Address, Hash, TxId},
+    keys::PublicKey,
+    meaning::{Meaning, Reason, Role},
+    program::{Action, Program},
+    state::Code,
+    transaction::{Operation, Transaction},
+    units::{Amount, Height, Power},
+};
+use serde::Serialize;
+use serde_json::Value;
+use std::collections::HashMap;
+
+/// A document with further fields in the same JSON object.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Extended<T, F> {
+    #[serde(flatten)]
+    pub base: T,
+    #[serde(flatten)]
+    pub facts: F,
+}
+
+impl<T, F> Extended<T, F> {
+    pub const fn new(base: T, facts: F) -> Self {
+        Self { base, facts }
+    }
+}
+
+/// The description of the API has one schema for both parts, under the name of the document.
+#[cfg(feature = "schema")]
+mod schema {
+    use super::Extended;
+    use std::borrow::Cow;
+    use utoipa::{
+        PartialSchema, ToSchema,
+        openapi::{AllOfBuilder, RefOr, Schema},
+    };
+
+    impl<T: ToSchema, F: ToSchema> PartialSchema for Extended<T, F> {
+        fn schema() -> RefOr<Schema> {
+            let both = AllOfBuilder::new().item(T::schema()).item(F::schema());
+            Schema::AllOf(both.build()).into()
+        }
+    }
+
+    impl<T: ToSchema, F: ToSchema> ToSchema for Extended<T, F> {
+        fn name() -> Cow<'static, str> {
+            T::name()
+        }
+
+        fn schemas(schemas: &mut Vec<(String, RefOr<Schema>)>) {
+            T::schemas(schemas);
+            F::schemas(schemas);
+        }
+    }
+}
+
+/// What a transaction means, and what became of it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[non_exhaustive]
+pub struct TransactionFacts {
+    /// `user`, a node's `report`, a page of `receipts`, or the approval of an `upgrade`. Missing if
+    /// the answer lacks the transaction's content.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
+    pub role: Option<Role>,
+    /// Its operations on programs and its approvals, decoded and in order. Missing like `role`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub actions: Option<Vec<PlacedAction>>,
+    /// The error code, only if it has failed. For a failed program this is `program_failed`, where
+    /// `code` and `outcome` have the block's `unsound_change`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failure: Option<String>,
+    /// Position of the operation that failed, from 0. Missing if none did, or if the node does not
+    /// know which: it remembers this only for blocks that it has executed since its start.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failed_operation: Option<usize>,
+    /// What its programs did. An answer to `?wait` has it only if one of them failed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub receipt: Option<Receipt>,
+    /// The last height at which a pending or unknown transaction can be committed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
+    pub last_valid: Option<Height>,
+}
+
+impl TransactionFacts {
+    /// What follows from a transaction, its outcome and its receipt. `code` is `None` if it is in no
+    /// block.
+    pub fn of(transaction: &Transaction, code: Option<Code>, receipt: Option<Receipt>) -> Self {
+        Self {
+            role: Some(transaction.role()),
+            ..Self::of_user(&transaction.operations, code, receipt)
+        }
+    }
+
+    /// Like [`Self::of`], for the transaction in which a user sends these operations.
+    pub fn of_user(operations: &[Operation], code: Option<Code>, receipt: Option<Receipt>) -> Self {
+        let actions = operations
+            .iter()
+            .enumerate()
+            .filter_map(|(operation, its)| {
+                let action = TypedAction::of(its.meaning())?;
+                Some(PlacedAction { operation, action })
+            });
+        let has_error = receipt.as_ref().map(|receipt| receipt.error.is_some());
+        let reason = code.and_then(|code| Reason::of(code, operations, has_error));
+        Self {
+            role: Some(Role::User),
+            actions: Some(actions.collect()),
+            failure: reason.map(Reason::name),
+            receipt,
+            ..Self::default()
+        }
+    }
+}
+
+/// An answer of which nothing more is known.
+impl From<TransactionAnswer> for ExtendedAnswer {
+    fn from(answer: TransactionAnswer) -> Self {
+        let has_failed = answer.status == TransactionStatusKind::Failed;
+        let facts = TransactionFacts {
+            failure: answer.code.clone().filter(|_| has_failed),
+            ..TransactionFacts::default()
+        };
+        Self::new(answer, facts)
+    }
+}
+
+impl ExtendedDetail {
+    /// Adds to each transaction its facts, and its receipt if that is among `receipts`.
+    pub fn all(details: Vec<TransactionDetail>, receipts: Vec<Receipt>) -> Vec<Self> {
+        let mut receipts: HashMap<TxId, Receipt> =
+            receipts.into_iter().map(|one| (one.id, one)).collect();
+        let extend = |detail: TransactionDetail| {
+            let (code, receipt) = (Some(detail.outcome), receipts.remove(&detail.id));
+            let signed = detail.content.signed();
+            let facts = signed.map(|one| TransactionFacts::of(&one.transaction, code, receipt));
+            Self::new(detail, facts.unwrap_or_default())
+        };
+        details.into_iter().map(extend).collect()
+    }
+}
+
+/// An action, and the operation that encodes it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[non_exhaustive]
+pub struct PlacedAction {
+    /// Its position in `operations`, from 0.
+    pub operation: usize,
+    #[serde(flatten)]
+    pub action: TypedAction,
+}
+
+/// An operation on a program, or an approval. Later versions may add kinds.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(tag = "kind", rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum TypedAction {
+    /// Creates a program, or replaces its code.
+    #[non_exhaustive]
+    Deploy {
+        program: String,
+        /// The SHA-256 of the code.
+        #[cfg_attr(feature = "schema", schema(value_type = String))]
+        code_hash: Hash,
+        code_bytes: usize,
+    },
+    /// Pays `amount` to a program, and runs a method.
+    #[non_exhaustive]
+    Call {
+        program: String,
+        method: String,
+        #[cfg_attr(feature = "schema", schema(value_type = u64))]
+        amount: Amount,
+        /// Null if there are none, or if they are not JSON. An integer beyond 64 bits is shown as a
+        /// string of its digits. The `value` of the operation has them as they were sent.
+        arguments: Value,
+    },
+    /// Gives up the right to replace a program's code.
+    #[non_exhaustive]
+    Renounce { program: String },
+    /// Approves a new validator, or another voting power. Power 0 removes a validator.
+    #[non_exhaustive]
+    ApproveValidator {
+        #[cfg_attr(feature = "schema", schema(value_type = String))]
+        public_key: PublicKey,
+        #[cfg_attr(feature = "schema", schema(value_type = u64))]
+        power: Power,
+        /// Null leaves its name as it is.
+        name: Option<String>,
+        /// The key that leaves the validators in the same step.
+        #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
+        replaces: Option<PublicKey>,
+    },
+    #[non_exhaustive]
+    ApproveFees {
+        #[cfg_attr(feature = "schema", schema(value_type = u64))]
+        per_kib: Amount,
+        #[cfg_attr(feature = "schema", schema(value_type = u64))]
+        per_million_fuel: Amount,
+        /// The account that gets the fees.
+        #[cfg_attr(feature = "schema", schema(value_type = String))]
+        collector: Address,
+    },
+    /// Approves an upgrade of the chain's protocol.
+    #[non_exhaustive]
+    ApproveProtocol { version: u32 },
+    /// Lists receipts of its block. Each is also shown with its own transaction.
+    Receipts,
+}
+
+impl TypedAction {
+    /// `None` for what an [`Operation`](super::Operation) shows plainly, such as a transfer. Repeating
+    /// the values of records would double the size of an answer.
+    pub fn of(meaning: Meaning<'_>) -> Option<Self> {
+        Some(match meaning {
+            Meaning::Program { program, action } => Self::on_program(program.into(), action)?,
+            Meaning::ApproveValidator(change) => Self::ApproveValidator {
+                public_key: change.public_key,
+                power: change.power,
+                name: change.name,
+                replaces: change.replaces,
+            },
+            Meaning::ApproveFees(fees) => Self::ApproveFees {
+                per_kib: fees.per_kib,
+                per_million_fuel: fees.per_million_fuel,
+                collector: fees.collector,
+            },
+            Meaning::ApproveProtocol(version) => Self::ApproveProtocol { version },
+            Meaning::Receipts(_) => Self::Receipts,
+            _ => return None,
+        })
+    }
+
+    fn on_program(program: String, action: Action<'_>) -> Option<Self> {
+        Some(match action {
+            Action::Deploy { code } => Self::Deploy {
+                program,
+                code_hash: Program::new(Address::default(), code).code_hash,
+                code_bytes: code.len(),
+            },
+            Action::Call {
+                method,
+                amount,
+                arguments,
+            } => Self::Call {
+                program,
+                method: method.into(),
+                amount,
+                arguments: std::str::from_utf8(arguments)
+                    .ok()
+                    .and_then(exact_json)
+                    .unwrap_or_default(),
+            },
+            Action::Renounce => Self::Renounce { program },
+            _ => return None,
+        })
+    }
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[non_exhaustive]
+pub struct BlockFacts {
+    /// Number of transactions that somebody has sent: all but reports of nodes and pages of receipts.
+    pub sent_transactions: u64,
+    /// Takes the place of the block's own field, which describes it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(ignore))]
+    pub transactions_detail: Option<Vec<ExtendedDetail>>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[non_exhaustive]
+pub struct BlockEventFacts {
+    /// Number of transactions that somebody has sent: all but reports of nodes and pages of receipts.
+    pub sent_transactions: u64,
+    /// Takes the place of the event's own field, which describes it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(ignore))]
+    pub details: Option<Vec<ExtendedDetail>>,
+    /// The receipts of the transactions in `details`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[cfg_attr(feature = "schema", schema(required = false))]
+    pub receipts: Vec<Receipt>,
+}
+
+impl ExtendedBlockEvent {
+    /// `receipts` are those of the event's `details`.
+    pub fn of(mut event: BlockEvent, receipts: Vec<Receipt>) -> Self {
+        let details = event.details.take();
+        let facts = BlockEventFacts {
+            sent_transactions: event.transactions.saturating_sub(event.reports),
+            details: details.map(|details| ExtendedDetail::all(details, receipts.clone())),
+            receipts,
+        };
+        Self::new(event, facts)
+    }
+}
+
+/// What some errors say besides their code.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[non_exhaustive]
+pub struct ErrorFacts {
+    /// With `not_found` for a transaction: no block from this height on has it. An earlier one may.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
+    pub first_height_searched: Option<Height>,
+    /// The transaction that may be committed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
+    pub id: Option<TxId>,
+    /// `unknown` if the transaction may be committed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub status: Option<TransactionStatusKind>,
+    /// The last height at which that transaction can be committed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
+    pub last_valid: Option<Height>,
+}

@@ -1,0 +1,274 @@
+//! Submits transactions, or says what one would do.
+//!
+//! Each submitted transaction gets its own answer, in the order of the request. `Submitter::submit`
+//! verifies the signatures.
+
+use super::{
+    Api,
+    body::{self, BodyMemory, DecodeResult, RequestTransactions},
+    codes::{self, ErrorCode},
+    error::{ApiError, Json},
+    extract::{Query, SubmitQuery},
+    outcomes::{self, in_block, pending, refused, until},
+    programs,
+    slots::Client,
+    types::{self, ExtendedAnswer, ExtendedDryRun, TransactionFacts, TransactionStatusKind},
+};
+use crate::{
+    handle::{Refusal, TransactionStatus},
+    tasks,
+};
+use axum::{
+    extract::{Request, State},
+    http::StatusCode,
+    response::{IntoResponse, Response},
+};
+use ledger::{
+    hash::TxId,
+    meaning::Reason,
+    program::vm::trial,
+    state::Preview,
+    transaction::{IdentifiedTransaction, Operation},
+    units::Height,
+};
+
+use utoipa::openapi::{ArrayBuilder, Ref, RefOr, Schema, schema::AnyOfBuilder};
+
+/// The schema of one thing or an array of them.
+fn one_or_many(name: &str) -> AnyOfBuilder {
+    let one = Ref::from_schema_name(name);
+    let many = ArrayBuilder::new().items(one.clone());
+    AnyOfBuilder::new().item(one).item(many)
+}
+
+/// Describes the body of [`submit`].
+struct SubmitBody;
+
+impl utoipa::ToSchema for SubmitBody {}
+
+impl utoipa::PartialSchema for SubmitBody {
+    fn schema() -> RefOr<Schema> {
+        one_or_many("Submission").into()
+    }
+}
+
+/// Describes the answers of [`submit`].
+struct SubmitAnswer;
+
+impl utoipa::ToSchema for SubmitAnswer {}
+
+impl utoipa::PartialSchema for SubmitAnswer {
+    fn schema() -> RefOr<Schema> {
+        let answers = one_or_many("TransactionAnswer");
+        answers.item(Ref::from_schema_name("DryRun")).into()
+    }
+}
+
+#[utoipa::path(post, path = types::paths::TRANSACTIONS, tag = "transactions", summary = "Submit transactions",
+    request_body(
+        description = "One transaction or an array of them. Each is a string with the canonical bytes in hex or base64, or an object with \
+                       this string. As application/octet-stream: the canonical encoding of a list of byte strings.",
+        content((SubmitBody = "application/json"), (types::Bytes = "application/octet-stream")),
+    ),
+    params(SubmitQuery),
+    responses(
+        (status = 200, description = "An array with an answer for each transaction. For a single transaction that was not in an array: its answer. With `dry_run`: what it would do (`DryRun`)", body = SubmitAnswer),
+        (status = "4XX", description = "The single transaction was refused, or the body is invalid. With `\"status\": \"unknown\"` it may still be committed", body = types::ErrorDocument),
+        (status = 503, description = "The node does not follow the chain. Or, with the code `not_stored`, it has the single transaction and cannot write it to its disk: the transaction may still be committed", body = types::ErrorDocument),
+    ))]
+pub(super) async fn submit(
+    State(api): State<Api>,
+    client: Client,
+    Query(SubmitQuery { dry_run }): Query<SubmitQuery>,
+    request: Request,
+) -> Result<Response, ApiError> {
+    let (submitted, memory) = body::read(&api, &client, request).await?;
+    if dry_run {
+        return preview(&api, &client, submitted).await;
+    }
+    match submitted {
+        RequestTransactions::One(decoded) => {
+            let mut results = submit_all(&api, &client, vec![*decoded], memory).await;
+            let missing = || ApiError::internal("the node gave no answer");
+            match results.pop().ok_or_else(missing)? {
+                (StatusCode::OK, answer) => Ok(Json(answer).into_response()),
+                (status, answer) => Err(as_error(status, answer)),
+            }
+        }
+        RequestTransactions::Many(decoded) => {
+            let results = submit_all(&api, &client, decoded, memory).await;
+            let answers = results.into_iter().map(|(_, answer)| answer);
+            Ok(Json(answers.collect::<Vec<_>>()).into_response())
+        }
+    }
+}
+
+/// The refusal of a single transaction is an error of the request.
+fn as_error(status: StatusCode, refused: ExtendedAnswer) -> ApiError {
+    let (answer, last_valid) = (refused.base, refused.facts.last_valid);
+    let (code, help) = (
+        answer.code.unwrap_or_default(),
+        answer.help.unwrap_or_default(),
+    );
+    let error = ApiError::new(status, &code, answer.message, help);
+    match answer.status {
+        TransactionStatusKind::Unknown => error.with_undecided(answer.id, last_valid),
+        _ => error,
+    }
+}
+
+/// Says what a single transaction would do in the next block.
+async fn preview(
+    api: &Api,
+    client: &Client,
+    submitted: RequestTransactions,
+) -> Result<Response, ApiError> {
+    let RequestTransactions::One(decoded) = submitted else {
+        let message = "a dry run takes a single transaction";
+        return Err(ApiError::bad_request(
+            message,
+            "send it without an array around it",
+        ));
+    };
+    let transaction = decoded.map_err(|why| ApiError::from(&Refusal::Invalid(why)))?;
+    let id = transaction.claim().id();
+    let _permits = api.limits.begin_request(client.address).await;
+    let turn = match transaction.claim().transaction.uses_programs() {
+        true => programs::take_turn(api).await,
+        false => None,
+    };
+    // Only now, since the limit on bodies does not count a copy.
+    let operations = transaction.claim().transaction.operations.clone();
+    let preview = api.read(move |node| {
+        let preview = || node.submitter()?.preview(transaction);
+        match turn {
+            Some(_turn) => Ok(trial(preview)?),
+            None => Ok(preview()),
+        }
+    });
+    let answer = match preview.await? {
+        Ok(preview) => dry_run(id, &preview, &operations),
+        Err(refusal @ Refusal::Inadmissible(_)) => {
+            let ErrorCode { code, help, .. } = codes::refusal(&refusal);
+            let mut facts = TransactionFacts::of_user(&operations, None, None);
+            facts.failure = Some(code.into());
+            let answer = types::DryRun {
+                id,
+                status: "would_fail".into(),
+                code: Some(code.into()),
+                message: refusal.to_string(),
+                help: Some(help.into()),
+                changes: Vec::new(),
+            };
+            ExtendedDryRun::new(answer, facts)
+        }
+        Err(refusal) => return Err(ApiError::from(&refusal)),
+    };
+    Ok(Json(answer).into_response())
+}
+
+fn dry_run(id: TxId, preview: &Preview, operations: &[Operation]) -> ExtendedDryRun {
+    let (why, failed) = (
+        codes::outcome(preview.outcome.code),
+        preview.failed_operation,
+    );
+    let (message, position) = outcomes::explain(&preview.outcome, failed, operations);
+    let receipt = preview
+        .receipt
+        .as_ref()
+        .map(|r| types::Receipt::new(id, r, None));
+    let of_program = receipt
+        .as_ref()
+        .and_then(|r| outcomes::explain_receipt(r, failed));
+    let (message, help) = match of_program {
+        Some((message, help)) => (message, Some(help)),
+        None => (message, why.map(|(_, help)| help.into())),
+    };
+    let answer = types::DryRun {
+        id,
+        status: why.map_or("would_commit", |_| "would_fail").into(),
+        code: why.map(|(code, _)| code.into()),
+        message,
+        help,
+        changes: preview
+            .changes
+            .iter()
+            .map(types::EntryChange::from)
+            .collect(),
+    };
+    let mut facts = TransactionFacts::of_user(operations, Some(preview.outcome.code), receipt);
+    facts.failed_operation = position;
+    ExtendedDryRun::new(answer, facts)
+}
+
+/// Submits all transactions that could be decoded. Returns an answer for each, in order, and the
+/// HTTP status that it would have alone.
+async fn submit_all(
+    api: &Api,
+    client: &Client,
+    transactions: Vec<DecodeResult>,
+    memory: BodyMemory,
+) -> Vec<(StatusCode, ExtendedAnswer)> {
+    let mut submitted = Vec::with_capacity(transactions.len());
+    let ids: Vec<Result<(TxId, Height, bool), Refusal>> = transactions
+        .into_iter()
+        .map(|decoded| {
+            let identified = IdentifiedTransaction::new(decoded?);
+            let claim = &identified.claim().transaction;
+            let known = (identified.id(), claim.last_valid, claim.uses_programs());
+            submitted.push(identified);
+            Ok(known)
+        })
+        .collect();
+    let (task_api, address) = (api.clone(), client.address);
+    // Continues if the client disconnects: it can look up its transactions later.
+    let task = tasks::spawn(async move {
+        let _permits = task_api.limits.begin_request(address).await;
+        let statuses = match task_api.node.submitter() {
+            Ok(submitter) => submitter.submit(submitted).await,
+            Err(why) => vec![TransactionStatus::Dropped(why); submitted.len()],
+        };
+        drop(memory);
+        statuses
+    });
+    let mut statuses = task.await.unwrap_or_default().into_iter();
+    let refuse = |id, why: Refusal, open_until| {
+        (
+            codes::refusal(&why).status,
+            refused(api, id, &why, open_until),
+        )
+    };
+    ids.into_iter()
+        .map(|id| {
+            let (id, last_valid, uses_programs) = match id {
+                Ok(known) => known,
+                Err(why) => return refuse(None, why, None),
+            };
+            let undecided = |why| refuse(Some(id), why, Some(last_valid));
+            match statuses.next() {
+                Some(TransactionStatus::Pending) => {
+                    (StatusCode::OK, until(pending(id), last_valid))
+                }
+                Some(TransactionStatus::Committed(committed)) => {
+                    let failed = outcomes::remembered(api, &committed);
+                    let mut found = in_block(id, &committed, failed, &[]);
+                    if uses_programs && committed.outcome.code == Reason::Program.code() {
+                        found.facts.failure = Some(Reason::Program.name());
+                        found.base.message = "a program has failed".into();
+                        found.base.help = Some("the transaction's receipt says why".into());
+                    }
+                    (StatusCode::OK, found)
+                }
+                Some(
+                    TransactionStatus::Undecided { why, .. }
+                    | TransactionStatus::Dropped(why @ Refusal::NotStored(_)),
+                ) => undecided(why),
+                Some(TransactionStatus::Dropped(why)) => refuse(Some(id), why, None),
+                // The mempool may have got it before.
+                Some(TransactionStatus::Unknown) | None => {
+                    undecided(Refusal::NotReady("it is stopping".into()))
+                }
+            }
+        })
+        .collect()
+}

@@ -1,0 +1,116 @@
+//! Removes the transactions that a block contains, and those that it makes invalid.
+
+use super::Mempool;
+use crate::{digest_map::DigestMap, replica::Refusal};
+use ledger::{
+    hash::Address,
+    state::{Inadmissible, State},
+    transaction::VerifiedTransaction,
+    units::{Height, Nonce},
+};
+use std::collections::BTreeSet;
+
+impl Mempool {
+    /// Removes the transactions in the block that led to `head`, and those that can no longer be in any block. Only the latter are
+    /// reported.
+    pub fn remove_committed<'a>(
+        &mut self,
+        committed: impl IntoIterator<Item = &'a VerifiedTransaction>,
+        head: &State,
+    ) {
+        self.epoch = head.last_snapshot_height();
+        self.reports.remove_settled(head);
+        let mut touched = BTreeSet::new();
+        let mut ids = DigestMap::default();
+        let committed = committed.into_iter().filter(|t| t.uses_nonce());
+        for transaction in committed {
+            let (id, sender, nonce) = (transaction.id(), transaction.sender(), transaction.nonce);
+            touched.insert(sender);
+            ids.insert(id, ());
+            self.nonces.record_used(sender, nonce, id);
+        }
+        for sender in touched {
+            let expected = head.account(&sender).map(|a| a.nonce).unwrap_or_default();
+            for (found, arrival) in self.stale(&sender, expected) {
+                let Some(transaction) = self.remove_entry(arrival) else {
+                    continue;
+                };
+                if !ids.contains_key(&transaction.id()) {
+                    let why = match self.nonces.used_by(sender, found) {
+                        Some(by) => Refusal::NonceUsed {
+                            nonce: found,
+                            by,
+                            next: expected,
+                        },
+                        None => Inadmissible::StaleNonce { found, expected }.into(),
+                    };
+                    self.report_dropped(&transaction, why);
+                }
+            }
+            if let Some(queue) = self.senders.get_mut(&sender) {
+                queue.advance(expected, &mut self.ahead);
+            }
+            self.drop_unpaid(&sender, head);
+        }
+        self.expire(head.height().next());
+        if self.parameters != Some((*head.parameters(), *head.fees())) {
+            self.parameters = Some((*head.parameters(), *head.fees()));
+            self.drop_beyond_limits(head);
+            for sender in Vec::from_iter(self.senders.keys().copied()) {
+                self.drop_unpaid(&sender, head);
+            }
+        }
+    }
+
+    /// Removes transactions that are no longer valid at this height.
+    fn expire(&mut self, height: Height) {
+        while let Some((last_valid, arrival)) = self.by_expiry.first().copied()
+            && last_valid < height
+        {
+            // Remove the entry in any case, so that the loop ends.
+            self.by_expiry.remove(&(last_valid, arrival));
+            if let Some(transaction) = self.remove(arrival) {
+                let why = Inadmissible::Expired { last_valid, height };
+                self.report_dropped(&transaction, why.into());
+            }
+        }
+    }
+
+    /// Removes transactions that the chain's parameters no longer allow.
+    fn drop_beyond_limits(&mut self, head: &State) {
+        let all = self.senders.values().flat_map(|q| q.pending.values());
+        let beyond: Vec<_> = all
+            .filter_map(|w| Some((w.arrival, head.check_limits(&w.transaction).err()?)))
+            .collect();
+        for (arrival, why) in beyond {
+            if let Some(transaction) = self.remove(arrival) {
+                self.report_dropped(&transaction, why.into());
+            }
+        }
+    }
+
+    /// Removes an account's next transaction if the account cannot pay its fee. It would count as
+    /// ready, and no block could take it.
+    fn drop_unpaid(&mut self, sender: &Address, head: &State) {
+        let account = (!head.fees().are_zero()).then(|| head.account(sender));
+        let unpaid = account.flatten().and_then(|account| {
+            let next = self.senders.get(sender)?.pending.get(&account.nonce)?;
+            Some((
+                next.arrival,
+                head.check_fee(&next.transaction, account.balance).err()?,
+            ))
+        });
+        if let Some((arrival, why)) = unpaid
+            && let Some(transaction) = self.remove(arrival)
+        {
+            self.report_dropped(&transaction, why.into());
+        }
+    }
+
+    /// An account's transactions whose nonces are used.
+    fn stale(&self, sender: &Address, expected: Nonce) -> Vec<(Nonce, u64)> {
+        let queue = self.senders.get(sender);
+        let stale = queue.into_iter().flat_map(|q| q.pending.range(..expected));
+        stale.map(|(n, w)| (*n, w.arrival)).collect()
+    }
+}

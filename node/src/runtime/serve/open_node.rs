@@ -1,0 +1,378 @@
+//! A node whose folder is open, and the replica that it runs.
+
+use crate::{
+    config::{Config, NodeDir, SyncMode},
+    handle::Event,
+    past::Past,
+    replica::{self, Replica, Start, Timeouts, signature_cache::SignatureCache},
+    runtime::{
+        NodeError,
+        chain_view::{ChainView, ChainViewInit},
+        monitoring::{
+            absence::AbsenceWatch,
+            alarms::Alarms,
+            charts::Charts,
+            diagnostics::Diagnostics,
+            disk::DiskWatch,
+            instruments::Instruments,
+            jobs::{Job, Jobs},
+            vote_inclusion::VoteInclusion,
+        },
+        replica_thread::{EffectHandler, ReplicaThread},
+        services::{
+            Services,
+            banned_peers::BannedPeers,
+            identity::Identity,
+            peer_branches::PeerBranches,
+            peer_heads::PeerHeads,
+            relay::Relay,
+            replica_handle::{ReplicaHandle, ReplicaRequest},
+            spaces::Spaces,
+            sync_status::SyncStatus,
+        },
+        snapshots::SnapshotService,
+        storage::{
+            evidence::EvidenceFolder,
+            journal::DiskJournal,
+            pruning::{self, Pruning, PruningThread},
+            recovery::{FolderState, RecoveredNode},
+        },
+        sync::{
+            backfill, catch_up, first_block,
+            start::{Decision, choose_start},
+        },
+        threads::clock,
+        transactions::{TransactionTracker, pictured::PicturedBodies, verifier::Verifier},
+        upgrades::Upgrades,
+    },
+    tasks,
+};
+use ::snapshot::{manifest::LoadedSnapshot, store::Store};
+use ledger::{
+    genesis::Genesis,
+    keys::SecretKey,
+    store::{DirLock, disk::write_atomic},
+};
+use p2p::Network;
+use std::{
+    convert::Infallible,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+        mpsc::{self, Receiver},
+    },
+    thread::JoinHandle,
+    time::{Duration, Instant},
+};
+use tokio::sync::{broadcast, oneshot, watch};
+
+/// How many events a slow subscriber may be behind. Those of full blocks have 300 KB each. It gets missed blocks from the log.
+const EVENTS_MAX: usize = 256;
+
+/// Why a run has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ExitReason {
+    Stopped,
+    /// The node's folder holds a snapshot far ahead of its blocks. The node must open the folder again.
+    StartOver,
+}
+
+pub struct OpenNode {
+    pub dir: NodeDir,
+    pub config: Config,
+    pub services: Arc<Services>,
+    key: SecretKey,
+    journal: DiskJournal,
+    requests: Receiver<ReplicaRequest>,
+}
+
+/// The threads that write accepted transactions and snapshots, and load the state. They use the
+/// folder until [`Services`] is dropped, and what they are writing is complete.
+pub type FolderThreads = Vec<JoinHandle<()>>;
+
+impl OpenNode {
+    /// Creates the owners of a recovered node's state.
+    pub fn open(
+        recovered: RecoveredNode,
+        network: &Network,
+        spaces: Option<Spaces>,
+        banned_peers: BannedPeers,
+    ) -> Result<(Self, FolderState, DirLock, FolderThreads), NodeError> {
+        let (dir, mut config, jobs) = (recovered.dir, recovered.config, recovered.jobs);
+        config.sync.backfill = backfills(&config, &recovered.genesis);
+        let public_key = recovered.key.public_key();
+        let id = Identity::new(config.name.clone(), public_key, recovered.genesis);
+        let (replica, requests) = ReplicaHandle::new();
+        let events = broadcast::Sender::new(EVENTS_MAX);
+        let stored = (recovered.snapshots, recovered.last_snapshot);
+        let (snapshots, snapshot_writer) = start_snapshots(stored, &dir, &config, &events, &jobs)?;
+        let init = ChainViewInit {
+            blocks: recovered.blocks,
+            index: recovered.index,
+            history: recovered.history,
+            state: recovered.folder.state.clone(),
+            head: recovered.folder.head.clone(),
+            failed_operations: recovered.failed_operations,
+            idle: Duration::from_millis(config.timing.idle_block_interval_ms),
+        };
+        let (transactions, accepted_writer) =
+            TransactionTracker::open(&dir.accepted(), init.index.clone(), &jobs)?;
+        let chain = ChainView::new(&id.genesis, &dir.validators(), init, &jobs)?;
+        let (software, approvals) = (config.software.clone(), recovered.approvals);
+        let services = Arc::new(Services {
+            spaces,
+            backfills: config.sync.backfill,
+            replica,
+            network: network.clone(),
+            relay: Relay::new(network.clone()),
+            heads: PeerHeads::default(),
+            branches: PeerBranches::open(&dir, id.chain_id)?,
+            banned_peers,
+            sync_status: SyncStatus::new(events.clone()),
+            signatures: SignatureCache::new(id.chain_id),
+            verifier: Verifier::start(id.chain_id)?,
+            absence: open_absence(&dir, &id, &chain, &jobs),
+            alarms: Alarms::new(&public_key, &id.genesis, events.clone()),
+            charts: Charts::open(dir.charts()),
+            diagnostics: Diagnostics::open(dir.went_back(), Instant::now()),
+            disk: DiskWatch::default(),
+            instruments: Instruments::new(&config.software.version),
+            vote_inclusion: VoteInclusion::new(public_key.address()),
+            chain: Arc::new(chain),
+            past: open_past(&dir, &id, &jobs),
+            evidence: EvidenceFolder::new(&dir.evidence(), &jobs),
+            pictured: PicturedBodies::open(dir.pictured(), &id.chain_id, &jobs),
+            upgrades: Upgrades::new(software, id.chain_id, dir.approvals(), approvals, &jobs),
+            snapshots,
+            transactions,
+            id,
+            events,
+            jobs,
+        });
+        let node = Self {
+            dir,
+            config,
+            services,
+            key: recovered.key,
+            journal: recovered.journal,
+            requests,
+        };
+        let writers = [accepted_writer, snapshot_writer].into_iter();
+        let threads = writers.chain(recovered.state_loader).collect();
+        Ok((node, recovered.folder, recovered.lock, threads))
+    }
+
+    /// Gets a state if there is none, and runs the replica until the node is told to stop. `replica_starts` is dropped when the replica is
+    /// about to run. Consensus messages wait until then.
+    pub async fn follow_chain(
+        mut self,
+        folder_state: FolderState,
+        replica_starts: mpsc::Sender<Infallible>,
+        mut stopping: watch::Receiver<bool>,
+    ) -> Result<ExitReason, NodeError> {
+        let services = &Arc::clone(&self.services);
+        // Remove what is left if this node followed only some spaces before.
+        services.snapshots.clear_partial()?;
+        if let Some(reason) = self.begin_restored(&folder_state, &mut stopping).await? {
+            return Ok(reason);
+        }
+        let decision = choose_start(
+            services,
+            &self.config,
+            folder_state,
+            &mut self.journal,
+            &stopping,
+        )
+        .await?;
+        let mut start = match decision {
+            Decision::Start(start) => *start,
+            Decision::StartOver => return Ok(ExitReason::StartOver),
+            Decision::Stop => return Ok(ExitReason::Stopped),
+        };
+        if *stopping.borrow() {
+            return Ok(ExitReason::Stopped);
+        }
+        self.publish_start(&mut start);
+        drop(replica_starts);
+
+        let (end_backfill, backfill_ended) = watch::channel(false);
+        let backfill = self.config.sync.backfill;
+        let backfill = backfill
+            .then(|| {
+                backfill::start(
+                    Arc::clone(services),
+                    self.journal.prepender(),
+                    backfill_ended,
+                )
+            })
+            .transpose()
+            .map_err(NodeError::os("cannot start the backfill thread"))?;
+        let pruning = self.start_pruning()?;
+        let stop = Arc::new(AtomicBool::new(false));
+        let sync = self.config.sync.clone();
+        let catch_up = catch_up::while_running(services, &sync, stopping.clone());
+        let (thread, mut replica_result) = self.start_replica(start, Arc::clone(&stop))?;
+        let result = tokio::select! {
+            _ = stopping.wait_for(|stop| *stop) => Ok(ExitReason::Stopped),
+            done = catch_up => done.map(|()| ExitReason::StartOver),
+            result = &mut replica_result => match result {
+                Ok(result) => result.map(|()| ExitReason::Stopped).map_err(NodeError::from),
+                Err(_) => Err(NodeError::Crashed("the replica")),
+            },
+        };
+        stop.store(true, Ordering::Release);
+        services.replica.send(ReplicaRequest::Wake);
+        end_backfill.send_replace(true);
+        let join_threads = move || {
+            drop(pruning);
+            (thread.join(), backfill.map(JoinHandle::join))
+        };
+        let _ = tasks::spawn_blocking(join_threads).await;
+        result
+    }
+
+    fn start_pruning(&mut self) -> Result<PruningThread, NodeError> {
+        let limits = self.config.ledger;
+        let pruning = Pruning {
+            limits,
+            log: self.journal.pruner(pruning::segment_limits(limits)),
+            chain: Arc::clone(&self.services.chain),
+            snapshots: Arc::clone(&self.services.snapshots),
+            jobs: self.services.jobs.clone(),
+        };
+        pruning
+            .start()
+            .map_err(NodeError::os("cannot start the pruning thread"))
+    }
+
+    /// Certifies the first block of a restored chain, if that is still to do.
+    async fn begin_restored(
+        &self,
+        folder: &FolderState,
+        stopping: &mut watch::Receiver<bool>,
+    ) -> Result<Option<ExitReason>, NodeError> {
+        let file = self.dir.first_state();
+        let Some(past) = self
+            .services
+            .past
+            .as_ref()
+            .filter(|_| folder.state.is_none() && file.exists())
+        else {
+            return Ok(None);
+        };
+        tokio::select! {
+            done = first_block::certify(&self.services, past, &file) => Ok(done?.then_some(ExitReason::StartOver)),
+            _ = stopping.wait_for(|stop| *stop) => Ok(Some(ExitReason::Stopped)),
+        }
+    }
+
+    /// Shows readers the state that the replica starts from, and adds the transactions that this node accepted before, so that they are in
+    /// the mempool before clients can submit new ones.
+    fn publish_start(&self, start: &mut Start) {
+        let Services {
+            replica,
+            chain,
+            transactions,
+            network,
+            ..
+        } = &*self.services;
+        if let Some(validators) = chain.record_validators(&start.state) {
+            network.prefer(validators);
+        }
+        let id = &self.services.id.chain_id;
+        start.restored = transactions.take_restored(id, &start.state);
+        chain.start_from(start);
+        replica.set_running();
+        let (height, sets) = (start.state.height(), start.state.validators());
+        self.services
+            .relay
+            .route(|router, _| router.begin(height, sets));
+    }
+
+    fn start_replica(
+        mut self,
+        start: Start,
+        stop: Arc<AtomicBool>,
+    ) -> Result<(JoinHandle<()>, oneshot::Receiver<ReplicaResult>), NodeError> {
+        let chain_id = self.services.id.chain_id;
+        let incarnation = next_incarnation(&self.dir)?;
+        let timing = self.config.timing;
+        let config = replica::Config {
+            key: self.key.clone(),
+            chain: chain_id,
+            genesis_time: self.services.id.genesis.time,
+            asks_peers_first: true,
+            protocol_max: self.config.software.chain_protocol,
+            timeouts: Timeouts {
+                propose: Duration::from_millis(timing.propose_timeout_ms),
+                vote: Duration::from_millis(timing.vote_timeout_ms),
+            },
+            idle: Duration::from_millis(timing.idle_block_interval_ms),
+            mempool: replica::mempool::Limits::default(),
+            signatures: self.services.signatures.clone(),
+        };
+        let now = clock::now();
+        let (replica, first) = Replica::start(config, start, now, &mut self.journal)?;
+        let effects = EffectHandler::new(self.services, self.key, incarnation);
+        let thread = ReplicaThread::new(replica, self.journal, self.requests, effects, stop);
+        let (result_sender, replica_result) = oneshot::channel();
+        let thread = tasks::spawn_thread("replica", move || {
+            let _ = result_sender.send(thread.run(first));
+        })
+        .map_err(NodeError::os("cannot start the replica's thread"))?;
+        Ok((thread, replica_result))
+    }
+}
+
+fn start_snapshots(
+    (store, last): (Store, Option<LoadedSnapshot>),
+    dir: &NodeDir,
+    config: &Config,
+    events: &broadcast::Sender<Event>,
+    jobs: &Jobs,
+) -> Result<(Arc<SnapshotService>, JoinHandle<()>), NodeError> {
+    let written = dir.snapshots().join("written.json");
+    SnapshotService::start(store, written, config.snapshots, last, events.clone(), jobs)
+        .map_err(NodeError::os("cannot start the snapshots' thread"))
+}
+
+fn open_absence(dir: &NodeDir, id: &Identity, chain: &ChainView, jobs: &Jobs) -> AbsenceWatch {
+    let own = id.public_key.address();
+    AbsenceWatch::open(dir.outages(), own, &chain.next_validators(), jobs)
+}
+
+/// Whether the node fetches the blocks before its first one.
+fn backfills(config: &Config, genesis: &Genesis) -> bool {
+    // Such a chain can only be joined by a snapshot, and this mode asks for every block.
+    let needs_all = genesis.continues.is_some() && config.sync.mode == SyncMode::Blocks;
+    // Pruning would remove what a backfill fetches.
+    (config.sync.backfill || needs_all) && config.ledger.keeps_all()
+}
+
+/// A node can run without the past, so damage to it does not prevent the start.
+fn open_past(dir: &NodeDir, id: &Identity, jobs: &Jobs) -> Option<Past> {
+    let checked = Past::open(&dir.past()).and_then(|past| match past {
+        Some(past) if past.first_block()?.header.chain != id.chain_id => {
+            Err(std::io::Error::other("it belongs to another chain"))
+        }
+        past => Ok(past),
+    });
+    jobs.record(Job::ReadPast, checked).ok()?
+}
+
+type ReplicaResult = Result<(), replica::ConsensusError>;
+
+/// Counts the starts of this node and stores the number. Each envelope is numbered by it, so the node never signs two envelopes with the
+/// same number.
+fn next_incarnation(dir: &NodeDir) -> Result<u64, NodeError> {
+    let path = dir.path().join("incarnation");
+    let before = match std::fs::read_to_string(&path) {
+        Ok(text) => text.trim().parse().unwrap_or(0),
+        Err(_) => 0u64,
+    };
+    // The clock makes the number unique even if the file was lost.
+    let seconds = clock::now().unix.0 / 1000;
+    let next = before.saturating_add(1).max(seconds);
+    write_atomic(&path, next.to_string().as_bytes())?;
+    Ok(next)
+}

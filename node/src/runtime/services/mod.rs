@@ -1,0 +1,98 @@
+//! [`Services`] holds the owners of a running node's state. Beside it lie the small owners that the
+//! replica's thread, the network and the syncs share.
+
+pub mod banned_peers;
+pub mod identity;
+pub mod peer_branches;
+pub mod peer_heads;
+pub mod relay;
+pub mod replica_handle;
+pub mod spaces;
+pub mod sync_status;
+
+use super::{
+    chain_view::ChainView,
+    monitoring::{
+        absence::AbsenceWatch, alarms::Alarms, charts::Charts, diagnostics::Diagnostics,
+        disk::DiskWatch, instruments::Instruments, jobs::Jobs, vote_inclusion::VoteInclusion,
+    },
+    snapshots::SnapshotService,
+    storage::evidence::EvidenceFolder,
+    transactions::{TransactionTracker, pictured::PicturedBodies, verifier::Verifier},
+    upgrades::Upgrades,
+};
+use crate::{
+    handle::{Event, SyncProgress},
+    past::Past,
+    replica::signature_cache::SignatureCache,
+};
+use banned_peers::BannedPeers;
+use identity::Identity;
+use p2p::Network;
+use peer_branches::PeerBranches;
+use peer_heads::PeerHeads;
+use relay::Relay;
+use replica_handle::ReplicaHandle;
+use spaces::Spaces;
+use std::sync::Arc;
+use sync_status::SyncStatus;
+use tokio::sync::broadcast;
+
+/// A node counts as catching up when it is more than this many blocks behind.
+const BEHIND_MAX: u64 = 2;
+
+/// The owners of a node's state during one run. All threads and tasks share it in one `Arc`.
+///
+/// No owner may hold that `Arc`: a node that starts over waits until this is dropped.
+pub struct Services {
+    pub id: Identity,
+    /// `None` if this node follows the whole chain.
+    pub spaces: Option<Spaces>,
+    /// Whether this node fetches the blocks from before its history.
+    pub backfills: bool,
+    pub events: broadcast::Sender<Event>,
+    pub replica: ReplicaHandle,
+
+    pub network: Network,
+    pub relay: Relay,
+    pub heads: PeerHeads,
+    pub branches: PeerBranches,
+    pub banned_peers: BannedPeers,
+    pub sync_status: SyncStatus,
+    pub signatures: SignatureCache,
+    pub verifier: Verifier,
+
+    pub absence: AbsenceWatch,
+    pub alarms: Alarms,
+    pub charts: Charts,
+    pub diagnostics: Diagnostics,
+    pub disk: DiskWatch,
+    pub instruments: Instruments,
+    pub jobs: Jobs,
+    pub vote_inclusion: VoteInclusion,
+
+    pub chain: Arc<ChainView>,
+    pub past: Option<Past>,
+    pub evidence: EvidenceFolder,
+    pub pictured: PicturedBodies,
+    pub upgrades: Upgrades,
+    // These two are dropped last. When their threads have ended, the next run opens the folder.
+    pub snapshots: Arc<SnapshotService>,
+    pub transactions: Arc<TransactionTracker>,
+}
+
+impl Services {
+    /// The progress of this node while it fetches a snapshot, or is behind and executes blocks.
+    pub fn progress(&self) -> Option<SyncProgress> {
+        if let Some(progress) = self.sync_status.snapshot_progress() {
+            return Some(progress);
+        }
+        let goal = self.chain.highest_certified();
+        (goal.0 > self.chain.latest().0 + BEHIND_MAX).then(|| SyncProgress {
+            mode: "blocks".into(),
+            height: goal,
+            peers: self.heads.count() as u64,
+            ..SyncProgress::default()
+        })
+    }
+}

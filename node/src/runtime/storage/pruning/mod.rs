@@ -1,0 +1,144 @@
+//! Keeps the block log and its indexes within the limits of `[ledger]`, and the indexes in few files.
+//!
+//! [`plan`] chooses the segments. First their headers that light clients need are kept, then the
+//! segments go, and then the partitions of the indexes. A crash after any step leaves only more
+//! than is needed, and the next round removes that.
+
+mod plan;
+
+pub use plan::segment_limits;
+
+use crate::{
+    config::Retention,
+    runtime::{
+        chain_view::ChainView,
+        monitoring::jobs::{Job, Jobs},
+        snapshots::SnapshotService,
+        threads::background,
+    },
+};
+use ledger::{
+    store::{Pruner, StoreError},
+    units::Height,
+};
+use plan::{Needed, Stored};
+use std::{
+    io,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    thread::{self, JoinHandle},
+    time::{Duration, Instant},
+};
+
+const INTERVAL: Duration = Duration::from_millis(500);
+/// How long to wait after a failure. A merge that has filled the disk would do so again.
+const RETRY_AFTER: Duration = Duration::from_secs(60);
+/// With the lowest priority it would not keep up on a busy machine.
+const NICENESS: i32 = 10;
+
+pub struct Pruning {
+    pub limits: Retention,
+    pub log: Pruner,
+    pub chain: Arc<ChainView>,
+    pub snapshots: Arc<SnapshotService>,
+    pub jobs: Jobs,
+}
+
+/// Dropping this stops the thread, and waits for it.
+pub struct PruningThread {
+    stop: Arc<AtomicBool>,
+    thread: Option<JoinHandle<()>>,
+}
+
+impl Drop for PruningThread {
+    fn drop(&mut self) {
+        self.stop.store(true, Ordering::Relaxed);
+        if let Some(thread) = self.thread.take() {
+            thread.thread().unpark();
+            let _ = thread.join();
+        }
+    }
+}
+
+impl Pruning {
+    pub fn start(self) -> io::Result<PruningThread> {
+        let stop = Arc::new(AtomicBool::new(false));
+        let (jobs, stopped) = (self.jobs.clone(), Arc::clone(&stop));
+        let thread = Some(jobs.spawn("pruning", move || self.run(&stopped))?);
+        Ok(PruningThread { stop, thread })
+    }
+
+    fn run(mut self, stop: &AtomicBool) {
+        background::lower_priority(NICENESS);
+        let mut next_merge = Instant::now();
+        while !stop.load(Ordering::Relaxed) {
+            if !self.limits.keeps_all() {
+                let pruned = self.prune(stop);
+                self.jobs.report(Job::Prune, pruned);
+            }
+            if Instant::now() >= next_merge {
+                let merged = self.jobs.record(Job::MergeIndexes, self.merge(stop));
+                let repaired = self
+                    .jobs
+                    .record(Job::RepairIndex, self.chain.repair_index(stop));
+                if merged.is_err() || repaired.is_err() {
+                    next_merge = Instant::now() + RETRY_AFTER;
+                }
+            }
+            thread::park_timeout(INTERVAL);
+        }
+    }
+
+    fn prune(&mut self, stop: &AtomicBool) -> Result<(), StoreError> {
+        let (segments, log_bytes) = self.log.segments();
+        let index_bytes = self.chain.indexes().map(|index| index.bytes());
+        let stored = Stored {
+            segments,
+            log_bytes,
+            index_bytes: index_bytes.sum::<Result<_, _>>()?,
+            latest: self.chain.latest(),
+        };
+        let leased = self.snapshots.oldest_height();
+        let fetched = self.chain.fetched_blocks.lowest(Instant::now());
+        let needed = Needed {
+            by_snapshots: self.snapshots.oldest_kept_height(),
+            by_peers: fetched.map_or(leased, |fetched| fetched.min(leased)),
+        };
+        match stored.cannot_keep_to(self.limits, needed) {
+            true => self
+                .jobs
+                .fails(Job::KeepToLimit, "its snapshots need all blocks after them"),
+            false => self.jobs.works(Job::KeepToLimit),
+        }
+        // Completes a removal that has failed.
+        self.log.remove_below(Height::GENESIS)?;
+        let segments = stored.removable(self.limits, needed).iter();
+        for segment in segments.take_while(|_| !stop.load(Ordering::Relaxed)) {
+            let last = segment.end.previous().unwrap_or_default();
+            self.chain.keep_headers(segment.first..=last)?;
+            self.log.remove_below(segment.end)?;
+            tracing::debug!(earliest = %segment.end, bytes = segment.bytes, "pruned old blocks");
+        }
+        let first = self.chain.first_block().unwrap_or_default();
+        self.chain
+            .indexes()
+            .try_for_each(|index| index.remove_below(first))
+    }
+
+    fn merge(&self, stop: &AtomicBool) -> Result<(), StoreError> {
+        let first = self.chain.first_block().unwrap_or_default();
+        let bytes_max = plan::partition_bytes_max(self.limits, self.log.segments().1);
+        // Without pruning nothing goes, although a backfill may have moved the first block since.
+        let first = if self.limits.keeps_all() {
+            Height::GENESIS
+        } else {
+            first
+        };
+        for index in self.chain.indexes() {
+            while index.merge(first, bytes_max, || stop.load(Ordering::Relaxed))? {}
+        }
+        Ok(())
+    }
+}

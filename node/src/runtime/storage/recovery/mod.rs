@@ -1,0 +1,438 @@
+//! Recovers a node from its folder: the state from the newest complete snapshot and the blocks after it, and what the node has signed
+//! from the write-ahead log.
+//!
+//! Damaged data is set aside and logged. Its contents come from elsewhere: an older snapshot, the genesis, or peers. An empty folder
+//! gives no state; the genesis state is created only when it is needed. Only the blocks after the newest complete snapshot are executed
+//! at a start ([`RecoveredNode::replayed`]). `docs/sync.md` calculates how many that can be.
+//!
+//! Data of a newer program is refused before anything changes ([`versions`]).
+//!
+//! The entries of a large state are loaded in the background (`state_loader`). One that is needed earlier is loaded on demand.
+//!
+//! Nothing in the folder is trusted unchecked: chunks must hash to the state root that a certificate signs, and each block must execute
+//! to the roots in its header.
+
+pub mod resync;
+mod state_loader;
+pub mod wal;
+
+use super::journal::DiskJournal;
+use crate::{
+    config::{Config, NodeDir, Retention},
+    replica::{VotingStart, message::WalRecord},
+    runtime::{
+        NodeError,
+        chain_view::{
+            failed_operations::FailedOperations, history::History, index::TransactionIndex,
+            kept_headers::KeptHeaders, validator_sets::ValidatorSetStore,
+        },
+        monitoring::jobs::Jobs,
+        upgrades,
+    },
+    versions,
+};
+use wal::{RecoveredWal, read_wal};
+
+use ::snapshot::{
+    manifest::{LoadedSnapshot, Manifest},
+    store::Store,
+};
+use ledger::{
+    block::{Block, CertifiedHeader, CommittedBlock, UnverifiedBlock},
+    certificate::Certificate,
+    genesis::Genesis,
+    hash::{BlockHash, ChainId},
+    keys::SecretKey,
+    state::{ExecutedBlock, Execution, State},
+    store::{DirLock, IndexFolder, Log, LogReader, StoreError, disk},
+    units::Height,
+};
+use std::{path::Path, thread::JoinHandle, time::Instant};
+
+/// What the replica can continue from.
+pub struct FolderState {
+    /// The state after the last block. `None` if the folder holds neither a block nor a snapshot. Creating the genesis state may take
+    /// seconds and much memory, so that waits until it is certain that no state is fetched.
+    pub state: Option<State>,
+    /// From which height on this node may vote.
+    pub voting: VotingStart,
+    /// The certified header of the last block.
+    pub head: Option<CertifiedHeader>,
+    /// What this node has signed and received at the next height.
+    pub wal: Vec<WalRecord>,
+    /// Whether this node has just fetched the snapshot in its folder.
+    pub fetched: bool,
+}
+
+/// A node's folder, opened and replayed.
+pub struct RecoveredNode {
+    pub dir: NodeDir,
+    pub config: Config,
+    pub genesis: Genesis,
+    pub key: SecretKey,
+    pub folder: FolderState,
+    /// How many blocks were executed to get the state.
+    pub replayed: u64,
+    /// Where the transactions of these blocks failed.
+    pub failed_operations: FailedOperations,
+    pub snapshots: Store,
+    /// The snapshot that the state was loaded from.
+    pub last_snapshot: Option<LoadedSnapshot>,
+    /// The thread that loads the rest of the state, if it is large. It ends early when nothing uses the state.
+    pub state_loader: Option<JoinHandle<()>>,
+    pub index: TransactionIndex,
+    /// `None` if it is switched off.
+    pub history: Option<History>,
+    pub approvals: ledger::upgrade::ApprovalPool,
+    pub journal: DiskJournal,
+    pub blocks: LogReader,
+    pub lock: DirLock,
+    pub jobs: Jobs,
+}
+
+/// Opens a node's folder and replays its block log.
+pub fn recover(dir: NodeDir) -> Result<RecoveredNode, NodeError> {
+    let config = dir.config()?;
+    let genesis = dir.genesis()?;
+    let key = dir.key()?;
+    let snapshots = versions::check_files(&dir)?;
+    let lock = DirLock::acquire(dir.path())?;
+    dir.claim_volumes()?;
+    let index = IndexFolder::check(&dir.index())?;
+    let history = config.history.then(|| IndexFolder::check(&dir.history()));
+    let history = history.transpose()?;
+    let approvals = upgrades::file::read(&dir.approvals(), &genesis.chain_id())?;
+    let snapshots = Store::open_supported(&snapshots)?;
+    let jobs = Jobs::default();
+    let (log, rebuilt, index) =
+        replay_log(&dir, index, &snapshots, &genesis, config.ledger, &jobs)?;
+    let target = snapshots.read_sync_target()?;
+    let height = rebuilt.height();
+    if target.is_some_and(|target| target.height_claimed() <= height) {
+        // The sync ended just before it could remove its target, or blocks have overtaken it.
+        snapshots.clear_sync_target()?;
+    }
+    for what in snapshots.take_damage_reports() {
+        tracing::error!(what, "a snapshot on disk is damaged and is not used");
+    }
+    let Rebuilt {
+        state,
+        head,
+        last_snapshot,
+        state_loader,
+        replayed,
+        failed_operations,
+    } = rebuilt;
+    let RecoveredWal {
+        wal,
+        voting,
+        records,
+    } = read_wal(&dir.wal(), height)?;
+    let blocks = log.reader();
+    let open_history = |folder| History::open(folder, blocks.clone(), &jobs);
+    let history = history.map(open_history).transpose()?;
+    let journal = DiskJournal::new(wal, dir.wal(), log);
+    Ok(RecoveredNode {
+        dir,
+        config,
+        genesis,
+        key,
+        folder: FolderState {
+            state,
+            voting,
+            head,
+            wal: records,
+            fetched: false,
+        },
+        replayed,
+        failed_operations,
+        snapshots,
+        last_snapshot,
+        state_loader,
+        index,
+        history,
+        approvals,
+        journal,
+        blocks,
+        lock,
+        jobs,
+    })
+}
+
+/// Like [`recover`], for a node that has just fetched the snapshot in its folder.
+pub fn recover_fetched(dir: NodeDir) -> Result<RecoveredNode, NodeError> {
+    let mut recovered = recover(dir)?;
+    recovered.folder.fetched = true;
+    Ok(recovered)
+}
+
+/// Opens the block log, and brings the state and the index up to its last undamaged block.
+fn replay_log(
+    dir: &NodeDir,
+    index: IndexFolder,
+    snapshots: &Store,
+    genesis: &Genesis,
+    retention: Retention,
+    jobs: &Jobs,
+) -> Result<(Log, Rebuilt, TransactionIndex), NodeError> {
+    let attempt = |index: IndexFolder| {
+        let mut log = open_log(&dir.ledger())?;
+        let keep_headers = |log: &LogReader| keep_headers_of(log, dir, genesis, jobs);
+        let rebuilt = rebuild(&mut log, snapshots, genesis, retention, &keep_headers)?;
+        // Indexes all blocks that the index lacks, also those below the snapshot.
+        let index = TransactionIndex::open(index, log.reader(), jobs)?;
+        Ok((log, rebuilt, index))
+    };
+    match attempt(index) {
+        Err(NodeError::Store(error @ StoreError::Damaged { .. })) => {
+            set_damage_aside(&dir.ledger(), &error)?;
+            attempt(IndexFolder::from(&dir.index()))
+        }
+        done => done,
+    }
+}
+
+fn open_log(dir: &Path) -> Result<Log, StoreError> {
+    let (log, report) = match Log::open(dir) {
+        Err(error @ StoreError::Damaged { .. }) => {
+            set_damage_aside(dir, &error)?;
+            Log::open(dir)?
+        }
+        opened => opened?,
+    };
+    if let Some(cut) = &report.torn_tail {
+        tracing::warn!(
+            ?cut,
+            "removed an incomplete record at the end of the block log: a crash leaves one, and it was never acknowledged"
+        );
+    }
+    Ok(log)
+}
+
+fn set_damage_aside(dir: &Path, error: &StoreError) -> Result<(), StoreError> {
+    let aside = Log::set_aside_damage(dir)?;
+    tracing::error!(
+        %error, ?aside,
+        "the block log is damaged; everything from the damage on was set aside and will be fetched from peers"
+    );
+    Ok(())
+}
+
+#[derive(Default)]
+struct Rebuilt {
+    last_snapshot: Option<LoadedSnapshot>,
+    state_loader: Option<JoinHandle<()>>,
+    /// `None` if there is neither a snapshot nor a block.
+    state: Option<State>,
+    head: Option<CertifiedHeader>,
+    /// How many blocks were executed.
+    replayed: u64,
+    failed_operations: FailedOperations,
+}
+
+impl Rebuilt {
+    fn height(&self) -> Height {
+        self.state.as_ref().map(State::height).unwrap_or_default()
+    }
+}
+
+/// Shown when a node has no state of a chain that continues another one.
+pub const FIRST_SNAPSHOT_MISSING: &str = "the chain continues another network, and neither this node nor its peers have a snapshot of it; \
+    import one with `tintype snapshot import`";
+
+/// The state before the first block.
+pub fn genesis_state(genesis: &Genesis) -> Result<State, NodeError> {
+    if genesis.continues.is_some() {
+        return Err(NodeError::Genesis(FIRST_SNAPSHOT_MISSING.into()));
+    }
+    let begun = Instant::now();
+    let state = State::genesis(genesis).map_err(|e| NodeError::Genesis(e.to_string()))?;
+    tracing::info!(
+        entries = state.tree().totals().entries,
+        state_ms = begun.elapsed().as_millis(),
+        "created the genesis state"
+    );
+    Ok(state)
+}
+
+/// Returns an error if the log belongs to another chain. Such a log is in the wrong folder but not damaged, so nothing is set aside.
+fn check_chain(log: &Log, expected: ChainId) -> Result<(), NodeError> {
+    let first = log.first().and_then(|first| log.iter_from(first).next());
+    let Some(record) = first.transpose()? else {
+        return Ok(());
+    };
+    match CommittedBlock::logged_header(&record.payload) {
+        Ok(header) if header.chain != expected => Err(NodeError::OtherChain {
+            found: header.chain,
+            expected,
+        }),
+        // An unreadable block is detected when it is executed.
+        _ => Ok(()),
+    }
+}
+
+/// Builds the state after the last block of the log.
+fn rebuild(
+    log: &mut Log,
+    snapshots: &Store,
+    genesis: &Genesis,
+    retention: Retention,
+    keep_headers: &dyn Fn(&LogReader) -> Result<(), NodeError>,
+) -> Result<Rebuilt, NodeError> {
+    check_chain(log, genesis.chain_id())?;
+    let begun = Instant::now();
+    let mut rebuilt = load_newest_snapshot(log, snapshots, genesis)?;
+    let from = rebuilt.height();
+    let next = from.next();
+    if log.last().is_some_and(|last| last < from) {
+        keep_headers(&log.reader())?;
+    }
+    continue_log_after(log, from, retention)?;
+    let has_blocks = log.next().is_some_and(|end| end > next);
+    let mut state = match rebuilt.state {
+        Some(state) => state,
+        None if has_blocks => genesis_state(genesis)?,
+        None => {
+            tracing::info!("the folder has no blocks and no snapshot yet");
+            return Ok(rebuilt);
+        }
+    };
+    let loaded = begun.elapsed();
+    for record in log.iter_from(next) {
+        rebuilt.replayed += 1;
+        let record = record?;
+        let (block, certificate, executed) =
+            replay(&state, &record.payload).map_err(|why| NodeError::Log {
+                height: record.height,
+                why,
+            })?;
+        rebuilt.failed_operations.record(&executed);
+        state = executed.state;
+        rebuilt.head = Some(CertifiedHeader {
+            header: block.header,
+            certificate,
+        });
+    }
+    tracing::info!(
+        height = %state.height(), %from, replayed = rebuilt.replayed,
+        entries = state.tree().totals().entries, state_ms = loaded.as_millis(),
+        blocks_ms = begun.elapsed().saturating_sub(loaded).as_millis(),
+        "recovered the state from the newest snapshot (or the genesis) and the block log"
+    );
+    rebuilt.state = Some(state);
+    Ok(rebuilt)
+}
+
+/// Keeps what light clients need of a log that a snapshot has overtaken.
+fn keep_headers_of(
+    log: &LogReader,
+    dir: &NodeDir,
+    genesis: &Genesis,
+    jobs: &Jobs,
+) -> Result<(), NodeError> {
+    let first_set = genesis
+        .validator_set()
+        .map_err(|error| NodeError::Genesis(error.to_string()))?;
+    let sets = ValidatorSetStore::new(&dir.validators(), first_set, jobs);
+    let heights = log.first().unwrap_or_default()..=log.last().unwrap_or_default();
+    Ok(KeptHeaders::new(&dir.validators()).keep_changes(log, heights, &|hash| sets.get(hash))?)
+}
+
+/// Begins the log anew unless it continues from the state at `height`.
+fn continue_log_after(
+    log: &mut Log,
+    height: Height,
+    retention: Retention,
+) -> Result<(), StoreError> {
+    let next = height.next();
+    let first = log.first().or(log.next());
+    let ends_before = log.next().is_some_and(|n| n < next);
+    let begins_after = first.is_some_and(|first| first > next);
+    let never_begun = log.next().is_none() && height > Height::GENESIS;
+    if !(ends_before || begins_after || never_begun) {
+        return Ok(());
+    }
+    match log.reset_to(next)? {
+        // Each absence of the node would otherwise leave up to its limit behind.
+        Some(aside) if ends_before && !retention.keeps_all() => {
+            tracing::info!(%height, "pruned the blocks from before the snapshot");
+            disk::remove_dir(&aside)?;
+        }
+        Some(aside) => tracing::warn!(
+            folder = %aside.display(), %height,
+            "the block log does not continue from the state: it was set aside, and this node's history begins after the state"
+        ),
+        None => {}
+    }
+    Ok(())
+}
+
+/// Loads the newest snapshot that is complete, belongs to this chain, and does not contradict the log. No block after it is executed yet.
+fn load_newest_snapshot(
+    log: &Log,
+    snapshots: &Store,
+    genesis: &Genesis,
+) -> Result<Rebuilt, NodeError> {
+    let chain = genesis.chain_id();
+    let mut damaged = None;
+    for manifest in snapshots.manifests() {
+        let height = manifest.height();
+        if manifest.header().chain != chain || !fits_log(log, &manifest)? {
+            tracing::warn!(%height, "a snapshot does not belong to the block log and is not used");
+            continue;
+        }
+        let state = state_loader::load(snapshots, &manifest)
+            .map_err(|e| e.to_string())
+            .and_then(|(tree, loader)| {
+                let state = State::after(manifest.header(), tree).map_err(|e| e.to_string())?;
+                Ok((state, loader))
+            });
+        match state {
+            Ok((state, state_loader)) => {
+                let tree = state.tree().clone();
+                return Ok(Rebuilt {
+                    head: Some(manifest.certified()),
+                    last_snapshot: Some(LoadedSnapshot { manifest, tree }),
+                    state_loader,
+                    state: Some(state),
+                    ..Rebuilt::default()
+                });
+            }
+            Err(error) => {
+                tracing::error!(%height, error, "cannot load a snapshot");
+                damaged.get_or_insert(manifest);
+            }
+        }
+    }
+    if let Some(manifest) = damaged
+        && snapshots.read_sync_target()?.is_none()
+    {
+        // The intact chunks stay, so that a sync fetches only the others.
+        snapshots.set_sync_target(&manifest)?;
+    }
+    Ok(Rebuilt::default())
+}
+
+/// Whether a snapshot fits the log: the log continues from it or ends before it, and has the same block at the snapshot's height, if any.
+fn fits_log(log: &Log, manifest: &Manifest) -> Result<bool, NodeError> {
+    let height = manifest.height();
+    let Some(first) = log.first().or(log.next()) else {
+        return Ok(true);
+    };
+    if first > height.next() {
+        return Ok(false);
+    }
+    match log.read(height)? {
+        Some(record) => Ok(BlockHash::from(record.block_hash) == manifest.block()),
+        None => Ok(true),
+    }
+}
+
+fn replay(state: &State, payload: &[u8]) -> Result<(Block, Certificate, ExecutedBlock), String> {
+    let CommittedBlock {
+        block, certificate, ..
+    } = CommittedBlock::from_log(payload).map_err(|e| e.to_string())?;
+    let block: Block = UnverifiedBlock::from_own_log(block);
+    let executed = Execution::run(state, &block).map_err(|e| e.to_string())?;
+    Ok((block, certificate, executed))
+}

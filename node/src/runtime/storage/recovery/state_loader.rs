@@ -1,0 +1,56 @@
+//! Loads a state from a snapshot. The entries of a large one follow in the background, so that the node starts at once.
+
+use crate::{runtime::threads::background, tasks};
+use ::snapshot::{
+    manifest::Manifest,
+    store::{DeferredChunks, Store, StoreError},
+};
+use ledger::state::tree::Tree;
+use std::{thread::JoinHandle, time::Instant};
+
+/// Smaller states are loaded at once, which takes about a tenth of a second.
+const DEFERRED_BYTES_MIN: u64 = 16 << 20;
+/// With this niceness, the threads get a tenth of the time of one that commits blocks.
+const NICENESS: i32 = 10;
+
+/// Loads the state of a snapshot. If it is large, also returns the thread that loads its entries.
+pub fn load(
+    store: &Store,
+    manifest: &Manifest,
+) -> Result<(Tree, Option<JoinHandle<()>>), StoreError> {
+    if manifest.totals().bytes < DEFERRED_BYTES_MIN {
+        return Ok((store.load(manifest)?, None));
+    }
+    let (tree, chunks) = store.load_deferred(manifest, end_process)?;
+    match tasks::spawn_thread("state-loader", move || load_all(chunks)) {
+        Ok(loader) => Ok((tree, Some(loader))),
+        Err(_) => Ok((store.load(manifest)?, None)),
+    }
+}
+
+fn load_all(chunks: DeferredChunks) {
+    let begun = Instant::now();
+    // The shared thread pool also executes blocks, which must not wait.
+    let pool = rayon::ThreadPoolBuilder::new()
+        .thread_name(|_| "state-loader".into())
+        .start_handler(|_| background::lower_priority(NICENESS))
+        .build();
+    match pool {
+        Ok(pool) => pool.install(|| chunks.load_all()),
+        Err(_) => chunks.load_all(),
+    }
+    tracing::info!(
+        after_ms = begun.elapsed().as_millis(),
+        "the whole state is in memory"
+    );
+}
+
+/// If a file was damaged, the store has set the snapshot aside, so the next start uses another one.
+fn end_process(store: &Store, error: &StoreError) -> ! {
+    let damage = store.take_damage_reports();
+    tracing::error!(
+        %error, ?damage,
+        "a part of the state cannot be read any more, so the node ends; start it again: if the snapshot is damaged, the node uses an older one, or gets the state from its peers"
+    );
+    std::process::exit(1)
+}

@@ -1,0 +1,110 @@
+//! A bounded queue, and threads that take its items in batches.
+//!
+//! A thread takes what waits, and never waits for more. So batches grow with the load, which makes
+//! signatures cheaper when that matters, and a quiet node adds no delay.
+
+use crate::{runtime::lock, tasks};
+use std::{
+    io,
+    num::NonZero,
+    panic::{AssertUnwindSafe, catch_unwind},
+    sync::{
+        Arc, Mutex,
+        mpsc::{Receiver, SyncSender, TrySendError, sync_channel},
+    },
+    thread,
+};
+
+/// More threads than this verify faster than the replica executes.
+const VERIFYING_THREADS_MAX: usize = 16;
+
+/// How many threads of a queue verify signatures: one for each core.
+pub fn verifying_threads() -> usize {
+    let cores = thread::available_parallelism().map_or(1, NonZero::get);
+    cores.min(VERIFYING_THREADS_MAX)
+}
+
+pub struct QueueLimits<T> {
+    pub waiting_max: usize,
+    /// A batch is complete when the weights of its items add up to this.
+    pub batch_max: usize,
+    pub weight: fn(&T) -> usize,
+}
+
+/// The threads end when it is dropped.
+pub struct WorkQueue<T>(SyncSender<T>);
+
+impl<T: Send + 'static> WorkQueue<T> {
+    #[expect(clippy::needless_pass_by_value, reason = "all its fields are copied")]
+    pub fn start<W>(name: &str, limits: QueueLimits<T>, workers: Vec<W>) -> io::Result<Self>
+    where
+        W: FnMut(Vec<T>) + Send + 'static,
+    {
+        let (sender, receiver) = sync_channel(limits.waiting_max);
+        let receiver = Arc::new(Mutex::new(receiver));
+        let (batch_max, weight) = (limits.batch_max, limits.weight);
+        for mut work in workers {
+            let receiver = Arc::clone(&receiver);
+            let run = move || {
+                while let Some(batch) = next_batch(&receiver, batch_max, weight) {
+                    // A panic must cost only its batch, and not the whole queue.
+                    let _ = catch_unwind(AssertUnwindSafe(|| work(batch)));
+                }
+            };
+            tasks::spawn_thread(name, run)?;
+        }
+        Ok(Self(sender))
+    }
+
+    /// Queues an item, or returns it if there is no room.
+    pub fn enqueue(&self, item: T) -> Result<(), T> {
+        self.0.try_send(item).map_err(|error| match error {
+            TrySendError::Full(item) | TrySendError::Disconnected(item) => item,
+        })
+    }
+}
+
+fn next_batch<T>(
+    receiver: &Mutex<Receiver<T>>,
+    batch_max: usize,
+    weight: fn(&T) -> usize,
+) -> Option<Vec<T>> {
+    let receiver = lock(receiver);
+    let first = receiver.recv().ok()?;
+    let (mut total, mut batch) = (weight(&first), vec![first]);
+    while total < batch_max
+        && let Ok(next) = receiver.try_recv()
+    {
+        total += weight(&next).max(1);
+        batch.push(next);
+    }
+    Some(batch)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::sync::mpsc::channel;
+
+    #[test]
+    fn a_busy_thread_takes_what_has_waited_at_once_and_a_full_queue_refuses() {
+        let ((begun, batches), (resume, resumed)) = (channel(), channel::<()>());
+        let work = move |batch: Vec<usize>| {
+            begun.send(batch).unwrap();
+            let _ = resumed.recv();
+            panic!("the next batch is still taken");
+        };
+        let limits = QueueLimits {
+            waiting_max: 3,
+            batch_max: 5,
+            weight: |item| *item,
+        };
+        let queue = WorkQueue::start("test", limits, vec![work]).unwrap();
+        queue.enqueue(1).unwrap();
+        assert_eq!(batches.recv().unwrap(), [1]);
+        let queued = [2, 3, 4, 5].map(|item| queue.enqueue(item));
+        assert_eq!(queued, [Ok(()), Ok(()), Ok(()), Err(5)]);
+        drop((resume, queue));
+        assert_eq!(Vec::from_iter(batches), [vec![2, 3], vec![4]]);
+    }
+}

@@ -1,0 +1,20 @@
+//! Runs the `tintype` program for all tests in Rust that need real processes.
+//!
+//! The caller names the executable, because only cargo's variables in a test's own package tell
+//! where the current one is. A command that hangs or cannot start panics.
+
+#![allow(
+    clippy::unwrap_used,
+    clippy::panic,
+    clippy::print_stderr,
+    reason = "failed tests panic and print the nodes' logs"
+)]
+
+#[path = "../../../p2p/tests/loopback/free_ports.rs"]
+pub mod free_ports;
+pub mod launcher;
+pub mod process;
+pub mod program;
+#[cfg(feature = "testnet")]
+pub mod testnet;
+pub mod wait;

@@ -1,0 +1,46 @@
+//! Waits for other processes. No other end-to-end test code sleeps, and no test checks how long an operation takes.
+
+use std::time::{Duration, Instant};
+
+/// Long enough for a busy machine.
+const TIMEOUT: Duration = Duration::from_secs(90);
+/// The first pause is short, because most commands end within milliseconds. Each doubles it.
+const PAUSE_FIRST: Duration = Duration::from_millis(1);
+const PAUSE_MAX: Duration = Duration::from_millis(25);
+/// A check that runs a command takes processor time from the nodes that it waits for. So the pause
+/// is at least as long as the check, up to this.
+const PAUSE_AFTER_SLOW_CHECK_MAX: Duration = Duration::from_millis(100);
+
+/// Repeats `check` until it succeeds. Panics with the last error after 90 s.
+///
+/// `condition` completes the message "timed out after 90 s waiting until ...".
+pub fn eventually<T>(condition: &str, check: impl FnMut() -> Result<T, String>) -> T {
+    eventually_within(TIMEOUT, condition, check)
+}
+
+/// Like [`eventually`], for what depends on chance and may need several attempts.
+pub fn eventually_within<T>(
+    timeout: Duration,
+    condition: &str,
+    check: impl FnMut() -> Result<T, String>,
+) -> T {
+    poll(timeout, check).unwrap_or_else(|error| {
+        let seconds = timeout.as_secs();
+        panic!("timed out after {seconds} s waiting until {condition}: {error}")
+    })
+}
+
+/// Repeats `check` until it succeeds. Returns its last error after `timeout`.
+pub fn poll<T, E>(timeout: Duration, mut check: impl FnMut() -> Result<T, E>) -> Result<T, E> {
+    let deadline = Instant::now() + timeout;
+    let mut pause = PAUSE_FIRST;
+    loop {
+        let begun = Instant::now();
+        let result = check();
+        if result.is_ok() || Instant::now() > deadline {
+            return result;
+        }
+        std::thread::sleep(begun.elapsed().clamp(pause, PAUSE_AFTER_SLOW_CHECK_MAX));
+        pause = PAUSE_MAX.min(pause * 2);
+    }
+}
