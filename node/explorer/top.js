@@ -8,7 +8,7 @@ import { trustNote } from './views/verification.js';
 const PAGES = [
   ['', 'Now'],
   ['blocks', 'Blocks', 'block', 'transaction'],
-  ['state', 'State', 'account', 'space', 'record'],
+  ['state', 'State', 'account', 'space', 'program', 'record'],
   ['snapshots', 'Snapshots', 'snapshot', 'changes', 'difference'],
   ['nodes', 'Nodes'],
 ];

@@ -30,7 +30,7 @@ export function flow(summary) {
   const waiting = nodes.filter((node) => node.isSeen && node.since === null);
   const most = Math.max(...waiting.map((node) => node.waiting), 0);
   const label = last
-    ? `${counted(most, 'transaction')} waiting. Block ${count(last.height)} has ${counted(last.transactions, 'transaction')}.`
+    ? `${counted(most, 'transaction')} waiting. Block ${count(last.height)} has ${counted(last.sent, 'transaction')}.`
     : '';
   const height = isQuiet(summary) ? HEIGHT_QUIET : HEIGHT;
   const bottom = height - BELOW;

@@ -1,6 +1,6 @@
 // Transactions as sentences: "alice sent 250 to bob", or "alice wants to send 250 to bob" while it waits for a block.
 
-import { FAILED_OUTCOME, isPage, programAction } from '../../clients/javascript/src/programs.js';
+import { actionOf, failureOf, roleOf } from '../../clients/javascript/src/meaning.js';
 import { h } from './element.js';
 import { atHeight, link } from './routes.js';
 import { count, counted, firstOf, listed, short, shortened, size } from './text.js';
@@ -15,7 +15,7 @@ const VALUE_LENGTH_MAX = 80;
 /** More operations of a transaction are only counted. */
 const OPERATIONS_MAX = 2;
 
-/** Why a transaction changed nothing, by its outcome code. @type {Record<string, string>} */
+/** Why a transaction changed nothing, by its error code. @type {Record<string, string>} */
 const REASONS = {
   insufficient_balance: 'the balance is too low',
   balance_overflow: 'the receiver would have too much',
@@ -32,11 +32,11 @@ const REASONS = {
   insufficient_for_deposit: 'the balance does not cover the deposit',
   too_many_changes: 'it has suggested too many changes',
   not_the_impersonator: 'the sender may not act as others',
+  program_failed: 'the program failed',
 };
 
 /** @type {(outcome: string, operations?: any[]) => string} */
-export const reason = (outcome, operations = []) =>
-  outcome === FAILED_OUTCOME && operations.some(programAction) ? 'the program failed' : (REASONS[outcome] ?? outcome.replaceAll('_', ' '));
+export const reason = (outcome, operations = []) => REASONS[failureOf(outcome, operations)] ?? outcome.replaceAll('_', ' ');
 
 /** Foreign text. Its direction does not change that of the words around it. @type {(text: string) => Content} */
 export const foreign = (text) => h('bdi', null, text);
@@ -47,6 +47,9 @@ export const account = (address, names, at) =>
 
 /** @type {(name: string, at?: number) => Content} */
 export const space = (name, at) => h('a', { href: atHeight(link('space', name), at) }, foreign(shortened(name, 40)));
+
+/** @type {(name: string, at?: number) => Content} */
+export const program = (name, at) => h('a', { href: atHeight(link('program', name), at) }, foreign(shortened(name, 40)));
 
 /** @type {(space: string, key: string, key_hex: string) => Content} */
 export const record = (space, key, key_hex) =>
@@ -93,6 +96,14 @@ const OPERATIONS = {
     return ['approved', 'approve', ' ', who, role, power === 1 ? '' : ` with power ${count(power)}`];
   },
   approve_parameters: () => ['approved', 'approve', ' other parameters of the chain'],
+  approve_fees: ({ per_kib, per_million_fuel, collector }, names) => [
+    'approved',
+    'approve',
+    ` fees of ${count(per_kib)} per KiB and ${count(per_million_fuel)} per million fuel, for `,
+    account(collector, names),
+  ],
+  approve_protocol: ({ version }) => ['approves', 'approve', ` protocol ${version}`],
+  receipts: () => ['listed', 'list', ' the receipts of this block'],
   report_waiting: ({ height, transactions }) => [
     'reported',
     'report',
@@ -109,52 +120,25 @@ export function describe(operation, names, isWaiting) {
   return [isWaiting ? does : did, ...rest];
 }
 
-/**
- * Whether a validator approves a protocol version. This is encoded as a put without a space. It
- * writes no record and uses no nonce.
- * @type {(operation: any) => boolean}
- */
-export const isUpgrade = ({ kind, space, key, value }) => kind === 'put' && space === '' && key === 'upgrade' && /^\d{1,10}$/.test(value);
-
-/**
- * The change in an approval that names or replaces a validator, which is a put without a space, too.
- * A waiting or failed one may have any value.
- * @type {(operation: any) => any}
- */
-function validatorChange({ kind, space, key, value }) {
-  if (kind !== 'put' || space !== '' || key !== 'validator') return null;
-  try {
-    const { public_key, power, name, replaces } = JSON.parse(value);
-    const areKeys = [public_key, replaces ?? public_key].every((one) => typeof one === 'string' && /^[0-9a-f]{64}$/.test(one));
-    return areKeys && Number.isInteger(power) && { public_key, power, name: name && `${name}`, replaces };
-  } catch {
-    return null;
-  }
-}
-
 /** @type {(action: any, operation: any) => [string, string, ...Content[]]} */
-function wordsForProgram({ kind, program, method, amount }, { value: given, value_hex, isShort }) {
-  if (kind === 'deploy') return ['deployed', 'deploy', ' the program ', space(program)];
-  if (kind === 'renounce') return ['made', 'make', ' the code of ', space(program), ' final'];
-  const more = [value_hex && !isShort && [' with ', value(given, value_hex)], amount > 0 && `, paying ${count(amount)}`];
-  return ['called', 'call', ` ${shortened(method, 40)} of `, space(program), more];
+function wordsForProgram({ kind, program: name, method, amount }, { value: given, value_hex }) {
+  if (kind === 'deploy') return ['deployed', 'deploy', ' the program ', program(name)];
+  if (kind === 'renounce') return ['made', 'make', ' the code of ', program(name), ' final'];
+  const more = [value_hex && [' with ', value(given, value_hex)], amount > 0 && `, paying ${count(amount)}`];
+  return ['called', 'call', ` ${shortened(method, 40)} of `, program(name), more];
 }
 
 /** @type {(operation: any, names: Names) => [string, string, ...Content[]]} */
 function wordsFor(operation, names) {
-  if (isUpgrade(operation)) return ['approves', 'approve', ` protocol ${operation.value}`];
-  const change = validatorChange(operation);
-  if (change) return OPERATIONS.approve_validator(change, names);
-  if (isPage({ operations: [operation] })) return ['listed', 'list', ' the receipts of this block'];
-  if (operation.space === '' && operation.key === 'fees') return ['approved', 'approve', ' the fees ', value(operation.value, operation.value_hex)];
-  const action = programAction(operation);
-  if (action) return wordsForProgram(action, operation);
-  return OPERATIONS[operation.kind]?.(operation, names) ?? ['did', 'do', ' something that this page does not know'];
+  const action = actionOf(operation);
+  if (action && 'program' in action) return wordsForProgram(action, operation);
+  const meant = action ?? operation;
+  return OPERATIONS[meant.kind]?.(meant, names) ?? ['did', 'do', ' something that this page does not know'];
 }
 
 /** @type {(transaction: Transaction, names: Names) => Content} */
 export function sentence({ sender, operations, outcome, status }, names) {
-  const who = isPage({ operations }) ? 'the proposer' : account(sender, names);
+  const who = roleOf({ operations }) === 'receipts' ? 'the proposer' : account(sender, names);
   const isWaiting = status === 'pending';
   if (outcome && outcome !== 'applied') {
     // The reason matters more than the other operations, which had no effect either.

@@ -5,8 +5,8 @@
 import { Client } from '../../clients/javascript/src/client.js';
 import { hasCryptography } from '../../clients/javascript/src/hash.js';
 import { LightClient, trustGenesis } from '../../clients/javascript/src/light.js';
+import { actionOf, isSent } from '../../clients/javascript/src/meaning.js';
 import { shortened } from '../lib/text.js';
-import { isReport } from './network.js';
 
 /** Blocks before the newest one that are read at the start. Under load they are large. */
 const HISTORY = 200;
@@ -24,8 +24,6 @@ const WAITING_MAX = 16;
 const FIRST_MS = 30;
 /** Longer values are cut off. The page of the transaction shows them in full. */
 const VALUE_LENGTH_MAX = 200;
-/** Enough for two keys, a power and a name. */
-const APPROVAL_LENGTH_MAX = 500;
 
 export class BlockReader {
   #network;
@@ -165,7 +163,7 @@ export class BlockReader {
     if (details)
       this.#network.contains(
         details
-          .filter((one) => !isReport(one))
+          .filter(isSent)
           .slice(0, this.#isBusy ? BUSY_SHOWN : undefined)
           .map(shorten),
       );
@@ -199,8 +197,8 @@ export class BlockReader {
 function shorten({ id, height, index, sender, operations, outcome }) {
   const cut = operations.map((operation) => {
     const { value, value_hex = '' } = operation;
-    // An approval has no space, and its value is parsed.
-    return value === undefined || (operation.space === '' && value_hex.length <= 2 * APPROVAL_LENGTH_MAX)
+    // The value of an approval is short, and is parsed.
+    return value === undefined || actionOf(operation)?.kind.startsWith('approve')
       ? operation
       : { ...operation, value: value && shortened(value, VALUE_LENGTH_MAX), value_hex: value_hex.slice(0, 2 * VALUE_LENGTH_MAX) };
   });

@@ -1,7 +1,7 @@
 // The last blocks of the chain: how fast they come, and how they are drawn.
 
 /**
- * `sent` does not count the reports of the nodes.
+ * `sent` counts neither the reports of nodes nor pages of receipts.
  * @typedef {{ height: number, hash: string, proposer: string, round: number, time: number, transactions: number, sent: number }} Block
  * @typedef {{ from: number, to: number, transactions: number, proposers: { address: string, transactions: number }[] }} Bar the blocks from
  *   one height to another, newest first, and how many transactions each proposer had in them

@@ -1,7 +1,7 @@
 // What is known about the network. The watcher reports facts here, and `summary` says what they mean. Nothing here asks a node or the
 // clock.
 
-import { isPage } from '../../clients/javascript/src/programs.js';
+import { isSent } from '../../clients/javascript/src/meaning.js';
 import { Blocks } from './blocks.js';
 import { Certificates } from './certificates.js';
 import { describeNodes, findWitness } from './nodes.js';
@@ -26,13 +26,6 @@ const TRANSACTIONS = 30;
 const START_MAX_MS = 5000;
 /** Sentences stay this long, so that one can read them. */
 const READING_MS = 1000;
-
-/**
- * Whether this is a node's report about waiting transactions. Each node sends one at each snapshot height. Pages of
- * receipts count, too: no client has sent them.
- * @type {(transaction: any) => boolean}
- */
-export const isReport = ({ operations }) => operations[0]?.kind === 'report_waiting' || isPage({ operations });
 
 export class Network {
   /** @type {{ id: string, name: string } | null} */
@@ -175,7 +168,7 @@ export class Network {
 
   /** Contents of transactions in a block. Reports are left out, because they are many. @type {(transactions: any[]) => void} */
   contains(transactions) {
-    const sent = transactions.filter((transaction) => !isReport(transaction));
+    const sent = transactions.filter(isSent);
     const ids = new Set(sent.map(({ id }) => id));
     const others = this.#transactions.filter(({ id }) => !ids.has(id));
     const all = [...sent, ...others].sort((a, b) => b.height - a.height || b.index - a.index);

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { example } from '../../clients/javascript/tests/example.js';
-import { alice, open, openAnew, shows, testnet, useTestnet } from './pages.js';
+import { alice, client, open, openAnew, shows, testnet, useTestnet } from './pages.js';
 
 useTestnet();
 
@@ -16,7 +16,18 @@ test('calls are sentences, and have a verified receipt', async (t) => {
   await openAnew(page, `chain=${testnet.chain}/transaction/${id}`);
   await shows(page, /Receipt.*✓ verified here.*results\s*41.*events\s*added 41.*fuel/s);
   await openAnew(page, `chain=${testnet.chain}/transaction/${failed}`);
-  await shows(page, /could not call add of counter, paying 3: the program failed.*the counter takes no money/s);
+  await shows(page, /could not call add of counter with “\{\}”, paying 3: the program failed.*the counter takes no money/s);
+});
+
+test('a program has a page, with who can replace it and its failed calls', async (t) => {
+  await alice.send({ kind: 'deploy', program: 'tally', code: await example('counter') });
+  await assert.rejects(alice.call('tally', 'add', { by: -7 }), { code: 'program_failed' });
+  const { code_hash } = await client.program('tally');
+  const page = await open(t, `chain=${testnet.chain}/search/tally`);
+  await shows(page, new RegExp(`✓ verified here.*alice, who can replace the code.*balance\\s*0.*add, count, reset.*${code_hash}`, 's'));
+  await shows(page, /could not call add of tally with “\{"by":-7\}”.*deployed the program tally/s);
+  await alice.send({ kind: 'renounce', program: 'tally' });
+  await shows(page, 'none: the code is final');
 });
 
 test('a space lists a range of its keys', async (t) => {

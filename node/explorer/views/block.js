@@ -1,5 +1,6 @@
 // A block: who proposed it, who voted for it, and what is in it.
 
+import { isSent } from '../../clients/javascript/src/meaning.js';
 import { h } from '../lib/element.js';
 import { link, text } from '../lib/routes.js';
 import { account } from '../lib/sentences.js';
@@ -21,6 +22,7 @@ export const block = {
     const { height, proposer, signers, round } = found;
     const isFirst = height <= network.earliest && isCutOff(network.earliest, chain);
     const all = found.transactions_detail ?? [];
+    const sent = all.filter(isSent).length;
     const shown = all.slice(0, local.shown ?? SHOWN);
     const more = () => {
       local.shown = shown.length + 10 * SHOWN;
@@ -31,7 +33,7 @@ export const block = {
         `Block ${count(height)}`,
         [
           account(proposer, names),
-          ` proposed it with ${all.length === 0 ? 'no transactions' : counted(all.length, 'transaction')}. Its certificate has the votes of `,
+          ` proposed it with ${sent === 0 ? 'no transactions' : counted(sent, 'transaction')}. Its certificate has the votes of `,
           listed(accounts(signers, names)),
           '.',
         ],

@@ -13,7 +13,7 @@ async function read(client, from, to) {
   const found = [];
   const stop = new AbortController();
   for await (const event of client.events({ from, signal: stop.signal })) {
-    if (event.event === 'block') found.unshift(event);
+    if (event.event === 'block') found.unshift({ ...event, sent: event.sent_transactions });
     if (event.height >= to) break;
   }
   stop.abort();
@@ -76,10 +76,10 @@ export const blockTable = (blocks, names) =>
   );
 
 /** @type {(block: any, names: Names) => Content} */
-function row({ height, proposer, round, time, transactions }, names) {
+function row({ height, proposer, round, time, sent }, names) {
   const content =
-    transactions > 0
-      ? [' proposed ', h('a', { href: link('block', height) }, counted(transactions, 'transaction'))]
+    sent > 0
+      ? [' proposed ', h('a', { href: link('block', height) }, counted(sent, 'transaction'))]
       : ' proposed an empty block';
   return h(
     'tr',

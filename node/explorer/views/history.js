@@ -16,20 +16,22 @@ const OLDER = 100;
 export const history = {
   /**
    * Reads the newest transactions, or those up to the block `at`. With `local.wantsOlder`, also reads those before the ones that are known.
-   * @type {(chain: Chain, of: Parameters<Client['history']>[0], local: any, at?: number) => Promise<any>}
+   * `failed` adds the failed calls of a program.
+   * @type {(chain: Chain, of: Parameters<Client['history']>[0], local: any, at?: number, failed?: boolean) => Promise<any>}
    */
-  async load({ client, genesis }, of, local, at) {
+  async load({ client, genesis }, of, local, at, failed = false) {
     // Nodes of earlier releases refuse this parameter, so it is sent only where there is a past.
     const past = Boolean(genesis.continues);
+    const read = (page) => client.history(of, { ...page, verify: false, past, failed });
     try {
       // Each transaction links to its page, which verifies it.
       const before = at === undefined ? undefined : `${at + 1}-0`;
-      const newest = await client.history(of, { limit: local.past?.isLong ? OLDER : LENGTH, before, verify: false, past });
+      const newest = await read({ limit: local.past?.isLong ? OLDER : LENGTH, before });
       local.past = update(local.past, newest);
       const { next } = local.past;
       if (local.wantsOlder && next) {
         local.past.isLong = true;
-        const older = await client.history(of, { limit: OLDER, before: next, verify: false, past });
+        const older = await read({ limit: OLDER, before: next });
         // The list is also loaded after each block. So another load may have added these in the meantime.
         if (local.past.next === next) {
           const all = [...local.past.transactions, ...older.transactions];

@@ -8,6 +8,7 @@ import { blocks } from './blocks.js';
 import { changes, difference } from './changes.js';
 import { nodes } from './nodes.js';
 import { now } from './now.js';
+import { program } from './program.js';
 import { record } from './record.js';
 import { results } from './search.js';
 import { snapshot } from './snapshot.js';
@@ -42,6 +43,7 @@ export const views = {
   state,
   account,
   space,
+  program,
   record,
   snapshots,
   snapshot,

@@ -8,6 +8,7 @@ import { link, text } from '../lib/routes.js';
 import { foreign } from '../lib/sentences.js';
 import { asSentence, count, short, shortened } from '../lib/text.js';
 import { card, empty, firstKept, heading, rows as table } from './parts.js';
+import { hasProgram } from './program.js';
 
 /** @typedef {{ what: string, name: string, href: string, isPartial?: boolean }} Result `isPartial` means that the name only contains the query */
 
@@ -70,6 +71,7 @@ export async function search(query, { chain, network }) {
   ]);
   const named = names.find(query).slice(0, NAMES);
   const exact = named.filter(({ name }) => name.toLowerCase() === query.toLowerCase());
+  const kind = space && (await hasProgram(space)) ? 'program' : 'space';
   const results = [
     isHeight && { what: 'block', name: count(Number(digits)), href: link('block', Number(digits)) },
     block && !isHeight && { what: 'block', name: `${count(block.height)} (${short(block.hash)})`, href: link('block', block.height) },
@@ -81,7 +83,7 @@ export async function search(query, { chain, network }) {
       .map(({ address }) => ({ what: 'account', name: names.of(address), href: link('account', address) })),
     ...exact.map(({ name, address }) => ({ what: 'account', name, href: link('account', address) })),
     ...network.nodes.filter((node) => node.name === query || isKeyOf(node)).map(({ name }) => ({ what: 'node', name, href: link('nodes') })),
-    space && { what: 'space', name: query, href: link('space', query) },
+    space && { what: kind, name: query, href: link(kind, query) },
     ...[record, ...records].map(
       (one) => one && { what: 'record', name: `${one.space} / ${one.key}`, href: link('record', one.space, one.key) },
     ),
@@ -119,7 +121,7 @@ export const results = {
       found.length > 0
         ? card('list', 'Results', null, table('Results', rows))
         : empty(
-            'One can search for the height or hash of a block, the id of a transaction, an address, a public key, the name of an account or space, and a key: ',
+            'One can search for the height or hash of a block, the id of a transaction, an address, a public key, the name of an account, space or program, and a key: ',
             h('code', null, 'notes/hello'),
             '.',
           ),

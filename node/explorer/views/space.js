@@ -3,12 +3,13 @@
 import { isCity, trafficMap } from '../drawings/traffic-map.js';
 import { h } from '../lib/element.js';
 import { atHeight, link, text } from '../lib/routes.js';
-import { account, bytesOf, foreign, value } from '../lib/sentences.js';
+import { account, bytesOf, foreign, program, value } from '../lib/sentences.js';
 import { count, firstOf, listed, shortened } from '../lib/text.js';
 import { history } from './history.js';
 import { keyOrder } from './key-order.js';
 import { list } from './list.js';
 import { accounts, card, facts, heading, source } from './parts.js';
+import { hasProgram } from './program.js';
 
 /** @type {View} */
 export const space = {
@@ -19,10 +20,11 @@ export const space = {
     const name = text(route.names[0]);
     const found = await client.space(name, { height: route.at });
     const page = await client.records(name, { height: found.height, limit: list.length(local, 'Records') });
-    return { found, page, ordered: await keyOrder.load(client, name, page, local), past: await history.load(chain, { space: name }, local, route.at) };
+    const ordered = await keyOrder.load(client, name, page, local);
+    return { found, page, ordered, past: await history.load(chain, { space: name }, local, route.at), isProgram: await hasProgram(found) };
   },
 
-  show(context, { found, page, ordered, past }) {
+  show(context, { found, page, ordered, past, isProgram }) {
     const { chain, names, route } = context;
     const { space: name, owner, writers, records, changes } = found;
     const row = (item) =>
@@ -38,7 +40,7 @@ export const space = {
         h('td', { class: 'number' }, account(item.writer, names, route.at)),
       );
     const about = facts([
-      ['owner', account(owner, names, route.at)],
+      ['owner', isProgram ? ['the program ', program(name, route.at)] : account(owner, names, route.at)],
       ['others who may write', writers.length > 0 ? listed(firstOf(accounts(writers, names, route.at), 10)) : 'none'],
       // The page proves its own records, but not how many others there are.
       ['records', page.next_after === null ? count(page.records.length) : records && `${count(records)}, as a node counts them`],

@@ -2,10 +2,11 @@
 
 import { h } from '../lib/element.js';
 import { atHeight, link } from '../lib/routes.js';
-import { account, space } from '../lib/sentences.js';
+import { account, program, space } from '../lib/sentences.js';
 import { count, counted } from '../lib/text.js';
 import { list } from './list.js';
 import { card, command, heading, source } from './parts.js';
+import { hasProgram } from './program.js';
 
 /** Accounts with names are what people look for. So these are read first. */
 const NAMED_MAX = 8;
@@ -17,22 +18,29 @@ export const state = {
     const { client, genesis } = chain;
     const spaces = await client.spaces({ height: route.at, limit: list.length(local, 'Spaces') });
     const { height } = spaces;
+    const arePrograms = await Promise.all(spaces.spaces.map(hasProgram));
     const page = await client.accounts({ height, limit: list.length(local, 'Accounts') });
     const known = genesis.accounts.slice(0, NAMED_MAX).map(({ address }) => client.account(address, { height }));
     const [{ snapshots }, ...named] = await Promise.all([client.get('/v1/snapshots'), ...known]);
     const heights = snapshots.map((snapshot) => snapshot.height).sort((a, b) => b - a);
     const others = page.accounts.filter(({ address }) => !named.some((one) => one.address === address));
     const verified = [spaces, page, ...named].every((answer) => answer.verified);
-    return { spaces, accounts: [...named, ...others], hasMore: page.next_after !== null, height, verified, heights };
+    return { spaces, arePrograms, accounts: [...named, ...others], hasMore: page.next_after !== null, height, verified, heights };
   },
 
-  show(context, { spaces, accounts, hasMore, height, verified, heights }) {
+  show(context, { spaces, arePrograms, accounts, hasMore, height, verified, heights }) {
     const { chain, names, route } = context;
-    const spaceRow = ({ space: name, owner, records }) =>
+    const spaceRow = ({ space: name, owner, records }, at) =>
       h(
         'tr',
         { key: name },
-        h('td', { class: 'what' }, space(name, route.at), h('span', { class: 'soft' }, ' of '), account(owner, names, route.at)),
+        h(
+          'td',
+          { class: 'what' },
+          space(name, route.at),
+          h('span', { class: 'soft' }, arePrograms[at] ? ' of the program ' : ' of '),
+          arePrograms[at] ? program(name, route.at) : account(owner, names, route.at),
+        ),
         h('td', { class: 'number' }, records === undefined ? null : counted(records, 'record')),
       );
     const accountRow = ({ address, balance }) =>

@@ -1,10 +1,10 @@
 // A transaction: what it does, and what became of it.
 
 import { stringifyExactly } from '../../clients/javascript/src/http.js';
-import { programAction } from '../../clients/javascript/src/programs.js';
+import { usesPrograms } from '../../clients/javascript/src/meaning.js';
 import { h } from '../lib/element.js';
 import { text } from '../lib/routes.js';
-import { account, describe, foreign, isUpgrade, reason, sentence } from '../lib/sentences.js';
+import { account, describe, foreign, reason, sentence } from '../lib/sentences.js';
 import { count, shortened } from '../lib/text.js';
 import { block, card, facts, hash, heading, proof, time } from './parts.js';
 
@@ -30,7 +30,7 @@ export const transaction = {
   async load({ route, chain }) {
     /** @type {any} */
     const found = await chain.client.transaction(text(route.names[0]));
-    if (found.height && found.operations?.some(programAction)) found.receipt = await chain.client.receipt(found.id);
+    if (found.height && usesPrograms(found.operations ?? [])) found.receipt = await chain.client.receipt(found.id);
     if (found.time || !found.height) return found;
     const header = await chain.header(found.height).catch(() => null);
     return { ...found, time: header?.time };
@@ -77,7 +77,7 @@ export const transaction = {
         facts([
           ['id', hash(found.id)],
           ['sender', sender && account(sender, names)],
-          ['nonce', found.nonce === undefined || operations?.some(isUpgrade) ? null : count(found.nonce)],
+          ['nonce', found.nonce === undefined || found.role !== 'user' ? null : count(found.nonce)],
           ['place in the block', found.index === null ? null : count(found.index + 1)],
           ['error', code && !receipt?.error ? `${reason(code)} (${code})` : null],
         ]),

@@ -12,10 +12,11 @@ import { readIdentity } from './identity.js';
 import { asRequest, checkOptions, isMapped, nodeUrl, unicode } from './input.js';
 import { rangeQuery, readRange } from './key-range.js';
 import { headerHash, LightClient, trustBlock, trustGenesis } from './light.js';
+import { isSent, usesPrograms, withFacts } from './meaning.js';
 import { addressOrPrefix, digitsOf, historyOf, isPrefix, pathOf } from './paths.js';
 import { entryByPlace, recordsByPlace } from './places.js';
 import { contradicts, headOf } from './position.js';
-import { concernsByProgram, methodName, programAction, programAddress, programFailure, programName, queryArguments, receiptIn, withExactJson } from './programs.js';
+import { concernsByProgram, methodName, programAddress, programFailure, programName, programsAmong, queryArguments, receiptIn, withExactJson } from './programs.js';
 import { checkKey, Sender } from './sender.js';
 import { provenEntry, provenPage } from './state.js';
 import { asExecuted, concerns, isInBlock, readContent, verifyTransactions } from './transaction.js';
@@ -28,12 +29,12 @@ import { asExecuted, concerns, isInBlock, readContent, verifyTransactions } from
  * @typedef {{ space: string, key: string, key_hex: string, value: string | null, value_hex: string, version: number, writer: string,
  *   written_at: number, deposit: number }} SpaceRecord
  */
-/** @typedef {{ sender: string, nonce: number, operations: import('./transaction.js').Operation[], transaction: string }} Content */
+/** @typedef {{ sender: string, nonce: number, operations: import('./transaction.js').Operation[], transaction: string } & Partial<import('./meaning.js').Facts>} Content */
 /** @typedef {Content & { id: string, height: number, index: number, time: number, outcome: string }} TransactionDetail */
 /**
- * `outcomes` has an item for each of the `transactions`.
+ * `outcomes` has an item for each of the `transactions`. A verified block has `sent_transactions` only with its details.
  * @typedef {{ height: number, hash: string, parent: string, time: number, proposer: string, state_root: string, transactions: string[],
- *   outcomes: string[], transactions_detail?: TransactionDetail[], protocol_version: number, verified: boolean }} Block
+ *   outcomes: string[], transactions_detail?: TransactionDetail[], sent_transactions?: number, protocol_version: number, verified: boolean }} Block
  */
 /**
  * `code`, `message` and `help` say why it failed, and `failed_operation` where, counted from 0.
@@ -182,11 +183,7 @@ export class Client {
     return this.#entry(pathOf(space, key), { kind: 'record', space, key_hex }, at);
   }
 
-  /**
-   * A page of all accounts.
-   * @param {PageOptions} [page]
-   * @returns {Promise<Source & { accounts: Account[], next_after: string | null }>}
-   */
+  /** A page of all accounts. @type {(page?: PageOptions) => Promise<Source & { accounts: Account[], next_after: string | null }>} */
   accounts(page = {}) {
     return this.#page('/v1/accounts', 'accounts', '', page);
   }
@@ -251,6 +248,14 @@ export class Client {
   }
 
   /**
+   * The programs among a page of all spaces. A page can have none, although `next_after` is set.
+   * @type {(page?: PageOptions) => Promise<Source & { programs: Awaited<ReturnType<Client['program']>>[], next_after: string | null }>}
+   */
+  async programs(page = {}) {
+    return programsAmong(this, await this.spaces(page));
+  }
+
+  /**
    * Has a node run a method that only reads. The result is that node's word.
    * @param {string} program
    * @param {string} method
@@ -276,7 +281,7 @@ export class Client {
   async receipt(id, options = {}) {
     /** @type {any} */
     const { id: full, height, block_hash, operations, verified } = await this.transaction(id, options);
-    if (!height || operations?.some(programAction) === false) {
+    if (!height || (operations && !usesPrograms(operations))) {
       throw new TintypeError('not_found', `the transaction has no receipt: ${height ? 'it uses no program' : 'it is in no block'}`);
     }
     const { transactions } = await this.#blockAt(height, block_hash);
@@ -312,6 +317,7 @@ export class Client {
       if (found.length !== (details ? block.transactions.length : 0) || found.some((one, at) => one.index !== at || !isInBlock(one, block)))
         throw invalid('a transaction does not match its block');
       block.transactions_detail &&= found.map((one) => asExecuted(one, block));
+      block.sent_transactions = block.transactions_detail?.filter(isSent).length;
       return block;
     };
     return this.#askFresh({ minHeight }, read, ({ height }) => (name === 'latest' ? height : Infinity));
@@ -323,15 +329,14 @@ export class Client {
     checkOptions(options, ['minHeight']);
     id = digitsOf('the id of a transaction', id, /^[0-9a-f]{8,64}$/);
     const read = async (/** @type {string} */ node) => {
-      // No proof covers a receipt here.
-      const { receipt: _, ...answer } = await readContent(await request(node, `/v1/transactions/${id}`));
+      const { receipt: _, outcome: _outcome, ...answer } = await readContent(await request(node, `/v1/transactions/${id}`));
       if (!answer.height || !this.#canVerify()) return { ...answer, verified: false };
       const block = await this.#blockAt(answer.height, answer.block_hash);
       const { height, hash, time, transactions, outcomes } = block;
       const index = transactions.indexOf(answer.id);
       if (index < 0 || !answer.id.startsWith(id)) throw invalid('the transaction is not in this block');
       const code = outcomes[index] === 'applied' ? null : outcomes[index];
-      return { ...asExecuted(answer, block), status: code ? 'failed' : 'committed', code, height, block_hash: hash, time, index, verified: true };
+      return withFacts({ ...asExecuted(answer, block), status: code ? 'failed' : 'committed', code, height, block_hash: hash, time, index, verified: true });
     };
     return this.#askFresh({ minHeight: options.minHeight }, read, ({ height }) => (height ? Infinity : null));
   }
@@ -356,17 +361,16 @@ export class Client {
   /**
    * The transactions of an account, a space or a record, newest first. `before` is `next` of the page before. Each one is verified with its
    * block, unless `verify` is false. That none is missing is the word of the node. `past` adds the chains that this one continues.
-   * What one node lacks comes from the others.
+   * What one node lacks comes from the others. With only `space`, `failed` adds the failed calls of its program.
    * @param {{ account: string } | { space: string, key?: string | Uint8Array }} of
-   * @param {Fresh & { before?: string | null, limit?: number, verify?: boolean, past?: boolean }}
-   *   [page]
+   * @param {Fresh & { before?: string | null, limit?: number, verify?: boolean, past?: boolean, failed?: boolean }} [page]
    * @returns {Promise<{ transactions: (TransactionDetail & { verified: boolean })[], next: string | null, from_height: number,
    *   to_height: number, complete: boolean, missing: import('./history.js').Heights[] }>}
    */
   async history(of, page = {}) {
     if (isMapped(arguments)) page = {};
-    checkOptions(page, ['before', 'limit', 'verify', 'past', 'minHeight']);
-    const { verify = true, before, limit, past, minHeight } = page;
+    checkOptions(page, ['before', 'limit', 'verify', 'past', 'failed', 'minHeight']);
+    const { verify = true, before, limit, past, failed, minHeight } = page;
     const { account } = /** @type {any} */ (of) ?? {};
     if (isPrefix(account)) of = { ...of, account: (await this.account(account, { minHeight })).address };
     const { subject, read } = historyOf(of);
@@ -374,14 +378,14 @@ export class Client {
     const start = verify && this.#canVerify() ? (await this.#startLight()).start.header.height : Infinity;
     /** @type {Parameters<typeof joinPages>[3]} */
     const readFrom = async (node, position, signal) => {
-      const answer = await read(node, { before: position, limit, past: past || null }, signal);
+      const answer = await read(node, { before: position, limit, past: past || null, failed: failed || null }, signal);
       const transactions = [];
       for (let one of await Promise.all(answer.transactions.map(readContent))) {
         const verified = !start || one.height >= start;
         if (verified) {
           const block = await this.#blockAt(one.height, one.time);
           one = asExecuted(one, block);
-          const isAbout = async () => concerns(one, subject) || concernsByProgram(one, subject, () => this.receipt(one.id));
+          const isAbout = async () => concerns(one, subject) || concernsByProgram(one, { ...subject, failed }, () => this.receipt(one.id));
           if (!isInBlock(one, block) || !(await isAbout())) throw invalid('a transaction does not match its block');
         }
         transactions.push({ ...one, verified });

@@ -16,13 +16,14 @@ import { readContent } from './transaction.js';
  * @property {string} [space] only blocks with changes in this space
  * @property {string | Uint8Array} [key] with `space`: only records whose keys begin with this
  * @property {boolean} [details] includes the `details` of the transactions, as with a filter
+ * @property {boolean} [failed] with `space`: also the failed calls of its program
  * @property {AbortSignal} [signal] ends the stream
  */
 /**
  * A final block. With a filter, it lists only the matching transactions. `reports` is how many transactions are reports of nodes, or pages
- * of receipts. No client has sent them. `receipts` says what the programs in `details` did.
+ * of receipts. `sent_transactions` counts the others. `receipts` says what the programs in `details` did.
  * @typedef {{ event: 'block', height: number, round: number, hash: string, state_root: string, proposer: string, time: number,
- *   transactions: number, reports: number, transaction_ids: string[], details?: import('./client.js').TransactionDetail[],
+ *   transactions: number, reports: number, sent_transactions?: number, transaction_ids: string[], details?: import('./client.js').TransactionDetail[],
  *   receipts?: import('./programs.js').Receipt[] }} BlockEvent
  */
 /**
@@ -48,7 +49,7 @@ const PRUNED_MAX = 60;
  * @returns {AsyncGenerator<BlockEvent | NodeEvent, void>}
  */
 export async function* follow(client, options = {}) {
-  checkOptions(options, ['from', 'after', 'account', 'space', 'key', 'details', 'signal']);
+  checkOptions(options, ['from', 'after', 'account', 'space', 'key', 'details', 'failed', 'signal']);
   const { signal, from, after } = options;
   const filter = asRequest(() => filterOf(options));
   /**
@@ -93,6 +94,7 @@ export async function* follow(client, options = {}) {
           if (height < next) continue;
           if (height > head.height) seen = { chain: head.chain, height, hash, time };
           next = height + 1;
+          event.sent_transactions = event.transactions - event.reports;
           event.details &&= await Promise.all(event.details.map(readContent));
           event.receipts &&= event.receipts.map(withExactJson);
         }
@@ -109,7 +111,7 @@ export async function* follow(client, options = {}) {
 }
 
 /** The part of the query that selects transactions. @type {(options: EventOptions) => string} */
-function filterOf({ account, space, key, details, after }) {
+function filterOf({ account, space, key, details, failed, after }) {
   if (after != null && !(Number.isInteger(after.height) && Number.isInteger(after.time) && typeof after.hash === 'string')) {
     throw malformed('after is not a block', 'give a block event, or its height, hash and time');
   }
@@ -117,6 +119,7 @@ function filterOf({ account, space, key, details, after }) {
     account: account == null ? null : readIdentity('tt', account, 'account'),
     space: space == null ? null : spaceName('space', space),
     details,
+    failed: failed || null,
   };
   return query(filter).replace('?', '&') + (key === undefined ? '' : `&key=${escape(key)}`);
 }

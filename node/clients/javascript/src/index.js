@@ -2,5 +2,6 @@ export * from './client.js';
 export { TintypeError } from './error.js';
 export { formatAddress, formatPublicKey, parseAddress, parsePublicKey } from './identity.js';
 export { Key } from './keys.js';
-export { callOf, programAddress } from './programs.js';
+export { actionOf, callOf } from './meaning.js';
+export { programAddress } from './programs.js';
 export { Sender } from './sender.js';

@@ -8,7 +8,7 @@ import { readIdentity } from './identity.js';
 import { asRequest, checkOptions, malformed, unicode } from './input.js';
 import { concerns } from './transaction.js';
 
-/** @typedef {{ before?: string | null, limit?: number, past?: boolean | null }} HistoryQuery */
+/** @typedef {{ before?: string | null, limit?: number, past?: boolean | null, failed?: boolean | null }} HistoryQuery */
 
 /** As in the nodes: the most transactions on a page. */
 const TRANSACTIONS_MAX = 100;

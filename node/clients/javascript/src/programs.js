@@ -1,10 +1,11 @@
-// The operations on programs, which are puts without a space, and their receipts (docs/formats-programs.md).
+// The operations on programs, and their receipts (docs/formats-programs.md).
 
 import { invalid, TintypeError } from './error.js';
 import { hash, Tag } from './hash.js';
 import { fromText, toHex } from './hex.js';
 import { parseExactly, parseJson } from './http.js';
 import { checkFields, malformed, unicode, whole } from './input.js';
+import { PROGRAM_FAILED, programActions, programPut, receiptsOf } from './meaning.js';
 
 /** @typedef {{ program: string, name: string, data: any }} ProgramEvent */
 /**
@@ -12,9 +13,6 @@ import { checkFields, malformed, unicode, whole } from './input.js';
  * @typedef {{ id: string, fuel: number, fee: number, result: any, events: ProgramEvent[], calls: { program: string, result: any,
  *   paid: string[], written: string[] }[], error: { kind: string, message: string } | null }} Receipt
  */
-
-/** The outcome that a block has for a transaction whose program failed. */
-export const FAILED_OUTCOME = 'unsound_change';
 
 /** @type {(what: string, pattern: RegExp, rule: string) => (name: string) => string} */
 const named = (what, pattern, rule) => (name) => {
@@ -26,6 +24,19 @@ export const methodName = named('method', /^\w{1,64}$/, " and '_'");
 
 /** The account of a program. No key has this address. @type {(program: string) => Promise<string>} */
 export const programAddress = async (program) => hash(Tag.place, fromText(`program/${programName(program)}`));
+
+/**
+ * Whether a space is a program's. Nobody has the key of that owner, so only a deployment creates it.
+ * @type {(space: { space: string, owner: string }) => Promise<boolean>}
+ */
+export const isProgram = async ({ space, owner }) => owner === (await hash(Tag.place, fromText(`program/${space}`)));
+
+/** The programs among a page of spaces. @type {(client: import('./client.js').Client, page: any) => Promise<any>} */
+export async function programsAmong(client, { spaces, ...page }) {
+  const programs = [];
+  for (const one of spaces) if (await isProgram(one)) programs.push(await client.program(one.space, { height: page.height }));
+  return { ...page, programs };
+}
 
 /** JSON in which bigints are numbers. Empty if there are no arguments. @type {(given: unknown) => string} */
 export function argumentsJson(given) {
@@ -59,33 +70,12 @@ export const PROGRAM_FIELDS = { deploy: ['code'], call: ['method', 'arguments', 
 export function asPut(operation) {
   const { kind, program, code, method, amount = 0 } = operation;
   checkFields(kind, operation, ['kind', 'program', ...PROGRAM_FIELDS[kind]]);
-  const put = { kind: 'put', space: '', key: `${kind}/${programName(program)}`, value: '' };
-  if (kind === 'renounce') return put;
-  if (kind === 'call') return { ...put, key: `${put.key}/${methodName(method)}/${whole('amount', amount)}`, value: argumentsJson(operation.arguments) };
-  if (code instanceof Uint8Array && toHex(code.subarray(0, 4)) === '0061736d') return { ...put, value: code };
+  const action = { kind, program: programName(program) };
+  if (kind === 'renounce') return programPut(action, '');
+  if (kind === 'call') return programPut({ ...action, method: methodName(method), amount: whole('amount', amount) }, argumentsJson(operation.arguments));
+  if (code instanceof Uint8Array && toHex(code.subarray(0, 4)) === '0061736d') return programPut(action, code);
   throw malformed('code is no WebAssembly module', 'give the bytes of the file that `tintype program build` makes');
 }
-
-/**
- * What an operation from the chain does with a program, or null.
- * @type {(operation: any) => { kind: string, program: string, method?: string, amount: bigint } | null}
- */
-export function programAction({ kind, space, key }) {
-  const found = kind === 'put' && space === '' && /^(?:(deploy|renounce)\/([\w.-]+)|call\/([\w.-]+)\/(\w+)\/(\d+))$/.exec(key);
-  return found ? { kind: found[1] ?? 'call', program: found[2] ?? found[3], method: found[4], amount: BigInt(found[5] ?? 0) } : null;
-}
-
-/**
- * The call that an operation from the chain is, or null. `arguments` is null if there are none, or if they are no text.
- * @type {(operation: any) => { program: string, method?: string, arguments: any, amount: bigint } | null}
- */
-export function callOf(operation) {
-  const { kind, ...call } = programAction(operation) ?? {};
-  return kind === 'call' ? /** @type {any} */ ({ ...call, arguments: jsonOrText(operation.value || null) }) : null;
-}
-
-/** Whether a transaction is a page with the receipts of its block. @type {(transaction: any) => boolean} */
-export const isPage = ({ operations: [first] }) => first?.kind === 'put' && first.space === '' && first.key === 'receipts';
 
 /** @type {(text: string | null, parse?: (text: string) => any) => any} */
 function jsonOrText(text, parse = parseExactly) {
@@ -113,7 +103,7 @@ export function withExactJson({ exact, ...shown }) {
 
 /** The receipt of a transaction, in a page of the block with these ids. @type {(page: any, ids: string[], id: string) => Receipt} */
 export function receiptIn(page, ids, id) {
-  const all = ids.includes(page.id) && isPage(page) ? parseExactly(page.operations[0].value) : [];
+  const all = ids.includes(page.id) ? receiptsOf(page) : [];
   const found = all.find((/** @type {any} */ one) => ids[one.index] === id);
   if (!found) throw invalid("it names no receipt that is in the transaction's block");
   /** @type {(Receipt['calls'][0] & { events: ProgramEvent[] })[]} */
@@ -124,11 +114,11 @@ export function receiptIn(page, ids, id) {
 }
 
 /**
- * Whether the programs of an applied transaction make it part of a history.
+ * Whether the programs of a transaction make it part of a history. One that has failed is only in that of their spaces, with `failed`.
  * @type {(one: any, of: any, receipt: () => Promise<Receipt>) => Promise<boolean>}
  */
-export async function concernsByProgram({ outcome, operations }, { account, space, key }, receipt) {
-  const actions = outcome === 'applied' ? operations.map(programAction).filter(Boolean) : [];
+export async function concernsByProgram({ outcome, operations }, { account, space, key, failed }, receipt) {
+  const actions = outcome === 'applied' || (failed && !account && key === undefined) ? programActions(operations) : [];
   if (actions.length === 0 || (!account && key === undefined)) return actions.some((/** @type {any} */ { program }) => program === space);
   for (const { kind, program, amount } of actions) if ((amount || kind !== 'call') && (await programAddress(program)) === account) return true;
   for (const { program, paid, written } of (await receipt()).calls) {
@@ -140,4 +130,4 @@ export async function concernsByProgram({ outcome, operations }, { account, spac
 
 /** @type {(receipt: Pick<Receipt, 'error' | 'fuel'>, details: object) => TintypeError} */
 export const programFailure = ({ error, fuel }, details) =>
-  new TintypeError('program_failed', `${error?.message}`, 'nothing of it has taken effect', { ...details, kind: error?.kind, fuel });
+  new TintypeError(PROGRAM_FAILED, `${error?.message}`, 'nothing of it has taken effect', { ...details, kind: error?.kind, fuel });

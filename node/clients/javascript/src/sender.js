@@ -14,13 +14,14 @@
 // - Only a block shows what became of a transaction. If the client has a genesis or a block to trust, it verifies that block.
 
 import { invalid, TintypeError } from './error.js';
-import { operation } from './formats.js';
+import { operation, withText } from './formats.js';
 import { exchange, request } from './http.js';
 import { checkFields, hasAll, isMapped, malformed, typeOf } from './input.js';
 import { Key } from './keys.js';
+import { failureOf, PROGRAM_FAILED } from './meaning.js';
 import { MixUps } from './mix-ups.js';
 import { checkOperations, inOperation } from './operations.js';
-import { FAILED_OUTCOME, programFailure } from './programs.js';
+import { programFailure } from './programs.js';
 import { signTransaction } from './transaction.js';
 
 /** @typedef {import('./formats.js').Operation} Operation */
@@ -326,10 +327,10 @@ export class Sender {
     if (failed.length === 0) return;
     // Sent again, they are answered with the reasons.
     const { answers } = await post(node, failed).catch(() => ({ answers: [] }));
-    failed.forEach(({ failure, reject }, index) => {
+    failed.forEach(({ failure, reject, operations }, index) => {
       const { code, details } = /** @type {TintypeError} */ (failure);
       const error = errorOf(answers[index]?.code === code ? answers[index] : {}, code, details);
-      if (code === FAILED_OUTCOME) this.#withReceipt(error).then(reject);
+      if (failureOf(code, operations.map((one) => withText({ ...one }))) === PROGRAM_FAILED) this.#withReceipt(error).then(reject);
       else reject(error);
     });
   }

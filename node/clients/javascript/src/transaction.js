@@ -5,6 +5,7 @@ import { invalid } from './error.js';
 import { MIGRATED_PROTOCOL, signedTransaction, transaction } from './formats.js';
 import { hasCryptography, hash, Tag } from './hash.js';
 import { toHex } from './hex.js';
+import { withFacts } from './meaning.js';
 
 /** @typedef {import('./formats.js').Operation} Operation */
 /** @typedef {{ id: string, transaction: string }} Signed a signed transaction in hex, and its id */
@@ -27,10 +28,10 @@ export async function signTransaction(key, content) {
 export async function readContent(answer) {
   if (!hasCryptography()) return answer;
   // Nothing proves this content.
-  if (!answer.transaction) return { ...answer, sender: undefined, nonce: undefined, operations: undefined };
+  if (!answer.transaction) return withFacts({ ...answer, sender: undefined, nonce: undefined, operations: undefined });
   if ((await hash(Tag.transactionId, answer.transaction)) !== answer.id) throw invalid('it has the content of another transaction');
   const { public_key, nonce, operations } = decodeAny(answer.transaction);
-  return { ...answer, sender: await hash(Tag.address, public_key), nonce, operations };
+  return withFacts({ ...answer, sender: await hash(Tag.address, public_key), nonce, operations });
 }
 
 /** Decodes a transaction whose block, and so its protocol, is not known yet. @param {string} signed */

@@ -41,11 +41,37 @@ test('a call is read back from the chain', async () => {
   assert.equal(callOf({ ...operation, space: 'log' }), null);
 });
 
+test('typed fields are those of the node, and come from the verified bytes', async (t) => {
+  const { id } = (await alice.call('escrow', 'show', { id: 1 }).catch((error) => error)).details;
+  const { transactions } = await client.history({ space: 'escrow' });
+  const ids = [id, opened.id, transactions.at(-1).id];
+  const typed = ({ role, actions, failure }) => ({ role, actions, failure });
+  const honest = await Promise.all(ids.map(async (one) => typed(await client.get(`/v1/transactions/${one}`))));
+  assert.deepEqual(honest.map(({ actions, failure }) => [actions[0].kind, failure]), [['call', 'program_failed'], ['call', undefined], ['deploy', undefined]]);
+  const lie = { role: 'report', actions: [], failure: 'none', receipt: {}, sent_transactions: 7 };
+  alterAnswers(t, (answer) => [answer, ...(answer.transactions_detail ?? [])].forEach((one) => Object.assign(one, lie)));
+  assert.deepEqual((await Promise.all(ids.map((one) => client.transaction(one)))).map(typed), honest);
+  const { transactions_detail: details, sent_transactions } = await client.block(opened.height, { details: true });
+  assert.deepEqual([typed(details[0]), details[0].receipt, details.at(-1).role, sent_transactions], [honest[1], undefined, 'receipts', 1]);
+  assert.equal((await client.block(opened.height)).sent_transactions, undefined);
+});
+
 test('a failure has the message and the fuel', async () => {
   for (const attempt of [() => alice.call('escrow', 'show', { id: 1 }), () => client.query('escrow', 'show', { id: 1 })]) {
     const { code, message, details } = await attempt().catch((error) => error);
     assert.deepEqual([code, message, details.fuel > 0], ['program_failed', 'deal 1 is not open', true]);
   }
+});
+
+test('programs are listed, and their failed calls come on request', async (t) => {
+  const { programs, verified } = await client.programs();
+  assert.deepEqual([programs.map(({ name }) => name), verified], [['escrow'], true]);
+  const { id } = (await alice.call('escrow', 'release', { id: 7 }).catch((error) => error)).details;
+  const newest = async (failed) => (await client.history({ space: 'escrow' }, { failed })).transactions[0];
+  const found = await newest(true);
+  assert.deepEqual([found.id, found.verified, (await newest(false)).id], [id, true, released.id]);
+  const { value } = await client.events({ from: found.height, space: 'escrow', failed: true, signal: t.signal }).next();
+  assert.deepEqual(callOf(value.details[0].operations[0]).arguments, { id: 7 });
 });
 
 test('a query with too many arguments is not sent', async () => {

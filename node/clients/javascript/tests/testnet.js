@@ -18,10 +18,14 @@ export async function startTestnet(...flags) {
     const options = { env: { ...process.env, TINTYPE_DIR: dir }, maxBuffer: 1 << 26 };
     return JSON.parse((await promisify(execFile)(PROGRAM, [...command, '--json'], options)).stdout);
   };
-  const { nodes } = await run('testnet', '--detach', ...flags);
+  const { nodes, chain_id: chain } = await run('testnet', '--detach', ...flags);
   return {
     run,
     dir,
+    /** @type {{ name: string, http: string }[]} */
+    nodes: nodes.map((/** @type {any} */ { name, http }) => ({ name, http })),
+    /** @type {string} */
+    chain,
     /** The URLs of the nodes. @type {string[]} */
     urls: nodes.map((/** @type {any} */ node) => node.http),
     genesis: await readFile(join(dir, 'genesis.json'), 'utf8'),

@@ -37,7 +37,7 @@ export type Content = {
     nonce: number;
     operations: import('./transaction.js').Operation[];
     transaction: string;
-};
+} & Partial<import('./meaning.js').Facts>;
 export type TransactionDetail = Content & {
     id: string;
     height: number;
@@ -55,6 +55,7 @@ export type Block = {
     transactions: string[];
     outcomes: string[];
     transactions_detail?: TransactionDetail[];
+    sent_transactions?: number;
     protocol_version: number;
     verified: boolean;
 };
@@ -133,12 +134,8 @@ export declare class Client {
      * @returns {Promise<SpaceRecord & Source>}
      */
     record(space: string, key: string | Uint8Array, at?: AtHeight): Promise<SpaceRecord & Source>;
-    /**
-     * A page of all accounts.
-     * @param {PageOptions} [page]
-     * @returns {Promise<Source & { accounts: Account[], next_after: string | null }>}
-     */
-    accounts(page?: PageOptions): Promise<Source & {
+    /** A page of all accounts. @type {(page?: PageOptions) => Promise<Source & { accounts: Account[], next_after: string | null }>} */
+    accounts(page?: {}): Promise<Source & {
         accounts: Account[];
         next_after: string | null;
     }>;
@@ -183,6 +180,14 @@ export declare class Client {
         code_bytes: number;
     }>;
     /**
+     * The programs among a page of all spaces. A page can have none, although `next_after` is set.
+     * @type {(page?: PageOptions) => Promise<Source & { programs: Awaited<ReturnType<Client['program']>>[], next_after: string | null }>}
+     */
+    programs(page?: {}): Promise<Source & {
+        programs: Awaited<ReturnType<Client['program']>>[];
+        next_after: string | null;
+    }>;
+    /**
      * Has a node run a method that only reads. The result is that node's word.
      * @param {string} program
      * @param {string} method
@@ -215,10 +220,9 @@ export declare class Client {
     /**
      * The transactions of an account, a space or a record, newest first. `before` is `next` of the page before. Each one is verified with its
      * block, unless `verify` is false. That none is missing is the word of the node. `past` adds the chains that this one continues.
-     * What one node lacks comes from the others.
+     * What one node lacks comes from the others. With only `space`, `failed` adds the failed calls of its program.
      * @param {{ account: string } | { space: string, key?: string | Uint8Array }} of
-     * @param {Fresh & { before?: string | null, limit?: number, verify?: boolean, past?: boolean }}
-     *   [page]
+     * @param {Fresh & { before?: string | null, limit?: number, verify?: boolean, past?: boolean, failed?: boolean }} [page]
      * @returns {Promise<{ transactions: (TransactionDetail & { verified: boolean })[], next: string | null, from_height: number,
      *   to_height: number, complete: boolean, missing: import('./history.js').Heights[] }>}
      */
@@ -232,6 +236,7 @@ export declare class Client {
         limit?: number;
         verify?: boolean;
         past?: boolean;
+        failed?: boolean;
     }): Promise<{
         transactions: (TransactionDetail & {
             verified: boolean;

@@ -25,6 +25,10 @@ export type EventOptions = {
      */
     details?: boolean;
     /**
+     * with `space`: also the failed calls of its program
+     */
+    failed?: boolean;
+    /**
      * ends the stream
      */
     signal?: AbortSignal;
@@ -39,6 +43,7 @@ export type BlockEvent = {
     time: number;
     transactions: number;
     reports: number;
+    sent_transactions?: number;
     transaction_ids: string[];
     details?: import('./client.js').TransactionDetail[];
     receipts?: import('./programs.js').Receipt[];

@@ -2,6 +2,7 @@ export type HistoryQuery = {
     before?: string | null;
     limit?: number;
     past?: boolean | null;
+    failed?: boolean | null;
 };
 /** Whether this is only the first digits of an address. @type {(address: unknown) => boolean} */
 export declare const isPrefix: (address: unknown) => boolean;

@@ -37,6 +37,12 @@ class FormsTest(unittest.TestCase):
                     else:
                         self.assertEqual(read(vector["text"]), vector["result"])
 
+    def test_the_deposit_of_a_genesis_may_be_a_string(self):
+        document = load("light-blocks.json")
+        chain_id = Genesis(json.dumps(genesis := document["genesis"])).chain_id
+        genesis["parameters"]["entry_deposit"] = str(genesis["parameters"]["entry_deposit"])
+        self.assertEqual(Genesis(json.dumps(genesis)).chain_id, chain_id)
+
     def test_key_files(self):
         with tempfile.TemporaryDirectory() as folder:
             file = Path(folder, "key")

@@ -1,46 +1,36 @@
-"""A testnet of four validators, for tests."""
+"""A testnet of four validators, with clients and keys for it."""
 
 from __future__ import annotations
 
-import json
-import os
-import random
-import subprocess
-import tempfile
+import shlex
+import sys
+from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 
 from tintype import Client, Genesis, SecretKey
 
-PACKAGE = Path(__file__).parents[1]
-PROGRAM = os.environ.get("TINTYPE") or PACKAGE / "../../../target/release/tintype"
+PACKAGE = Path(__file__).resolve().parents[1]
+sys.path.append(str(PACKAGE.parents[2] / "tests/releases"))
+
+from program import binary, sandbox  # noqa: E402
 
 
 class Testnet:
     """Starts a testnet in a temporary folder. Call `stop` at the end."""
 
     def __init__(self, *options: str) -> None:
-        self._folder = tempfile.TemporaryDirectory(prefix="tintype-")
-        self.folder = Path(self._folder.name)
-        started = self._create(*options)
+        with ExitStack() as cleanup:
+            self._program = cleanup.enter_context(sandbox(binary()))
+            self.folder = self._program.folder / "testnet"
+            started = self.run("testnet", "--detach", "--base-port", str(self._program.reserve_ports()), *options)
+            self.stop = cleanup.pop_all().close
         self.urls = [str(node["http"]) for node in started["nodes"]]
         self.genesis = Genesis.load(self.folder / "genesis.json")
 
-    def _create(self, *options: str) -> Any:
-        """Creates the testnet on ports that are free."""
-        while True:
-            # Other testnets use ports from 26000 on. They could take the ports of a node while it is stopped.
-            port = random.randrange(10_000, 25_000, 100)
-            try:
-                return self.run("testnet", "--detach", "--fresh", "--base-port", str(port), *options)
-            except subprocess.CalledProcessError as error:
-                if b"port_taken" not in error.stdout:
-                    raise
-
     def run(self, *arguments: str) -> Any:
         """Runs the program, and returns what it prints."""
-        command = [PROGRAM, *arguments, "--json", "--dir", self.folder]
-        return json.loads(subprocess.run(command, check=True, stdout=subprocess.PIPE).stdout)
+        return self._program(shlex.join(map(str, arguments)))
 
     def client(self) -> Client:
         """A client of all nodes that verifies every answer."""
@@ -55,7 +45,3 @@ class Testnet:
 
     def start(self, node: int) -> None:
         self.run("testnet", "start", f"node{node}")
-
-    def stop(self) -> None:
-        self.run("testnet", "down")
-        self._folder.cleanup()

@@ -18,7 +18,18 @@ from .history import History
 from .key_range import RecordRange
 from .keys import SecretKey, address_of
 from .light import Checkpoint
-from .programs import Call, call, call_of, deploy, program_address, renounce
+from .meaning import (
+    ApproveFees,
+    ApproveProtocol,
+    ApproveValidator,
+    Call,
+    Deploy,
+    ReceiptsPage,
+    Renounce,
+    action_of,
+    call_of,
+)
+from .programs import call, deploy, program_address, renounce
 from .proof_checker import ProofChecker
 from .receipts import CallResult, Program, ProgramError, ProgramEvent, QueryResult, Receipt
 from .sender import Sender
@@ -42,6 +53,9 @@ __all__ = [
     "Account",
     "ActAs",
     "Approve",
+    "ApproveFees",
+    "ApproveProtocol",
+    "ApproveValidator",
     "Block",
     "BlockEvent",
     "BlocksUndoneWarning",
@@ -53,6 +67,7 @@ __all__ = [
     "Client",
     "CreateSpace",
     "Delete",
+    "Deploy",
     "Error",
     "Genesis",
     "History",
@@ -67,9 +82,11 @@ __all__ = [
     "Put",
     "QueryResult",
     "Receipt",
+    "ReceiptsPage",
     "Record",
     "RecordRange",
     "RefusedError",
+    "Renounce",
     "SecretKey",
     "Sender",
     "SetWriters",
@@ -82,6 +99,7 @@ __all__ = [
     "Transfer",
     "UndecidedError",
     "UnreachableError",
+    "action_of",
     "address_of",
     "call",
     "call_of",

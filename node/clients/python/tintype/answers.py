@@ -10,7 +10,8 @@ from dataclasses import dataclass, field
 
 from .blocks import Certificate, Header
 from .codec import U32, U64, Bytes32, Hash
-from .programs import program_address, target_of
+from .meaning import Action, Call, ProgramAction, action_of, actions_of, failure_of, role_of
+from .programs import program_address
 from .receipts import Receipt
 from .transactions import ActAs, CreateSpace, Delete, Put, SetWriters, Transaction, Transfer
 
@@ -98,6 +99,21 @@ class TransactionDetail:
         if self.transaction.id != self.id:
             raise ValueError("the transaction has another id")
 
+    @property
+    def role(self) -> str:
+        """`user`, `report` of a node, page of `receipts`, or approval of an `upgrade`."""
+        return role_of(self.transaction)
+
+    @property
+    def actions(self) -> tuple[Action, ...]:
+        """Its operations on programs and its approvals, decoded and in order."""
+        return actions_of(self.transaction.operations)
+
+    @property
+    def failure(self) -> str | None:
+        """The error code, such as `program_failed`. `None` if it was applied."""
+        return None if self.outcome == "applied" else failure_of(self.outcome, self.transaction.operations)
+
     def is_about(self, account: str | None, space: str | None, key: bytes | None) -> bool:
         """Whether this belongs to the history of an account, a space or a record. Only its receipt shows what a
         program has paid and written."""
@@ -106,9 +122,10 @@ class TransactionDetail:
         if self.outcome != "applied":
             return False
         for operation in self.transaction.operations:
-            if target := target_of(operation):
-                is_paid = not target.is_free_call and program_address(target.program) == account
-                if is_paid or (target.program == space and key is None):
+            if isinstance(action := action_of(operation), ProgramAction):
+                is_free = isinstance(action, Call) and action.amount == 0
+                is_paid = not is_free and program_address(action.program) == account
+                if is_paid or (action.program == space and key is None):
                     return True
             match operation:
                 case Transfer(to=subject) | ActAs(account=subject):
@@ -145,6 +162,11 @@ class BlockEvent:
     """What the programs in `details` did, with their events."""
 
     @property
+    def sent_transactions(self) -> int:
+        """The number of transactions that somebody has sent."""
+        return self.transactions - self.reports
+
+    @property
     def position(self) -> str:
         """What to save, and to give to `Client.events` as `after`."""
         return f"{self.height}:{self.hash}:{self.time}"
@@ -168,6 +190,12 @@ class Block:
     header: Header
     certificate: Certificate
     verified: bool
+
+    @property
+    def sent_transactions(self) -> int | None:
+        """The number of transactions that somebody has sent. Only the details prove it."""
+        details = self.transactions_detail
+        return None if details is None else sum(one.role not in ("report", "receipts") for one in details)
 
 
 @dataclass(frozen=True)
@@ -198,6 +226,22 @@ class TransactionStatus:
     def __post_init__(self) -> None:
         if self.transaction is not None and self.transaction.id != self.id:
             raise ValueError("the transaction has another id")
+
+    @property
+    def role(self) -> str | None:
+        """As in `TransactionDetail`. `None` without `transaction`."""
+        return role_of(self.transaction) if self.transaction else None
+
+    @property
+    def actions(self) -> tuple[Action, ...] | None:
+        """As in `TransactionDetail`. `None` without `transaction`."""
+        return actions_of(self.transaction.operations) if self.transaction else None
+
+    @property
+    def failure(self) -> str | None:
+        """The error code if it has failed, such as `program_failed`."""
+        operations = self.transaction.operations if self.transaction else ()
+        return failure_of(self.code or "failed", operations) if self.status == "failed" else None
 
 
 @dataclass(frozen=True)

@@ -33,8 +33,9 @@ from .inputs import checked, checked_hash, checked_height, checked_key
 from .key_range import KeyRange, RecordRange
 from .light import Checkpoint
 from .marks import BehindError, BlockMark, read_head, read_light_block
+from .meaning import programs_of, uses_programs
 from .node import REQUEST_SECONDS, Node, api_path
-from .programs import checked_method, checked_name, program_address, query_arguments, target_of
+from .programs import checked_method, checked_name, is_program, program_address, query_arguments
 from .proof_checker import HASH_DIGITS_MIN, Document, Page, ProofChecker, read_unproven
 from .receipts import Program, QueryResult, Receipt, query_result, reading, receipt_in
 from .transactions import Parameters, Transaction
@@ -148,6 +149,11 @@ class Client:
             code = (found["code_hash"], found["code_bytes"])
             return Program(name, address, found["owner"], *code, record.height, record.verified)
 
+    def programs(self, *, height: int | None = None, min_height: int | None = None) -> Iterator[Program]:
+        """All programs at one height, in the order of the hashes of their names."""
+        spaces = self.spaces(height=height, min_height=min_height)
+        return (self.program(one.space, height=one.height) for one in spaces if is_program(one.space, one.owner))
+
     def query(
         self,
         program: str,
@@ -177,7 +183,7 @@ class Client:
         """The result, events and fuel of a transaction with programs. Its block proves them."""
         status = self.transaction(id, min_height=min_height)
         operations = status.transaction.operations if status.transaction else ()
-        if status.id is None or status.height is None or (operations and not any(map(target_of, operations))):
+        if status.id is None or status.height is None or (operations and not uses_programs(operations)):
             why = "it is in no block" if status.height is None else "it uses no program"
             raise RefusedError("not_found", f"the transaction has no receipt: {why}", "", {"id": status.id})
         return self._receipt(status.id, self._block_of(status))
@@ -248,6 +254,7 @@ class Client:
         space: str | None = None,
         key: bytes | None = None,
         past: bool = False,
+        failed: bool = False,
         min_height: int | None = None,
     ) -> History:
         """The transactions of an account, or those that changed a space or one of its records, newest first.
@@ -255,7 +262,7 @@ class Client:
         What one node lacks comes from the others, and `complete` says whether any blocks are `missing`. Each
         transaction is verified with its block. Only those before a `Checkpoint` cannot be, and have
         `verified=False`. That no transaction is missing is the word of a node. `past` adds the
-        chains that this one continues.
+        chains that this one continues. With only `space`, `failed` adds the failed calls of its program.
         """
         if isinstance(account, str) and ADDRESS_START.fullmatch(account):
             entry = api_path("accounts", account)
@@ -274,7 +281,8 @@ class Client:
                 return detail
             detail = self.checker.detail(detail, block_at(detail.height))
             is_about = detail.is_about(account, space, key)
-            if not is_about and any(map(target_of, detail.transaction.operations)):
+            is_about |= failed and key is None and space in programs_of(detail.transaction.operations)
+            if not is_about and uses_programs(detail.transaction.operations):
                 is_about = self._receipt(detail.id, block_at(detail.height)).is_about(account, space, key)
             if not is_about:
                 raise NotVerifiedError(
@@ -283,7 +291,8 @@ class Client:
             return detail
 
         def read_from(node: Node, before: str | None, floor: int = 0, seconds: float = REQUEST_SECONDS) -> HistoryPage:
-            path = api_path(*of, "transactions", before=before, limit=PAGE_TRANSACTIONS, past="true" if past else None)
+            wanted = {"past": "true" if past else None, "failed": "true" if failed else None}
+            path = api_path(*of, "transactions", before=before, limit=PAGE_TRANSACTIONS, **wanted)
             page = read_unproven(HistoryPage, node.get(path, seconds))
             if page.to_height < floor:
                 raise BehindError.at(node, page.to_height, floor)
@@ -311,13 +320,15 @@ class Client:
         space: str | None = None,
         key_prefix: bytes | None = None,
         details: bool = False,
+        failed: bool = False,
     ) -> Iterator[BlockEvent]:
         """Follows the chain: yields each block from the height `start` on, or from the next one on, without a gap or a
         repeat.
 
         With `account` or `space`, only blocks with transactions that involve this account, or change this space, and
         only these transactions. `key_prefix` narrows a space to records whose keys begin with it. `details` adds the
-        transactions themselves, which filtered events always have.
+        transactions themselves, which filtered events always have. `failed` adds the failed calls of the program
+        that owns `space`.
 
         The iterator raises `NotVerifiedError` with the code `chain_went_back` if a block that it
         has passed is not in the chain any more. `after`, an earlier event or its `position`, continues
@@ -325,6 +336,7 @@ class Client:
         """
         account, space, key_prefix = _checked_subject(account, space, key_prefix)
         query = {"account": account, "space": space, "key": key_prefix, "details": "true" if details else None}
+        query["failed"] = "true" if failed else None
         if after is not None:
             last = mark_after(after, start)
             return follow_blocks(self.nodes, last.height + 1, query, last)

@@ -100,7 +100,7 @@ class _Additions:
 
 def _with_numbers(fields: dict[str, object]) -> dict[str, object]:
     """Nodes also read these numbers of a genesis from strings."""
-    for name in ("balance", "power", "time", "height"):
+    for name in ("balance", "power", "time", "height", "entry_deposit"):
         if isinstance(text := fields.get(name), str):
             fields[name] = parse_number(text)
     return fields

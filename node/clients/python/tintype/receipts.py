@@ -12,11 +12,9 @@ from dataclasses import dataclass
 from typing import Any
 
 from .errors import NotVerifiedError, RefusedError
+from .meaning import PROGRAM_FAILED, ReceiptsPage, action_of
 from .programs import program_address
-from .transactions import Put, Transaction
-
-# The outcome that a block has for a transaction whose program failed.
-FAILED_OUTCOME = "unsound_change"
+from .transactions import Transaction
 
 
 @dataclass(frozen=True)
@@ -44,8 +42,8 @@ class ProgramError:
     message: str
 
     def refusal(self, fuel: int, details: Mapping[str, Any]) -> RefusedError:
-        details = {**details, "code": "program_failed", "kind": self.kind, "fuel": fuel}
-        return RefusedError("program_failed", self.message, "nothing of it has taken effect", details)
+        details = {**details, "code": PROGRAM_FAILED, "kind": self.kind, "fuel": fuel}
+        return RefusedError(PROGRAM_FAILED, self.message, "nothing of it has taken effect", details)
 
 
 @dataclass(frozen=True)
@@ -112,8 +110,8 @@ def reading() -> Iterator[None]:
 def receipt_in(page: Transaction, ids: Sequence[str], id: str, height: int, verified: bool) -> Receipt:
     """The receipt of the transaction `id`, in the block with these `ids`."""
     with reading():
-        match page.operations:
-            case (Put("", b"receipts", value),) if page.id in ids:
+        match [action_of(operation) for operation in page.operations]:
+            case [ReceiptsPage(value)] if page.id in ids:
                 found = [one for one in json.loads(value) if ids[one["index"]] == id]
             case _:
                 found = []

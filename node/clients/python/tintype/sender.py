@@ -55,11 +55,12 @@ from .errors import Error, InputError, RefusedError, UndecidedError, Unreachable
 from .genesis import Genesis
 from .inputs import checked_secret_key, role_for, wrong_type
 from .keys import SecretKey
+from .meaning import PROGRAM_FAILED, failure_of
 from .mix_ups import Bare, MixUps, bare_in
 from .node import Node, api_path
-from .programs import call, target_of
+from .programs import call
 from .proof_checker import Document, read_unproven
-from .receipts import FAILED_OUTCOME, Receipt
+from .receipts import Receipt
 from .transactions import Operation, Transaction, Transfer, checked_operations
 
 Future = concurrent.futures.Future[TransactionStatus]
@@ -408,7 +409,7 @@ class Sender:
 
     def _failure(self, status: TransactionStatus, operations: tuple[Operation, ...]) -> RefusedError:
         """The error for a transaction that has failed in its block."""
-        if status.code == FAILED_OUTCOME and any(map(target_of, operations)):
+        if failure_of(status.code or "", operations) == PROGRAM_FAILED:
             receipt = self._client.receipt(status.id or "")
             if receipt.error:
                 return receipt.error.refusal(receipt.fuel, vars(status))

@@ -83,8 +83,7 @@ class Put(Operation):
     """Writes a record. With `if_version`, this fails unless the record has this version; version 0 means that there is
     no record.
 
-    In a block, a put with an empty `space` and the key `upgrade` writes nothing: a validator approves the protocol
-    version in `value`.
+    A put with an empty `space` writes no record: `action_of` says what it does.
     """
 
     space: str

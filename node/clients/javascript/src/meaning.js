@@ -1,0 +1,125 @@
+// What an operation means, which role a transaction has, and why one has failed.
+//
+// In a block, operations on programs and newer approvals are puts without a space, and a failed
+// program has the outcome of an unsound change (docs/formats-programs.md). Only this file knows that.
+
+import { hash } from './hash.js';
+import { parseExactly } from './http.js';
+
+/**
+ * An operation on a program, or an approval. `arguments` is null if there are none, or if they are
+ * not JSON.
+ * @typedef {{ kind: 'deploy', program: string, code_bytes: number, code_hash?: string }
+ *   | { kind: 'call', program: string, method: string, amount: bigint, arguments: any }
+ *   | { kind: 'renounce', program: string }
+ *   | { kind: 'approve_validator', public_key: string, power: number, name: string | null, replaces: string | null }
+ *   | { kind: 'approve_fees', per_kib: number, per_million_fuel: number, collector: string }
+ *   | { kind: 'approve_protocol', version: number }
+ *   | { kind: 'receipts' }} Action
+ */
+/** @typedef {'user' | 'report' | 'receipts' | 'upgrade'} Role */
+/**
+ * `operation` is the position of an action among the operations. Only a transaction that has failed
+ * has `failure`, its error code.
+ * @typedef {{ role: Role, actions: (Action & { operation: number })[], failure?: string }} Facts
+ */
+
+export const PROGRAM_FAILED = 'program_failed';
+
+const PROGRAM_KEY = /^(?:(deploy|renounce)\/([\w.-]+)|call\/([\w.-]+)\/(\w+)\/(\d+))$/;
+
+/** @type {(text: string | null, otherwise?: unknown) => any} */
+function jsonOr(text, otherwise = null) {
+  try {
+    return text ? parseExactly(text) : null;
+  } catch {
+    return otherwise;
+  }
+}
+
+const isKey = (/** @type {unknown} */ text) => typeof text === 'string' && /^[0-9a-f]{64}$/.test(text);
+const isWhole = (/** @type {unknown} */ number) => Number.isInteger(number) || typeof number === 'bigint';
+
+/** The action of an operation from the chain. Null for transfers, records and the like. @type {(operation: any) => Action | null} */
+export function actionOf(operation) {
+  const { kind, space, key, value, value_hex = '' } = operation;
+  if (kind === 'approve_validator') return { kind, public_key: operation.public_key, power: operation.power, name: null, replaces: null };
+  if (kind !== 'put' || space !== '') return null;
+  if (key === 'receipts') return { kind: 'receipts' };
+  if (key === 'upgrade') return /^\d{1,10}$/.test(value) ? { kind: 'approve_protocol', version: Number(value) } : null;
+  if (key === 'validator') {
+    const { public_key, power, name, replaces = null } = jsonOr(value) ?? {};
+    const isValid = isKey(public_key) && isKey(replaces ?? public_key) && isWhole(power);
+    return isValid ? { kind: 'approve_validator', public_key, power, name: name == null ? null : `${name}`, replaces } : null;
+  }
+  if (key === 'fees') {
+    const { per_kib, per_million_fuel, collector } = jsonOr(value) ?? {};
+    return isWhole(per_kib) && isWhole(per_million_fuel) && isKey(collector) ? { kind: 'approve_fees', per_kib, per_million_fuel, collector } : null;
+  }
+  const [, verb, program, called, method, amount] = PROGRAM_KEY.exec(key) ?? [];
+  if (called) return { kind: 'call', program: called, method, amount: BigInt(amount), arguments: jsonOr(value) };
+  if (verb === 'deploy') return { kind: verb, program, code_bytes: value_hex.length / 2 };
+  return verb === 'renounce' ? { kind: verb, program } : null;
+}
+
+/** The put for an action on a program, whose names are checked. @type {(action: any, value: string | Uint8Array) => any} */
+export const programPut = ({ kind, program, method, amount }, value) => ({
+  kind: 'put',
+  space: '',
+  key: kind === 'call' ? `call/${program}/${method}/${amount}` : `${kind}/${program}`,
+  value,
+});
+
+/**
+ * The call that an operation from the chain is, or null. `arguments` is null if there are none, or if they are no text.
+ * @type {(operation: any) => { program: string, method?: string, arguments: any, amount: bigint } | null}
+ */
+export function callOf(operation) {
+  const action = actionOf(operation);
+  if (action?.kind !== 'call') return null;
+  return { program: action.program, method: action.method, amount: action.amount, arguments: jsonOr(operation.value, operation.value) };
+}
+
+/** The deployments, calls and renunciations among operations. @type {(operations: any[]) => any[]} */
+export const programActions = (operations) => operations.map(actionOf).filter((action) => action && 'program' in action);
+
+/** Whether a transaction with these operations has a receipt. @type {(operations: any[]) => boolean} */
+export const usesPrograms = (operations) => programActions(operations).length > 0;
+
+/** @type {(transaction: { operations: any[] }) => Role} */
+export function roleOf({ operations }) {
+  const kind = operations.length === 1 && (actionOf(operations[0]) ?? operations[0]).kind;
+  return kind === 'report_waiting' ? 'report' : kind === 'receipts' ? kind : kind === 'approve_protocol' ? 'upgrade' : 'user';
+}
+
+/** Whether somebody has sent a transaction, and no node has made it. @type {(transaction: { operations: any[] }) => boolean} */
+export const isSent = (transaction) => !['report', 'receipts'].includes(roleOf(transaction));
+
+/** The receipts that a transaction lists, as its block has them. @type {(page: { operations: any[] }) => any[]} */
+export const receiptsOf = (page) => (roleOf(page) === 'receipts' ? parseExactly(page.operations[0].value) : []);
+
+/**
+ * The error code for a failed outcome. It is exact, unless a validator has put an unsound change
+ * into one transaction with an operation on a program. Only the receipt tells these apart.
+ * @type {(outcome: string, operations?: any[]) => string}
+ */
+export const failureOf = (outcome, operations = []) => (outcome === 'unsound_change' && usesPrograms(operations) ? PROGRAM_FAILED : outcome);
+
+/**
+ * Replaces what a node says about the meaning of a transaction by what follows from its operations
+ * and its outcome.
+ * @type {(one: any) => Promise<any>}
+ */
+export async function withFacts({ role: _role, actions: _actions, failure: _failure, receipt: _receipt, ...one }) {
+  const { operations, status, code, outcome = status === 'failed' ? code : 'applied' } = one;
+  if (outcome !== 'applied') one.failure = failureOf(outcome, operations);
+  if (!operations) return one;
+  const actions = [];
+  for (const [operation, given] of operations.entries()) {
+    const action = actionOf(given);
+    // The hash of code has no tag.
+    if (action?.kind === 'deploy') action.code_hash = await hash('', given.value_hex);
+    if (action) actions.push({ operation, ...action });
+  }
+  return { ...one, role: roleOf(one), actions };
+}
