@@ -1,7 +1,7 @@
 # Commands for contributors. `just` lists them. (https://just.systems)
 
 # The simulator as the gate builds it, with the assertions of a debug build.
-gate_simulator := "--release --locked --config .ci/assertions.toml --config .ci/quick-build.toml -p tintype-tests --bin simulate"
+gate_simulator := "--locked -p tintype-tests --bin simulate"
 
 # List the recipes.
 default:
@@ -11,13 +11,17 @@ default:
 ci:
     .ci/run
 
+# Run the checks that take too long for `just ci`, on an optimised program. Do so before a release.
+ci-long:
+    .ci/run long
+
 # Install the tools that `just ci` needs. Uses apt-get for those of the system.
 tools:
     CI=true .ci/tools
 
 # Update the lock files of the workspaces in tests/ after a change of dependencies.
 locks:
-    for manifest in tests/*/Cargo.toml ledger/programs/Cargo.toml; do cargo update --workspace --manifest-path "$manifest" || exit; done
+    for manifest in tests/fuzz/Cargo.toml tests/objects/Cargo.toml ledger/programs/Cargo.toml; do cargo update --workspace --manifest-path "$manifest" || exit; done
 
 # Format all code.
 fmt:
@@ -25,19 +29,19 @@ fmt:
 
 # Run all lints.
 lint:
-    cargo clippy --release --workspace --all-targets --locked -- -D warnings
+    cargo clippy --workspace --all-targets --locked -- -D warnings
 
 # Check the types for macOS on Apple silicon; nothing is linked or run.
 check-macos:
     .ci/check-macos
 
-# Run all tests; `just test -p tintype-ledger` runs those of one crate.
+# Run all tests; `just test -p tintype-node` runs those of one crate.
 test *ARGS="--workspace":
-    cargo test --release --locked {{ARGS}}
+    cargo test --locked {{ARGS}}
 
 # Write docs/commands.md again, and compare the references of settings and errors with the code.
 references:
-    TINTYPE_WRITE_DOCS=1 cargo test --release --locked --workspace --test tidy -- references error_codes
+    TINTYPE_WRITE_DOCS=1 cargo test --locked --workspace --test tidy -- references error_codes
 
 # Run the commands of the README and of docs/tour.md, in bash and in zsh.
 tour:
@@ -48,7 +52,7 @@ tour:
 steady TIMES="3":
     #!/usr/bin/env bash
     set -euo pipefail
-    cargo test --release --workspace --locked --no-run
+    cargo test --workspace --locked --no-run
     busy=()
     trap 'kill "${busy[@]}"' EXIT
     for _ in $(seq "$(getconf _NPROCESSORS_ONLN)"); do
@@ -56,12 +60,18 @@ steady TIMES="3":
         busy+=($!)
     done
     for _ in $(seq {{TIMES}}); do
-        cargo test --release --workspace --locked
+        cargo test --workspace --locked
     done
 
 # Test snapshots in an object store, with a real S3 server.
-objects:
-    cargo test --release --locked --manifest-path tests/objects/Cargo.toml --target-dir target
+objects: program-with-s3 python-client
+    TINTYPE_S3="$PWD/target/release/tintype-with-s3" cargo test --locked --manifest-path tests/objects/Cargo.toml --target-dir target
+    PYTHONPATH=tests/releases:tests/recovery target/python/bin/python -m unittest discover -s tests/objects
+
+[private]
+program-with-s3:
+    cargo build --release --locked --features s3
+    cp target/release/tintype target/release/tintype-with-s3
 
 # Upgrade a running testnet of an earlier release to this program, under load.
 upgrade-test *ARGS: python-client
@@ -77,8 +87,7 @@ drill *ARGS="--seeds 200 --all-pairs": python-client
 backup-lag *ARGS: (recovery-script "backup_lag.py" ARGS)
 
 # Test pruning, volumes, proxies, monitoring and packages with real programs; needs root and `just tools`.
-operations *ARGS: objects python-client
-    cargo build --release --locked
+operations *ARGS: program-with-s3 python-client
     PYTHONPATH=tests/releases target/python/bin/python -m unittest discover -s tests/operations {{ARGS}}
 
 # Check the package with lintian, and a rolling update of the StatefulSet without a quorum.
@@ -117,7 +126,7 @@ python-client:
 hostile *ARGS="list":
     cargo run --release --locked -p tintype-hostile -- {{ARGS}}
 
-# Measure scenarios of docs/benchmarks.md against a baseline; `just benchmark --help` lists them.
+# Measure scenarios of docs/benchmarks.md; `just benchmark --help` lists them.
 benchmark *ARGS:
     PYTHONPATH=tests/releases:tests/operations python3 tests/benchmarks/benchmark.py {{ARGS}}
 
@@ -161,11 +170,11 @@ mutants *ARGS:
             *) status=1 ;;
         esac
     }
-    run certificates -p tintype-ledger -f ledger/src/certificate.rs -f ledger/src/block/rules.rs \
+    run certificates -p tintype-ledger-core -f ledger/src/certificate.rs -f ledger/src/block/rules.rs \
         -C --lib -- -- certificate block::tests light::tests::headers
-    run bodies -p tintype-ledger -f ledger/src/block/mod.rs -C --lib -- -- block::
-    run light -p tintype-ledger -f 'ledger/src/light/**' -e deprecated.rs -C --lib -- -- light::
-    run deprecated -p tintype-ledger -f ledger/src/light/deprecated.rs -C --test=ledger -- -- deprecated::
+    run bodies -p tintype-ledger-core -f ledger/src/block/mod.rs -C --lib -- -- block::
+    run light -p tintype-ledger-core -f 'ledger/src/light/**' -e deprecated.rs -C --lib -- -- light::
+    run deprecated -p tintype-ledger-core --test-package tintype-ledger -f ledger/src/light/deprecated.rs -C --test=ledger -- -- deprecated::
     run replica -p tintype-node -f '**/replica/consensus/{guard,verify}.rs' -f '**/replica/inputs/peer_blocks.rs' \
         -C --lib -- -- replica::consensus replica::tests::{certificates,fetching,late}
     run validation -p tintype-node -f '**/replica/validation.rs' -C --lib -- -- replica::tests
@@ -201,4 +210,4 @@ deny *CHECKS="":
 
 # Build the documentation of all crates.
 docs:
-    RUSTDOCFLAGS="-D warnings" cargo doc --release --workspace --no-deps --locked
+    RUSTDOCFLAGS="-D warnings" cargo doc --workspace --no-deps --locked
