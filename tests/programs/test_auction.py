@@ -88,6 +88,7 @@ class Auction(Scene):
         home = folder / "home"
         home.symlink_to(os.environ.get("CARGO_HOME") or Path.home() / ".cargo")
         other = {"CARGO_HOME": str(home), "CARGO_TARGET_DIR": str(folder / "target"), "RUSTFLAGS": "-Copt-level=0"}
+        other["CARGO_PROFILE_RELEASE_OPT_LEVEL"] = "1"
         variables = os.environ | other | {"PATH": f"{folder}:{os.environ['PATH']}"}
         done = subprocess.run(["cargo", "test"], cwd=folder / "a/clone", env=variables, capture_output=True, text=True)
         self.assertIn("test result: ok. 2 passed", done.stdout, done.stderr[-3000:] + done.stdout)

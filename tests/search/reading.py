@@ -261,7 +261,8 @@ def inspect(world: World) -> None:
     lines += [["verify", "roots"], ["verify", "chain"], ["verify", "ledger", node.folder]]
     lines += [["picture", "list"]] if (node.get("pictures") or {}).get("newest") else []
     lines += [["snapshot", "list", "--node", node.url]]
-    lines += [["program", "show", name] for name in state.programs] + [["program", "list"]]
+    lines += [["program", "show", name] for name in state.programs]
+    lines += [["program", "list"]]
     for line in random.sample(lines, 3):
         world.note(" ".join(map(str, line[:2])))
         command(world.program, *line, "--dir", world.net.desk, as_text=True)

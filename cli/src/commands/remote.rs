@@ -23,6 +23,7 @@ const GENESIS_TIMEOUT: Duration = Duration::from_secs(60);
 pub enum RemoteCommand {
     /// Name a node. If it answers, it must run the chain of this folder
     Add {
+        /// Name by which other commands choose it
         name: String,
         /// URL of its HTTP API, or HOST:PORT
         url: String,
@@ -35,7 +36,10 @@ pub enum RemoteCommand {
     List,
     /// Forget a remote
     #[command(alias = "rm")]
-    Remove { name: String },
+    Remove {
+        /// Name of the remote
+        name: String,
+    },
 }
 
 pub fn run(context: &Context, command: &RemoteCommand) -> Result {

@@ -110,10 +110,12 @@ async fn read_part<T: AsyncRead + Unpin + Send>(
     wanted: usize,
     bytes: &mut Vec<u8>,
 ) -> io::Result<()> {
+    // `resize` writes byte by byte, unless its copy is from an optimised crate.
+    static ZEROS: [u8; ALLOCATION_STEP_BYTES] = [0; ALLOCATION_STEP_BYTES];
     let end = bytes.len() + wanted;
     while bytes.len() < end {
         let start = bytes.len();
-        bytes.resize(end.min(start + ALLOCATION_STEP_BYTES), 0);
+        bytes.extend_from_slice(&ZEROS[..(end - start).min(ZEROS.len())]);
         io.read_exact(bytes.split_at_mut(start).1).await?;
     }
     Ok(())

@@ -195,7 +195,14 @@ fn only_the_decoders_know_how_meanings_are_encoded() {
         "space === ''",
         "space !== ''",
         "space: ''",
+        "space == \"\"",
+        "space != \"\"",
+        "\"deploy/",
+        "`deploy/",
+        "\"renounce/",
+        "b\"receipts\"",
         "=== 'unsound_change'",
+        "outcome == \"unsound_change\"",
     ]);
     let is_source = |file: &File| [".rs", ".py", ".js"].iter().any(|end| file.is(end));
     let (inside, outside): (Vec<File>, Vec<File>) = files()

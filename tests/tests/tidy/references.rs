@@ -20,6 +20,8 @@ and [errors.md](errors.md) the exit codes and error codes.
 
 /// Escapes what Markdown would take for HTML or emphasis, outside code spans.
 fn markdown(text: &str) -> String {
+    // The first paragraph of a help text has no full stop.
+    let text = text.replace(".\n\n", "\n\n").replace("\n\n", ". ");
     let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
     let parts = text.split('`').enumerate().map(|(index, part)| {
         if index % 2 == 1 {

@@ -2,7 +2,8 @@
 //! test runs the very module that is deployed.
 //!
 //! The messages of panics name source files. So the folders that differ between machines get fixed
-//! names, and the module depends only on the project, its `Cargo.lock` and the version of Rust.
+//! names. The module then depends only on the project, its `Cargo.lock`, the version of Rust, and
+//! what the user's own Cargo configuration says about the release profile or this target.
 
 use serde_json::{Value, json};
 use std::{
@@ -77,9 +78,13 @@ fn text(value: &Value) -> &str {
 fn output(folder: &Path, program: &str, arguments: &[&str]) -> io::Result<String> {
     let mut command = Command::new(program);
     command.args(arguments).current_dir(folder);
-    // These would replace all other flags.
-    command.env_remove("RUSTFLAGS");
-    command.env_remove("CARGO_ENCODED_RUSTFLAGS");
+    // These would change the module.
+    for (name, _) in std::env::vars_os() {
+        let words = ["RUSTFLAGS", "CARGO_PROFILE_", "INCREMENTAL"];
+        if words.iter().any(|w| name.to_string_lossy().contains(w)) {
+            command.env_remove(name);
+        }
+    }
     let ended = command.stderr(Stdio::inherit()).output().map_err(|error| {
         let message = format!("cannot run {program}, which https://rustup.rs installs: {error}");
         io::Error::new(io::ErrorKind::NotFound, message)

@@ -56,6 +56,10 @@ def read_key_file(content: str | bytes, name: str) -> KeyFile:
     return KeyFile(_from_hex(text, name))
 
 
+def read_seed(content: str | bytes, name: str) -> bytes:
+    return read_key_file(content, name).seed
+
+
 def damaged(name: str) -> InputError:
     return _refused(name, "is damaged, or its secret does not belong to its public key", "copy it again")
 

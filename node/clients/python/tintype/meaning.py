@@ -11,11 +11,12 @@ import json
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass
-from typing import Any, NamedTuple
+from typing import Any, ClassVar, NamedTuple
 
 from .transactions import Approve, ChangeValidator, Operation, Put, ReportWaiting, Transaction
 
 PROGRAM_FAILED = "program_failed"
+FAILED_OUTCOME = "unsound_change"
 NAME = "[A-Za-z0-9][A-Za-z0-9._-]{0,63}"
 METHOD = "[A-Za-z0-9_]{1,64}"
 _PROGRAM_KEY = re.compile(f"(deploy|renounce)/({NAME})|call/({NAME})/({METHOD})/([0-9]{{1,20}})")
@@ -23,6 +24,7 @@ _PROGRAM_KEY = re.compile(f"(deploy|renounce)/({NAME})|call/({NAME})/({METHOD})/
 
 @dataclass(frozen=True)
 class Deploy:
+    kind: ClassVar[str] = "deploy"
     program: str
     code_hash: str
     """The SHA-256 of the code."""
@@ -36,14 +38,20 @@ class Call(NamedTuple):
     """`None` if there are none, and bytes if they are not JSON."""
     amount: int
 
+    @property
+    def kind(self) -> str:
+        return "call"
+
 
 @dataclass(frozen=True)
 class Renounce:
+    kind: ClassVar[str] = "renounce"
     program: str
 
 
 @dataclass(frozen=True)
 class ApproveValidator:
+    kind: ClassVar[str] = "approve_validator"
     public_key: str
     power: int
     """0 removes the validator."""
@@ -54,6 +62,7 @@ class ApproveValidator:
 
 @dataclass(frozen=True)
 class ApproveFees:
+    kind: ClassVar[str] = "approve_fees"
     per_kib: int
     per_million_fuel: int
     collector: str
@@ -61,11 +70,13 @@ class ApproveFees:
 
 @dataclass(frozen=True)
 class ApproveProtocol:
+    kind: ClassVar[str] = "approve_protocol"
     version: int
 
 
 @dataclass(frozen=True)
 class ReceiptsPage:
+    kind: ClassVar[str] = "receipts"
     json: bytes
 
 
@@ -149,4 +160,4 @@ def role_of(transaction: Transaction) -> str:
 def failure_of(outcome: str, operations: Iterable[Operation]) -> str:
     """The error code for a failed outcome. It is exact, unless a validator has put an unsound change
     into one transaction with an operation on a program. Only the receipt tells these apart."""
-    return PROGRAM_FAILED if outcome == "unsound_change" and uses_programs(operations) else outcome
+    return PROGRAM_FAILED if outcome == FAILED_OUTCOME and uses_programs(operations) else outcome

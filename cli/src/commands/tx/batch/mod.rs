@@ -10,7 +10,7 @@ use ledger::{program::Action, text::secrets::concealed, transaction::Operation, 
 use recovery::input;
 use serde::{Deserialize, Deserializer, de};
 use serde_json::{Map, Value, value::RawValue};
-use std::{fmt, path::Path};
+use std::{collections::BTreeMap, fmt, path::Path};
 
 /// Each kind, with the fields that it needs and those that it may have.
 const KINDS: [(&str, &[&str], &[&str]); 12] = [
@@ -19,10 +19,10 @@ const KINDS: [(&str, &[&str], &[&str]); 12] = [
     ("set_writers", &["space", "writers"], &[]),
     (
         "put",
-        &["space"],
-        &["key", "key_hex", "value", "value_hex", "if_version"],
+        &["space", "key", "value"],
+        &["key_hex", "value_hex", "if_version"],
     ),
-    ("delete", &["space"], &["key", "key_hex", "if_version"]),
+    ("delete", &["space", "key"], &["key_hex", "if_version"]),
     ("deploy", &["program", "file"], &[]),
     ("call", &["program", "method"], &["arguments", "amount"]),
     ("renounce", &["program"], &[]),
@@ -73,10 +73,11 @@ fn parse_operations(
     for (number, fields) in (1..).zip(&list) {
         check_form(&fields.given).map_err(|why| invalid(&format!("operation {number}"), &why))?;
     }
-    let numbered = (1..).zip(list);
-    numbered
-        .map(|(number, fields)| operation(number, fields, folder, typed))
-        .collect()
+    let mut numbered: Vec<(usize, Fields)> = (1..).zip(list).collect();
+    numbered.sort_by_key(|(_, f)| ADDRESS_FIELDS.iter().any(|n| f.given.contains_key(*n)));
+    let read = |(number, fields)| Ok((number, operation(number, fields, folder, typed)?));
+    let operations: Result<BTreeMap<usize, Operation>> = numbered.into_iter().map(read).collect();
+    Ok(operations?.into_values().collect())
 }
 
 /// Checks the kind of an operation, and the names and types of its fields.
@@ -106,7 +107,8 @@ fn check_form(given: &Map<String, Value>) -> std::result::Result<(), String> {
             return Err(format!("the field `{name}` of `{kind}` must be {wanted}"));
         }
     }
-    match needed.iter().find(|name| !given.contains_key(**name)) {
+    let has = |name: &str| given.contains_key(name) || given.contains_key(&format!("{name}_hex"));
+    match needed.iter().find(|name| !has(name)) {
         Some(name) => Err(format!("`{kind}` needs the field `{name}`")),
         None => Ok(()),
     }
@@ -184,7 +186,7 @@ fn invalid(what: &str, why: &dyn fmt::Display) -> Failure {
         format!("{kind}({})", fields.join(", "))
     };
     let help = format!(
-        r#"write a JSON list such as [{{"kind": "transfer", "to": "bob", "amount": 5}}]. The kinds and their fields are {}"#,
+        r#"write a JSON list such as [{{"kind": "transfer", "to": "bob", "amount": 5}}]. The kinds and their fields are {}. `key_hex` and `value_hex` can take the place of `key` and `value`"#,
         KINDS.map(form).join(", ")
     );
     Failure::usage(format!("invalid {what}: {}", concealed(&why.to_string()))).help(help)
@@ -246,65 +248,4 @@ impl<'de> de::Visitor<'de> for Fields {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::names::Names;
-    use ledger::hash::Address;
-
-    fn parse(text: &str) -> Result<Vec<Operation>> {
-        parse_operations(
-            text,
-            Path::new("/nowhere"),
-            &mut TypedIdentities::new(&Names::of(Path::new("/nowhere"))),
-            true,
-        )
-    }
-
-    #[test]
-    fn addresses_and_amounts_are_read_in_every_form() {
-        let (to, amount) = (Address([7; 32]), Amount(9_007_199_254_740_993));
-        for (address, number) in [
-            (to.to_string(), "9007199254740993"),
-            (to.to_bech32(), r#""9007199254740993""#),
-            (format!("0x{to}"), r#""9,007,199,254,740,993""#),
-        ] {
-            let list =
-                format!(r#"[{{"kind": "transfer", "to": "{address}", "amount": {number}}}]"#);
-            for text in [format!(r#"{{"id": "1", "operations": {list}}}"#), list] {
-                assert_eq!(parse(&text).unwrap(), [Operation::Transfer { to, amount }]);
-            }
-        }
-    }
-
-    #[test]
-    fn the_arguments_of_a_call_are_signed_as_written() {
-        let arguments = r#"{"z": 1267650600228229401496703205377, "a": 0.10}"#;
-        let list = format!(
-            r#"[{{"kind": "call", "program": "p", "method": "m", "arguments": {arguments}}}]"#
-        );
-        let call = Action::Call {
-            method: "m",
-            amount: Amount(0),
-            arguments: arguments.as_bytes(),
-        };
-        assert_eq!(parse(&list).unwrap(), [call.operation("p")]);
-    }
-
-    #[test]
-    fn what_is_unclear_is_refused() {
-        let put = |more| {
-            format!(r#"[{{"kind": "put", "space": "a", "key": "b", "value": "c", {more}}}]"#)
-        };
-        let puts = [
-            r#""if_verison": 1"#,
-            r#""key": "d""#,
-            r#""key_hex": "61""#,
-            r#""value_hex": "61""#,
-        ];
-        let others = ["{}", r#"[{"kind": "steal"}]"#, "[5]"].map(str::to_owned);
-        for wrong in puts.map(put).into_iter().chain(others) {
-            let failure = parse(&wrong).unwrap_err();
-            assert_eq!(failure.exit as u8, 2, "{wrong}: {}", failure.message);
-        }
-    }
-}
+mod tests;

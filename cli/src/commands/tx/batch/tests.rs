@@ -1,0 +1,74 @@
+
+use super::*;
+use crate::names::Names;
+use ledger::hash::Address;
+
+fn parse(text: &str) -> Result<Vec<Operation>> {
+    parse_operations(
+        text,
+        Path::new("/nowhere"),
+        &mut TypedIdentities::new(&Names::of(Path::new("/nowhere"))),
+        true,
+    )
+}
+
+#[test]
+fn addresses_and_amounts_are_read_in_every_form() {
+    let (to, amount) = (Address([7; 32]), Amount(9_007_199_254_740_993));
+    for (address, number) in [
+        (to.to_string(), "9007199254740993"),
+        (to.to_bech32(), r#""9007199254740993""#),
+        (format!("0x{to}"), r#""9,007,199,254,740,993""#),
+    ] {
+        let list = format!(r#"[{{"kind": "transfer", "to": "{address}", "amount": {number}}}]"#);
+        for text in [format!(r#"{{"id": "1", "operations": {list}}}"#), list] {
+            assert_eq!(parse(&text).unwrap(), [Operation::Transfer { to, amount }]);
+        }
+    }
+}
+
+#[test]
+fn the_arguments_of_a_call_are_signed_as_written() {
+    let arguments = r#"{"z": 1267650600228229401496703205377, "a": 0.10}"#;
+    let list =
+        format!(r#"[{{"kind": "call", "program": "p", "method": "m", "arguments": {arguments}}}]"#);
+    let call = Action::Call {
+        method: "m",
+        amount: Amount(0),
+        arguments: arguments.as_bytes(),
+    };
+    assert_eq!(parse(&list).unwrap(), [call.operation("p")]);
+}
+
+#[test]
+fn slips_come_before_unknown_accounts() {
+    for (slip, message) in [
+        (r#""kind": "delete", "space": "a""#, "needs the field `key`"),
+        (r#""kind": "delete", "space": "a", "key_hex": "z""#, "hex"),
+        (r#""kind": "deploy", "program": "p", "file": "f""#, "`file`"),
+    ] {
+        let list = format!(r#"[{{"kind": "act_as", "account": "nobody"}}, {{{slip}}}]"#);
+        let printed = parse(&list).unwrap_err().message;
+        assert!(
+            printed.contains("operation 2") && printed.contains(message),
+            "{printed}"
+        );
+    }
+}
+
+#[test]
+fn what_is_unclear_is_refused() {
+    let put =
+        |more| format!(r#"[{{"kind": "put", "space": "a", "key": "b", "value": "c", {more}}}]"#);
+    let puts = [
+        r#""if_verison": 1"#,
+        r#""key": "d""#,
+        r#""key_hex": "61""#,
+        r#""value_hex": "61""#,
+    ];
+    let others = ["{}", r#"[{"kind": "steal"}]"#, "[5]"].map(str::to_owned);
+    for wrong in puts.map(put).into_iter().chain(others) {
+        let failure = parse(&wrong).unwrap_err();
+        assert_eq!(failure.exit as u8, 2, "{wrong}: {}", failure.message);
+    }
+}
