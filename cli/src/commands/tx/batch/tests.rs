@@ -1,3 +1,4 @@
+//! Which lists of operations are read, and which are refused.
 
 use super::*;
 use crate::names::Names;
