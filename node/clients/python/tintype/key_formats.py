@@ -57,6 +57,7 @@ def read_key_file(content: str | bytes, name: str) -> KeyFile:
 
 
 def read_seed(content: str | bytes, name: str) -> bytes:
+    """For programs written against release d95cb58. `read_key_file` returns more."""
     return read_key_file(content, name).seed
 
 

@@ -87,6 +87,7 @@ class Target(NamedTuple):
 
 
 def target_of(operation: Operation) -> Target | None:
+    """For programs written against release d95cb58. `action_of` returns more."""
     action = action_of(operation)
     if not isinstance(action, ProgramAction):
         return None

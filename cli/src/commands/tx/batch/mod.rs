@@ -74,7 +74,13 @@ fn parse_operations(
         check_form(&fields.given).map_err(|why| invalid(&format!("operation {number}"), &why))?;
     }
     let mut numbered: Vec<(usize, Fields)> = (1..).zip(list).collect();
-    numbered.sort_by_key(|(_, f)| ADDRESS_FIELDS.iter().any(|n| f.given.contains_key(*n)));
+    // For the same reason, operations that name accounts are read last. The map restores the order.
+    let names_account = |fields: &Fields| {
+        ADDRESS_FIELDS
+            .iter()
+            .any(|&name| fields.given.contains_key(name))
+    };
+    numbered.sort_by_key(|(_, fields)| names_account(fields));
     let read = |(number, fields)| Ok((number, operation(number, fields, folder, typed)?));
     let operations: Result<BTreeMap<usize, Operation>> = numbered.into_iter().map(read).collect();
     Ok(operations?.into_values().collect())

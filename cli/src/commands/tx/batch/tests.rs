@@ -42,6 +42,18 @@ fn the_arguments_of_a_call_are_signed_as_written() {
 }
 
 #[test]
+fn operations_keep_the_order_of_the_file() {
+    let (to, amount) = (Address([7; 32]), Amount(1));
+    let transfer = format!(r#"{{"kind": "transfer", "to": "{to}", "amount": 1}}"#);
+    let list = format!(r#"[{transfer}, {{"kind": "renounce", "program": "p"}}]"#);
+    let expected = [
+        Operation::Transfer { to, amount },
+        Action::Renounce.operation("p"),
+    ];
+    assert_eq!(parse(&list).unwrap(), expected);
+}
+
+#[test]
 fn slips_come_before_unknown_accounts() {
     for (slip, message) in [
         (r#""kind": "delete", "space": "a""#, "needs the field `key`"),
