@@ -70,7 +70,7 @@ objects: program-with-s3 python-client
 
 [private]
 program-with-s3:
-    cargo build --release --locked --features s3
+    cargo build --release --locked --features s3,postgres
     cp target/release/tintype target/release/tintype-with-s3
 
 # Upgrade a running testnet of an earlier release to this program, under load.

@@ -2,7 +2,8 @@
 //!
 //! A command parses its arguments, calls a node's HTTP API or a library, and prints the result.
 //! [`commands`] has a file or folder for each, [`nodes`] chooses whom they ask, [`testnet`] is the
-//! launcher, and [`output`] prints. Backups and restores are the crate [`recovery`].
+//! launcher, and [`output`] prints. Backups and restores are the crate [`recovery`], and
+//! lists and the mirror are [`books`].
 
 #![allow(
     rustdoc::broken_intra_doc_links,
@@ -50,6 +51,7 @@ pub fn main() -> ExitCode {
     }
     // macOS allows 256 at first, which is too few for a benchmark or a large testnet.
     node::runtime::allow_many_files();
+    cli.apply_state_memory(&context);
     let signals = if cli.command.handles_signals() {
         Ok(())
     } else {
@@ -57,6 +59,7 @@ pub fn main() -> ExitCode {
     };
     let result = signals
         .and_then(|()| context.check_dir())
+        .and_then(|()| cli.check_csv())
         .and_then(|()| cli.apply_ca_file())
         .and_then(|()| commands::run(&context, cli.command, Cli::command));
     match result {

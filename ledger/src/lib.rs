@@ -17,15 +17,18 @@ pub mod fees;
 pub mod genesis;
 pub mod hash;
 pub mod hash_prefix;
+pub mod heights;
 pub mod keys;
 pub mod light;
 pub mod meaning;
+pub mod movement;
 pub mod newer;
 pub mod outcome;
 mod parallel;
 pub mod picture;
 pub mod program;
 pub mod protocol;
+pub mod scratch;
 pub mod sorting;
 pub mod state;
 #[cfg(feature = "store")]

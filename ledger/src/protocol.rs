@@ -35,6 +35,8 @@ pub struct Rules {
     pub names_validators: bool,
     /// Whether there are [programs](crate::program) and [fees](crate::fees).
     pub runs_programs: bool,
+    /// Whether a block ends once it has read [`BLOCK_PLACES_MAX`] places.
+    pub limits_places: bool,
 }
 
 /// All versions that this program can execute, oldest first.
@@ -47,6 +49,7 @@ pub const RULES: &[Rules] = &[
         requests_leave_room: false,
         names_validators: false,
         runs_programs: false,
+        limits_places: false,
     },
     Rules {
         version: 6,
@@ -56,6 +59,7 @@ pub const RULES: &[Rules] = &[
         requests_leave_room: false,
         names_validators: false,
         runs_programs: false,
+        limits_places: false,
     },
     Rules {
         version: 7,
@@ -65,6 +69,7 @@ pub const RULES: &[Rules] = &[
         requests_leave_room: true,
         names_validators: false,
         runs_programs: false,
+        limits_places: false,
     },
     Rules {
         version: 8,
@@ -74,6 +79,7 @@ pub const RULES: &[Rules] = &[
         requests_leave_room: true,
         names_validators: true,
         runs_programs: false,
+        limits_places: false,
     },
     Rules {
         version: 9,
@@ -83,6 +89,17 @@ pub const RULES: &[Rules] = &[
         requests_leave_room: true,
         names_validators: true,
         runs_programs: true,
+        limits_places: false,
+    },
+    Rules {
+        version: 10,
+        deposits_follow_size: true,
+        first_block_follows_genesis: true,
+        pictures_forget_removed: true,
+        requests_leave_room: true,
+        names_validators: true,
+        runs_programs: true,
+        limits_places: true,
     },
 ];
 
@@ -93,6 +110,10 @@ pub const LEGACY: u32 = 2;
 pub const OLDEST: u32 = RULES[0].version;
 /// The highest version that this program can execute. New chains begin with it.
 pub const NEWEST: u32 = RULES[RULES.len() - 1].version;
+
+/// From version 10 on, a block takes no further transaction of a user once it has read this many
+/// places of its parent's state. A validator may have to take each from disk, and must vote in time.
+pub const BLOCK_PLACES_MAX: usize = 2048;
 
 /// The bytes of a value that one `entry_deposit` pays for.
 const DEPOSIT_UNIT_BYTES: usize = 1024;

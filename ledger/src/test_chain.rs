@@ -9,10 +9,13 @@ use crate::{
     genesis::{Genesis, GenesisAccount, GenesisValidator, PROTOCOL_VERSION, Parameters},
     hash::{BlockHash, CertificateHash, ChainId},
     keys::SecretKey,
+    scratch::{Extent, Scratch},
+    state::tree::StateMemory,
     transaction::{Operation, SignedTransaction, Transaction},
     units::{Amount, Height, Nonce, Power, Round, TimestampMs},
     validators::{Validator, ValidatorSet},
 };
+use std::{collections::BTreeMap, sync::Mutex};
 
 /// The secret key whose seed consists of this byte.
 pub fn key(seed: u8) -> SecretKey {
@@ -150,4 +153,33 @@ pub fn certified(header: Header, keys: &[SecretKey]) -> CertifiedHeader {
 pub fn certify(header: &Header, keys: &[SecretKey]) -> Certificate {
     let position = (header.height, header.round);
     Certificate::sign(&header.chain, position, header.hash(), keys)
+}
+
+/// A budget of `bytes` whose scratch file is in memory.
+pub fn state_memory(bytes: u64) -> StateMemory {
+    StateMemory::new(bytes, Box::<ScratchInMemory>::default())
+}
+
+#[derive(Default)]
+struct ScratchInMemory(Mutex<BTreeMap<u64, Vec<u8>>>);
+
+impl Scratch for ScratchInMemory {
+    fn write(&self, bytes: Vec<u8>) -> Extent {
+        let mut pieces = self.0.lock().unwrap();
+        let extent = Extent {
+            offset: pieces.last_key_value().map_or(0, |(last, _)| last + 1),
+            len: bytes.len().try_into().unwrap(),
+            checksum: 0,
+        };
+        pieces.insert(extent.offset, bytes);
+        extent
+    }
+
+    fn read(&self, extent: Extent) -> Vec<u8> {
+        self.0.lock().unwrap()[&extent.offset].clone()
+    }
+
+    fn free(&self, extent: Extent) {
+        self.0.lock().unwrap().remove(&extent.offset).unwrap();
+    }
 }

@@ -5,7 +5,7 @@ FROM docker.io/library/rust:1-bookworm AS build
 WORKDIR /source
 COPY . .
 RUN --mount=type=cache,target=/usr/local/cargo/registry --mount=type=cache,target=/source/target \
-    cargo build --release --locked --package tintype --features s3 \
+    cargo build --release --locked --package tintype --features s3,postgres \
     && install --strip target/release/tintype /tintype
 
 FROM docker.io/library/debian:bookworm-slim

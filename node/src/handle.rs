@@ -18,12 +18,17 @@ pub use api_types::{
     Status, SyncProgress, Upgrade, VotesIncluded,
 };
 use ledger::{
-    block::{CertifiedHeader, CommittedBlock},
+    block::{CertifiedHeader, CommittedBlock, Header},
     genesis::Genesis,
     hash::{Address, BlockHash, Hash, StateRoot, TxId, ValidatorSetHash},
+    heights::Heights,
     keys::PublicKey,
     light::LightBlock,
-    state::{FailedOperation, Outcome, Preview, State, StateView, entries::Key},
+    movement::BlockMovements,
+    state::{
+        FailedOperation, Outcome, Preview, State, StateView, entries::Key, key_order::KeyRange,
+        tree::Subtree,
+    },
     transaction::{IdentifiedTransaction, SignedTransaction, VerifiedTransaction},
     units::{Height, Nonce, TimestampMs},
     untrusted::Untrusted,
@@ -197,6 +202,14 @@ pub trait StateReader {
     /// The nonce for an account's next transaction, after those that are pending. Blocks while the
     /// replica is busy, for up to five seconds.
     fn next_nonce(&self, address: &Address) -> Nonce;
+    /// The first `limit` keys of a range. `records` is one version of the space's subtree.
+    fn first_keys(
+        &self,
+        space: &str,
+        records: Option<Subtree>,
+        range: &KeyRange,
+        limit: usize,
+    ) -> Result<Vec<Vec<u8>>, ReadError>;
     fn snapshots(&self) -> SnapshotList;
     fn manifest(&self, height: Height) -> Result<Vec<u8>, ReadError>;
     fn chunk(&self, height: Height, id: Hash) -> Result<Vec<u8>, ReadError>;
@@ -216,6 +229,9 @@ pub trait ChainReader: Sync {
     fn transaction(&self, id: &TxId) -> TransactionStatus;
     /// Where the transaction at this position failed, if it did and the node remembers it.
     fn failed_operation(&self, position: Position) -> Option<FailedOperation>;
+    /// The movements of a block, if the node has stored them.
+    fn movements(&self, header: &Header) -> Option<BlockMovements>;
+    fn heights_with_movements(&self) -> Heights;
     /// The newest transactions that are about an account, a space or a record, or the newest ones before a position.
     fn history(
         &self,
@@ -258,6 +274,10 @@ pub trait Submitter: Sync {
 impl dyn Backend {
     pub fn past(&self) -> Option<&Past> {
         self.chain().ok()?.past()
+    }
+
+    pub fn movements(&self, header: &Header) -> Option<BlockMovements> {
+        self.chain().ok()?.movements(header)
     }
 
     pub fn transaction(&self, id: &TxId) -> TransactionStatus {

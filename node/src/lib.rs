@@ -6,6 +6,7 @@ pub mod config;
 mod digest_map;
 mod fair_queue;
 pub mod handle;
+mod key_order;
 pub mod past;
 pub mod platform;
 pub mod replica;

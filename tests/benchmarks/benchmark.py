@@ -14,6 +14,8 @@ from collections.abc import Callable
 from datetime import date
 from pathlib import Path
 
+import books
+import budget
 import builds
 import cometbft
 import distance
@@ -35,6 +37,7 @@ OTHERS = (
     *(speed.history, speed.snapshots, speed.large_snapshots, states.pauses, states.starts, states.replay),
     *(states.tree, states.jmt, states.proofs, states.store, states.index, flame.flame, flame.profiles),
     *(programs.calls, programs.burner, programs.worst_blocks, programs.latest_ten),
+    *(books.pay, books.mirror, budget.cold, budget.within_budget),
 )
 SCENARIOS: dict[str, Callable[[Settings], Result]] = {one.__name__.replace("_", "-"): one for one in DEFAULT + OTHERS}
 
@@ -73,7 +76,7 @@ def parser() -> argparse.ArgumentParser:
     add("--runs", type=count, metavar="N", help=f"runs of each side [default: {RUNS}, or as the scenario says]")
     add("--seconds", type=count, default=10, metavar="S", help="seconds of load in each run [default: 10]")
     add("--accounts", type=count, default=1000, metavar="N", help="senders, for the cost of a feature [default: 1000]")
-    add("--sizes", type=counts, metavar="N,N", help="entries of the states; a scenario with one takes the largest")
+    add("--sizes", type=counts, metavar="N,N", help="entries of states, or rows; a scenario with one takes the largest")
     add("--json", action="store_true", help="print a line of JSON for each scenario, with the figures of all runs")
     add("--write", action="store_true", help="also write tables and plots into docs/benchmarks.md")
     return made

@@ -25,7 +25,7 @@ from urllib.parse import urlsplit
 from program import TIMEOUT_SECONDS, Program, binary, request, sandbox, stop
 
 NODE = "testnet/node0"
-LIMITED = ("ledger", "index", "history")
+LIMITED = ("ledger", "index", "history", "movements")
 OVER_LIMIT_MAX = 1.2
 SLOWDOWN_MAX = 1.25
 TRANSFER_BYTES_MAX = 350

@@ -1,7 +1,7 @@
 """Plays a year of four operators on separate hosts, under load, with the commands of the manual.
 
-The host `office` has no node. It runs the clients, the backup and Prometheus. After each step, all
-nodes are compared with the clients' own record. docs/operating.md gives the reasons for the order.
+The host `office` has no node. It runs the clients, the backup, a mirror and Prometheus. After each step,
+all nodes are compared with the clients' own record. docs/operating.md gives the reasons for the order.
 """
 
 import argparse
@@ -9,12 +9,13 @@ import json
 import re
 import shutil
 import signal
+import sqlite3
 import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack
+from contextlib import ExitStack, closing
 from http import HTTPStatus
 from pathlib import Path
 from subprocess import PIPE
@@ -40,6 +41,8 @@ MONITORING = ROOT / "node/deploy/monitoring"
 PROMETHEUS = "127.0.0.1:9090"
 AS_BUYER = "--key shop/keys/buyer"
 PRICES = (70, 400)
+PAYOUTS = {f"{row:064x}": 1 + row % 3 for row in range(1, 71)}
+PAY = f"tintype tx pay payouts.csv --label payouts --yes {AS_BUYER}"
 
 INIT = Section("nodes.md#1-create-the-nodes")
 CHECK = Section("nodes.md#5-check-the-network")
@@ -145,8 +148,9 @@ class Year:
             self.await_health(member)
 
     def back_up(self) -> None:
-        """Run a backup"""
+        """Run a backup and a mirror"""
         self.start_backup("chain-1")
+        self.mirror = self.office.spawn("tintype mirror ledger.sqlite", "mirror")
 
     def prune(self) -> None:
         """Prune"""
@@ -187,7 +191,7 @@ class Year:
         eventually("blocks have the new protocol", lambda: self.header()["protocol_version"] == newest)
 
     def open_deals(self) -> None:
-        """Deploy an escrow, and pay into it"""
+        """Deploy an escrow, pay into it, and pay a list"""
         office = self.office
         buyer, self.seller = (
             office.ask(f"tintype keys add {one} --dir shop")["address"] for one in ("buyer", "seller")
@@ -199,6 +203,9 @@ class Year:
         terms = json.dumps({"seller": self.seller, "deadline": 1_000_000})
         for price in PRICES:
             office.do(f"tintype program call escrow open '{terms}' --amount {price} {AS_BUYER}")
+        rows = "".join(f"{to},{amount}\n" for to, amount in PAYOUTS.items())
+        (office.host.folder / "payouts.csv").write_text(f"to,amount\n{rows}")
+        assert office.ask(PAY)["done"] == len(PAYOUTS)
 
     def replace_keys(self) -> None:
         """Replace all four keys"""
@@ -227,7 +234,9 @@ class Year:
 
     def lose_all_hosts(self) -> None:
         """Lose all hosts, with their folders and keys"""
-        self.await_backup(max(self.record.height(), self.released_at))
+        eventually("the mirror follows", lambda: self.sql("SELECT height FROM mirror")[0][0] >= self.released_at)
+        self.office.host.stop(self.mirror)
+        self.await_backup(max(self.record.height(), *self.sql("SELECT height FROM mirror")[0]))
         on_each(self.members, lambda member: member.host.kill())
         self.office.host.stop(self.load)
         self.office.host.stop(self.backup)
@@ -277,6 +286,19 @@ class Year:
         for member in self.members:
             self.assert_no_damage(member)
 
+    def check_books(self) -> None:
+        """Send the list again, and let the mirror go on"""
+        office = self.office
+        assert office.ask(PAY)["already_done"] == len(PAYOUTS)
+        office.do("tintype mirror ledger.sqlite --once")
+        verdict = office.ask("tintype mirror verify ledger.sqlite")
+        assert verdict["ok"] and verdict["height"] >= self.released_at, verdict
+        assert PAYOUTS.items() <= dict(self.sql("SELECT address, balance FROM accounts")).items()
+        paid = self.sql(f"SELECT recipient, amount FROM movements WHERE recipient <= '{max(PAYOUTS)}'")
+        assert sorted(paid) == sorted(PAYOUTS.items()), paid
+        statement = office.ask(f"tintype query statement {self.seller}")
+        assert statement["closing"] == sum(PRICES) and statement["proven"]["closing"], statement
+
     STEPS = (
         set_up,
         compare_roots,
@@ -291,6 +313,7 @@ class Year:
         lose_all_hosts,
         recover,
         go_on,
+        check_books,
     )
 
     def with_addresses(self, line: str) -> str:
@@ -350,6 +373,10 @@ class Year:
         status, body = self.office.host.get(url)
         assert status == HTTPStatus.OK, f"{url}: {status} {body}"
         return json.loads(body)
+
+    def sql(self, query: str) -> list[Any]:
+        with closing(sqlite3.connect(self.office.host.folder / "ledger.sqlite")) as database:
+            return database.execute(query).fetchall()
 
     def header(self) -> Any:
         url = self.members[0].url

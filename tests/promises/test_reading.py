@@ -114,6 +114,8 @@ class PrunedAndBehind(Scene):
         program = cls.program
         net = cls.net = Network(program, {"pruned": 1, "behind": 0}, snapshot_interval=10)
         program.configure("pruned", "idle_block_interval_ms = 100", "idle_block_interval_ms = 30")
+        # If it starts late, it would join by a snapshot.
+        program.configure("behind", 'mode = "auto"', 'mode = "blocks"')
         net.start("pruned", "behind")
         cls.old = net.payments("alice", 22)
         net.commit("pruned", *cls.old, net.sign("bob", CreateSpace("notes", ())))

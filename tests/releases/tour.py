@@ -125,6 +125,16 @@ query fees
 tx fees --per-kib 0 --per-million-fuel 0 --collector dave
 """
 
+BOOKS = """
+tx pay list.json --label first --dry-run
+tx pay list.json --label first
+tx import notes list.json --key-column to --label second
+3 tx pay list.json --label second
+query statement bob
+mirror ledger.sqlite --once
+mirror verify ledger.sqlite
+"""
+
 OPERATING = """
 1 testnet start node0
 testnet add --sync snapshot
@@ -222,6 +232,8 @@ class Tour:
         program = self.program
         (program.folder / "idle.wasm").write_bytes(MODULE)
         self.steps(PROGRAMS)
+        program.write("list.json", [{"to": "bob", "amount": 5}])
+        self.steps(BOOKS)
         self.steps(OPERATING)
         program("init --dir empty")
         program.write("empty/genesis.json", program.read("testnet/genesis.json"))

@@ -13,9 +13,9 @@ from program import Program, binary, build, eventually, fetch, sandbox, stop
 
 from tintype import SecretKey
 
-OLD_PROTOCOL, NEW_PROTOCOL = 5, 9
+NEW_PROTOCOL = 10
 # The protocol with which each release begins a chain.
-PROTOCOLS = {"1807688": OLD_PROTOCOL, "d95cb58": 9}
+PROTOCOLS = {"1807688": 5, "d95cb58": 9}
 VALIDATORS = ("paris", "rome", "oslo", "bern")
 
 
@@ -28,6 +28,7 @@ class Network:
 
     def __init__(self, new: Program, release: str, old_binary: Path) -> None:
         self.new, self.old = new, replace(new, binary=old_binary)
+        self.old_protocol = PROTOCOLS[release]
         self.first_port = new.reserve_ports()
         self.processes: dict[str, subprocess.Popen[str]] = {}
         old = self.old
@@ -41,7 +42,7 @@ class Network:
             self.processes[name] = old.start_node(name)
         for name in VALIDATORS:
             self.wait_until_voting(name)
-        assert self.protocol_at(1) == PROTOCOLS[release], f"{old_binary} is not the program of {release}"
+        assert self.protocol_at(1) == self.old_protocol, f"{old_binary} is not the program of {release}"
         keys = [SecretKey.load(new.folder / "clients/keys" / client["name"]) for client in clients]
         self.load = Load(keys, [old.url(name) for name in VALIDATORS], payee["address"])
         new.cleanup.callback(self.load.abort)
@@ -78,7 +79,7 @@ class Network:
         def reports() -> bool:
             upgrade = self.new(f"query upgrade --dir {node}")
             validators = upgrade["validators"]
-            assert upgrade["protocol"] == OLD_PROTOCOL and all(v["supports"] for v in validators), upgrade
+            assert upgrade["protocol"] == self.old_protocol and all(v["supports"] for v in validators), upgrade
             assert {v["name"] for v in validators if v["supports"] < NEW_PROTOCOL} == old, upgrade
             assert {v["name"] for v in validators if v["approved"]} == approved, upgrade
             return True
@@ -90,7 +91,7 @@ class Network:
         answer = self.new(f"tx upgrade {NEW_PROTOCOL} --dir {name} {options}")
         assert answer["status"] == status and (answer["height"] is None) == (status == "pending"), answer
         if height := answer["height"]:
-            assert (self.protocol_at(height - 1), self.protocol_at(height)) == (OLD_PROTOCOL, NEW_PROTOCOL)
+            assert (self.protocol_at(height - 1), self.protocol_at(height)) == (self.old_protocol, NEW_PROTOCOL)
             step(f"protocol {NEW_PROTOCOL} applies from block {height}")
         self.load.advance()
         return height
@@ -185,8 +186,8 @@ def left_behind(network: Network) -> None:
     network.restart("rome", network.new)
 
 
-def same_rules(network: Network) -> None:
-    """Replace the validators one by one, and take one back, without a switch"""
+def switch_last(network: Network) -> None:
+    """Replace the validators one by one, take one back, and join a node before the switch"""
     for name in VALIDATORS:
         network.restart(name, network.new)
     network.restart("rome", network.old)
@@ -194,6 +195,10 @@ def same_rules(network: Network) -> None:
     network.restart("bern", network.new)
     network.restart("rome", network.new)
     network.join("lima", network.height())
+    network.approve("paris", "pending")
+    network.approve("rome", "pending")
+    network.wait_until_reported("oslo", old=set(), approved={"paris", "rome"})
+    network.approve("oslo", "committed")
 
 
 def main() -> None:
@@ -205,7 +210,7 @@ def main() -> None:
         parser.error("--old needs --release")
     for release in [args.release] if args.release else PROTOCOLS:
         new, old = binary(), args.old.resolve() if args.old else build(release)
-        for scenario in (same_rules,) if PROTOCOLS[release] == NEW_PROTOCOL else (one_by_one, left_behind):
+        for scenario in (one_by_one if release == "1807688" else switch_last, left_behind):
             print(scenario.__doc__, flush=True)
             with sandbox(new) as program:
                 network = Network(program, release, old)

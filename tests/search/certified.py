@@ -48,6 +48,7 @@ class Block:
 class Executed:
     transaction: Transaction
     height: int
+    index: int
     effect: Effect
 
 
@@ -169,7 +170,7 @@ class Chain:
                 expect(state.admits(tx), Promise.RULES, f"block {height} has {tx.id}, which is not admissible")
                 effect, code = state.execute(tx, fuel.get(index, 0)), OUTCOMES[outcome.code]
                 expect(effect.outcome == code, Promise.RULES, f"{tx.id} has {code}, and not {effect.outcome}")
-                self.executed[tx.id] = Executed(tx, height, effect)
+                self.executed[tx.id] = Executed(tx, height, index, effect)
         self.blocks[height] = block
         self.states.append(state.continued_by(self.restores[height]) if height in self.restores else state)
 

@@ -76,6 +76,7 @@ function answer(request) {
     records: () => list('records', (page) => client.records(space, page), height),
     range: () => client.range(space, { height, limit, reverse }),
     history: () => history(account ? { account } : key ? { space, key } : { space }),
+    statement: () => client.statement(name, ...request.period),
     tx: () => client.transaction(name),
     block: () => client.block(name),
     total: () => client.query(request.program, 'total'),

@@ -1,11 +1,11 @@
-"""The rules of protocols 5 to 9, as docs/formats-recovery.md and docs/programs.md give them.
+"""The rules of protocols 5 to 10, as docs/formats-recovery.md and docs/programs.md give them.
 
 It knows one program, `vault/`. The only figure that it takes from the product is a call's fuel.
 """
 
 import json
 from dataclasses import dataclass, field, replace
-from typing import Any
+from typing import Any, NamedTuple
 
 from tintype import (
     Approve,
@@ -58,9 +58,20 @@ class Settings:
     collector: str = ""
 
 
+class Movement(NamedTuple):
+    kind: str
+    sender: str | None
+    recipient: str | None
+    amount: int
+
+    def change_of(self, account: str) -> int:
+        return self.amount * ((self.recipient == account) - (self.sender == account))
+
+
 @dataclass
 class Effect:
     outcome: str = "applied"
+    movements: tuple[Movement, ...] = ()
     results: list[int] = field(default_factory=list)
     events: list[int] = field(default_factory=list)
     # The accounts, spaces and records in whose histories the transaction belongs.
@@ -93,11 +104,13 @@ class Model:
     nonces: dict[str, int] = field(default_factory=dict)
     spaces: dict[str, Space] = field(default_factory=dict)
     records: dict[tuple[str, bytes], Record] = field(default_factory=dict)
-    # The owner of each program, and the deposits for its code.
-    programs: dict[str, tuple[str | None, int]] = field(default_factory=dict)
+    # The owner of each program, and the deposit for each part of its code.
+    programs: dict[str, tuple[str | None, tuple[int, ...]]] = field(default_factory=dict)
     # The powers at this height, the next, and the one after.
     validators: tuple[dict[str, int], ...] = ()
     approvals: dict[Operation, frozenset[str]] = field(default_factory=dict)
+    # Those of the last transaction.
+    movements: tuple[Movement, ...] = ()
 
     @classmethod
     def first(cls, genesis: Any) -> "Model":
@@ -144,7 +157,7 @@ class Model:
     def execute(self, transaction: Transaction, fuel: int) -> Effect:
         """A transaction that fails uses its nonce and pays its fee, and changes nothing else."""
         sender, prepaid, fee = transaction.sender, self.fee(transaction), self.fee(transaction, fuel)
-        self.nonces[sender] = transaction.nonce + 1
+        self.nonces[sender], self.movements = transaction.nonce + 1, ()
         self.balances[sender] -= prepaid
         draft, effect = self.copy(), Effect(subjects={sender})
         try:
@@ -153,9 +166,9 @@ class Model:
             vars(self).update(vars(draft))
         except Failure as failure:
             effect = Effect(str(failure), subjects={sender}, failed_at=programs_of(transaction.operations))
-        self.balances[sender] += prepaid - fee
-        if fee:
-            self._credit(self.settings.collector, fee)
+        self.balances[sender] += prepaid
+        self._move("fee", sender, self.settings.collector, fee)
+        effect.movements = self.movements
         return effect
 
     def total(self, program: str) -> int:
@@ -193,15 +206,31 @@ class Model:
     def _credit(self, address: str, amount: int) -> None:
         self.balances[address] = self.balances.get(address, 0) + amount
 
+    def _move(self, kind: str, sender: str | None, recipient: str | None, amount: int) -> None:
+        if amount:
+            self.movements += (Movement(kind, sender, recipient, amount),)
+            if sender:
+                self._credit(sender, -amount)
+            if recipient:
+                self._credit(recipient, amount)
+
     def _take_deposit(self, payer: str, amount: int) -> None:
         require(amount <= self.balances[payer], "insufficient_for_deposit")
-        self.balances[payer] -= amount
+        self._move("deposit", payer, None, amount)
 
-    def _transfer(self, sender: str, to: str, amount: int) -> None:
+    def _replace_deposit(self, writer: str, deposit: int, before: Record | None) -> None:
+        """Whoever replaces their own record pays, or gets back, only the difference."""
+        kept = min(deposit, before.deposit) if before and before.writer == writer else 0
+        self._take_deposit(writer, deposit - kept)
+        if before:
+            self._move("refund", None, before.writer, before.deposit - kept)
+
+    def _transfer(self, sender: str, to: str, amount: int, kind: str = "transfer") -> None:
         require(amount <= self.balances[sender], "insufficient_balance")
-        self.balances[sender] -= amount
-        self._take_deposit(sender, self.settings.entry_deposit * (to not in self.balances))
-        self._credit(to, amount)
+        deposit = self.settings.entry_deposit * (to not in self.balances)
+        self._credit(to, 0)
+        self._move(kind, sender, to, amount)
+        self._take_deposit(sender, deposit)
 
     def _create_space(self, payer: str, name: str, space: Space) -> None:
         require(name not in self.spaces, "space_exists")
@@ -215,12 +244,12 @@ class Model:
         space = self.spaces[name] = replace(self.spaces[name], changes=self.spaces[name].changes + 1)
         before = self.records.pop((name, key), None)
         require(value is not None or before is not None, "record_not_found")
-        if before:
-            self._credit(before.writer, before.deposit)
-        if value is not None:
+        if value is None:
+            self._replace_deposit(writer, 0, before)
+        else:
             keeps = self.protocol < 6 and before and before.writer == writer
             deposit = before.deposit if before and keeps else self._deposit_for(value)
-            self._take_deposit(writer, deposit)
+            self._replace_deposit(writer, deposit, before)
             self.records[name, key] = Record(value, space.changes, writer, self.height, deposit)
         effect.subjects |= {name, (name, key)}
 
@@ -231,7 +260,7 @@ class Model:
         if action == "deploy" and name not in self.programs:
             self._transfer(sender, address, 0)
             self._create_space(sender, name, Space(address, ()))
-            self.programs[name] = (sender, 0)
+            self.programs[name] = (sender, ())
         require(name in self.programs, PROGRAM_FAILED)
         if action == "call":
             self._transfer(sender, address, int(rest[1]))
@@ -239,16 +268,18 @@ class Model:
             return
         owner, held = self.programs[name]
         require(owner == sender, PROGRAM_FAILED)
+        if action == "deploy":
+            for deposit in held:
+                self._move("refund", None, sender, deposit)
+            starts = range(0, len(value), CODE_PART_BYTES)
+            held = tuple(self._deposit_for(value[at : at + CODE_PART_BYTES]) for at in starts)
+            for deposit in held:
+                self._take_deposit(sender, deposit)
         # One more record has the owner and the hash of the code.
-        parts = [b"", *(value[at : at + CODE_PART_BYTES] for at in range(0, len(value), CODE_PART_BYTES))]
-        own, deposit = (self._deposit_for(b""), sum(map(self._deposit_for, parts)))
-        before = self.records.get((f"program/{address}", b"program"))
-        if action == "renounce" and before:
-            deposit = held - before.deposit + own
-        self._credit(sender, held)
-        self._take_deposit(sender, deposit)
-        self.records[f"program/{address}", b"program"] = Record(b"", 1, sender, self.height, own)
-        self.programs[name] = (sender if action == "deploy" else None, deposit)
+        key, deposit = (f"program/{address}", b"program"), self._deposit_for(b"")
+        self._replace_deposit(sender, deposit, self.records.get(key))
+        self.records[key] = Record(b"", 1, sender, self.height, deposit)
+        self.programs[name] = (sender if action == "deploy" else None, held)
 
     def _run(self, caller: str, name: str, method: str, arguments: Any, effect: Effect) -> int:
         address = program_address(name)
@@ -260,7 +291,7 @@ class Model:
         elif method == "pay":
             require(arguments["amount"] <= self.balances[address], PROGRAM_FAILED)
             self._transfer(caller, arguments["to"], 0)
-            self._transfer(address, arguments["to"], arguments["amount"])
+            self._transfer(address, arguments["to"], arguments["amount"], "payout")
             effect.subjects.add(arguments["to"])
             return self.balances[address]
         else:

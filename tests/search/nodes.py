@@ -42,9 +42,15 @@ def environment(program: Program, clock: int) -> dict[str, str]:
     return shifted.env
 
 
+class CommandOptions:
+    """What all commands of the seed that this process runs get. Those that create nodes save it for them."""
+
+    state_memory: tuple[str, ...] = ()
+
+
 def command(program: Program, *words: object, as_text: bool = False, clock: int = 0) -> tuple[int, Any]:
     """Returns the exit code, and the JSON document unless `as_text`. No command may panic or hang."""
-    line = [str(word) for word in (*(() if as_text else ("--json",)), *words)]
+    line = [str(word) for word in (*(() if as_text else ("--json",)), *CommandOptions.state_memory, *words)]
     shown, env = f"`tintype {' '.join(line):.300}`", environment(program, clock)
     try:
         done = subprocess.run(
@@ -99,6 +105,11 @@ class Node:
                 return json.load(response)
         except (OSError, HTTPException):
             return None
+
+    def metric(self, name: str) -> float:
+        with HTTP.open(f"{self.url}/metrics", timeout=PROBE_SECONDS) as response:
+            lines = response.read().decode().splitlines()
+        return next(float(line.split()[1]) for line in lines if line.startswith(f"tintype_{name} "))
 
     def ready_height(self) -> int:
         """The node's height if it follows the chain, and otherwise 0."""

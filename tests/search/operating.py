@@ -114,6 +114,18 @@ def prune(world: World) -> None:
     world.net.start(node)
 
 
+@step(1, lambda world: world.running())
+def limit_memory(world: World) -> None:
+    """The states of the search take some kilobytes, so the larger budgets are outgrown later."""
+    node, budget = a_node(world, "running"), world.random.choice((1, 10_000, 40_000, 1 << 30))
+    world.note(f"{node.name} has {budget} bytes for its state")
+    world.net.end(node, "stop")
+    file = node.folder / "tintype.toml"
+    text = re.sub(r"\[state\]\nmemory = \d+\n", "", file.read_text())
+    file.write_text(f"{text}\n[state]\nmemory = {budget}\n")
+    world.net.start(node)
+
+
 def may_join(world: World) -> bool:
     return world.has_quorum() and len(world.net.nodes) < NODES_MAX
 

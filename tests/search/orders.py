@@ -8,7 +8,9 @@ from certified import Chain
 from model import PROGRAM_FAILED, is_approval
 from promises import Promise, expect
 
-from tintype import Operation, Transaction, Transfer
+from tintype import CreateSpace, Operation, Put, Transaction, Transfer
+
+MARKER_SPACE = "labels-"
 
 
 @dataclass(frozen=True)
@@ -57,12 +59,35 @@ class Order:
         return f"{self.draft.operations!s:.160} of {self.draft.sender:.8}, told {self.verdict}"
 
 
+@dataclass(frozen=True)
+class RowList:
+    """The rows that a user wanted done once each, with `tx pay` or `tx import`."""
+
+    sender: str
+    label: str
+    rows: tuple[Operation, ...]
+
+    def owns(self, transaction: Transaction) -> bool:
+        """Only the name of a marker counts. What the marker says is the product's own report."""
+        match transaction.operations if transaction.sender == self.sender else ():
+            case (CreateSpace(space, ()),):
+                return space.startswith(MARKER_SPACE)
+            case (Put(space, key), *_):
+                return space.startswith(MARKER_SPACE) and key.endswith(f"/{self.label}".encode())
+        return False
+
+    def applied(self, chain: Chain) -> Counter[Operation]:
+        found = (one.transaction for one in chain.executed.values() if one.effect.outcome == "applied")
+        return Counter(row for transaction in found if self.owns(transaction) for row in transaction.operations[1:])
+
+
 class Orders:
     def __init__(self, chain: Chain) -> None:
         self.chain = chain
         self.all: list[Order] = []
         # What was sent on a branch that `testnet load` has abandoned.
         self.abandoned: list[Order] = []
+        self.lists: list[RowList] = []
 
     def add(self, draft: Transaction) -> Order:
         self.all.append(Order(draft, self.chain.height))
@@ -110,12 +135,17 @@ class Orders:
             # `testnet add` opens the account of its node.
             if id in owners or operations == (Transfer(sender, 0),) or any(map(is_approval, operations)):
                 continue
+            if any(one.owns(found.transaction) for one in self.lists):
+                continue
             undecided[content] -= 1
             if undecided[content] < 0:
                 is_back = any(order.content == content for order in self.abandoned)
                 had_failed = any(o.content == content and o.verdict.status == "failed" for o in self.all)
                 promise = Promise.LOAD if is_back else Promise.FINAL if had_failed else Promise.ONCE
                 expect(False, promise, f"nobody has asked for {id} in block {found.height}: {operations!s:.200}")
+        for one in self.lists:
+            extra = one.applied(self.chain) - Counter(one.rows)
+            expect(not extra, Promise.ROW, f"the chain has more than the list {one.label}: {extra}")
 
     def open(self) -> list[Order]:
         """Those that a node has accepted, and that a later block may have."""

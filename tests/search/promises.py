@@ -18,6 +18,10 @@ class Promise(Enum):
     PAST = "The past survives every restore"
     UNDONE = "A restore says what it undoes"
     REPLACED = "A replaced chain stays stopped"
+    STATEMENT = "A statement adds up, or says what it lacks"
+    ROW = "A row of a list is applied once"
+    MIRROR = "A mirror equals the chain, or stops"
+    MEMORY = "A state stays within its budget"
     HEALTH = "`status` and `doctor` fail when an operator is needed"
 
 

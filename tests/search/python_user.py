@@ -41,6 +41,12 @@ def events(start: int, until: int, after: Any, blocks: list[Any]) -> None:
             return
 
 
+def statement(account: str, *period: Any) -> Any:
+    found = client.statement(account, *period)
+    lines = [asdict(line) | {"from": line.from_} for line in found.lines]
+    return asdict(found) | {"lines": lines, "missing": [{"from": first, "to": last} for first, last in found.missing]}
+
+
 def answer(request: Any) -> Any:
     name, space, at = request.get("name"), request.get("space"), {"height": request.get("height")}
     key = bytes.fromhex(request["key_hex"]) if "key_hex" in request else None
@@ -67,6 +73,8 @@ def answer(request: Any) -> Any:
             found_all = [{"id": one.id, "outcome": one.outcome} for one in history]
             ends = {"from_height": history.from_height, "to_height": history.to_height}
             return {"transactions": found_all, "complete": getattr(history, "complete", None), **ends}
+        case "statement":
+            return statement(name, *(int(end) if end and end.isdecimal() else end for end in request["period"]))
         case "tx":
             return client.transaction(name)
         case "block":

@@ -286,7 +286,7 @@ def restore(world: World, to_hosts: bool) -> None:
     for node in heirs:
         check_replaced(world, node)
         succeed(world.program, "restore", *arguments, "--dry-run", "--dir", world.new_folder("unused"))
-    world.kept = {name: value for name, value in world.kept.items() if name == "position"}
+    world.kept = {name: value for name, value in world.kept.items() if name in ("position", "mirror")}
     world.settle()
 
 

@@ -16,8 +16,11 @@ from random import Random
 from typing import Any
 
 import going_back  # noqa: F401
+import lists  # noqa: F401
 import restoring  # noqa: F401
-from nodes import succeed
+import statements  # noqa: F401
+from mirroring import judge_mirror
+from nodes import CommandOptions, succeed
 from operating import heal_all
 from program import binary, example, sandbox
 from promises import Broken, Findings, Promise, expect
@@ -76,12 +79,14 @@ def finish(world: World) -> None:
         world.chain.advance()
         said, truth = balances(world.chain.states[answer["height"]], answer)
         expect(said == truth, Promise.READ, f"{node.name} has {said}, and not {truth}")
+        expect(not node.metric("state_pieces_borrowed_total"), Promise.MEMORY, f"{node.name} exceeds its budget")
 
 
 def run(seed: int, options: Any, steps: list[Step] | None = None) -> Run:
     """Runs the given steps as far as they are possible, or else draws them."""
     result = Run(seed)
     Findings.keeps_going, Findings.found = options.keep_going, {}
+    CommandOptions.state_memory = Random(f"memory {seed}").choice(((), (), ("--state-memory", "1KB")))
     with sandbox(binary()) as program:
         try:
             world = World(program, Random(seed), options.code)
@@ -96,6 +101,8 @@ def run(seed: int, options: Any, steps: list[Step] | None = None) -> Run:
                     world.orders.judge()
                     result.seconds[name] += round(1000 * (time.monotonic() - started))
             finish(world)
+            if "mirror" in world.kept and time.time() < options.deadline:
+                judge_mirror(world)
         except Broken as broken:
             Findings.found[str(broken)] = broken
         except Exception:

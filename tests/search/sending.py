@@ -264,8 +264,8 @@ def change_validator(world: World) -> None:
     expect(world.chain.state.validators[0].get(node.key.address, 0) == power, Promise.ONCE, "the power is another")
 
 
-@step(4, lambda world: can_govern(world) and world.chain.state.protocol < 9)
+@step(4, lambda world: can_govern(world) and world.chain.state.protocol < 10)
 def upgrade(world: World) -> None:
-    version = world.random.choice((world.chain.state.protocol + 1, 9))
+    version = world.random.choice((world.chain.state.protocol + 1, 10))
     govern(world, "upgrade", version)
     expect(world.chain.state.protocol == version, Promise.ONCE, f"protocol {version} is not in force")

@@ -175,6 +175,9 @@ class CommandLine:
                 of = [request["account"]] if "account" in request else ["--space", request["space"]]
                 key = ["--key", bytes.fromhex(request["key_hex"]).decode()] if "key_hex" in request else []
                 return ["query", do, *of, *key]
+            case "statement":
+                ends = zip(("--since", "--until"), request["period"], strict=True)
+                return ["query", do, request["name"], *(word for end in ends if end[1] for word in end)]
             case "total":
                 return ["program", "query", request["program"], do]
         return ["query", "tx" if do == "receipt" else do, *([request["name"]] if "name" in request else [])]

@@ -12,6 +12,7 @@ from nodes import Network, Node, succeed, wait
 from orders import Order, Orders, Verdict
 from program import Program
 from promises import Promise, expect
+from sheets import write_sheet
 from users import LIBRARIES, CommandLine, Library, User, order_for
 
 from tintype import Operation, SecretKey, Transaction, Transfer
@@ -20,6 +21,8 @@ from tintype import Operation, SecretKey, Transaction, Transfer
 PEOPLE = ("alice", "bob", "carol", "erin", "frank")
 # Only the search's own blocks come from this account, so they never wait behind a user.
 TICKER = "dave"
+# Those of the accounts file. A float cannot hold the third, and an integer of SQLite not the fourth.
+HOLDER_BALANCES = (0, 1500, 2**53 + 1, 2**63 + 1)
 LAST_VALID = 1_000_000
 PATIENT_SECONDS = 25
 # A transaction that is not decided in so many blocks is held up, however slow the machine is.
@@ -48,9 +51,13 @@ class World:
         self.program, self.random, self.code = program, random, code
         self.story: list[str] = []
         self.names = 0
-        validators, protocol = random.choice((1, 4, 4, 4)), random.choice((5, 6, 7, 8, 9, 9, 9, 9, 9, 9))
+        validators, protocol = random.choice((1, 4, 4, 4)), random.choice((5, 6, 7, 8, 9, 9, 9, 10, 10, 10))
         home = program.folder / "testnet"
         options = ["--validators", validators, "--protocol", protocol, "--snapshot-interval", random.choice((10, 25))]
+        # Nobody has the keys of these accounts.
+        self.holders = {random.randbytes(32).hex(): balance for balance in HOLDER_BALANCES}
+        rows = [{"address": address, "balance": balance} for address, balance in self.holders.items()]
+        options += ["--accounts-file", write_sheet(self.new_folder("accounts"), rows, random).name]
         succeed(program, "testnet", "--detach", *options, "--base-port", program.reserve_ports(), "--dir", home)
         self.note(" ".join(map(str, ("testnet", *options))))
         for name in PEOPLE[3:]:
@@ -61,13 +68,16 @@ class World:
         self.logs = Logs(lambda: [node.folder for node in self.net.nodes])
         program.cleanup.callback(self.logs.closed.set)
         self.chain = Chain(self.net.genesis, self.logs)
+        usual = {key.address for key in (*self.keys.values(), *(node.key for node in self.net.nodes))}
+        listed = {address: balance for address, balance in self.chain.state.balances.items() if address not in usual}
+        expect(listed == self.holders, Promise.ROW, f"the genesis has {listed}, and not {self.holders}")
         self.orders = Orders(self.chain)
         self.libraries: dict[str, Library] = {}
         # The first block of the running chain, and the first one that its founders have.
         self.first_block, self.past_from = 1, 1
         # Whether the restored past has blocks before `past_from`, behind a gap.
         self.has_hole = False
-        # What steps leave for later ones: a backup, an archive, a saved copy, a consumer's position.
+        # What steps leave for later ones: a backup, an archive, a saved copy, a position, a mirror.
         self.kept: dict[str, Any] = {}
         self.settle()
 

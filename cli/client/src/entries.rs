@@ -22,26 +22,32 @@ pub fn get_entries<E: Entry>(
     subtree: Prefix,
 ) -> Result<Vec<(Key, E)>> {
     let mut all = Vec::new();
-    for_each_entry(checker, client, state_proof, subtree, &mut |key, value| {
-        let value = codec::decode(value, codec::ENCODED_BYTES_MAX);
-        all.push((
-            key,
-            value.map_err(|e| checker.invalid_answer(&e.to_string()))?,
-        ));
-        Ok(())
-    })?;
+    for_each_entry(
+        checker,
+        client,
+        state_proof,
+        subtree.into(),
+        &mut |key, value| {
+            let value = codec::decode(value, codec::ENCODED_BYTES_MAX);
+            all.push((
+                key,
+                value.map_err(|e| checker.invalid_answer(&e.to_string()))?,
+            ));
+            Ok(())
+        },
+    )?;
     Ok(all)
 }
 
-fn for_each_entry(
+pub(crate) fn for_each_entry(
     checker: &ProofChecker<'_>,
     client: &Client,
     state_proof: &StateProof,
-    subtree: Prefix,
+    range: PlaceRange,
     on_entry: &mut dyn FnMut(Key, &[u8]) -> Result,
 ) -> Result {
     let invalid = |why: &dyn Display| checker.invalid_answer(&why.to_string());
-    let mut rest = Some(PlaceRange::from(subtree));
+    let mut rest = Some(range);
     while let Some(range) = rest {
         let PlaceRange { from, to } = range;
         let path = paths::state_entries(&state_proof.height) + &format!("?from={from}&to={to}");

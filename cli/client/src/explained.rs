@@ -17,6 +17,9 @@ pub struct Explained<T> {
     /// What its programs did, as the node says. [`get_receipt`](crate::get_receipt) proves it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub receipt: Option<api_types::Receipt>,
+    /// Each change of a balance, as the node says. A lookup and a dry run have them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub movements: Option<Vec<api_types::Movement>>,
     /// The last height at which a pending or unknown transaction can be committed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_valid: Option<Height>,

@@ -2,7 +2,7 @@
 //! repeats none, goes on after a restore, and notices when the chain goes back. It trusts the nodes.
 
 use crate::{BAD_CERTIFICATE_CODE, Client, ErrorKind, Result, SeenBlock, WENT_BACK_CODE, paths};
-use api_types::{Alarm, Event, EventPosition, Receipt, Status};
+use api_types::{Alarm, Event, EventPosition, MovementsById, Receipt, Status};
 use ledger::{
     hash::{Address, ChainId},
     units::Height,
@@ -127,15 +127,38 @@ impl Follower {
         nodes: impl FnMut() -> Vec<Client>,
         mut on_event: impl FnMut(Event) -> ControlFlow<()>,
     ) -> Result {
-        self.run_with_receipts(nodes, |event, _| on_event(event))
+        self.run_with_json(nodes, |event, _| on_event(event))
     }
 
     /// Like [`Follower::run`]. A block with details comes with the receipts of these transactions,
     /// which have the events of programs.
     pub fn run_with_receipts(
         &mut self,
-        mut nodes: impl FnMut() -> Vec<Client>,
+        nodes: impl FnMut() -> Vec<Client>,
         mut on_event: impl FnMut(Event, Vec<Receipt>) -> ControlFlow<()>,
+    ) -> Result {
+        self.run_with_json(nodes, |event, json| on_event(event, receipts_in(json)))
+    }
+
+    /// Like [`Follower::run_with_receipts`], and also with the movements of these transactions.
+    pub fn run_with_movements(
+        &mut self,
+        nodes: impl FnMut() -> Vec<Client>,
+        mut on_event: impl FnMut(Event, Vec<Receipt>, MovementsById) -> ControlFlow<()>,
+    ) -> Result {
+        self.run_with_json(nodes, |event, json| {
+            on_event(
+                event,
+                receipts_in(json),
+                MovementsById::in_answer(json.as_bytes()),
+            )
+        })
+    }
+
+    fn run_with_json(
+        &mut self,
+        mut nodes: impl FnMut() -> Vec<Client>,
+        mut on_event: impl FnMut(Event, &str) -> ControlFlow<()>,
     ) -> Result {
         loop {
             let (nodes, mut refusals) = (nodes(), Vec::new());
@@ -170,7 +193,7 @@ impl Follower {
     fn follow(
         &mut self,
         node: &Client,
-        on_event: &mut impl FnMut(Event, Vec<Receipt>) -> ControlFlow<()>,
+        on_event: &mut impl FnMut(Event, &str) -> ControlFlow<()>,
     ) -> Result<ControlFlow<()>> {
         let status = match self.seen {
             Some(seen) if self.knows_chain() => seen.check_across_restores(node)?,
@@ -208,7 +231,7 @@ impl Follower {
                 }
                 self.next = height.next();
             }
-            flow = event.map_or(flow, |event| on_event(event, receipts_in(data)));
+            flow = event.map_or(flow, |event| on_event(event, data));
             flow.is_continue()
         });
         self.seen = Some(seen);

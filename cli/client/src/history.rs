@@ -1,7 +1,7 @@
 //! The history of an account, a space or a record. Each transaction is verified with its block.
 
 use crate::{Client, Explained, ProofChecker, Result, paths, programs::receipt_in};
-use api_types::{Block, History, TransactionAnswer, TransactionDetail};
+use api_types::{Block, History, MovementsById, TransactionAnswer, TransactionDetail};
 use ledger::state::{Outcome, entries::Key, failed_calls, subjects, subjects_with_receipt};
 
 /// Requests a page of the history of `subject`. Also returns whether each transaction is proven to be in its block, with this outcome. Nothing
@@ -15,7 +15,17 @@ pub fn get_history(
     subject: &Key,
     path: &str,
 ) -> Result<(History, bool)> {
-    let history: History = client.get(path)?;
+    let (history, _, verified) = get_with_movements(checker, client, subject, path)?;
+    Ok((history, verified))
+}
+
+pub(crate) fn get_with_movements(
+    checker: &ProofChecker<'_>,
+    client: &Client,
+    subject: &Key,
+    path: &str,
+) -> Result<(History, MovementsById, bool)> {
+    let (history, movements): (History, _) = client.get_with_movements(path)?;
     let mut verified = true;
     let is_asked = path.split(['?', '&']).any(|part| part == "failed=true");
     let failed = match subject {
@@ -39,7 +49,7 @@ pub fn get_history(
             }
         }
     }
-    Ok((history, verified))
+    Ok((history, movements, verified))
 }
 
 /// Only its receipt shows what a program has written, and whom it has paid.

@@ -3,8 +3,8 @@
 //! A node's page has the newest transactions of the heights that it has searched. So the pages of
 //! several nodes together are whole down to the highest position at which one of them was cut.
 
-use crate::{Client, Error, ProofChecker, Result, get_history, paths};
-use api_types::{History, Status, TransactionDetail};
+use crate::{Client, Error, ProofChecker, Result, history::get_with_movements, paths};
+use api_types::{History, MovementsById, Status, TransactionDetail};
 use ledger::{state::entries::Key, units::Height};
 use percent_encoding::{NON_ALPHANUMERIC, percent_encode};
 use serde::Serialize;
@@ -29,6 +29,8 @@ pub struct JoinedHistory {
     pub verified: bool,
     /// Whether failed calls were asked for, and a node that is too old to list them has answered.
     pub lacks_failed_calls: bool,
+    /// Those of the page, as the nodes say.
+    pub movements: MovementsById,
 }
 
 /// Requests up to `limit` transactions of an account, a space or a record, with those of the chains
@@ -36,7 +38,7 @@ pub struct JoinedHistory {
 /// blocks that `client` lacks. That a node has left nothing out of its blocks is its word.
 ///
 /// # Errors
-/// Those of [`get_history`] for `client`. What another node fails to add stays `missing`.
+/// Those of [`get_history`](crate::get_history) for `client`. What another node fails to add stays `missing`.
 pub fn get_joined_history(
     node: (&ProofChecker<'_>, &Client),
     others: impl IntoIterator<Item = Client>,
@@ -82,8 +84,9 @@ fn get_joined(
         // The index of a history can lag behind the node's blocks.
         None => client.get::<Status>(paths::STATUS)?.height,
     };
+    let mut movements = MovementsById::default();
     let (first, mut verified, mut lacks_failed_calls) =
-        get_page((checker, client), subject, before, limit)?;
+        get_page((checker, client), subject, before, limit, &mut movements)?;
     let mut pages = vec![first];
     let mut others = others.filter(|o| o.url() != client.url());
     let mut missing = missing_from(&pages, top);
@@ -92,9 +95,13 @@ fn get_joined(
     {
         let below = (gap.to < top).then(|| format!("{}-0", gap.to.next()));
         let node = (&checker.asking(&other), &other);
-        let Ok((mut page, is_proven, lacks)) =
-            get_page(node, subject, below.as_deref().or(before), limit)
-        else {
+        let Ok((mut page, is_proven, lacks)) = get_page(
+            node,
+            subject,
+            below.as_deref().or(before),
+            limit,
+            &mut movements,
+        ) else {
             continue;
         };
         if below.is_some() {
@@ -114,6 +121,7 @@ fn get_joined(
         missing,
         verified,
         lacks_failed_calls,
+        movements,
     })
 }
 
@@ -123,6 +131,7 @@ fn get_page(
     (subject, wants_failed): (&Key, bool),
     before: Option<&str>,
     limit: usize,
+    movements: &mut MovementsById,
 ) -> Result<(History, bool, bool)> {
     let mut path = match subject {
         Key::Account(address) => paths::account_history(address),
@@ -142,7 +151,7 @@ fn get_page(
     let mut parameters = vec!["&past=true"];
     parameters.extend(wants_failed.then_some("&failed=true"));
     loop {
-        match get_history(
+        match get_with_movements(
             checker,
             client,
             subject,
@@ -151,13 +160,15 @@ fn get_page(
             Err(error) if error.code == "bad_request" && parameters.pop().is_some() => {}
             answer => {
                 let lacks = wants_failed && parameters.len() < 2;
-                return answer.map(|(page, is_proven)| (page, is_proven, lacks));
+                let (page, its, is_proven) = answer?;
+                movements.append(its);
+                return Ok((page, is_proven, lacks));
             }
         }
     }
 }
 
-fn position(text: &str) -> Option<(Height, u32)> {
+pub(crate) fn position(text: &str) -> Option<(Height, u32)> {
     let (height, index) = text.split_once('-')?;
     Some((height.parse().ok()?, index.parse().ok()?))
 }

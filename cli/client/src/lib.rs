@@ -22,11 +22,13 @@ mod node_address;
 mod not_connected;
 pub mod paths;
 mod pictures;
+mod prices;
 mod programs;
 mod proof_checker;
 mod records;
 mod resolver;
 mod sender;
+mod statement;
 
 pub use answer::{Answer, code_text, is_in_block, matches_header, message_for, outcome_of};
 pub use any_node::{ReadFailure, from_any_node};
@@ -50,6 +52,7 @@ pub use pictures::{
     get_picture_reports, get_picture_transactions, get_pictures, open_until, pictures_with,
     waiting_by_prefix,
 };
+pub use prices::{Prices, get_prices};
 pub use programs::{
     PROGRAM_FAILED_CODE, get_program, get_program_at, get_programs, get_receipt, program_failure,
     query_program,
@@ -57,6 +60,7 @@ pub use programs::{
 pub use proof_checker::{ProofChecker, light_block, light_block_or_later};
 pub use records::{SpaceRecords, get_records};
 pub use sender::{Options, Progress, Sender};
+pub use statement::{ProvenParts, STATEMENT_LINES_MAX, Statement, StatementLine, get_statement};
 
 #[cfg(test)]
 mod tests;

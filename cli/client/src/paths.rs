@@ -1,7 +1,7 @@
 //! Builds the paths of requests to a node's HTTP API from the templates in [`api_types::paths`].
 
 use api_types::paths::{
-    ACCOUNT, ACCOUNT_HISTORY, BLOCK, CHUNK, LIGHT, LOG, PICTURE, PICTURE_BODIES,
+    ACCOUNT, ACCOUNT_HISTORY, ACCOUNT_MOVEMENTS, BLOCK, CHUNK, LIGHT, LOG, PICTURE, PICTURE_BODIES,
     PICTURE_TRANSACTIONS, PROGRAM_QUERY, RECORD, RECORD_HISTORY, RECORD_RANGE, RECORDS, ROOT,
     SNAPSHOT, SPACE, SPACE_HISTORY, STATE_ENTRIES, STATE_PARTS, TRANSACTION,
 };
@@ -22,6 +22,10 @@ pub fn account(address: &dyn Display) -> String {
 
 pub fn account_history(address: &dyn Display) -> String {
     fill(ACCOUNT_HISTORY, &[address])
+}
+
+pub fn account_movements(address: &dyn Display) -> String {
+    fill(ACCOUNT_MOVEMENTS, &[address])
 }
 
 pub fn space_history(name: &str) -> String {

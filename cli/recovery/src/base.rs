@@ -2,7 +2,7 @@
 
 use crate::{
     error::{not_found, not_verified},
-    sources::{BaseCandidate, CandidateState, Sources},
+    sources::{BaseCandidate, Sources},
     trust::invalid_snapshot,
 };
 use client::Result;
@@ -74,10 +74,7 @@ impl ChainTip {
 
     fn of_snapshot(candidate: &BaseCandidate) -> Replayed<Self> {
         let header = candidate.manifest.header();
-        let tree = match &candidate.state {
-            CandidateState::Loaded(tree) => tree.clone(),
-            CandidateState::InFolder(inspector) => inspector.load(&candidate.manifest)?,
-        };
+        let tree = candidate.tree()?;
         let state = match header.protocol_version {
             LEGACY => ReplayState::Legacy(LegacyState::new(header.height, tree)),
             _ => ReplayState::Current(State::after(header, tree)?),

@@ -46,7 +46,8 @@ pub fn seekable(path: &Path) -> Result<File> {
     open().map_err(|error| io_error("cannot open", path, &error))
 }
 
-fn name(path: &Path) -> String {
+/// A file in a message.
+pub fn name(path: &Path) -> String {
     match is_stdin(path) {
         true => "standard input".to_owned(),
         false => path.display().to_string(),

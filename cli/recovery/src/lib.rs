@@ -37,7 +37,6 @@ pub mod export;
 #[cfg(test)]
 mod fixtures;
 pub mod gaps;
-mod heights;
 pub mod input;
 pub mod loaded_archive;
 pub mod location;
@@ -63,6 +62,7 @@ pub mod supplement;
 pub mod trust;
 pub mod undone;
 pub mod waiting_outcome;
+pub mod walk;
 pub mod workspace;
 
 use ledger::{state::legacy::StoredGenesis, units::Height};

@@ -9,7 +9,6 @@ use crate::{
     block_follower::stored_header,
     blocks::{check_alone, fetch_header_or_later, fetch_page, from_any_unless_pruned},
     gaps::BlockGap,
-    heights::{Heights, merged, within, without},
     objects::{BucketSnapshot, manifests},
     place::BackupPlace,
     segments::{self, BlockSegment, OlderRecord},
@@ -18,6 +17,7 @@ use crate::{
 use client::{Client, Error, Result, api, light_block, paths};
 use ledger::{
     hash::{BlockHash, ChainId},
+    heights::{Heights, merged, within, without},
     light::HeaderPath,
     units::Height,
 };

@@ -30,7 +30,7 @@ pub fn refuse(node: &Client) -> Result {
     match fetch_page::<CommittedBlock>(node, &paths::log(&next)) {
         Err(failure) if failure.code == "not_found" => {
             let message = format!(
-                "{} runs an older program, which cannot serve a backup",
+                "{} runs an older program, which cannot send whole blocks",
                 node.name()
             );
             Err(

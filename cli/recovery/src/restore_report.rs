@@ -214,6 +214,7 @@ fn lapsed_approvals(recovery: &Recovery, new: &[PublicKey]) -> Result<Vec<Lapsed
     let stays = |validator: &Address| new.iter().any(|key| key.address() == *validator);
     let unreadable = |error| invalid_snapshot("an approval", &error);
     let open = state.tree().subtree(&Key::approvals_subtree());
+    let open = open.map(|subtree| subtree.view());
     for entry in open.iter().flat_map(|subtree| subtree.iter()) {
         let change = match codec::decode_first(entry.key).map_err(unreadable)? {
             Key::Approvals(Proposal::Validator { public_key, power }) => {

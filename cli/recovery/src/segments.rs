@@ -2,9 +2,11 @@
 //! [`Section`]s, each after its validators. `older/FROM-TO` has the same for blocks that were added
 //! later, from before the backup's start or from its gaps.
 
-use crate::{heights::Heights, place::BackupPlace, trust::invalid_snapshot};
+use crate::{place::BackupPlace, trust::invalid_snapshot};
 use client::Result;
-use ledger::{block::CommittedBlock, codec::ENCODED_BYTES_MAX, store::frames, units::Height};
+use ledger::{
+    block::CommittedBlock, codec::ENCODED_BYTES_MAX, heights::Heights, store::frames, units::Height,
+};
 use node::past::KnownValidators;
 use serde::{Deserialize, Serialize};
 use snapshot::archive::Section;

@@ -2,9 +2,17 @@
 
 mod numbers;
 
-use crate::{commands::Command, failure::Failure, nodes::context::Context, output::Output};
+use crate::{
+    commands::Command,
+    failure::{Exit, Failure},
+    nodes::context::Context,
+    output::Output,
+    testnet::create::MemorySize,
+};
 use clap::{CommandFactory, FromArgMatches, Parser};
 use client::CaFile;
+use ledger::store::scratch::ScratchError;
+use node::config::StateSettings;
 use std::{
     convert::Infallible,
     ffi::OsString,
@@ -49,6 +57,10 @@ pub struct Cli {
     #[arg(long, global = true, help_heading = GLOBAL_OPTIONS)]
     pub json: bool,
 
+    /// Print a list as CSV
+    #[arg(long, global = true, conflicts_with = "json", help_heading = GLOBAL_OPTIONS)]
+    pub csv: bool,
+
     /// Folder of a testnet or a node, or one with remotes and keys [default: ./testnet]
     #[arg(long, global = true, env = "TINTYPE_DIR", value_name = "DIR", hide_env_values = true, help_heading = GLOBAL_OPTIONS)]
     pub dir: Option<PathBuf>,
@@ -61,8 +73,19 @@ pub struct Cli {
     #[arg(long, global = true, env = "TINTYPE_CA_FILE", value_name = "FILE", hide_env_values = true, help_heading = GLOBAL_OPTIONS)]
     pub ca_file: Option<OsString>,
 
+    /// Memory for a state that the command loads, such as 2GiB; the rest goes to TMPDIR or /var/tmp [default: half of the machine's]
+    #[arg(long, global = true, value_name = "SIZE", allow_negative_numbers = true, help_heading = GLOBAL_OPTIONS)]
+    pub state_memory: Option<MemorySize>,
+
     #[command(subcommand)]
     pub command: Command,
+}
+
+fn end_without_scratch(error: &ScratchError) -> ! {
+    let failure = Failure::failed(error.code(), error.to_string())
+        .help("allow more memory with --state-memory, or name another folder in TMPDIR");
+    Output::new(std::env::args().any(|argument| argument == "--json")).failure(&failure);
+    std::process::exit(i32::from(Exit::Failed as u8))
 }
 
 impl Cli {
@@ -105,9 +128,37 @@ impl Cli {
         Ok(())
     }
 
+    /// Keeps the states of this process within `--state-memory`. A node has a setting instead,
+    /// which the option overrides.
+    pub fn apply_state_memory(&self, context: &Context) {
+        let settings = StateSettings::with_memory(self.state_memory.map(|size| size.0));
+        if let Some(warning) = settings.warning() {
+            context.out.note(&format!("warning: {warning}"));
+        }
+        if !matches!(self.command, Command::Node(_)) {
+            // On many systems, `/tmp` is in memory.
+            let on_disk = std::env::var_os("TMPDIR").filter(|dir| !dir.is_empty());
+            let on_disk = on_disk.map_or_else(|| "/var/tmp".into(), PathBuf::from);
+            settings.apply_to_process(&on_disk, end_without_scratch);
+        } else if settings.memory.is_some() {
+            settings.apply_to_process(&context.dir, end_without_scratch);
+        }
+    }
+
+    pub fn check_csv(&self) -> Result<(), Failure> {
+        match self.csv && (self.json || self.command.csv_list().is_none()) {
+            true => Err(Failure::usage(
+                "--csv works only for a command that prints a list, and not with --json or --dry-run",
+            )
+            .help("remove --csv")),
+            false => Ok(()),
+        }
+    }
+
     pub fn context(&self) -> Context {
         Context {
-            out: Output::new(self.json),
+            out: Output::new(self.json)
+                .with_csv(self.command.csv_list().filter(|_| self.csv && !self.json)),
             dir: self.dir.clone().unwrap_or_else(|| DEFAULT_DIR.into()),
             dir_given: self.dir.is_some(),
             nodes: self.node.clone(),

@@ -35,6 +35,8 @@ pub struct Tracker {
     accounts: Vec<Progress>,
     latencies_us: Mutex<Vec<u64>>,
     last_commit_us: AtomicU64,
+    /// How many blocks were recorded.
+    blocks: AtomicU64,
     rejected: Mutex<HashMap<String, u64>>,
 }
 
@@ -74,6 +76,7 @@ impl Tracker {
             accounts: progress,
             latencies_us: Mutex::new(Vec::new()),
             last_commit_us: AtomicU64::new(0),
+            blocks: AtomicU64::new(0),
             rejected: Mutex::new(HashMap::new()),
         }
     }
@@ -96,6 +99,7 @@ impl Tracker {
             latencies.push(now.saturating_sub(sent.saturating_sub(1)));
             self.last_commit_us.store(now, Ordering::Relaxed);
         }
+        self.blocks.fetch_add(1, Ordering::Release);
     }
 
     /// Transactions that were accepted, but not committed yet.
@@ -202,6 +206,7 @@ pub fn run(clients: &[Client], accounts: &[Account], tracker: &Tracker, plan: Pl
                 tracker,
                 start_us,
                 cursor: 0,
+                full_at: None,
             };
             let schedule = plan.rate.map(|rate| Schedule {
                 rate,
@@ -235,6 +240,9 @@ struct Worker<'a> {
     tracker: &'a Tracker,
     start_us: u64,
     cursor: usize,
+    /// The number of blocks when no account had room. Searching thousands of them again and again
+    /// would take a third of the processor from the nodes.
+    full_at: Option<u64>,
 }
 
 impl Worker<'_> {
@@ -254,6 +262,10 @@ impl Worker<'_> {
 
     /// As many transactions as the accounts may have in flight, taken from all accounts in turn.
     fn closed_loop_batch(&mut self) -> Vec<(usize, usize)> {
+        let blocks = Some(self.tracker.blocks.load(Ordering::Acquire));
+        if self.full_at == blocks {
+            return Vec::new();
+        }
         let mut batch = Vec::with_capacity(REQUEST_TRANSACTIONS_MAX);
         let now = self.tracker.now_us();
         let in_flight_max = in_flight_max(self.tracker.accounts.len());
@@ -267,6 +279,7 @@ impl Worker<'_> {
                 batch.push((self.cursor, queue.take_next(now)));
             }
         }
+        self.full_at = blocks.filter(|_| batch.is_empty());
         batch
     }
 

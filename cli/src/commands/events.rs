@@ -11,7 +11,7 @@ use crate::{
 use clap::Args;
 use client::{
     Follower, WENT_BACK_CODE,
-    api::{Alarm, Event, EventPosition, ExtendedBlockEvent, Receipt},
+    api::{Alarm, Event, EventPosition, ExtendedBlockEvent, MovementsById, Receipt},
 };
 use ledger::{meaning::Role, text::parse_number, units::Height};
 use serde_json::{Value, json};
@@ -70,7 +70,7 @@ pub fn run(context: &Context, args: &EventsArgs) -> Result {
         }
         nodes.clone()
     };
-    let mut show = |event: Event, receipts: Vec<Receipt>| {
+    let mut show = |event: Event, receipts: Vec<Receipt>, movements: MovementsById| {
         if let Event::Alarm(alarm) = &event
             && alarm.alarm == Alarm::BLOCKS_UNDONE
             && out.is_json()
@@ -78,7 +78,7 @@ pub fn run(context: &Context, args: &EventsArgs) -> Result {
             // Scripts pass over the lines that are no blocks.
             out.note(&format!("warning: {}", visible(&alarm.message)));
         }
-        out.result(&document(&event, &receipts), || {
+        out.result(&document(&event, &receipts, &movements), || {
             text(&event, &receipts, &names)
         });
         match out.is_stdout_closed() {
@@ -86,12 +86,12 @@ pub fn run(context: &Context, args: &EventsArgs) -> Result {
             false => ControlFlow::Continue(()),
         }
     };
-    let mut followed = follower.run_with_receipts(&mut running, &mut show);
+    let mut followed = follower.run_with_movements(&mut running, &mut show);
     if matches!(&followed, Err(e) if e.code == "bad_request" && e.message.contains("`failed`")) {
         out.note(NO_FAILED_CALLS);
         followed = follower
             .failed_calls(false)
-            .run_with_receipts(&mut running, &mut show);
+            .run_with_movements(&mut running, &mut show);
     }
     Ok(followed.map_err(|error| match &*error.code {
         WENT_BACK_CODE => error.help(
@@ -102,9 +102,13 @@ pub fn run(context: &Context, args: &EventsArgs) -> Result {
 }
 
 /// The event with the fields `id` and `kind`. Its `transactions` are ids.
-fn document(event: &Event, receipts: &[Receipt]) -> Value {
+fn document(event: &Event, receipts: &[Receipt], movements: &MovementsById) -> Value {
     let mut document = match event {
-        Event::Block(block) => json!(ExtendedBlockEvent::of(block.clone(), receipts.to_vec())),
+        Event::Block(block) => {
+            let mut block = ExtendedBlockEvent::of(block.clone(), receipts.to_vec());
+            movements.add_to(block.facts.details.as_deref_mut().unwrap_or_default());
+            json!(block)
+        }
         other => json!(other),
     };
     if let Some(fields) = document.as_object_mut() {

@@ -1,6 +1,6 @@
 //! `tintype genesis`: creates a chain's genesis file from the keys of several nodes.
 
-use super::{init::NodeIdentity, review::confirm_hex};
+use super::{accounts_file, init::NodeIdentity, review::confirm_hex};
 use crate::{
     failure::{Failure, Result},
     names::{
@@ -43,6 +43,9 @@ pub struct GenesisArgs {
     /// Account with an initial balance (repeatable)
     #[arg(long = "account", value_name = "NAME=ADDRESS=BALANCE")]
     pub accounts: Vec<String>,
+    /// More accounts: CSV, TSV, JSON or JSON Lines with the columns `address`, `balance` and optionally `name`
+    #[arg(long, value_name = "FILE")]
+    pub accounts_file: Option<PathBuf>,
     /// Number of blocks between snapshots
     #[arg(long, value_name = "BLOCKS")]
     pub snapshot_interval: Option<u64>,
@@ -68,11 +71,20 @@ pub fn run(context: &Context, args: &GenesisArgs) -> Result {
         .iter()
         .map(|text| validator(text, &mut typed))
         .collect::<Result<_>>()?;
-    let accounts: Vec<GenesisAccount> = args
+    let mut accounts: Vec<GenesisAccount> = args
         .accounts
         .iter()
         .map(|text| account(text, &mut typed))
         .collect::<Result<_>>()?;
+    let is_taken = |name: &str| {
+        validators.iter().any(|v| v.name == name) || accounts.iter().any(|a| a.name == name)
+    };
+    let listed = args
+        .accounts_file
+        .as_ref()
+        .map(|file| accounts_file::read(file, &names, &is_taken));
+    let (listed, has_hex) = listed.transpose()?.unwrap_or_default();
+    accounts.extend(listed);
     refuse_mixed_up(&validators, &accounts)?;
     let mut parameters = Parameters::default();
     if let Some(interval) = args.snapshot_interval {
@@ -103,7 +115,7 @@ pub fn run(context: &Context, args: &GenesisArgs) -> Result {
     }
     let keys = genesis.validators.iter().map(|v| &v.public_key.0);
     let mut all = keys.chain(genesis.accounts.iter().map(|a| &a.address.0));
-    if !args.yes && all.any(|bytes| typed.is_unchecked(bytes)) {
+    if !args.yes && (has_hex || all.any(|bytes| typed.is_unchecked(bytes))) {
         confirm_hex(context)?;
     }
     // The output is the most likely to fail, and then no folder must have a genesis.

@@ -1,9 +1,11 @@
 //! The commands, one file or folder each.
 
+mod accounts_file;
 pub mod approvals;
 pub mod backup;
 pub mod bench;
 mod changes;
+mod csv_lists;
 pub mod demo;
 pub mod diff;
 pub mod doctor;
@@ -14,6 +16,7 @@ pub mod init;
 pub mod keys;
 pub mod manual;
 pub mod migrate;
+pub mod mirror;
 mod module_file;
 pub mod node;
 pub mod parameter;
@@ -44,6 +47,7 @@ use init::InitArgs;
 use keys::KeysCommand;
 use manual::{CompletionsArgs, ManArgs};
 use migrate::MigrateArgs;
+use mirror::MirrorArgs;
 use node::NodeArgs;
 use picture::PictureCommand;
 use program::ProgramCommand;
@@ -105,6 +109,8 @@ Examples:
   tintype tx put notes greeting bye --if-version 1
   tintype tx put notes picture --value-file picture.png
   tintype tx transfer alice bob 5 --dry-run  # what it would do
+  tintype tx pay payouts.csv --label march   # each row once, however often it is run
+  tintype tx import people people.csv --key-column id --label first
   tintype tx batch operations.json           # several operations, all or none
   tintype tx validator add node4
   tintype tx validator replace node3 node5   # one change for both
@@ -120,6 +126,7 @@ Examples:
   tintype query space notes --all            # all of its records, proven complete
   tintype query space log --prefix sensor1/ --reverse --limit 10
   tintype query accounts
+  tintype query statement alice --since 2026-03 --until 2026-03 --csv
   tintype query history alice                # what it sent and received, newest first
   tintype query history --space notes --key greeting
   tintype query tx 1f0c9a7b                  # by the first 8 or more digits of the id
@@ -187,6 +194,14 @@ Examples:
   tintype backup s3://backups/tintype --every 10000 --keep 10
   tintype backup verify backups              # rehearse a restore")]
     Backup(BackupArgs),
+    /// Copy a chain into SQLite or PostgreSQL as it grows, until Ctrl-C
+    #[command(after_help = "\
+Examples:
+  tintype mirror ledger.sqlite
+  tintype mirror postgres://tintype@localhost/ledger
+  tintype mirror ledger.sqlite --once --from backups
+  tintype mirror verify ledger.sqlite        # compare it with the certified chain")]
+    Mirror(MirrorArgs),
     /// Start a new network from an archive, a backup or node folders, with pending transactions
     #[command(after_help = "\
 Examples:
@@ -325,6 +340,7 @@ pub fn run(context: &Context, command: Command, program: fn() -> clap::Command) 
         Command::Picture(command) => picture::run(context, &command),
         Command::Restore(args) => restore::run(context, &args),
         Command::Backup(args) => backup::run(context, &args),
+        Command::Mirror(args) => mirror::run(context, &args),
         Command::Migrate(args) => migrate::run(context, &args),
         Command::Verify(command) => verify::run(context, &command),
         Command::Diff(args) => diff::run(context, &args),

@@ -3,7 +3,7 @@
 use crate::{
     failure::{Failure, Result},
     output::Output,
-    testnet::create::KeepArgs,
+    testnet::create::{KeepArgs, MemoryArgs},
 };
 use clap::{
     Args,
@@ -46,6 +46,8 @@ pub struct SettingsArgs {
     log_format: Option<LogFormat>,
     #[command(flatten)]
     keep: KeepArgs,
+    #[command(flatten)]
+    pub memory: MemoryArgs,
 }
 
 /// The configuration of a node on a host of its own, before any option.
@@ -56,6 +58,16 @@ pub fn host_config(name: &str) -> Config {
 }
 
 impl SettingsArgs {
+    /// Whether an option is given that means nothing for a testnet.
+    pub fn are_for_one_node(&self) -> bool {
+        let memory = self.memory;
+        *self
+            != Self {
+                memory,
+                ..Self::default()
+            }
+    }
+
     /// `config` with the given options. A list that is given replaces the whole list.
     ///
     /// # Errors
@@ -77,6 +89,7 @@ impl SettingsArgs {
         let (keep, ledger) = (self.keep.retention(out), &mut config.ledger);
         ledger.keep_bytes = keep.keep_bytes.or(ledger.keep_bytes);
         ledger.keep_blocks = keep.keep_blocks.or(ledger.keep_blocks);
+        config.state = self.memory.over(config.state);
         let checked = config.check(Path::new("tintype.toml"));
         checked.map(|()| config).map_err(option_failure)
     }

@@ -9,6 +9,7 @@ use crate::{
     failure::{Exit, Failure, Result},
     testnet::{Member, Testnet, create::IMPERSONATOR, looks_like_address},
 };
+use books::bulk::KnownAccounts;
 use ledger::{
     hash::Address,
     hash_prefix::PREFIX_DIGITS_MIN,
@@ -29,6 +30,9 @@ pub const DEFAULT_SENDER: &str = "alice";
 
 /// As many characters of an address as tell it from others in a table.
 const SHORT_ADDRESS_CHARS: usize = 14;
+
+/// A genesis can name thousands of accounts.
+const NAMES_SHOWN_MAX: usize = 40;
 
 /// Who signs a transaction.
 pub struct Signer {
@@ -264,7 +268,7 @@ impl Names {
                 [] => "use a whole address".into(),
                 names => format!(
                     "use a whole address, or one of these names: {}",
-                    names.join(", ")
+                    names[..names.len().min(NAMES_SHOWN_MAX)].join(", ")
                 ),
             });
             Failure::not_found(format!("no account named {:?}", concealed(text))).help(help)
@@ -331,11 +335,43 @@ impl Names {
         known.get(address).cloned()
     }
 
+    /// What the rows of a file are compared with. Resolving each row like an argument would read all
+    /// files again.
+    pub fn known_accounts(&self, signer: Option<&SecretKey>) -> Result<KnownAccounts> {
+        let mut names = self.addresses()?;
+        // Such a name may have passed to another key.
+        if let Ok(genesis) = self.testnet.genesis() {
+            for validator in genesis.validators {
+                let is_stale =
+                    |address: &Address| self.is_genesis_validator(&validator.name, address);
+                if names.get(&validator.name).is_some_and(is_stale) {
+                    names.remove(&validator.name);
+                }
+            }
+        }
+        let members = self
+            .testnet
+            .members()?
+            .into_iter()
+            .map(|member| member.name);
+        let local = members
+            .chain(self.client_keys()?)
+            .filter_map(|name| self.secret(&name).ok());
+        let keys = local
+            .chain(self.own_key().ok().flatten())
+            .chain(signer.cloned());
+        Ok(KnownAccounts::new(names, &Vec::from_iter(keys)))
+    }
+
     /// All names and their addresses. Unreadable keys are skipped here; using one reports the error.
     fn addresses(&self) -> Result<BTreeMap<String, Address>> {
         let mut known = BTreeMap::new();
         if let Ok(genesis) = self.testnet.genesis() {
-            known.extend(genesis.accounts.into_iter().map(|a| (a.name, a.address)));
+            // An account from a file without names is named by its address.
+            let named = genesis.accounts.into_iter();
+            let named =
+                named.filter(|a| !a.name.starts_with("tt1") || a.name != a.address.to_bech32());
+            known.extend(named.map(|a| (a.name, a.address)));
             let validators = genesis.validators.into_iter();
             known.extend(validators.map(|v| (v.name, v.public_key.address())));
         }

@@ -22,14 +22,7 @@ const WORK: &str = "transaction";
 /// `wrong_chain` if the folder has the genesis or the remotes of another chain: the keys there are for that chain.
 pub fn sender(client: &Client, context: &Context) -> Result<Sender> {
     let dir = &context.dir;
-    let nodes = match context.nodes.len() {
-        0 | 1 => stand_ins(client, known_nodes(dir).unwrap_or_default()),
-        _ => context.selection()?.nodes,
-    };
-    let running = nodes.iter().flat_map(KnownNode::client);
-    let others: Vec<Client> = running
-        .map(|other| other.with_deadline(client.deadline()))
-        .collect();
+    let others = other_nodes(client, context)?;
     let expected = chain_of(dir).ok().flatten();
     let sender = match Sender::new(client) {
         // The node has died since it was chosen.
@@ -59,6 +52,18 @@ pub fn sender(client: &Client, context: &Context) -> Result<Sender> {
             interrupt::clear_unfinished(WORK);
         }
     }))
+}
+
+/// The nodes that a transaction may be sent through if that of `client` dies.
+pub fn other_nodes(client: &Client, context: &Context) -> Result<Vec<Client>> {
+    let nodes = match context.nodes.len() {
+        0 | 1 => stand_ins(client, known_nodes(&context.dir).unwrap_or_default()),
+        _ => context.selection()?.nodes,
+    };
+    let running = nodes.iter().flat_map(KnownNode::client);
+    Ok(running
+        .map(|other| other.with_deadline(client.deadline()))
+        .collect())
 }
 
 /// The folder's nodes and remotes, if `client` is one of them. A node elsewhere may belong to a copy

@@ -1,10 +1,13 @@
 //! Printing. Results go to standard output, as text or as one JSON document. Messages for people go to standard error. It is no error if
 //! the reader of standard output goes away, as in `| head`.
 
+mod csv;
 pub mod interrupt;
 pub(crate) mod observer;
 pub mod table;
 pub(crate) mod version;
+
+pub use csv::CsvList;
 
 use self::table::visible;
 use crate::failure::Failure;
@@ -29,11 +32,22 @@ static WRITE_ERROR: OnceLock<io::Error> = OnceLock::new();
 #[derive(Clone, Copy, Debug)]
 pub struct Output {
     json: bool,
+    csv: Option<CsvList>,
 }
 
 impl Output {
     pub const fn new(json: bool) -> Self {
-        Self { json }
+        Self { json, csv: None }
+    }
+
+    /// Prints only this list of a result, as CSV.
+    #[must_use]
+    pub const fn with_csv(self, csv: Option<CsvList>) -> Self {
+        Self { csv, ..self }
+    }
+
+    pub const fn csv(self) -> Option<CsvList> {
+        self.csv
     }
 
     pub const fn is_json(self) -> bool {
@@ -53,18 +67,31 @@ impl Output {
 
     /// Prints a result: `document` with `--json`, otherwise `text`.
     pub fn result<T: Serialize + ?Sized>(self, document: &T, text: impl FnOnce() -> String) {
-        if self.json {
+        if self.json || self.csv.is_some() {
             self.document(document);
         } else {
             self.text(&text());
         }
     }
 
+    /// Prints a result that is written piece by piece. Ctrl-C may cut it short.
+    pub fn stream(self, write: &mut dyn FnMut(&mut dyn Write) -> io::Result<()>) {
+        let mut to = while_printing(|| io::BufWriter::new(io::stdout()));
+        note_write_error(write(&mut to).and_then(|()| to.flush()));
+    }
+
     /// Prints one JSON document on its own line.
     pub fn document<T: Serialize + ?Sized>(self, document: &T) {
         match serde_json::to_string(document) {
-            Ok(text) => to_stdout(&text),
+            Ok(text) => self.print_json(&text),
             Err(e) => self.note(&format!("cannot write the result as JSON: {e}")),
+        }
+    }
+
+    fn print_json(self, document: &str) {
+        match self.csv {
+            Some(list) => note_write_error(list.print(self, document)),
+            None => to_stdout(document),
         }
     }
 
@@ -196,7 +223,11 @@ fn to_stdout(text: &str) {
 }
 
 fn writeln_to_stdout(text: &str) {
-    if let Err(error) = writeln!(io::stdout().lock(), "{text}")
+    note_write_error(writeln!(io::stdout().lock(), "{text}"));
+}
+
+fn note_write_error(written: io::Result<()>) {
+    if let Err(error) = written
         && error.kind() != io::ErrorKind::BrokenPipe
     {
         WRITE_ERROR.get_or_init(|| error);

@@ -51,7 +51,7 @@ pub struct SavedTestnet {
 }
 
 /// The files and folders that belong to a copy.
-fn data(dir: &NodeDir) -> [PathBuf; 13] {
+fn data(dir: &NodeDir) -> [PathBuf; 14] {
     [
         dir.ledger(),
         dir.wal(),
@@ -62,6 +62,7 @@ fn data(dir: &NodeDir) -> [PathBuf; 13] {
         dir.first_state(),
         dir.index(),
         dir.history(),
+        dir.movements(),
         dir.snapshots(),
         dir.evidence(),
         dir.evidence_heights(),

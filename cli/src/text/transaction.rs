@@ -1,8 +1,11 @@
 //! The outcome of a transaction, as text for people.
 
-use crate::output::table::{fields, grouped};
+use crate::{
+    names::Names,
+    output::table::{fields, grouped},
+};
 use client::api::{
-    ProgramEvent, Receipt, TransactionAnswer, TransactionFacts, TransactionStatusKind,
+    Movement, ProgramEvent, Receipt, TransactionAnswer, TransactionFacts, TransactionStatusKind,
 };
 use serde_json::{Value, json};
 
@@ -38,6 +41,37 @@ pub fn receipt_pairs(receipt: &Receipt) -> Vec<(&'static str, String)> {
     pairs.push(("fuel", grouped(receipt.fuel)));
     pairs.extend((receipt.fee.0 > 0).then(|| ("fee", grouped(receipt.fee.0))));
     pairs
+}
+
+/// The movements of a transaction, as names and values.
+pub fn movement_pairs(
+    movements: Option<&[Movement]>,
+    names: &Names,
+) -> Vec<(&'static str, String)> {
+    let text = |movement: &Movement| {
+        let side = |word, account: Option<_>| {
+            account.map(|account| format!(" {word} {}", names.show(&account)))
+        };
+        let sides: String = [side("from", movement.from), side("to", movement.to)]
+            .into_iter()
+            .flatten()
+            .collect();
+        (
+            "movement",
+            format!("{} of {}{sides}", movement.kind, grouped(movement.amount.0)),
+        )
+    };
+    movements.into_iter().flatten().map(text).collect()
+}
+
+/// A change of a balance, with its sign.
+pub fn signed_text(change: i128) -> String {
+    let size = u64::try_from(change.unsigned_abs())
+        .map_or_else(|_| change.unsigned_abs().to_string(), grouped);
+    format!(
+        "{}{size}",
+        ["-", "", "+"][usize::from(change >= 0) + usize::from(change > 0)]
+    )
 }
 
 /// `data` gives the JSON text of the event at an index.

@@ -128,7 +128,7 @@ pub struct Generated {
 impl Generated {
     /// The name of the space with these records.
     pub const SPACE: &str = "generated";
-    /// The most records that a genesis may generate. They take about 20 GB of memory.
+    /// The most records that a genesis may generate. They take about 30 GB, in memory or on disk.
     pub const COUNT_MAX: u64 = 100_000_000;
 
     /// `count` records from seed 0. They have the same keys in every chain.

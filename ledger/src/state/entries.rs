@@ -40,7 +40,7 @@ pub enum Key {
 pub const KEY_BYTES_MAX: usize = 1 << 10;
 
 /// The number of leading bits that the places of all records of a space share: 8 for the kind and 56 of the space's hash.
-const SPACE_BITS: u16 = 64;
+pub(super) const SPACE_BITS: u16 = 64;
 
 impl Key {
     const APPROVALS: u8 = 2;

@@ -9,10 +9,11 @@
 //! ```
 
 use super::{
-    entries::{KEY_BYTES_MAX, Key},
-    tree::{EntryRef, Subtree, Tree},
+    entries::{KEY_BYTES_MAX, Key, SPACE_BITS, record_subtree},
+    tree::{EntryRef, Place, Prefix, Subtree, Tree},
 };
-use crate::codec;
+use crate::{codec, sorting};
+use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, ops::Bound};
 
 /// The keys that have a prefix and lie between two keys, which both belong to the range.
@@ -48,11 +49,74 @@ impl KeyRange {
         self
     }
 
+    /// The key at which a list begins to look. `None` is above all keys.
+    pub fn start(&self) -> Option<Vec<u8>> {
+        match self.reverse {
+            true => self.to.clone().into_iter().chain(self.after_prefix()).min(),
+            false => Some(
+                self.from
+                    .clone()
+                    .unwrap_or_default()
+                    .max(self.prefix.clone()),
+            ),
+        }
+    }
+
     /// The lowest key after all that have the prefix.
     fn after_prefix(&self) -> Option<Vec<u8>> {
         let last = self.prefix.iter().rposition(|byte| *byte < u8::MAX)?;
         Some([&self.prefix[..last], &[self.prefix[last] + 1]].concat())
     }
+}
+
+/// The bytes with which the places of all records of a space begin.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct SpaceId([u8; 8]);
+
+impl SpaceId {
+    pub fn of(space: &str) -> Self {
+        Self(record_subtree(space))
+    }
+}
+
+/// The records of each space that takes at least this much memory, the largest first. This reads
+/// only nodes that are so large.
+pub fn large_spaces(state: &Tree, memory_bytes_min: u64) -> Vec<(SpaceId, Tree)> {
+    let records = Prefix::of(&Place([Key::RECORD; 32]), 8);
+    let (mut open, mut spaces) = (Vec::from_iter(state.subtree(&records)), Vec::new());
+    while let Some(subtree) = open.pop() {
+        if subtree.totals().memory_bytes() < memory_bytes_min {
+            continue;
+        }
+        let prefix = subtree.prefix();
+        match prefix.bits().0.first_chunk() {
+            Some(id) if prefix.bit_count() >= SPACE_BITS => {
+                spaces.push((SpaceId(*id), Tree::from(subtree)));
+            }
+            _ => open.extend(subtree.children().into_iter().flat_map(<[_; 2]>::from)),
+        }
+    }
+    let bytes = |(_, records): &(SpaceId, Tree)| records.totals().memory_bytes();
+    sorting::by(&mut spaces, |a, b| bytes(b).cmp(&bytes(a)));
+    spaces
+}
+
+/// The keys that only one of two versions of a space has, and for each whether that is `new`. They
+/// come in small groups, so this keeps to any budget.
+pub fn changed_keys(
+    old: &Tree,
+    new: &Tree,
+) -> impl Iterator<Item = Vec<(Box<[u8]>, bool)>> + use<> {
+    old.differing_parts(new).map(|(old, new)| {
+        let changes = old.changes(&new).filter_map(|difference| {
+            let entry = difference.old.xor(difference.new)?;
+            match codec::decode_unchecked(entry.key, KEY_BYTES_MAX) {
+                Ok(Key::Record { key, .. }) => Some((key.into(), difference.new.is_some())),
+                _ => None,
+            }
+        });
+        changes.collect()
+    })
 }
 
 /// The sorted keys of one version of a space. It keeps that version in memory.

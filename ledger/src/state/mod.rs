@@ -11,6 +11,7 @@ mod generated;
 pub mod key_order;
 pub mod legacy;
 pub mod places;
+mod prefetch;
 mod read;
 pub mod reserved;
 mod subjects;
@@ -27,7 +28,8 @@ pub use execute::{
 pub use read::UnreadableEntry;
 pub use reserved::ValidatorNames;
 pub use subjects::{
-    block_subjects, failed_calls, is_failed_calls, subjects, subjects_with_receipt,
+    block_subjects, failed_calls, indirect_movements, is_failed_calls, subjects,
+    subjects_with_receipt,
 };
 pub use view::{StateView, ViewError};
 
@@ -50,7 +52,7 @@ use entries::{Account, Entry, Record, Space, ValidatorSets};
 use read::read;
 use reserved::ReservedRecord;
 use std::sync::Arc;
-use tree::{Change, Op, Place, Tree};
+use tree::{Change, Op, Place, StateMemory, Tree};
 
 /// A node that reports waiting transactions may be this many blocks ahead.
 const AHEAD_MAX: u64 = 10;
@@ -67,6 +69,8 @@ pub struct State {
     validators: Arc<ValidatorSets>,
     /// The last snapshot height.
     snapshot_height: Height,
+    /// See [`Self::copied_bytes`].
+    copied_bytes: u64,
 }
 
 /// Why this program cannot use a tree as a state.
@@ -143,6 +147,7 @@ impl State {
             fees: Fees::default(),
             validators,
             snapshot_height: Height::GENESIS,
+            copied_bytes: 0,
         })
     }
 
@@ -177,6 +182,7 @@ impl State {
             fees: Fees::of_record(&(), fees.as_ref())?,
             validators: Arc::new(validators),
             snapshot_height: pictures.map(|p| p.newest.height).unwrap_or_default(),
+            copied_bytes: 0,
         };
         state.given_names()?;
         Ok(state)
@@ -193,6 +199,21 @@ impl State {
 
     pub const fn tree(&self) -> &Tree {
         &self.tree
+    }
+
+    /// The same state. It and all later ones stay within `memory`, whatever their size.
+    #[must_use]
+    pub fn within(&self, memory: &StateMemory) -> Self {
+        let top = self.tree.top().map(|top| memory.within(top));
+        Self {
+            tree: top.map(Tree::from).unwrap_or_default(),
+            ..self.clone()
+        }
+    }
+
+    /// An estimate of the memory that this state does not share with the one before it.
+    pub const fn copied_bytes(&self) -> u64 {
+        self.copied_bytes
     }
 
     pub const fn parameters(&self) -> &Parameters {

@@ -26,16 +26,16 @@ impl State {
 
     /// Whether the account exists, whatever its bytes are.
     pub fn has_account(&self, address: &Address) -> bool {
-        self.tree.get(&Account::key(address).place()).is_some()
+        self.tree.contains(&Account::key(address).place())
     }
 
     /// Decodes every entry. Returns the sum of all balances and deposits, which no transaction
     /// changes.
     pub fn checked_supply(&self) -> Result<u128, UnreadableEntry> {
-        self.tree
-            .iter()
-            .map(|entry| money(entry).map(u128::from))
-            .sum()
+        let of_part = |part: Tree| -> Result<u128, UnreadableEntry> {
+            part.iter().map(|entry| money(entry).map(u128::from)).sum()
+        };
+        self.tree.scan().map(of_part).sum()
     }
 }
 
@@ -89,7 +89,7 @@ fn money(entry: EntryRef<'_>) -> Result<u64, UnreadableEntry> {
 
 pub(super) fn read<E: Entry>(tree: &Tree, name: &E::Name) -> Result<Option<E>, UnreadableEntry> {
     let key = E::key(name);
-    decoded(tree.get(&key.place()), &key)
+    tree.read(&key.place(), |entry| decoded(entry, &key))
 }
 
 /// The names of two spaces can have the same place. Only the key shows which one the entry belongs to.

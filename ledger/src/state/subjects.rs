@@ -3,6 +3,7 @@
 use super::{Outcome, entries::Key};
 use crate::{
     block::CommittedBlock,
+    hash::Address,
     meaning::Meaning,
     program::{
         Action, address_of,
@@ -61,6 +62,12 @@ pub fn failed_calls(program: &str) -> Key {
 /// Whether [`failed_calls`] has made this subject.
 pub fn is_failed_calls(subject: &Key) -> bool {
     matches!(subject, Key::Space(name) if name.len() > SPACE_NAME_BYTES_MAX && name.starts_with(FAILED_CALLS))
+}
+
+/// The subject of the transactions that change an account's balance, but are not about it: they pay
+/// it a fee, or return its deposit. It is no entry of the state either.
+pub fn indirect_movements(account: &Address) -> Key {
+    Key::Space(format!("moved/{account}"))
 }
 
 /// Like [`subjects`], with the accounts that its programs paid and the records that they changed.

@@ -66,6 +66,7 @@ impl State {
             fees: self.fees,
             validators: Arc::new(sets),
             snapshot_height: Height::GENESIS,
+            copied_bytes: 0,
         }
     }
 }

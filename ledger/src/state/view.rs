@@ -48,8 +48,9 @@ impl StateView {
     /// An entry, or `None` if it does not exist.
     pub fn entry<E: Entry>(&self, name: &E::Name) -> Result<Option<E>, ViewError> {
         let key = E::key(name);
-        let entry = self.tree.get(&key.place())?;
-        Ok(decoded(entry, &key)?)
+        Ok(self
+            .tree
+            .read(&key.place(), |entry| decoded(entry, &key))??)
     }
 }
 

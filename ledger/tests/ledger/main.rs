@@ -19,6 +19,7 @@ mod formats;
 mod generated;
 mod machine;
 mod pictures;
+mod places;
 mod programs;
 mod roots;
 mod samples;

@@ -4,13 +4,14 @@
 //! only be written: a client that verifies derives them from the verified bytes, as the node does.
 
 use super::{
-    BlockEvent, ExtendedAnswer, ExtendedBlockEvent, ExtendedDetail, Receipt, TransactionAnswer,
-    TransactionDetail, TransactionStatusKind, programs::exact_json,
+    BlockEvent, ExtendedAnswer, ExtendedBlockEvent, ExtendedDetail, Movement, MovementsById,
+    Receipt, TransactionAnswer, TransactionDetail, TransactionStatusKind, programs::exact_json,
 };
 use ledger::{
     hash::{Address, Hash, TxId},
     keys::PublicKey,
     meaning::{Meaning, Reason, Role},
+    movement::MovementKind,
     program::{Action, Program},
     state::Code,
     transaction::{Operation, Transaction},
@@ -89,6 +90,14 @@ pub struct TransactionFacts {
     /// What its programs did. An answer to `?wait` has it only if one of them failed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub receipt: Option<Receipt>,
+    /// Each change of a balance, in order. No proof covers it. Missing like `role`, and if the node
+    /// has not executed the block with a version that keeps movements.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub movements: Option<Vec<Movement>>,
+    /// What the sender paid for bytes and fuel. Missing like `movements`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
+    pub fee: Option<Amount>,
     /// The last height at which a pending or unknown transaction can be committed.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
@@ -333,4 +342,25 @@ pub struct ErrorFacts {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
     pub last_valid: Option<Height>,
+}
+
+impl TransactionFacts {
+    /// Sets `movements`, and the `fee` that is among them.
+    pub fn set_movements(&mut self, movements: Option<Vec<Movement>>) {
+        let fee = |all: &Vec<Movement>| {
+            let fee = all.iter().rfind(|one| one.is(MovementKind::Fee));
+            fee.map_or(Amount(0), |fee| fee.amount)
+        };
+        (self.fee, self.movements) = (movements.as_ref().map(fee), movements);
+    }
+}
+
+impl MovementsById {
+    /// Gives each transaction its movements.
+    pub fn add_to(&self, details: &mut [ExtendedDetail]) {
+        for detail in details {
+            let its = self.0.get(&detail.base.id).cloned();
+            detail.facts.set_movements(its);
+        }
+    }
 }

@@ -8,6 +8,7 @@ mod events;
 mod facts;
 mod key_range;
 mod lists;
+mod movements;
 mod network;
 mod operations;
 mod past;
@@ -31,6 +32,7 @@ pub use facts::{
 };
 pub use key_range::{ProvenRecord, RecordRange};
 pub use lists::{Accounts, ListedAccount, ListedSpace, SpaceSummary, Spaces};
+pub use movements::{AccountMovements, Movement, MovementsById, PlacedMovement};
 pub use network::{ChartSample, Charts, Network, NetworkNode};
 pub use operations::{History, Operation, RecordKey, TransactionContent, TransactionDetail};
 pub use past::{HeightRange, PastHeights};

@@ -20,6 +20,8 @@ pub const TRANSACTION: &str = "/v1/transactions/{id}";
 pub const ACCOUNTS: &str = "/v1/accounts";
 /// The transactions that an account sent or received.
 pub const ACCOUNT_HISTORY: &str = "/v1/accounts/{address}/transactions";
+/// The changes of an account's balance.
+pub const ACCOUNT_MOVEMENTS: &str = "/v1/accounts/{address}/movements";
 pub const ACCOUNT: &str = "/v1/accounts/{address}";
 /// Lists the spaces, page by page.
 pub const SPACES: &str = "/v1/spaces";

@@ -5,6 +5,7 @@ import { h } from '../lib/element.js';
 import { link, text } from '../lib/routes.js';
 import { count } from '../lib/text.js';
 import { history } from './history.js';
+import { movementsOfAccount } from './movements.js';
 import { card, facts, hash, heading, source, transactions } from './parts.js';
 
 /** @type {View} */
@@ -14,13 +15,16 @@ export const account = {
   async load({ route, chain, local }) {
     const address = text(route.names[0]);
     const found = await chain.client.account(address, { height: route.at });
-    const past = await history.load(chain, { account: found.address }, local, route.at);
-    if (route.at !== undefined) return { found, past, waiting: [] };
+    const [past, movements] = await Promise.all([
+      history.load(chain, { account: found.address }, local, route.at),
+      movementsOfAccount.load(chain, found, local),
+    ]);
+    if (route.at !== undefined) return { found, past, movements, waiting: [] };
     const pending = await chain.client.get(`/v1/transactions?account=${found.address}`);
-    return { found, past, waiting: pending.transactions };
+    return { found, past, movements, waiting: pending.transactions };
   },
 
-  show(context, { found, past, waiting }) {
+  show(context, { found, past, movements, waiting }) {
     const { chain, names, network, route } = context;
     const { address, balance, nonce, entries, deposit } = found;
     const key = network.nodes.find((node) => node.address === address)?.public_key;
@@ -41,6 +45,7 @@ export const account = {
         { class: 'column two-thirds' },
         waiting.length > 0 && card('list', 'Waiting for a block', null, transactions(waiting, names)),
         history.show(context, past, 'What it sent and received'),
+        movementsOfAccount.show(context, address, movements),
       ),
     ];
   },

@@ -6,6 +6,7 @@ import { h } from '../lib/element.js';
 import { text } from '../lib/routes.js';
 import { account, describe, foreign, reason, sentence } from '../lib/sentences.js';
 import { count, shortened } from '../lib/text.js';
+import { movementsOfTransaction } from './movements.js';
 import { block, card, facts, hash, heading, proof, time } from './parts.js';
 
 const JSON_LENGTH_MAX = 2000;
@@ -70,6 +71,7 @@ export const transaction = {
           ),
         ),
       receipt && card('half', 'Receipt', proof(receipt.verified, chain), facts(receiptFacts(receipt))),
+      height && movementsOfTransaction(found.movements, names),
       card(
         'half',
         'Details',

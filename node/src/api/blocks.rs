@@ -10,7 +10,9 @@ use super::{
     },
 };
 use crate::handle::{Backend, BlockName, ReadError, light_block_or_later};
-use ledger::{block::CommittedBlock, state::legacy::transaction_id, units::Height};
+use ledger::{
+    block::CommittedBlock, movement::BlockMovements, state::legacy::transaction_id, units::Height,
+};
 
 #[utoipa::path(get, path = types::paths::BLOCK, tag = "chain", summary = "Show a block",
     params(("name" = String, Path, description = "A height, 8 or more hex digits of a hash, or `latest`", pattern = "^([0-9]+|latest|(0[xX])?[0-9a-fA-F]{8,64})$"), DetailsQuery),
@@ -27,7 +29,7 @@ pub(super) fn block(node: &dyn Backend, call: &Call) -> ApiResult<ExtendedBlock>
     let sent = all.iter().filter(|one| !one.transaction.is_made_by_node());
     facts.sent_transactions = sent.count() as u64;
     let indexes = || Vec::from_iter((0..).take(all.len()));
-    facts.transactions_detail = details.then(|| extended_details(&committed, &indexes()));
+    facts.transactions_detail = details.then(|| extended_details(node, &committed, &indexes()));
     let CommittedBlock {
         block,
         certificate,
@@ -73,12 +75,43 @@ fn with_searched_blocks(node: &dyn Backend, name: &str, error: ApiError) -> ApiE
 }
 
 /// Describes the transactions at these positions in a block, with their facts and receipts.
-pub(super) fn extended_details(block: &CommittedBlock, indexes: &[u32]) -> Vec<ExtendedDetail> {
+pub(super) fn extended_details(
+    node: &dyn Backend,
+    block: &CommittedBlock,
+    indexes: &[u32],
+) -> Vec<ExtendedDetail> {
     let details = indexes.iter().filter_map(|index| detail(block, *index));
-    ExtendedDetail::all(
-        details.collect(),
-        Receipt::all_in(&block.block.transactions, indexes),
-    )
+    let receipts = Receipt::all_in(&block.block.transactions, indexes);
+    let mut details = ExtendedDetail::all(details.collect(), receipts);
+    add_movements(node, block, &mut details);
+    details
+}
+
+/// The movements of a transaction in a block, if the node knows them.
+pub(super) fn movements_of(
+    block: &CommittedBlock,
+    stored: Option<&BlockMovements>,
+    index: u32,
+) -> Option<Vec<types::Movement>> {
+    let (signed, outcome) = (
+        block.block.transactions.get(index as usize)?,
+        block.outcomes.get(index as usize)?,
+    );
+    let all = stored?.of(index, signed, outcome.code);
+    Some(all.into_iter().map(Into::into).collect())
+}
+
+/// Gives the transactions of a block their movements.
+pub(super) fn add_movements(
+    node: &dyn Backend,
+    block: &CommittedBlock,
+    all: &mut [ExtendedDetail],
+) {
+    let stored = node.movements(&block.block.header);
+    for detail in all {
+        let its = movements_of(block, stored.as_ref(), detail.base.index);
+        detail.facts.set_movements(its);
+    }
 }
 
 pub(super) fn detail(block: &CommittedBlock, index: u32) -> Option<TransactionDetail> {

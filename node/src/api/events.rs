@@ -10,6 +10,7 @@
 
 use super::{
     Api,
+    blocks::add_movements,
     blocks::detail,
     error::ApiError,
     extract::{EventsQuery, Query, parameter_bytes},
@@ -80,7 +81,7 @@ impl Filter {
     }
 
     /// The event for a block. `None` if the client did not ask for any of its transactions.
-    fn event(&self, committed: &CommittedBlock) -> Option<ExtendedBlockEvent> {
+    fn event(&self, node: &dyn Backend, committed: &CommittedBlock) -> Option<ExtendedBlockEvent> {
         let (header, all) = (&committed.block.header, &committed.block.transactions);
         let mut selected: Vec<u32> = (0..).take(all.len()).collect();
         if self.has_filter() {
@@ -103,7 +104,11 @@ impl Filter {
             true => Receipt::all_in(all, &selected),
             false => Vec::new(),
         };
-        Some(ExtendedBlockEvent::of(block, receipts))
+        let mut event = ExtendedBlockEvent::of(block, receipts);
+        if let Some(details) = &mut event.facts.details {
+            add_movements(node, committed, details);
+        }
+        Some(event)
     }
 }
 
@@ -337,7 +342,7 @@ async fn read_event(
     let _permit = api.limits.replays.acquire().await;
     let filter = Arc::clone(filter);
     api.read(move |node| {
-        let event = filter.event(&past::block(node, &BlockName::Height(height))?);
+        let event = filter.event(node, &past::block(node, &BlockName::Height(height))?);
         Ok(event.and_then(encode_block))
     })
     .await

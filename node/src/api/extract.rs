@@ -147,6 +147,20 @@ pub(super) struct HistoryQuery {
     pub failed: bool,
 }
 
+/// A page of the movements of a period.
+#[derive(Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(super) struct MovementsQuery {
+    /// The first height, or a time such as `2026-03-01` or `2026-03-01T08:00+02:00`. Times are in
+    /// UTC unless they have an offset. Default: 1.
+    pub since: Option<String>,
+    /// The last height, or a time. All of its month, day or minute is included. Default: the latest.
+    pub until: Option<String>,
+    /// Only movements of older transactions than this: `next` of the previous page.
+    pub before: Option<String>,
+}
+
 /// Which transactions of a picture to send.
 #[derive(Clone, Copy, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]

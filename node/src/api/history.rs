@@ -21,6 +21,8 @@ const TRANSACTIONS_MAX: u64 = 100;
 /// The JSON of a transaction can be
 /// five times as long as its digits, and clients read at most 64 MiB.
 const PAGE_DIGITS_MAX: usize = 8 << 20;
+/// What a movement counts as. Its JSON is at most five times as long, too.
+const MOVEMENT_DIGITS: usize = 40;
 
 /// [`types::History`], with the fields that its released items have no room for.
 #[derive(serde::Serialize)]
@@ -105,7 +107,7 @@ fn history(node: &dyn Backend, subject: &Key, page: &HistoryQuery) -> ApiResult<
 }
 
 /// One page of two histories. It covers the blocks that both cover.
-fn merge(mut page: HistoryPage, other: HistoryPage, limit: usize) -> HistoryPage {
+pub(super) fn merge(mut page: HistoryPage, other: HistoryPage, limit: usize) -> HistoryPage {
     (page.from, page.to) = (page.from.max(other.from), page.to.min(other.to));
     let cut = page.next.max(other.next);
     page.positions.extend(other.positions);
@@ -117,7 +119,7 @@ fn merge(mut page: HistoryPage, other: HistoryPage, limit: usize) -> HistoryPage
     page
 }
 
-fn parse_position(text: &str) -> Result<Position, ApiError> {
+pub(super) fn parse_position(text: &str) -> Result<Position, ApiError> {
     let parse = || {
         let (height, index) = text.split_once('-')?;
         Some(Position {
@@ -141,10 +143,11 @@ fn details(node: &dyn Backend, positions: &[Position]) -> Result<Vec<ExtendedDet
         };
         let block = past::block(node, &BlockName::Height(first.height))?;
         let indexes: Vec<u32> = of_block.iter().map(|at| at.index).collect();
-        for detail in extended_details(&block, &indexes) {
+        for detail in extended_details(node, &block, &indexes) {
             let receipt = detail.facts.receipt.iter();
             let receipt =
                 receipt.map(|receipt| serde_json::to_vec(receipt).map_or(0, |text| text.len()));
+            digits += detail.facts.movements.as_ref().map_or(0, Vec::len) * MOVEMENT_DIGITS;
             digits += detail.base.content.transaction.len() + receipt.sum::<usize>();
             details.push(detail);
             if digits >= PAGE_DIGITS_MAX {

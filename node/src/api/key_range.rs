@@ -1,7 +1,4 @@
 //! The records of a space in the order of their keys. Each can have its own proof.
-//!
-//! The first request for a space sorts all its keys. Later ones apply only what has changed since the
-//! request before, so a node that nobody asks does no work.
 
 use super::{
     error::{ApiError, ApiResult, Json},
@@ -11,39 +8,17 @@ use super::{
     types::{self, ProvenRecord, RecordRange},
 };
 use crate::handle::Backend;
-use hashlink::LruCache;
 use ledger::{
     codec,
     state::{
         StateView,
         entries::{Entry, Key, Record, Space},
-        key_order::{KeyRange, SortedKeys},
+        key_order::KeyRange,
         tree::PageLimits,
     },
     units::Height,
 };
 use serde::Deserialize;
-use std::sync::{Arc, Mutex, PoisonError};
-
-/// Spaces whose keys stay sorted. Each also keeps the records of its last request in memory.
-const SPACES_MAX: usize = 64;
-
-pub(super) struct KeyOrders(Mutex<LruCache<String, Arc<Mutex<SortedKeys>>>>);
-
-impl Default for KeyOrders {
-    fn default() -> Self {
-        Self(Mutex::new(LruCache::new(SPACES_MAX)))
-    }
-}
-
-impl KeyOrders {
-    fn of(&self, space: &str) -> Arc<Mutex<SortedKeys>> {
-        let mut spaces = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let sorted = spaces.remove(space).unwrap_or_default();
-        spaces.insert(space.to_owned(), Arc::clone(&sorted));
-        sorted
-    }
-}
 
 #[derive(Deserialize, utoipa::IntoParams)]
 #[serde(deny_unknown_fields)]
@@ -95,14 +70,8 @@ pub(super) fn list(node: &dyn Backend, call: &Call) -> ApiResult<RecordRange> {
     let what = || format!("space {:?}", shortened(&space));
     let (_, state, state_proof) = existing::<Space>(node, at, &space, &what, NO_SPACE_HELP)?;
     let subtree = state.tree().subtree(&Key::space_subtree(&space))?;
-    let sorted = call.api.key_orders.of(&space);
-    let mut sorted = sorted.lock().unwrap_or_else(PoisonError::into_inner);
-    sorted.update(&space, subtree);
-    let keys = sorted.first(
-        &range,
-        usize::try_from(limits.entries + 1).unwrap_or(usize::MAX),
-    );
-    drop(sorted);
+    let limit = usize::try_from(limits.entries + 1).unwrap_or(usize::MAX);
+    let keys = node.first_keys(&space, subtree, &range, limit)?;
     let records = read(&state, &space, &keys, limits, at.proof)?;
     let next = keys.get(records.len());
     if next.is_some() {

@@ -30,11 +30,13 @@ mod guard;
 mod history;
 mod key_range;
 mod lists;
+mod movements;
 mod node;
 mod origins;
 mod outcomes;
 mod past;
 mod pending;
+mod period;
 mod picture_bodies;
 mod pictures;
 mod programs;
@@ -94,7 +96,6 @@ struct Api {
     config: Arc<ApiConfig>,
     loopback: bool,
     limits: Arc<guard::Limits>,
-    key_orders: Arc<key_range::KeyOrders>,
     /// Becomes true when the node stops. Event streams and waiting clients then end.
     closing: watch::Receiver<bool>,
 }
@@ -111,7 +112,6 @@ impl Api {
             config: Arc::new(config),
             loopback,
             limits: Arc::default(),
-            key_orders: Arc::default(),
             closing,
         }
     }

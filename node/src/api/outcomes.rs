@@ -2,6 +2,7 @@
 
 use super::{
     Api,
+    blocks::movements_of,
     codes::{self, ErrorCode},
     slots::Client,
     types::{
@@ -9,7 +10,7 @@ use super::{
         TransactionStatusKind,
     },
 };
-use crate::handle::{BlockName, Inclusion, Position, Refusal};
+use crate::handle::{Backend, BlockName, Inclusion, Position, Refusal};
 use ledger::{
     block::CommittedBlock,
     hash::TxId,
@@ -110,26 +111,25 @@ pub(super) fn remembered(api: &Api, committed: &Inclusion) -> Option<FailedOpera
     })?
 }
 
+pub(super) fn at_operation(failed: Option<FailedOperation>, message: String) -> String {
+    failed.unwrap_or(FailedOperation::ONLY).before(message)
+}
+
 /// The message and the help for a transaction whose program has failed.
 pub(super) fn explain_receipt(
     receipt: &Receipt,
     failed: Option<FailedOperation>,
 ) -> Option<(String, String)> {
     let message = &receipt.error.as_ref()?.message;
-    let message = match failed.filter(|failed| failed.of > 1) {
-        Some(FailedOperation { position, of }) => {
-            format!("operation {} of {of}: {message}", position + 1)
-        }
-        None => message.clone(),
-    };
     Some((
-        message,
+        at_operation(failed, message.clone()),
         "a program has failed, and all of the transaction was undone".into(),
     ))
 }
 
 /// Like [`in_block`], with what the block itself says.
 pub(super) fn with_block(
+    node: &dyn Backend,
     id: TxId,
     committed: &Inclusion,
     failed: Option<FailedOperation>,
@@ -149,6 +149,12 @@ pub(super) fn with_block(
         let failed_operation = found.facts.failed_operation;
         found.facts = TransactionFacts::of(transaction, Some(committed.outcome.code), receipt);
         found.facts.failed_operation = failed_operation;
+        let stored = node.movements(&block.block.header);
+        let its = movements_of(block, stored.as_ref(), committed.index);
+        found.facts.set_movements(its);
+        if let Some(shortfall) = stored.and_then(|stored| stored.shortfall(committed.index)) {
+            found.base.message = at_operation(failed, shortfall.to_string());
+        }
     }
     found
 }
@@ -164,7 +170,7 @@ pub(super) async fn look_up(
     let failed = remembered(api, committed);
     let needs_block = match committed.outcome.code {
         Code::Applied => false,
-        Code::InsufficientBalance => true,
+        Code::InsufficientBalance | Code::InsufficientForDeposit => true,
         code => failed.is_none() || code == Reason::Program.code(),
     };
     if !needs_block {
@@ -174,7 +180,7 @@ pub(super) async fn look_up(
     let committed = *committed;
     let found = api.read(move |node| {
         let block = node.chain()?.block(&BlockName::Height(committed.height))?;
-        Ok(with_block(id, &committed, failed, &block))
+        Ok(with_block(node, id, &committed, failed, &block))
     });
     let found = found.await;
     found.unwrap_or_else(|_| in_block(id, &committed, failed, &[]))

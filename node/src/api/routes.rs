@@ -5,8 +5,8 @@ use super::{
     error::ApiError,
     events, explorer,
     extract::{Call, Path},
-    guard, history, key_range, lists, node, past, pending, pictures, programs, query, records,
-    snapshots, states, submit, transactions,
+    guard, history, key_range, lists, movements, node, past, pending, pictures, programs, query,
+    records, snapshots, states, submit, transactions,
     types::{self, paths},
     upgrade,
 };
@@ -120,6 +120,7 @@ fn reading_routes() -> OpenApiRouter<Api> {
         paths::ACCOUNTS => read(lists::accounts),
         paths::ACCOUNT => read(query::account),
         paths::ACCOUNT_HISTORY => read(history::account),
+        paths::ACCOUNT_MOVEMENTS => read(movements::of_account),
         paths::SPACES => read(lists::spaces),
         paths::SPACE => read(query::space),
         paths::RECORDS => read(records::list),

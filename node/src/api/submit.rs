@@ -173,6 +173,8 @@ fn dry_run(id: TxId, preview: &Preview, operations: &[Operation]) -> ExtendedDry
         preview.failed_operation,
     );
     let (message, position) = outcomes::explain(&preview.outcome, failed, operations);
+    let lacking = preview.shortfall.map(|shortfall| shortfall.to_string());
+    let message = lacking.map_or(message, |text| outcomes::at_operation(failed, text));
     let receipt = preview
         .receipt
         .as_ref()
@@ -198,6 +200,9 @@ fn dry_run(id: TxId, preview: &Preview, operations: &[Operation]) -> ExtendedDry
     };
     let mut facts = TransactionFacts::of_user(operations, Some(preview.outcome.code), receipt);
     facts.failed_operation = position;
+    facts.set_movements(Some(
+        preview.movements.iter().map(|one| (*one).into()).collect(),
+    ));
     ExtendedDryRun::new(answer, facts)
 }
 

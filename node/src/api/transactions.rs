@@ -9,7 +9,7 @@ use super::{
     slots::Client,
     types::{self, ExtendedAnswer},
 };
-use crate::handle::{BlockName, Inclusion, ReadError, Refusal, TransactionStatus};
+use crate::handle::{Backend, BlockName, Inclusion, ReadError, Refusal, TransactionStatus};
 use axum::extract::State;
 use ledger::{block::CommittedBlock, hash::TxId, state::FailedOperation};
 use tokio::time::Instant;
@@ -63,7 +63,7 @@ pub(super) async fn lookup(
             let found = api.read(move |node| {
                 let name = BlockName::Height(committed.height);
                 Ok(match node.chain()?.block(&name) {
-                    Ok(block) => with_content(id, &committed, failed, &block),
+                    Ok(block) => with_content(node, id, &committed, failed, &block),
                     Err(_) => in_block(id, &committed, failed, &[]),
                 })
             });
@@ -140,18 +140,21 @@ async fn in_past(api: &Api, digits: &str) -> Result<Option<ExtendedAnswer>, ApiE
             index,
             outcome,
         };
-        Some(with_content(detail.id, &inclusion, None, &committed))
+        Some(with_content(
+            &*api.node, detail.id, &inclusion, None, &committed,
+        ))
     }))
 }
 
 /// The answer about a transaction in a block, with what it does.
 fn with_content(
+    node: &dyn Backend,
     id: TxId,
     at: &Inclusion,
     failed: Option<FailedOperation>,
     block: &CommittedBlock,
 ) -> ExtendedAnswer {
-    let mut found = outcomes::with_block(id, at, failed, block);
+    let mut found = outcomes::with_block(node, id, at, failed, block);
     found.base.content = blocks::detail(block, at.index).map(|detail| detail.content);
     found
 }

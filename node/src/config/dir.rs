@@ -55,6 +55,8 @@ layout! {
     index: "index",
     /// The index of the transactions of each account, space and record. It can be rebuilt.
     history: "history",
+    /// The movements of the blocks that this node has executed.
+    movements: "movements",
     /// Figures of the last hour.
     charts: "charts.json",
     /// The times in which validators were absent.

@@ -16,6 +16,7 @@ mod retention;
 mod run;
 mod signer;
 mod size;
+mod state;
 mod testnet_nodes;
 mod volumes;
 
@@ -34,6 +35,7 @@ pub use retention::Retention;
 pub use run::RunInfo;
 use serde::{Deserialize, Serialize};
 pub use size::{format_bytes, parse_bytes};
+pub use state::StateSettings;
 use std::{
     net::{Ipv4Addr, SocketAddr},
     path::Path,
@@ -69,6 +71,8 @@ pub struct Config {
     pub timing: Timing,
     #[serde(default, skip_serializing_if = "Retention::keeps_all")]
     pub ledger: Retention,
+    #[serde(default, skip_serializing_if = "StateSettings::is_default")]
+    pub state: StateSettings,
     #[serde(default)]
     pub snapshots: Snapshots,
     #[serde(default)]
@@ -250,6 +254,7 @@ impl Config {
             http: Http::default(),
             timing: Timing::default(),
             ledger: Retention::default(),
+            state: StateSettings::default(),
             snapshots: Snapshots::default(),
             sync: Sync::default(),
             software: p2p::Software::default(),
@@ -279,6 +284,7 @@ impl Config {
     /// Describes the settings that are valid, but may not do what the operator expects.
     pub fn warnings(&self) -> Vec<String> {
         let mut warnings = self.ledger.warnings();
+        warnings.extend(self.state.warning());
         let keep = self.snapshots.keep;
         if keep as usize > PICTURES_MAX {
             warnings.push(format!(
@@ -340,6 +346,10 @@ impl Config {
         }
         if let Some((field, value, wanted)) = self.ledger.fault(self.sync.backfill) {
             return wrong(field, value, wanted);
+        }
+        if self.state.memory == Some(0) {
+            let wanted = "at least 1; leave it out for half of the machine's memory";
+            return wrong("state.memory", "0".into(), wanted);
         }
         if self.snapshots.keep == 0 {
             return wrong("snapshots.keep", "0".into(), "at least 1");

@@ -5,7 +5,7 @@ use ledger::{
     block::Header,
     state::{
         State,
-        tree::{Part, Tree},
+        tree::{Part, Tree, fold},
     },
     store::frames::{self, damaged},
 };
@@ -37,11 +37,14 @@ pub fn write(path: &Path, state: &State) -> io::Result<()> {
 pub fn read(path: &Path, header: &Header) -> io::Result<State> {
     let mut file = File::open(path)?;
     let mut subtrees = Vec::new();
-    for part in frames::read::<Vec<Part>>(&mut file)? {
+    let parts = frames::read::<Vec<Part>>(&mut file)?;
+    let totals = fold(&parts).map_err(|e| damaged(&e))?.totals;
+    for part in parts {
         let Payload(bytes) = frames::read(&mut file)?;
         subtrees.push(
             chunk::verify(&bytes, &part)
                 .map_err(|e| damaged(&e))?
+                .kept_in(totals)
                 .into_subtree(),
         );
     }

@@ -122,3 +122,63 @@ impl PastWriter {
         })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{audit::tests::chain::Chain, past::Past};
+    use ledger::{
+        program::Action,
+        state::{Outcome, failed_calls},
+        units::Amount,
+    };
+
+    #[test]
+    fn failed_calls_are_found_whether_or_not_the_index_has_them() {
+        let mut chain = Chain::new(3);
+        let call = Action::Call {
+            method: "add",
+            amount: Amount(0),
+            arguments: b"",
+        };
+        let mut failed = Vec::new();
+        for block in &mut chain.blocks {
+            let height = block.block.header.height.0;
+            for ((index, signed), outcome) in (0..)
+                .zip(&mut block.block.transactions)
+                .zip(&block.outcomes)
+            {
+                signed.transaction.operations = vec![call.operation("counter")];
+                failed.extend((*outcome != Outcome::APPLIED).then_some((height, index)));
+            }
+        }
+        failed.reverse();
+        assert_eq!(failed.len(), 5);
+        let first = LightBlock {
+            header: chain.blocks[2].block.header.clone(),
+            certificate: chain.blocks[2].certificate.clone(),
+            validators: chain.states[2].validators().current.clone(),
+        };
+        for is_indexed in [true, false] {
+            let dir = tempfile::tempdir().unwrap();
+            let mut writer = PastWriter::create(dir.path()).unwrap();
+            for block in &chain.blocks {
+                writer.append(block).unwrap();
+            }
+            let lacking = [
+                IndexKey::has_failed_calls(),
+                IndexKey::subject(&failed_calls("counter")),
+            ]
+            .map(|key| key.entry((0, 0))..key.entry((u64::MAX, 0)));
+            let is_kept = |entry: &IndexEntry| !lacking.iter().any(|keys| keys.contains(entry));
+            writer.entries.retain(|entry| is_indexed || is_kept(entry));
+            writer.finish(&first, KnownValidators::new()).unwrap();
+
+            let past = Past::open(dir.path()).unwrap().unwrap();
+            let find = |name, before, limit| past.history(&failed_calls(name), before, limit);
+            assert_eq!(find("counter", (u64::MAX, 0), 9).unwrap(), failed);
+            assert_eq!(find("counter", failed[1], 2).unwrap(), failed[2..4]);
+            assert_eq!(find("other", (u64::MAX, 0), 9).unwrap(), []);
+        }
+    }
+}

@@ -3,7 +3,7 @@
 //! | | Linux | portable |
 //! |---|---|---|
 //! | state, arguments and memory of a process | `/proc` | `ps` |
-//! | free memory | `/proc` | unknown |
+//! | free and total memory | `/proc` | unknown |
 //! | priority of background threads | lower | unchanged |
 //! | a paused node whose launcher dies | is resumed, and stops | gets SIGHUP as an orphan |
 //!
@@ -15,7 +15,7 @@ mod process;
 pub use process::{Process, ProcessState, command_line, resident_bytes};
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
-use std::{fs, os::fd::AsFd, sync::LazyLock};
+use std::{fs, os::fd::AsFd, path::Path, sync::LazyLock};
 
 /// If this environment variable is set, nothing is used that only Linux has.
 pub const PORTABLE: &str = "TINTYPE_PORTABLE";
@@ -56,6 +56,36 @@ pub fn free_memory_bytes() -> Option<u64> {
     bytes_of(&text.ok()?, "MemAvailable:")
 }
 
+/// The memory of the machine, or the limit of this process's control groups if that is less.
+pub fn total_memory_bytes() -> Option<u64> {
+    let read = |path: &Path| fs::read_to_string(path).ok();
+    uses_linux().then(|| total_memory_from(&read))?
+}
+
+fn total_memory_from(read: &dyn Fn(&Path) -> Option<String>) -> Option<u64> {
+    let mut total = bytes_of(&read(Path::new("/proc/meminfo"))?, "MemTotal:")?;
+    for line in read(Path::new("/proc/self/cgroup"))
+        .unwrap_or_default()
+        .lines()
+    {
+        let (root, group, file) = match *line.splitn(3, ':').collect::<Vec<_>>() {
+            [_, "", group] => ("/sys/fs/cgroup", group, "memory.max"),
+            [_, "memory", group] => ("/sys/fs/cgroup/memory", group, "memory.limit_in_bytes"),
+            _ => continue,
+        };
+        // The limits of all parents count. A container may see its own group as the root.
+        for group in Path::new(group.trim_start_matches('/')).ancestors() {
+            let limit = read(&Path::new(root).join(group).join(file));
+            total = total.min(
+                limit
+                    .and_then(|text| text.trim().parse().ok())
+                    .unwrap_or(total),
+            );
+        }
+    }
+    Some(total)
+}
+
 /// Reads a line such as `VmRSS:  64 kB` from a file in `/proc`.
 fn bytes_of(text: &str, label: &str) -> Option<u64> {
     let line = text.lines().find_map(|line| line.strip_prefix(label))?;
@@ -75,6 +105,25 @@ pub fn is_reader_gone(output: &impl AsFd) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_lowest_limit_of_a_control_group_is_the_total_memory() {
+        let total = |groups: &str| {
+            total_memory_from(&|path| {
+                let text = match path.to_str()? {
+                    "/proc/meminfo" => "MemTotal:  100 kB\n",
+                    "/proc/self/cgroup" => groups,
+                    "/sys/fs/cgroup/a/b/memory.max" => "max\n",
+                    "/sys/fs/cgroup/a/memory.max" => "5000\n",
+                    "/sys/fs/cgroup/memory/memory.limit_in_bytes" => "7000\n",
+                    _ => return None,
+                };
+                Some(text.to_owned())
+            })
+        };
+        let totals = ["0::/other\n", "0::/a/b\n", "3:cpu:/a\n2:memory:/c\n"].map(total);
+        assert_eq!(totals, [102_400, 5000, 7000].map(Some));
+    }
 
     #[test]
     fn memory_is_read_in_bytes() {

@@ -11,6 +11,7 @@ mod chain_view;
 mod error;
 mod health;
 mod monitoring;
+mod movement_log;
 mod network;
 mod replica_thread;
 mod serve;

@@ -92,7 +92,10 @@ fn a_node_that_started_from_a_snapshot_fetches_the_earlier_blocks() {
     assert_eq!(status["earliest_block"], 1, "{status}");
     assert_eq!(net.status(0).unwrap()["backfill"], Value::Null);
     for path in ["/v1/blocks/1".to_owned(), format!("/v1/transactions/{id}")] {
-        let (here, there) = (net.document(1, &path), net.document(0, &path));
+        let (here, mut there) = (net.document(1, &path), net.document(0, &path));
+        // Only a node that has executed a block knows these.
+        let fields = there.as_object_mut().unwrap();
+        fields.retain(|name, _| !["fee", "movements"].contains(&name.as_str()));
         assert_eq!(here, there, "{path}");
     }
     let metrics = net.text(1, "/metrics").unwrap();

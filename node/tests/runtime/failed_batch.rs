@@ -52,7 +52,9 @@ fn every_answer_names_the_failed_operation_as_long_as_the_node_knows_it() {
     let (_folder, dirs) = chain(100_000);
     let net = start(&dirs);
     let batch = transfers(&dirs[0], 0, &[30, 80, 1]);
-    let second = (Some(1), "operation 2 of 3: balance is 70, needs 80");
+    let parts =
+        "operation 2 of 3: balance is 100, needs 110: 80 to transfer, 30 for the operations before";
+    let second = (Some(1), parts);
     let dry_run = net.post(0, "/v1/transactions?dry_run=true", &batch);
     assert_eq!(failure(&dry_run.unwrap()), second);
 
@@ -84,7 +86,7 @@ fn every_answer_names_the_failed_operation_as_long_as_the_node_knows_it() {
     replayed.stop();
 
     let from_snapshot = start(&dirs);
-    let unknown = (None, "balance is 70, less than the amount");
+    let unknown = (None, parts.trim_start_matches("operation 2 of 3: "));
     assert_eq!(failure(&from_snapshot.document(0, &of_batch)), unknown);
     assert_eq!(failure(&from_snapshot.document(0, &of_single)), only);
     from_snapshot.stop();

@@ -163,11 +163,8 @@ impl Request {
             Self::Absence => 16 << 10,
             Self::Status => 64 << 10,
             Self::Light { .. } => 128 << 10,
-            Self::Bodies { .. }
-            | Self::Proposal { .. }
-            | Self::Manifest { .. }
-            | Self::Chunk { .. } => 8 << 20,
-            Self::Blocks { .. } => crate::RESPONSE_BYTES_MAX,
+            Self::Bodies { .. } | Self::Proposal { .. } | Self::Chunk { .. } => 8 << 20,
+            Self::Blocks { .. } | Self::Manifest { .. } => crate::RESPONSE_BYTES_MAX,
         }
     }
 

@@ -27,7 +27,7 @@ mod plain;
 use ledger::{
     hash::Hash,
     newer::NewerData,
-    state::tree::{BuildError, Part, Place, PrefixError, Subtree, Totals, Tree},
+    state::tree::{BuildError, Part, Place, PrefixError, StateMemory, Subtree, Totals, Tree},
 };
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -153,6 +153,16 @@ impl VerifiedChunk {
         self.0
     }
 
+    /// The chunk, to be kept as a part of a state with these totals. If that state does not fit into
+    /// the [budget of the process](StateMemory::set_for_process), the entries go to its scratch file.
+    #[must_use]
+    pub fn kept_in(self, state: Totals) -> Self {
+        match StateMemory::needed_for(state) {
+            Some(memory) => Self(memory.within(&self.0)),
+            None => self,
+        }
+    }
+
     pub fn id(&self) -> ChunkId {
         ChunkId(self.0.hash())
     }
@@ -172,7 +182,7 @@ pub fn encode(subtree: &Subtree) -> Result<Vec<u8>, ChunkError> {
         });
     }
     let mut plain = Vec::with_capacity(usize::try_from(bytes).unwrap_or(0));
-    for entry in subtree.iter() {
+    for entry in &subtree.view() {
         plain::push_entry(&mut plain, entry.key, entry.value);
     }
     debug_assert_eq!(plain.len() as u64, bytes, "the tree counts what is stored");

@@ -30,6 +30,7 @@ impl Manifest {
 }
 
 fn chunk_bytes_max_of_chain(first: &Subtree) -> Option<u64> {
+    let first = first.view();
     let entry = first.iter().next()?;
     let is_parameters = entry.place == Key::Parameters.place();
     let parameters = is_parameters.then(|| codec::decode(entry.value, codec::ENCODED_BYTES_MAX));

@@ -45,11 +45,11 @@ use ledger::{
 use serde::{Deserialize, Serialize};
 use std::{fmt, sync::Arc};
 
-/// The maximum number of chunks of a snapshot. With the default chunk size of 256 KiB this allows some 16 GB of state.
-pub const CHUNKS_MAX: usize = 100_000;
+/// The maximum number of chunks of a snapshot. With the default chunk size of 256 KiB this allows some 60 GB of state.
+pub const CHUNKS_MAX: usize = 280_000;
 /// The maximum size of an encoded manifest: [`CHUNKS_MAX`] chunks of 82 bytes, with the largest header, certificate and
 /// validator set. It also bounds what a peer may answer.
-pub const MANIFEST_BYTES_MAX: usize = 8 << 20;
+pub const MANIFEST_BYTES_MAX: usize = 23 << 20;
 /// The smallest valid `chunk_bytes_max`. Real chains have at least 80 KiB, tests use less.
 pub const CHUNK_BYTES_MAX_MIN: u64 = 1 << 9;
 /// The largest valid `chunk_bytes_max`, as in the genesis.

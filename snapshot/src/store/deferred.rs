@@ -6,7 +6,7 @@
 
 use super::{Pin, Store, StoreError, error::Result};
 use crate::manifest::Manifest;
-use ledger::state::tree::{Part, PartSource, Subtree, Tree};
+use ledger::state::tree::{Part, PartSource, StateMemory, Subtree, Tree};
 use rayon::iter::{IntoParallelIterator, IntoParallelRefIterator, ParallelIterator};
 use std::{
     fmt,
@@ -122,12 +122,15 @@ impl Store {
 
     /// The tree of a snapshot, and its chunks.
     fn join_deferred(&self, source: &Arc<StoredChunks>) -> Result<(Tree, Vec<Subtree>)> {
-        let manifest = &source.manifest;
+        let (manifest, totals) = (&source.manifest, source.manifest.totals());
         let load = |chunk: &Part| {
             let source: Arc<dyn PartSource> = Arc::<StoredChunks>::clone(source);
-            match Subtree::deferred(*chunk, source) {
+            match Subtree::deferred_within(*chunk, source, StateMemory::needed_for(totals)) {
                 Some(deferred) => Ok(deferred),
-                None => Ok(self.load_chunk(manifest, chunk)?.into_subtree()),
+                None => Ok(self
+                    .load_chunk(manifest, chunk)?
+                    .kept_in(totals)
+                    .into_subtree()),
             }
         };
         let chunks: Vec<Subtree> = manifest.chunks().iter().map(load).collect::<Result<_>>()?;

@@ -109,7 +109,7 @@ impl Inspector {
             let id = ChunkId(chunk.hash);
             let chain = locations.chain(&id).ok_or(LoadError::NoChunk(id))?;
             match chain.load(manifest, chunk) {
-                Ok(verified) => Ok(verified.into_subtree()),
+                Ok(verified) => Ok(verified),
                 Err(ReadError::Store(error)) => Err(error.into()),
                 Err(ReadError::Unreadable(UnreadableChunk { path, what, .. })) => Err(what.map_or(
                     LoadError::NoChunk(id),

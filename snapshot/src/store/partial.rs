@@ -90,7 +90,10 @@ impl Store {
         if let Some(partial) = &mut self.index().partial {
             partial.ids = chunks.iter().map(|chunk| ChunkId(chunk.hash)).collect();
         }
-        let read = |chunk: &&Part| Ok(self.load_chunk(&manifest, chunk)?.into_subtree());
+        let read = |chunk: &&Part| {
+            let chunk = self.load_chunk(&manifest, chunk)?;
+            Ok(chunk.kept_in(manifest.totals()).into_subtree())
+        };
         let subtrees: Result<Vec<Subtree>> = chunks.par_iter().map(read).collect();
         let tree = match subtrees {
             Ok(subtrees) => {

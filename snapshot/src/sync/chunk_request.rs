@@ -32,9 +32,10 @@ impl ChunkRequest {
     /// [`ChunkError::NotAsListed`] proves that the manifest is false. [`ChunkError::Form`] proves nothing, since the
     /// peer may run a newer version. Every other error proves that the answer is false.
     pub fn verify(&self, bytes: &[u8]) -> Result<VerifiedChunk, ChunkError> {
-        match (&self.base, patch::base_of(bytes)) {
+        let verified = match (&self.base, patch::base_of(bytes)) {
             (Some((_, base)), Some(_)) => self.manifest.verify_patch(&self.chunk, base, bytes),
             _ => self.manifest.verify_chunk(&self.chunk, bytes),
-        }
+        };
+        Ok(verified?.kept_in(self.manifest.totals()))
     }
 }

@@ -99,6 +99,7 @@ impl<P: Clone + Ord> Joiner<P> {
             since_ms: now_ms,
             last_chunk_ms: now_ms,
             indices,
+            wanted: wanted.iter().copied().collect(),
             subtrees: vec![None; manifest.chunks().len()],
             senders: HashMap::new(),
             chunks_total: wanted.len() as u64,
@@ -344,8 +345,7 @@ impl<P: Clone + Ord> Joiner<P> {
         let progress = fetch.progress(peers);
         if fetch.reported != Some(progress) {
             fetch.reported = Some(progress);
-            let wanted = self.config.scope.chunks(&fetch.manifest);
-            let sources = fetch.sources(&wanted.into_iter().collect::<Vec<_>>());
+            let sources = fetch.sources(&fetch.wanted);
             out.push(Output::Progress { progress, sources });
         }
     }

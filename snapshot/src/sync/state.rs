@@ -53,6 +53,8 @@ pub(super) struct Fetch<P> {
     pub(super) measured: (u64, u64),
     /// The manifest index of each chunk in scope. Answers for other chunks may still arrive, for an earlier target.
     pub(super) indices: HashMap<ChunkId, usize>,
+    /// The same indices, sorted.
+    pub(super) wanted: Vec<usize>,
     /// The verified chunks, by their manifest index.
     pub(super) subtrees: Vec<Option<Subtree>>,
     /// The peers that sent chunks, by the manifest index of the chunk.

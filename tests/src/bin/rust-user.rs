@@ -43,6 +43,8 @@ struct Request {
     start: Height,
     until: Height,
     after: Option<Value>,
+    /// The first and the last height or time of a statement.
+    period: (Option<String>, Option<String>),
 }
 
 #[derive(Deserialize)]
@@ -153,6 +155,13 @@ impl Request {
         let (name, space) = (self.name(), self.space.as_str());
         Ok(match self.r#do.as_str() {
             "history" => self.history(checker, node, nodes)?,
+            "statement" => {
+                let address = name.parse().expect("an address");
+                let (since, until) = (self.period.0.as_deref(), self.period.1.as_deref());
+                let others = nodes.to_vec();
+                let found = client::get_statement((checker, node), others, &address, since, until)?;
+                json!(found)
+            }
             "tx" => {
                 json!(node.get::<Explained<api::TransactionAnswer>>(&paths::transaction(&name))?)
             }

@@ -207,6 +207,12 @@ impl Simulation {
     /// If a replica does not start.
     pub fn start(world: World, mut origin: Origin) -> Result<Self, Violation> {
         let waiting = std::mem::take(&mut origin.waiting);
+        // A generator of its own, so that a seed has the same events with and without a budget.
+        let mut budgets = Random::new(!world.seed);
+        if budgets.chance(30) {
+            let memory = ledger::test_chain::state_memory(budgets.pick(&[0, 1 << 18, 1 << 22]));
+            origin.state = origin.state.within(&memory);
+        }
         let keys = (0..world.nodes).chain(world.twin.then_some(world.malicious));
         let node = |i| {
             let is_outdated = world.outdated_node && i == world.dishonest();

@@ -133,6 +133,8 @@ fn nodes_belong_to_their_folder_when_it_moves() {
     moved.wait_for_exit(&processes);
 
     moved.start("node0");
+    // A node that still starts would stop earlier, at the first file that it misses.
+    moved.transfer("alice", "bob", 1);
     let processes = moved.processes();
     fs::rename(moved.dir(), net.dir()).unwrap();
     fs::create_dir_all(moved.dir().join("node0")).unwrap();

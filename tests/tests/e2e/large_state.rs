@@ -10,8 +10,9 @@ fn a_killed_node_with_a_large_state_continues() {
     net.kill("node0");
     net.start("node0");
     let after = net.transfer("carol", "dave", 1);
-    net.wait_for_log_line("node0", "the whole state is in memory");
+    net.wait_for_log_line("node0", "the whole state is loaded");
     net.ok("testnet add --sync snapshot");
-    net.assert_agreement(after.height, 2);
+    // The new node may start from a snapshot that is newer than both transfers.
+    net.assert_goes_on(2);
     net.assert_still_committed(&[before, after]);
 }

@@ -9,6 +9,7 @@ use std::{collections::BTreeSet, fs};
 fn crates_import_whom_they_may() {
     let ours = [
         "api-types",
+        "books",
         "cli",
         "client",
         "ledger",
@@ -23,7 +24,7 @@ fn crates_import_whom_they_may() {
         "arc-malachitebft-core-types",
     ];
     let http = ["axum", "hyper", "utoipa"];
-    let rules: [(&str, &[&str], Vec<&str>); 8] = [
+    let rules: [(&str, &[&str], Vec<&str>); 9] = [
         ("ledger/core", &[], [&runtime[..], &consensus].concat()),
         (
             "snapshot",
@@ -64,9 +65,15 @@ fn crates_import_whom_they_may() {
             ],
         ),
         (
+            "cli/books",
+            &["client", "ledger", "recovery"],
+            vec!["clap", "console", "indicatif", "libp2p", "sled", "axum"],
+        ),
+        (
             "cli",
             &[
                 "api-types",
+                "books",
                 "client",
                 "ledger",
                 "node",
@@ -141,10 +148,11 @@ fn what_is_pure_stays_pure() {
 }
 
 /// `UnverifiedBlock::from_own_log` trusts the transactions of a block without verifying them. No type shows where a block came from. So
-/// only code that reads a node's own block log or write-ahead log may call it, and simulations.
+/// only code that reads a node's own block log or write-ahead log may call it, or that has verified the block's certificate, and simulations.
 #[test]
 fn only_what_reads_the_own_log_takes_blocks_as_verified() {
     let may = [
+        "cli/recovery/src/walk/mod.rs",
         "ledger/src/block/mod.rs",
         "node/src/replica/proposal.rs",
         "node/src/replica/tests/mod.rs",

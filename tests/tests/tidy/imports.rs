@@ -11,7 +11,7 @@ use crate::{
 const ORDERS: [(&str, &str); 7] = [
     (
         "ledger/src",
-        "test_chain > light > state > {block, envelope, upgrade} > meaning > {fees, program, validator_change} > transaction > {certificate, picture} > genesis > validators > {keys, store}",
+        "test_chain > light > state > {block, envelope, movement, upgrade} > meaning > {fees, program, validator_change} > transaction > {certificate, picture} > genesis > validators > {keys, store}",
     ),
     (
         "snapshot/src",
@@ -28,7 +28,7 @@ const ORDERS: [(&str, &str); 7] = [
     (
         "node/src/runtime",
         "serve > {health, sync, network, replica_thread} > services > storage > {transactions, upgrades} > \
-         {snapshots, chain_view} > monitoring > {threads, error}",
+         {snapshots, chain_view} > movement_log > monitoring > {threads, error}",
     ),
     (
         "node/src/replica",

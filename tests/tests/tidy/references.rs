@@ -154,6 +154,8 @@ fn settings(section: &str, defaults: &Value, found: &mut BTreeMap<String, Value>
 fn the_reference_of_the_configuration_has_every_setting_with_its_default() {
     let mut defaults = serde_json::to_value(Config::named("required")).unwrap();
     defaults["name"] = Value::Null;
+    // An empty section is not written.
+    defaults["state"] = Value::Object(Default::default());
     let mut found = BTreeMap::new();
     settings("", &defaults, &mut found);
     assert_eq!(documented_defaults("Settings of a node"), found);

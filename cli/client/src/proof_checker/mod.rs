@@ -307,6 +307,10 @@ impl<'a> ProofChecker<'a> {
         self.genesis.is_some() || self.trusted_block.is_some()
     }
 
+    pub(crate) const fn trusted_genesis(&self) -> Option<&Genesis> {
+        self.genesis.as_ref()
+    }
+
     fn client(&self) -> Result<&Client> {
         let offline = || Error::failed("offline", "no node to ask: the answer is verified offline");
         self.client.ok_or_else(offline)

@@ -72,6 +72,7 @@ fn a_failure_has_the_reason_and_the_transaction() {
         answer,
         failed_operation: Some(1),
         receipt: None,
+        movements: None,
         last_valid: None,
     };
     let error = check_outcome(verdict, None).unwrap_err();

@@ -54,7 +54,7 @@ impl LoadedArchive {
             None => {
                 let mut chunks = Vec::new();
                 stored.for_each_chunk(&mut |chunk| {
-                    chunks.push(chunk.chunk.into_subtree());
+                    chunks.push(chunk.chunk.kept_in(manifest.totals()).into_subtree());
                     Ok(())
                 })?;
                 Tree::join(&chunks).map_err(|e| invalid_snapshot(&name, &e))?

@@ -16,7 +16,6 @@ use crate::{
     completeness::Completeness,
     error::not_found,
     export::list_exports,
-    heights::{within, without},
     loaded_archive::{LoadedArchive, no_picture},
     objects::{BucketSnapshot, manifests, no_snapshot_at},
     place::BackupPlace,
@@ -29,6 +28,7 @@ use crate::{
 use client::{Client, Error, ErrorKind, Result, is_node_address};
 use ledger::{
     hash::{BlockHash, ChainId, TxId},
+    heights::{within, without},
     light::HeaderPath,
     protocol::LEGACY,
     state::{legacy::StoredGenesis, tree::Tree},
@@ -47,6 +47,15 @@ pub struct BaseCandidate {
     pub source: String,
     pub manifest: Manifest,
     pub state: CandidateState,
+}
+
+impl BaseCandidate {
+    pub fn tree(&self) -> std::result::Result<Tree, snapshot::store::LoadError> {
+        match &self.state {
+            CandidateState::Loaded(tree) => Ok(tree.clone()),
+            CandidateState::InFolder(inspector) => inspector.load(&self.manifest),
+        }
+    }
 }
 
 pub enum CandidateState {
@@ -80,6 +89,8 @@ pub struct Sources {
     pub warnings: Vec<String>,
     /// A backup whose first snapshot is above the wanted height, and that snapshot's height.
     pub late_backup: Option<(String, Height)>,
+    /// If set, a backup gives its oldest snapshot from this height on, and not its newest.
+    oldest_from: Option<Height>,
 }
 
 impl Sources {
@@ -89,7 +100,25 @@ impl Sources {
         options: &RecoveryOptions,
         workspace: Option<&Workspace>,
     ) -> Result<Self> {
-        let mut sources = Self::default();
+        Self::default().with(names, options, workspace)
+    }
+
+    /// Like [`Self::open`], but each backup gives its oldest snapshot from a height on.
+    pub fn open_for_walk(names: &[String], oldest_from: Height) -> Result<Self> {
+        let sources = Self {
+            oldest_from: Some(oldest_from),
+            ..Self::default()
+        };
+        sources.with(names, &RecoveryOptions::default(), None)
+    }
+
+    fn with(
+        self,
+        names: &[String],
+        options: &RecoveryOptions,
+        workspace: Option<&Workspace>,
+    ) -> Result<Self> {
+        let mut sources = self;
         for name in names {
             let is_url = is_node_address(name) && !Path::new(name).exists();
             if let Some(workspace) = workspace.filter(|_| is_url) {
@@ -259,11 +288,13 @@ impl Sources {
         self.reached = self.reached.max(*newest);
         self.blocks.add_segments(place, *oldest, *newest)?;
         let mut first_failure = None;
-        for &entry in listed
-            .iter()
-            .rev()
-            .filter(|(at, _)| options.to_height.is_none_or(|last| *at <= last))
-        {
+        let mut usable = listed.clone();
+        usable.retain(|(at, _)| options.to_height.is_none_or(|last| *at <= last));
+        match self.oldest_from {
+            Some(lowest) => usable.retain(|(at, _)| *at >= lowest),
+            None => usable.reverse(),
+        }
+        for entry in usable {
             let opened = BucketSnapshot::open_listed(place, entry, &Trust::SelfSigned);
             match opened.and_then(|snapshot| {
                 LoadedArchive::read(&mut StoredSnapshot::Bucket(snapshot), workspace)

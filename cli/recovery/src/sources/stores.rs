@@ -4,7 +4,6 @@ use crate::{
     blocks::{BlockSpool, check_alone},
     error::not_found,
     gaps::BlockGap,
-    heights::{Heights, merged, within, without},
     place::BackupPlace,
     segments::{self, BlockSegment, OlderRecord},
     trust::forked,
@@ -13,6 +12,7 @@ use client::Result;
 use ledger::{
     block::CommittedBlock,
     hash::{BlockHash, ChainId},
+    heights::{Heights, merged, within, without},
     light::LightBlock,
     state::legacy::decode_block,
     store::LogRemains,

@@ -8,7 +8,7 @@ use crate::{
     output::table::{fields, grouped, table},
     text::{
         operation::describe,
-        transaction::{pairs, receipt_pairs, with_facts},
+        transaction::{movement_pairs, pairs, receipt_pairs, with_facts},
     },
 };
 use client::{
@@ -23,7 +23,7 @@ const LACKS_CONTENT: &str = "no: the node has not sent the operations";
 
 pub(super) fn show_block(query: &Query<'_>, name: &str) -> Result {
     let (context, checker, client) = (query.context, query.checker, query.client);
-    let block: api::Block = get_detailed_block(context, client, name)?;
+    let (block, movements) = get_detailed_block(context, client, name)?;
     let verified = checker.verify_block(&block, name)?;
     // An older node sends none.
     let details = block.transactions_detail.as_deref();
@@ -43,7 +43,8 @@ pub(super) fn show_block(query: &Query<'_>, name: &str) -> Result {
         .filter_map(|one| one.content.signed())
         .collect();
     let receipts = api::Receipt::all_in(&signed, &Vec::from_iter((0..).take(signed.len())));
-    let details = ExtendedDetail::all(details.to_vec(), receipts);
+    let mut details = ExtendedDetail::all(details.to_vec(), receipts);
+    movements.add_to(&mut details);
     let of_nodes = signed
         .iter()
         .filter(|one| one.transaction.is_made_by_node());
@@ -91,9 +92,13 @@ pub(super) fn show_block(query: &Query<'_>, name: &str) -> Result {
 }
 
 /// The first block of a restored chain can have more details than one answer holds.
-fn get_detailed_block(context: &Context, client: &Client, name: &str) -> Result<api::Block> {
+fn get_detailed_block(
+    context: &Context,
+    client: &Client,
+    name: &str,
+) -> Result<(api::Block, api::MovementsById)> {
     client
-        .get(&(paths::block(&name) + "?details=true"))
+        .get_with_movements(&(paths::block(&name) + "?details=true"))
         .or_else(|error| {
             if error.code == "behind" {
                 return Err(error.into());
@@ -102,7 +107,7 @@ fn get_detailed_block(context: &Context, client: &Client, name: &str) -> Result<
             context.out.note(&format!(
                 "warning: only the ids of the transactions are available (--json): {error}"
             ));
-            Ok(block)
+            Ok((block, api::MovementsById::default()))
         })
 }
 
@@ -158,6 +163,10 @@ pub(super) fn show_transaction(query: &Query<'_>, id: &str) -> Result {
             pairs.extend(operations.map(|o| ("operation", describe(&o, &names))));
         }
         pairs.extend(found.receipt.iter().flat_map(receipt_pairs));
+        pairs.extend(movement_pairs(
+            found.movements.as_deref(),
+            &Names::of(&context.dir),
+        ));
         if !pictures.is_empty() {
             let heights: Vec<String> = pictures.iter().map(ToString::to_string).collect();
             pairs.push(("waited at", heights.join(", ")));
@@ -176,6 +185,7 @@ struct CheckedTransaction {
     node_message: Option<String>,
     /// No proof covers this either.
     failed_operation: Option<u64>,
+    movements: Option<Vec<api::Movement>>,
     last_valid: Option<ledger::units::Height>,
     receipt: Option<api::Receipt>,
 }
@@ -192,6 +202,7 @@ fn get_transaction(
     let has_failed = answer.status == TransactionStatusKind::Failed;
     let failed_operation = answer.failed_operation.filter(|_| has_failed);
     let last_valid = answer.last_valid.filter(|_| answer.height.is_none());
+    let movements = answer.movements.clone().filter(|_| answer.height.is_some());
     let answer = TransactionAnswer {
         elapsed_ms: None,
         ..answer.without_help()
@@ -211,6 +222,7 @@ fn get_transaction(
         verified: false,
         node_message: None,
         failed_operation,
+        movements,
         last_valid,
         receipt: None,
     };
@@ -278,6 +290,7 @@ impl CheckedTransaction {
         let has_failed = self.answer.status == TransactionStatusKind::Failed;
         facts.failure = self.answer.code.clone().filter(|_| has_failed);
         facts.last_valid = self.last_valid;
+        facts.set_movements(self.movements.clone());
         let mut document = with_facts(json!(self.answer), &facts);
         document["verified"] = self.verified.into();
         document["complete"] = self.is_complete().into();

@@ -6,6 +6,7 @@ mod fees;
 mod history;
 mod lists;
 mod space;
+mod statement;
 mod typed;
 mod upgrade;
 
@@ -152,6 +153,8 @@ pub enum QueryCommand {
     Accounts,
     /// Show the transactions of an account, a space or a record, newest first
     History(history::HistoryArgs),
+    /// Show an account's balance before and after a period, and each change of it
+    Statement(statement::StatementArgs),
     /// Show a record's value and version
     Record {
         /// Name of the space
@@ -199,6 +202,7 @@ pub fn run(context: &Context, args: &QueryArgs) -> Result {
             | QueryCommand::Accounts
             | QueryCommand::Spaces
             | QueryCommand::History(_)
+            | QueryCommand::Statement(_)
     ) || matches!(&args.command, QueryCommand::Space(space) if space.lists_records());
     if args.proof && has_no_proof {
         let message = "--proof works only for one account, record or space, without a list of its records, or for the validators";
@@ -206,10 +210,13 @@ pub fn run(context: &Context, args: &QueryArgs) -> Result {
     }
     let has_no_state = matches!(
         args.command,
-        QueryCommand::Tx { .. } | QueryCommand::Block { .. } | QueryCommand::History(_)
+        QueryCommand::Tx { .. }
+            | QueryCommand::Block { .. }
+            | QueryCommand::History(_)
+            | QueryCommand::Statement(_)
     );
     if args.height.is_some() && has_no_state {
-        let message = "--height has no effect on a transaction, a block or a history";
+        let message = "--height has no effect on a transaction, a block, a history or a statement";
         return Err(Failure::usage(message).help("remove --height"));
     }
     if args.height.is_some() && args.min_height.is_some() {
@@ -233,6 +240,7 @@ fn show(context: &Context, args: &QueryArgs) -> Result {
         }
         QueryCommand::Accounts => read(&lists::list_accounts),
         QueryCommand::History(history) => history::run(context, args, history),
+        QueryCommand::Statement(what) => statement::run(context, args, what),
         QueryCommand::Spaces => read(&lists::list_spaces),
         QueryCommand::Record { space, key } => read(&|query| show_record(query, space, key)),
         QueryCommand::Space(space) => space::run(context, space, args),

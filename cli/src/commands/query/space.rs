@@ -43,7 +43,7 @@ pub struct SpaceArgs {
 }
 
 impl SpaceArgs {
-    pub(super) const fn lists_records(&self) -> bool {
+    pub(crate) const fn lists_records(&self) -> bool {
         let has_keys = self.prefix.is_some() || self.from_key.is_some() || self.to_key.is_some();
         has_keys || self.all || self.reverse || self.limit.is_some()
     }

@@ -2,10 +2,7 @@
 
 mod host;
 
-use super::{
-    settings::SettingsArgs,
-    snapshot::{CompletenessArgs, TrustArgs},
-};
+use super::snapshot::{CompletenessArgs, TrustArgs};
 use crate::{
     failure::{Failure, Result},
     names::Names,
@@ -83,7 +80,7 @@ pub fn run(context: &Context, args: &RestoreArgs) -> Result {
     if let Some(label) = &args.host.label {
         return host::run(context, args, label);
     }
-    if args.host.settings != SettingsArgs::default() {
+    if args.host.settings.are_for_one_node() {
         return Err(Failure::usage(
             "options such as --listen and --peer set up one node, and need --label",
         )
@@ -128,6 +125,7 @@ pub fn run(context: &Context, args: &RestoreArgs) -> Result {
     // The nodes need the memory.
     drop(successor);
     make_dir(&testnet.keys_dir())?;
+    args.host.settings.memory.apply(&testnet.members()?)?;
     super::testnet::start_in_background(context, &testnet)?;
     let next = format!(
         "To use the old accounts, copy their keys to {}.\nThe network is running. See it with `tintype testnet status --dir {}`.",

@@ -55,6 +55,8 @@ pub struct AddArgs {
     pub backfill: bool,
     #[command(flatten)]
     pub keep: create::KeepArgs,
+    #[command(flatten)]
+    pub memory: create::MemoryArgs,
     /// Trust this block, not the genesis, to verify a snapshot. Get the hash from a source you trust
     #[arg(long, value_name = "HEIGHT:HASH")]
     pub trust: Option<Checkpoint>,
@@ -97,6 +99,7 @@ pub fn run(context: &Context, args: &AddArgs) -> Result {
         retention = create::shared_retention(&testnet.members()?);
     }
     let member = create::add_node(&testnet, args.name.as_deref(), sync, retention)?;
+    args.memory.apply(std::slice::from_ref(&member))?;
     interrupt::set_unfinished(
         "node",
         unfinished_node(&member.name, "was created and may be starting"),

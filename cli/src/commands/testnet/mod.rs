@@ -75,7 +75,12 @@ impl TestnetArgs {
 /// [`Exit::Usage`](crate::failure::Exit::Usage) if options of `up` come before another command. Clap could check this, but would also refuse
 /// global options there, such as `--dir`.
 pub fn run(context: &Context, args: TestnetArgs) -> Result {
-    if args.command.is_some() && args.up != up::UpArgs::default() {
+    // `--state-memory` is a global option, too.
+    let only_global = up::UpArgs {
+        memory: args.up.memory,
+        ..Default::default()
+    };
+    if args.command.is_some() && args.up != only_global {
         return Err(
             Failure::usage("options of `testnet up` do not belong before another command")
                 .help("put the options after the command, as in `tintype testnet up --detach`"),

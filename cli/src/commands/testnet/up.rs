@@ -1,8 +1,12 @@
 //! `tintype testnet [up]`: creates the testnet if needed, starts all nodes, and shows their status.
 
 use crate::{
-    commands::snapshot::{fork_plan, fork_text},
+    commands::{
+        accounts_file,
+        snapshot::{fork_plan, fork_text},
+    },
     failure::{Exit, Failure, Result},
+    names::Names,
     nodes::{
         context::Context,
         status::{NetworkStatus, NodeStatus, Poller},
@@ -14,7 +18,7 @@ use crate::{
     },
     testnet::{
         Member, Testnet,
-        create::{self, KeepArgs, Plan, create_successor},
+        create::{self, KeepArgs, MemoryArgs, Plan, create_successor},
         launch,
         lock::LauncherLock,
         network_config, process, twin,
@@ -26,6 +30,7 @@ use node::{config::is_origin, platform::BROWSER_OPENER};
 use recovery::{replaced, undone::Undone};
 use serde::Serialize;
 use std::{
+    path::PathBuf,
     process::{Command, Stdio},
     time::{Duration, Instant},
 };
@@ -46,6 +51,9 @@ pub struct UpArgs {
     /// Number of accounts with 1,000,000 each in a new testnet: alice, bob, carol, dave, account5 and so on [default: 4]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1000))]
     pub accounts: Option<u16>,
+    /// More accounts for a new testnet: CSV, TSV, JSON or JSON Lines with the columns `address`, `balance` and optionally `name`
+    #[arg(long, value_name = "FILE", conflicts_with = "fork")]
+    pub accounts_file: Option<PathBuf>,
     /// Number of generated records in the initial state of a new testnet, to test large states [default: 0]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(..=Generated::COUNT_MAX))]
     pub entries: Option<u64>,
@@ -67,6 +75,8 @@ pub struct UpArgs {
     pub allow_origin: Vec<String>,
     #[command(flatten)]
     pub keep: KeepArgs,
+    #[command(flatten)]
+    pub memory: MemoryArgs,
     /// Delete the existing nodes and genesis, and start a new chain
     #[arg(long)]
     pub fresh: bool,
@@ -107,6 +117,15 @@ impl UpArgs {
 pub fn run(context: &Context, args: &UpArgs) -> Result {
     let testnet = Testnet::at(&context.dir);
     let plan = args.plan();
+    let read = |file: &PathBuf| {
+        accounts_file::read(file, &Names::of(&context.dir), &create::is_usual_name)
+    };
+    let (listed, _) = args
+        .accounts_file
+        .as_ref()
+        .map(read)
+        .transpose()?
+        .unwrap_or_default();
     let signals = StopSignals::listen()?;
     if !testnet.genesis_file().exists() {
         // Checked before creating the folder or writing a lock file into somebody else's.
@@ -116,7 +135,7 @@ pub fn run(context: &Context, args: &UpArgs) -> Result {
     let lock = acquire_lock(context, &testnet, args)?;
     let fork = |from| create_fork(context, &testnet, &plan, from, args.impersonate);
     let undone = args.fork.as_deref().map(fork).transpose()?;
-    let is_new = undone.is_some() || create::ensure(&testnet, &plan)?;
+    let is_new = undone.is_some() || create::ensure_with(&testnet, &plan, &listed)?;
     let members = prepare_members(context, &testnet, args)?;
     if let (Some(base), false) = (args.base_port, is_new) {
         move_to_ports(context, &testnet, &members, base)?;
@@ -169,6 +188,7 @@ fn prepare_members(context: &Context, testnet: &Testnet, args: &UpArgs) -> Resul
     launch::check_versions(&members)?;
     launch::restore_missing_files(context.out, testnet, &members)?;
     args.keep.apply(context.out, &members)?;
+    args.memory.apply(&members)?;
     network_config::allow_origins(&members, &args.allow_origin)?;
     Ok(members)
 }

@@ -1,11 +1,13 @@
 //! The arguments of `tintype tx`.
 
+use super::whole_balance::TransferAmount;
 use crate::{
     commands::{
         fees::FeesArgs, parameter::ParameterArgs, review::Consent, validator::ValidatorCommand,
     },
     nodes::sender::Options,
 };
+use books::bulk::Label;
 use clap::{Args, Subcommand};
 use ledger::{hash::ChainId, units::Nonce};
 use std::{ops::Deref, path::PathBuf, time::Duration};
@@ -57,7 +59,7 @@ pub struct SendArgs {
     /// Chain to sign for with --last-valid [default: that of the genesis in --dir]
     #[arg(long, global = true, value_name = "ID", requires = "last_valid")]
     pub chain_id: Option<ChainId>,
-    /// Don't ask before using a new address or key in hex, which has no checksum
+    /// Don't ask before sending a list, or before using a new address or key in hex, which has no checksum
     #[arg(long, short, global = true)]
     pub yes: bool,
 }
@@ -66,7 +68,7 @@ pub struct SendArgs {
 pub struct TxArgs {
     #[command(flatten)]
     pub send: SendArgs,
-    /// Change the validators although those that run would lack a quorum, or approve a protocol version that a validator lacks
+    /// Change the validators although those that run would lack a quorum, approve a protocol version that a validator lacks, or begin a list that the balance does not cover
     #[arg(long, global = true)]
     pub force: bool,
     #[command(subcommand)]
@@ -82,9 +84,19 @@ pub enum TxCommand {
         from: String,
         /// Recipient: a name or an address
         to: String,
-        /// Amount to transfer
-        amount: u64,
+        /// Amount to transfer, or `all` for what the fee and a deposit leave of the balance
+        #[arg(allow_negative_numbers = true)]
+        amount: TransferAmount,
     },
+    /// Pay each row of a file with the columns `to` and `amount`, exactly once
+    ///
+    /// The whole file is checked first. If the command is interrupted, run it again with the same label, on any machine: it pays only the
+    /// rows that are left. --timeout is how long it goes on without progress.
+    Pay(ListArgs),
+    /// Write each row of a file as a record, exactly once
+    ///
+    /// It works like `tx pay`. A row replaces the record that has its key.
+    Import(ImportArgs),
     /// Write a record in an existing space
     Put {
         /// Name of the space
@@ -201,4 +213,28 @@ impl SendArgs {
             wait: (!self.no_wait).then(|| Duration::from_secs(self.timeout)),
         }
     }
+}
+
+#[derive(Debug, Args)]
+pub struct ListArgs {
+    /// CSV, TSV, JSON or JSON Lines, or `-` for standard input
+    pub file: PathBuf,
+    /// Name of this list among those of the sender, such as payroll-2026-03. Under one label, each
+    /// row is sent once
+    #[arg(long)]
+    pub label: Label,
+}
+
+#[derive(Debug, Args)]
+pub struct ImportArgs {
+    /// Name of the space
+    pub space: String,
+    #[command(flatten)]
+    pub list: ListArgs,
+    /// Column with the key of each record
+    #[arg(long, value_name = "COLUMN")]
+    pub key_column: String,
+    /// Column with the value of each record [default: the whole row, as a JSON object]
+    #[arg(long, value_name = "COLUMN")]
+    pub value_column: Option<String>,
 }

@@ -3,10 +3,12 @@
 mod approve;
 mod args;
 mod batch;
+mod bulk;
 mod operations;
 mod signed;
 mod submit;
 mod upgrade;
+mod whole_balance;
 
 pub use args::{SendArgs, TxArgs, TxCommand};
 
@@ -21,14 +23,22 @@ use node::config::read_key;
 use recovery::input;
 use std::path::Path;
 use submit::{Submission, dry_run_status};
+use whole_balance::{TransferAmount, whole_balance};
 
 pub fn run(context: &Context, args: &TxArgs) -> Result {
     let names = Names::of(&context.dir);
-    if let TxCommand::Send { file } = &args.command {
-        return send_signed(context, args, &names, file);
-    }
-    if let TxCommand::Upgrade { version } = args.command {
-        return upgrade::run(context, args, version, approver(context, args, &names)?);
+    match &args.command {
+        TxCommand::Send { file } => return send_signed(context, args, &names, file),
+        TxCommand::Upgrade { version } => {
+            return upgrade::run(context, args, *version, approver(context, args, &names)?);
+        }
+        TxCommand::Pay(list) => {
+            return bulk::pay(context, args, (&names, &named_signer(args, &names)?), list);
+        }
+        TxCommand::Import(list) => {
+            return bulk::import(context, args, (&names, &named_signer(args, &names)?), list);
+        }
+        _ => {}
     }
     let mut typed = TypedIdentities::new(&names);
     match operations::of(&mut typed, args) {
@@ -36,7 +46,18 @@ pub fn run(context: &Context, args: &TxArgs) -> Result {
         operations => {
             // Loads the key before reporting an unknown name, so that an invalid key file is the first error.
             let signer = signer(context, args, &names)?;
-            let operations = operations?.unwrap_or_default();
+            let mut operations = operations?.unwrap_or_default();
+            if let TxCommand::Transfer {
+                amount: TransferAmount::All,
+                ..
+            } = args.command
+            {
+                // The node must not be asked about a secret.
+                operations::refuse_secrets(&operations, &signer.key, &names)?;
+                if let [Operation::Transfer { to, amount }] = operations.as_mut_slice() {
+                    *amount = whole_balance(context, &signer, *to)?;
+                }
+            }
             submit(
                 &Submission::new(context, args, args.force, &typed),
                 &signer,

@@ -3,6 +3,7 @@
 use super::{
     args::{SpaceCommand, TxArgs, TxCommand},
     batch::read_operations,
+    whole_balance::TransferAmount,
 };
 use crate::{
     failure::Result,
@@ -56,7 +57,11 @@ fn operation(typed: &mut TypedIdentities<'_>, command: &TxCommand) -> Result<Opt
     Ok(Some(match command {
         TxCommand::Transfer { to, amount, .. } => Operation::Transfer {
             to: typed.address(to)?,
-            amount: Amount(*amount),
+            amount: Amount(match amount {
+                TransferAmount::Exactly(amount) => *amount,
+                // The caller sets it, once it knows the signer.
+                TransferAmount::All => 0,
+            }),
         },
         TxCommand::Put {
             space,
@@ -95,6 +100,8 @@ fn operation(typed: &mut TypedIdentities<'_>, command: &TxCommand) -> Result<Opt
         | TxCommand::Fees(_)
         | TxCommand::Upgrade { .. }
         | TxCommand::Batch { .. }
+        | TxCommand::Pay(_)
+        | TxCommand::Import(_)
         | TxCommand::Send { .. } => {
             return Ok(None);
         }

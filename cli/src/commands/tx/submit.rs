@@ -16,16 +16,19 @@ use crate::{
     output::table::{fields, table},
     text::{
         differences::summary,
-        transaction::{pairs, receipt_pairs, with_facts},
+        transaction::{movement_pairs, pairs, receipt_pairs, with_facts},
     },
 };
 use client::{
     Client, Explained, PROGRAM_FAILED_CODE,
-    api::{DryRun, EntryChange, TransactionAnswer, TransactionFacts},
-    get_receipt,
+    api::{DryRun, EntryChange, Movement, TransactionAnswer, TransactionFacts},
+    get_receipt, paths,
 };
 use ledger::{keys::SecretKey, meaning::use_programs, transaction::Operation};
 use serde_json::{Value, json};
+use std::time::Duration;
+
+const MOVEMENTS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// What a command needs to send any transaction.
 pub(super) struct Submission<'a> {
@@ -118,10 +121,12 @@ impl<'a> Submission<'a> {
         }
         let mut facts = TransactionFacts::of_user(operations, None, receipt);
         facts.failure.clone_from(&answer.code);
+        facts.set_movements(answer.movements.take());
         let document = with_facts(json!(findings.beside(&answer)), &facts);
         self.context.out.result(&document, || {
             let mut head = vec![("status", dry_run_status(&answer))];
             head.extend(facts.receipt.iter().flat_map(receipt_pairs));
+            head.extend(movement_pairs(facts.movements.as_deref(), self.typed.names));
             fields(&head) + &changes_text(&answer.changes, self.typed.names)
         });
         match answer.code {
@@ -139,6 +144,8 @@ impl<'a> Submission<'a> {
     ) -> Result {
         let (mut document, mut lines) = (json!(findings.beside(answer)), pairs(answer));
         let mut facts = TransactionFacts::of_user(operations, None, None);
+        facts.set_movements(self.movements(answer));
+        lines.extend(movement_pairs(facts.movements.as_deref(), self.typed.names));
         if use_programs(operations) && answer.height.is_some() {
             let (receipt, verified, verdict) = self.receipt(answer).map_err(|failure| {
                 let id = answer.id.unwrap_or_default();
@@ -160,6 +167,16 @@ impl<'a> Submission<'a> {
             .out
             .result(&with_facts(document, &facts), || fields(&lines));
         Ok(())
+    }
+
+    /// The transaction is committed, so the command does not fail or wait long for these.
+    fn movements(&self, answer: &TransactionAnswer) -> Option<Vec<Movement>> {
+        let (id, height) = answer.id.zip(answer.height)?;
+        let client = self.context.client().ok()?.with_min_height(Some(height));
+        let found = client
+            .within(MOVEMENTS_TIMEOUT)
+            .get::<Explained<TransactionAnswer>>(&paths::transaction(&id));
+        found.ok()?.movements
     }
 
     /// Asks one node after the other, since the one that has committed the transaction may be gone.

@@ -28,6 +28,32 @@ pub(super) fn create_accounts(testnet: &Testnet, count: usize) -> Result<Vec<Gen
         .collect()
 }
 
+/// Whether a testnet may give this name to an account or a node of its own.
+pub fn is_usual_name(name: &str) -> bool {
+    let is_numbered = |stem| {
+        name.strip_prefix(stem)
+            .is_some_and(|n: &str| n.parse::<u16>().is_ok())
+    };
+    ACCOUNTS.contains(&name)
+        || [FAUCET, IMPERSONATOR].contains(&name)
+        || is_numbered("account")
+        || is_numbered("node")
+}
+
+pub(super) fn with_listed(
+    mut usual: Vec<GenesisAccount>,
+    listed: &[GenesisAccount],
+) -> Vec<GenesisAccount> {
+    let mut others = Vec::new();
+    for account in listed {
+        match usual.iter_mut().find(|own| own.address == account.address) {
+            Some(own) => own.balance = account.balance,
+            None => others.push(account.clone()),
+        }
+    }
+    [usual, others].concat()
+}
+
 /// An account of a new testnet. Uses the client key in its folder, or creates one.
 pub(super) fn create_account(
     testnet: &Testnet,

@@ -1,11 +1,15 @@
 //! Checks what a folder already contains against the options for a testnet.
 
-use super::{accounts::FAUCET, plan::Plan};
+use super::{
+    accounts::{FAUCET, is_usual_name},
+    plan::Plan,
+};
 use crate::{
     failure::{Failure, Result},
     testnet::Testnet,
 };
-use ledger::store::volume;
+use ledger::{genesis::GenesisAccount, store::volume};
+use std::collections::BTreeSet;
 
 /// Whether a new testnet must be created, or the existing one can be resumed. Changes nothing, so invalid options are rejected before
 /// anything is created or deleted.
@@ -76,7 +80,11 @@ fn check_matches_plan(testnet: &Testnet, plan: &Plan) -> Result {
         genesis.validators.len(),
         genesis.parameters.snapshot_interval,
     );
-    let accounts = genesis.accounts.iter().filter(|a| a.name != FAUCET).count();
+    let accounts = genesis
+        .accounts
+        .iter()
+        .filter(|a| a.name != FAUCET && is_usual_name(&a.name))
+        .count();
     let entries = genesis.generated.map_or(0, |generated| generated.count);
     let protocol = genesis.protocol_version;
     let found = if let Some(asked) = plan.validators.filter(|n| *n != validators) {
@@ -92,9 +100,28 @@ fn check_matches_plan(testnet: &Testnet, plan: &Plan) -> Result {
     } else {
         return Ok(());
     };
+    Err(other_testnet(testnet, &found))
+}
+
+pub(super) fn check_has_accounts(testnet: &Testnet, listed: &[GenesisAccount]) -> Result {
+    let accounts = testnet.genesis()?.accounts.into_iter();
+    let known: BTreeSet<_> = accounts.map(|one| (one.address, one.balance)).collect();
+    match listed
+        .iter()
+        .all(|one| known.contains(&(one.address, one.balance)))
+    {
+        true => Ok(()),
+        false => Err(other_testnet(
+            testnet,
+            "other accounts in its genesis than the file",
+        )),
+    }
+}
+
+fn other_testnet(testnet: &Testnet, found: &str) -> Failure {
     let message = format!("the testnet in {} has {found}", testnet.dir().display());
-    Err(Failure::failed("other_testnet", message)
-        .help("remove the option to resume it, replace it with --fresh, or choose another --dir"))
+    Failure::failed("other_testnet", message)
+        .help("remove the option to resume it, replace it with --fresh, or choose another --dir")
 }
 
 fn check_same_chain(testnet: &Testnet) -> Result {

@@ -3,6 +3,7 @@
 mod accounts;
 mod existing;
 mod host;
+mod memory;
 mod migrate;
 mod nodes;
 mod plan;
@@ -10,7 +11,7 @@ mod retention;
 mod staging;
 mod successor;
 
-pub use accounts::{FAUCET, IMPERSONATOR};
+pub use accounts::{FAUCET, IMPERSONATOR, is_usual_name};
 pub use existing::needs_creation;
 pub use host::create_host;
 pub use migrate::Migration;
@@ -21,12 +22,13 @@ pub use successor::{SuccessorPlan, create_successor};
 
 use super::{Testnet, network_config};
 use crate::failure::{Failure, Result};
-use accounts::{ACCOUNTS, create_account, create_accounts};
+use accounts::{ACCOUNTS, create_account, create_accounts, with_listed};
 use ledger::{
-    genesis::{Genesis, GenesisValidator, PROTOCOL_VERSION},
+    genesis::{Genesis, GenesisAccount, GenesisValidator, PROTOCOL_VERSION},
     store::disk::write_atomic,
     units::{Amount, Power, TimestampMs},
 };
+pub use memory::{MemoryArgs, MemorySize};
 use node::config::random_key;
 use nodes::create_node;
 use recovery::{restore_report::RestoreReport, workspace::Workspace};
@@ -38,11 +40,19 @@ use successor::install;
 
 /// Creates the testnet unless it exists. The caller holds the launcher lock. Returns whether a new one was created.
 pub fn ensure(testnet: &Testnet, plan: &Plan) -> Result<bool> {
+    ensure_with(testnet, plan, &[])
+}
+
+/// Like [`ensure`], with more accounts. One with the key of a usual account sets its balance.
+pub fn ensure_with(testnet: &Testnet, plan: &Plan, listed: &[GenesisAccount]) -> Result<bool> {
     let is_new = needs_creation(testnet, plan)?;
+    if !is_new {
+        existing::check_has_accounts(testnet, listed)?;
+    }
     let staging = testnet.staging();
     remove_staging(&staging)?;
     if is_new {
-        let created = create(testnet, &staging, plan, None).and_then(|()| {
+        let created = create(testnet, &staging, (plan, listed), None).and_then(|()| {
             testnet.wipe()?;
             move_into_place(testnet, &staging)
         });
@@ -59,7 +69,7 @@ pub fn ensure(testnet: &Testnet, plan: &Plan) -> Result<bool> {
 fn create(
     testnet: &Testnet,
     staging: &Testnet,
-    plan: &Plan,
+    (plan, listed): (&Plan, &[GenesisAccount]),
     restored: Option<(&SuccessorPlan, Workspace)>,
 ) -> Result {
     let (count, ports) = (plan.count()?, plan.ports()?);
@@ -75,7 +85,10 @@ fn create(
     make_dir(staging.dir())?;
     let mut accounts = match successor {
         Some(successor) if !successor.funds_accounts => Vec::new(),
-        _ => create_accounts(testnet, plan.accounts.unwrap_or(ACCOUNTS.len()))?,
+        _ => with_listed(
+            create_accounts(testnet, plan.accounts.unwrap_or(ACCOUNTS.len()))?,
+            listed,
+        ),
     };
     let mut continues = successor.map(|successor| successor.recovery.last);
     if let (Some(predecessor), true) = (&mut continues, allows_impersonation) {

@@ -128,6 +128,7 @@ pub fn add_node(
     let members = testnet.members()?;
     if let Some(other) = members.iter().find_map(|member| member.dir.config().ok()) {
         config.http.allow_origins = other.http.allow_origins;
+        config.state = other.state;
     }
     config
         .check(&dir.config_file())

@@ -52,7 +52,12 @@ pub fn create_successor(
     let load_and_create = || {
         let mut workspace = Workspace::create(&staging.dir().join(WORKSPACE), NOTES)?;
         let successor = load(&mut workspace)?;
-        create(testnet, &staging, plan, Some((&successor, workspace)))?;
+        create(
+            testnet,
+            &staging,
+            (plan, &[]),
+            Some((&successor, workspace)),
+        )?;
         move_into_place(testnet, &staging)?;
         Ok(successor)
     };

@@ -8,6 +8,7 @@ use crate::{
     genesis::Parameters,
     hash::Address,
     meaning::Meaning,
+    movement::{Movement, MovementKind, Shortfall},
     outcome::{Code, Outcome},
     program::receipt::ProgramError,
     state::entries::{
@@ -32,6 +33,11 @@ pub(super) struct Attempt<'e, 'a> {
     pub proposals: Vec<ApprovedChange>,
     pub requests_snapshot: bool,
     pub run: ProgramRun,
+    /// What the sender has paid before the first operation.
+    pub prepaid: Amount,
+    pub movements: Vec<Movement>,
+    /// Why the last operation has failed, if a balance was too low.
+    pub shortfall: Option<Shortfall>,
 }
 
 /// A proposed change that has enough approvals.
@@ -78,6 +84,9 @@ impl<'e, 'a> Attempt<'e, 'a> {
             proposals: vec![],
             requests_snapshot: false,
             run: ProgramRun::default(),
+            prepaid: Amount(0),
+            movements: vec![],
+            shortfall: None,
         }
     }
 
@@ -110,7 +119,9 @@ impl<'e, 'a> Attempt<'e, 'a> {
     pub fn operation(&mut self, operation: &Operation) -> Result<(), Abort> {
         let sender = self.account;
         match operation.meaning() {
-            Meaning::Transfer { to, amount } => self.transfer(sender, to, amount),
+            Meaning::Transfer { to, amount } => {
+                self.pay(MovementKind::Transfer, sender, to, amount)
+            }
             Meaning::CreateSpace { space, writers } => {
                 self.create_space((sender, sender), space, writers)
             }
@@ -167,62 +178,6 @@ impl<'e, 'a> Attempt<'e, 'a> {
         }
     }
 
-    pub fn transfer(&mut self, sender: Address, to: Address, amount: Amount) -> Result<(), Abort> {
-        let receiver: Option<Account> = self.read(&to)?;
-        let deposit = match receiver {
-            Some(_) => Amount(0),
-            None => self.entry_deposit(),
-        };
-        self.charge(sender, amount, deposit)?;
-        let receiver = match receiver {
-            // The balance has just changed, so it is read again.
-            Some(_) if to == sender => self.read(&to)?,
-            receiver => receiver,
-        };
-        let receiver = receiver.unwrap_or(Account {
-            deposit,
-            ..Account::default()
-        });
-        self.credit(to, receiver, amount)
-    }
-
-    const fn entry_deposit(&self) -> Amount {
-        self.execution.parent.parameters().entry_deposit
-    }
-
-    /// Takes an amount and the deposit for a new entry from an account.
-    fn charge(&mut self, payer: Address, amount: Amount, deposit: Amount) -> Result<(), Abort> {
-        let mut account: Account = self.read(&payer)?.unwrap_or_default();
-        let rest = account.balance.0.checked_sub(amount.0).ok_or(Outcome {
-            code: Code::InsufficientBalance,
-            found: account.balance.0,
-        })?;
-        account.balance.0 = rest.checked_sub(deposit.0).ok_or(Outcome {
-            code: Code::InsufficientForDeposit,
-            found: amount.0.saturating_add(deposit.0),
-        })?;
-        self.write(&payer, &account);
-        Ok(())
-    }
-
-    fn credit(
-        &mut self,
-        address: Address,
-        mut account: Account,
-        amount: Amount,
-    ) -> Result<(), Abort> {
-        let balance = account.balance.0.checked_add(amount.0);
-        account.balance.0 = balance.ok_or(Code::BalanceOverflow)?;
-        self.write(&address, &account);
-        Ok(())
-    }
-
-    /// Returns a deposit, or a part of it, to the account that paid it.
-    pub fn refund(&mut self, payer: Address, amount: Amount) -> Result<(), Abort> {
-        let account: Account = self.read(&payer)?.unwrap_or_default();
-        self.credit(payer, account, amount)
-    }
-
     pub fn create_space(
         &mut self,
         (owner, payer): (Address, Address),
@@ -237,14 +192,14 @@ impl<'e, 'a> Attempt<'e, 'a> {
             .or_else(|| self.execution.changed.get(&place));
         let exists = match overlaid {
             Some((_, value)) => value.is_some(),
-            None => self.execution.parent.tree().get(&place).is_some(),
+            None => self.execution.read_parent(&place, |entry| entry.is_some()),
         };
         if exists {
             return Err(Code::SpaceExists.into());
         }
         self.count_entry(owner)?;
         let deposit = self.entry_deposit();
-        self.charge(payer, Amount(0), deposit)?;
+        self.take_deposit(payer, deposit)?;
         let space = Space {
             owner,
             writers: sorted_without_duplicates(writers),
@@ -322,11 +277,11 @@ impl<'e, 'a> Attempt<'e, 'a> {
                     return Ok(own.deposit);
                 }
                 let missing = deposit.0.saturating_sub(own.deposit.0);
-                self.charge(writer, Amount(0), Amount(missing))?;
+                self.take_deposit(writer, Amount(missing))?;
                 self.refund(writer, Amount(own.deposit.0.saturating_sub(deposit.0)))?;
             }
             _ => {
-                self.charge(writer, Amount(0), deposit)?;
+                self.take_deposit(writer, deposit)?;
                 before
                     .iter()
                     .try_for_each(|r| self.refund(r.writer, r.deposit))?;

@@ -30,7 +30,8 @@ pub enum InvalidBlock {
     Upgrade(#[from] UpgradeError),
     #[error("the header says protocol version {claimed}, the version in force is {found}")]
     Protocol { claimed: u32, found: u32 },
-    #[error("transaction {0} uses programs, and the block has no fuel or room for receipts left")]
+    /// Fuel and receipts limit only the transactions that use programs.
+    #[error("the block has used up its fuel, room for receipts or places before transaction {0}")]
     NoFuel(TxId),
     #[error("the block does not end with the receipts that execution finds")]
     Receipts,
@@ -77,7 +78,9 @@ impl<'a> Execution<'a> {
         }
         for transaction in transactions {
             let id = transaction.id();
-            if !execution.has_room_for_programs() && transaction.uses_programs() {
+            let lacks_fuel = !execution.has_room_for_programs() && transaction.uses_programs();
+            let lacks_places = !execution.has_room_for_places() && transaction.report().is_none();
+            if lacks_fuel || lacks_places {
                 return Err(InvalidBlock::NoFuel(id));
             }
             execution

@@ -22,7 +22,11 @@ impl FailedOperation {
     /// are the transaction's, and may be empty if they are not at hand.
     pub fn message(&self, outcome: &Outcome, operations: &[Operation]) -> String {
         let failed = operations.get(self.position..=self.position);
-        let message = outcome_message(outcome, failed.unwrap_or_default());
+        self.before(outcome_message(outcome, failed.unwrap_or_default()))
+    }
+
+    /// Puts the operation's position before a message, unless it is the only one.
+    pub fn before(&self, message: String) -> String {
         match self.of {
             1 => message,
             of => format!("operation {} of {of}: {message}", self.position + 1),

@@ -12,6 +12,7 @@ use crate::{
     fees::Fees,
     hash::Address,
     meaning::Meaning,
+    movement::{Movement, MovementKind},
     outcome::Code,
     program::limits::TRANSACTION_FUEL_MAX,
     state::{
@@ -64,9 +65,13 @@ impl Prepayment {
         }
     }
 
+    pub(super) const fn total(self) -> Amount {
+        Amount(self.bytes.0.saturating_add(self.fuel.0))
+    }
+
     /// What is left of a balance.
     pub(super) fn taken_from(self, balance: Amount) -> Result<Amount, Inadmissible> {
-        let needed = Amount(self.bytes.0.saturating_add(self.fuel.0));
+        let needed = self.total();
         let left = balance.0.checked_sub(needed.0);
         left.map(Amount)
             .ok_or(Inadmissible::Fee { balance, needed })
@@ -87,12 +92,18 @@ impl State {
 
 impl Execution<'_> {
     /// Returns the price of unused fuel to a sender who has paid `paid`. Returns the fee.
-    pub(super) fn settle_fee(&mut self, sender: Address, paid: Prepayment, fuel: u64) -> Amount {
+    pub(super) fn settle_fee(
+        &mut self,
+        sender: Address,
+        paid: Prepayment,
+        fuel: u64,
+    ) -> Option<Movement> {
         let used = self.parent.fees.for_fuel(fuel).min(paid.fuel);
         self.credit(sender, Amount(paid.fuel.0 - used.0));
         let fee = Amount(paid.bytes.0 + used.0);
-        self.credit(self.parent.fees.collector, fee);
-        fee
+        let collector = self.parent.fees.collector;
+        self.credit(collector, fee);
+        Movement::new(MovementKind::Fee, Some(sender), Some(collector), fee)
     }
 
     fn credit(&mut self, address: Address, amount: Amount) {

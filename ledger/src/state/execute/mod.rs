@@ -12,9 +12,11 @@
 //! A host that has no memory for a program gets no result: see [`crate::program::vm::trial`].
 
 mod attempt;
+mod balances;
 mod block;
 mod failed_operation;
 mod fees;
+mod places_read;
 mod preview;
 mod program;
 mod program_use;
@@ -39,6 +41,7 @@ use crate::{
     genesis::Parameters,
     hash::{Address, TransactionIdsHash, TransactionsRoot, TxId},
     meaning::Reason,
+    movement::{BlockMovements, Movement, Shortfall},
     outcome::Outcome,
     picture::{Pictures, ReportBudget, ReportError, WaitingReport},
     program::receipt::{ProgramError, Receipt},
@@ -50,6 +53,7 @@ use crate::{
 };
 use attempt::{Abort, ApprovedChange, Attempt};
 use fees::Prepayment;
+use places_read::PlacesRead;
 use program_use::{BlockPrograms, ProgramRun};
 use std::{cell::Cell, collections::BTreeMap, sync::Arc};
 
@@ -76,7 +80,9 @@ pub enum Inadmissible {
     /// This program cannot execute the transaction, so it must not vote for a block with it.
     #[error(transparent)]
     Unreadable(#[from] UnreadableEntry),
-    #[error("the sender has {balance}, and needs {needed} for the fee")]
+    #[error(
+        "the sender has {balance}, and needs {needed} for the fee, before any amount or deposit"
+    )]
     Fee { balance: Amount, needed: Amount },
 }
 
@@ -94,12 +100,23 @@ pub struct Execution<'a> {
     changed: Overlay,
     /// The places of the last two accounts. A transfer needs them seven times.
     recent_places: Cell<[Option<(Address, Place)>; 2]>,
+    places_read: PlacesRead,
     /// Whether a transaction has asked for a snapshot.
     requests_snapshot: bool,
     bytes: u64,
     outcomes: Vec<(TxId, Outcome)>,
     failed_operations: Vec<(usize, FailedOperation)>,
+    movements: BlockMovements,
     programs: BlockPrograms,
+}
+
+/// What the operations of a transaction have done, besides their changes.
+struct Attempted {
+    outcome: Outcome,
+    run: ProgramRun,
+    error: Option<ProgramError>,
+    movements: Vec<Movement>,
+    shortfall: Option<Shortfall>,
 }
 
 /// Keys and encoded values by place. The value is `None` if the entry was removed.
@@ -116,6 +133,7 @@ pub struct ExecutedBlock {
     pub receipts: Vec<Receipt>,
     /// The block must end with these pages of its receipts. `outcomes` includes them.
     pub pages: Vec<VerifiedTransaction>,
+    pub movements: BlockMovements,
 }
 
 impl ExecutedBlock {
@@ -146,10 +164,12 @@ impl<'a> Execution<'a> {
             },
             changed: Overlay::new(),
             recent_places: Cell::default(),
+            places_read: PlacesRead::default(),
             requests_snapshot: false,
             bytes: 0,
             outcomes: Vec::new(),
             failed_operations: Vec::new(),
+            movements: BlockMovements::under(parent.fees),
             programs: BlockPrograms::default(),
         }
     }
@@ -211,20 +231,25 @@ impl<'a> Execution<'a> {
         account.nonce = account.nonce.next();
         let paid = Prepayment::of(self.parent, transaction, &self.sets.current);
         account.balance = paid.taken_from(account.balance)?;
-        let (outcome, mut run, error) = self.attempt(transaction, &account)?;
-        let fuel = run.usage.fuel;
+        let mut done = self.attempt(transaction, &account, paid)?;
+        let (fuel, outcome) = (done.run.usage.fuel, done.outcome);
         let fee = self.settle_fee(sender, paid, fuel);
+        let index = u32::try_from(self.outcomes.len()).unwrap_or(u32::MAX);
         if transaction.uses_programs() {
             let receipt = Receipt {
-                index: u32::try_from(self.outcomes.len()).unwrap_or(u32::MAX),
+                index,
                 fuel,
-                fee,
-                calls: std::mem::take(&mut run.calls),
-                error,
+                fee: fee.map_or(Amount(0), |fee| fee.amount),
+                calls: std::mem::take(&mut done.run.calls),
+                error: done.error,
             };
             self.programs.chain = transaction.chain;
-            self.programs.record(receipt, &run);
+            self.programs.record(receipt, &done.run);
         }
+        done.movements.extend(fee);
+        let (at, movements) = ((index, transaction), done.movements);
+        self.movements
+            .record(at, outcome.code, movements, done.shortfall);
         self.record(transaction, outcome);
         Ok(outcome)
     }
@@ -234,42 +259,44 @@ impl<'a> Execution<'a> {
         &mut self,
         transaction: &VerifiedTransaction,
         account: &Account,
-    ) -> Result<(Outcome, ProgramRun, Option<ProgramError>), UnreadableEntry> {
+        paid: Prepayment,
+    ) -> Result<Attempted, UnreadableEntry> {
         let sender = transaction.sender();
         let mut attempt = Attempt::new(self, sender);
+        attempt.prepaid = paid.total();
         attempt.write(&sender, account);
         let mut operations = transaction.operations.iter().enumerate();
         let result = operations.try_for_each(|(position, operation)| {
             attempt.operation(operation).map_err(|why| (position, why))
         });
-        let Attempt {
-            changed,
-            proposals,
-            requests_snapshot,
-            mut run,
-            ..
-        } = attempt;
-        let (position, outcome, error) = match result {
-            Ok(()) => {
-                self.changed.extend(changed);
-                self.requests_snapshot |= requests_snapshot;
-                for proposal in proposals {
-                    self.apply_approved(proposal);
-                }
-                return Ok((Outcome::APPLIED, run, None));
+        let mut done = Attempted {
+            outcome: Outcome::APPLIED,
+            run: attempt.run,
+            error: None,
+            movements: attempt.movements,
+            shortfall: attempt.shortfall,
+        };
+        let (changed, proposals) = (attempt.changed, attempt.proposals);
+        let Err((position, why)) = result else {
+            self.requests_snapshot |= attempt.requests_snapshot;
+            self.changed.extend(changed);
+            for proposal in proposals {
+                self.apply_approved(proposal);
             }
-            Err((position, Abort::Failed(outcome))) => (position, outcome, None),
-            Err((position, Abort::Program(error))) => {
-                (position, Reason::Program.code().into(), Some(error))
-            }
-            Err((_, Abort::Unreadable(entry))) => return Err(entry),
+            return Ok(done);
+        };
+        (done.outcome, done.error) = match why {
+            Abort::Failed(outcome) => (outcome, None),
+            Abort::Program(error) => (Reason::Program.code().into(), Some(error)),
+            Abort::Unreadable(entry) => return Err(entry),
         };
         let of = transaction.operations.len();
         self.failed_operations
             .push((self.outcomes.len(), FailedOperation { position, of }));
         self.write(&sender, account);
-        run.calls.clear();
-        Ok((outcome, run, error))
+        done.run.calls.clear();
+        done.movements.clear();
+        Ok(done)
     }
 
     /// Adds a page of a node's report to the newest picture.
@@ -313,10 +340,12 @@ impl<'a> Execution<'a> {
                 .map_or(Op::Remove, |value| Op::Put { key, value });
             Change { place: *place, op }
         });
+        let changes: Vec<Change<'_>> = changes.collect();
         let state = State {
             height: self.height,
             rules: self.rules,
-            tree: apply(self.parent.tree().clone(), &changes.collect::<Vec<_>>()),
+            copied_bytes: self.parent.tree().copied_bytes(&changes),
+            tree: apply(self.parent.tree().clone(), &changes),
             parameters: self.parameters,
             fees: self.fees,
             validators: Arc::new(sets),
@@ -331,6 +360,7 @@ impl<'a> Execution<'a> {
             pages,
             outcomes: self.outcomes,
             failed_operations: self.failed_operations,
+            movements: self.movements,
         }
     }
 
@@ -406,7 +436,7 @@ impl<'a> Execution<'a> {
         let place = self.place(&key);
         match self.changed.get(&place) {
             Some(entry) => decoded(from_overlay(place, entry), &key),
-            None => decoded(self.parent.tree().get(&place), &key),
+            None => self.read_parent(&place, |entry| decoded(entry, &key)),
         }
     }
 

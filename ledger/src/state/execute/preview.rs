@@ -3,6 +3,7 @@
 use super::{Execution, FailedOperation, Inadmissible};
 use crate::{
     codec,
+    movement::{Movement, Shortfall},
     outcome::Outcome,
     program::receipt::Receipt,
     state::{
@@ -23,6 +24,8 @@ pub struct Preview {
     pub changes: Vec<EntryChange>,
     /// `None` unless it uses programs.
     pub receipt: Option<Receipt>,
+    pub movements: Vec<Movement>,
+    pub shortfall: Option<Shortfall>,
 }
 
 /// An entry with its encoded value before and after a change. `None` means that there is no entry.
@@ -53,6 +56,10 @@ impl State {
             failed_operation,
             changes,
             receipt: execution.programs.receipts.pop(),
+            movements: execution
+                .movements
+                .of(0, transaction.signed(), outcome.code),
+            shortfall: execution.movements.shortfall(0),
         })
     }
 }
@@ -61,8 +68,8 @@ impl Execution<'_> {
     /// The changes by the transactions so far.
     fn changes(&self) -> Vec<EntryChange> {
         let change = |(place, (key, after)): (&Place, &(Vec<u8>, Option<Vec<u8>>))| {
-            let before = self.parent.tree().get(place);
-            let before = before.map(|entry| entry.value.to_vec());
+            let tree = self.parent.tree();
+            let before = tree.read(place, |entry| Some(entry?.value.to_vec()));
             let key = codec::decode_unchecked(key, KEY_BYTES_MAX).ok()?;
             let after = after.clone();
             (before != after).then_some(EntryChange { key, before, after })

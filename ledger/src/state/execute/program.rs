@@ -9,6 +9,7 @@ use super::{
 };
 use crate::{
     hash::Address,
+    movement::MovementKind,
     program::{
         Action, Program, address_of,
         limits::{CALLED_CODE_BYTES_MAX, fuel},
@@ -112,7 +113,7 @@ impl Attempt<'_, '_> {
         match before {
             Some(before) => self.check_owner(name, before)?,
             None => {
-                self.transfer(sender, address, Amount(0))?;
+                self.open_account(sender, address)?;
                 self.create_space((address, sender), name, &[])?;
             }
         }
@@ -157,7 +158,7 @@ impl Attempt<'_, '_> {
     fn call(&mut self, call: Call<'_>, program: &Program) -> Result<(), Abort> {
         let address = address_of(call.program);
         if call.amount.0 > 0 {
-            self.transfer(call.caller, address, call.amount)?;
+            self.pay(MovementKind::Transfer, call.caller, address, call.amount)?;
         }
         let compiled = self.load(call.program, program)?;
         let mut usage = self.run.usage;
@@ -285,9 +286,9 @@ impl Ledger for ProgramView<'_, '_, '_> {
             let message = format_args!("the program has {balance}, and cannot pay {amount}");
             return Err(Kind::Trap.because(message).into());
         }
-        // The first transfer opens the account, if there is none, at the caller's cost.
-        let opened = self.attempt.transfer(caller, to, Amount(0));
-        let paid = opened.and_then(|()| self.attempt.transfer(address, to, amount));
+        let opened = self.attempt.open_account(caller, to);
+        let paid =
+            opened.and_then(|()| self.attempt.pay(MovementKind::Payout, address, to, amount));
         self.or_stop(paid)
     }
 }

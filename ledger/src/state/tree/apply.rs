@@ -8,7 +8,7 @@
 //! ([`prefetch_paths`]), the changes are put in place, and the nodes left pending are hashed ([`super::seal`]).
 
 use super::build::{build, sealed};
-use super::node::{InnerNode, Node, Subtree, merge_pages};
+use super::node::{Inner, InnerNode, Node, Storage, Subtree, merge_pages};
 use super::page::{self, Page, Slot};
 use super::place::{bit, first_difference};
 use super::prefetch;
@@ -59,6 +59,7 @@ impl Tree {
             }
         }
         self.apply_sorted(&mut sorted(batch));
+        self.keep_within_budget(batch.len());
         Ok(())
     }
 
@@ -190,14 +191,19 @@ fn update_inner(subtree: &mut Subtree, edits: &mut [Edit<'_>]) -> Update {
         return Update::Unchanged;
     };
     let Some(InnerNode::Loaded(own)) = Arc::get_mut(inner) else {
-        let inner = inner.loaded();
-        let (mut left, mut right) = (inner.left.clone(), inner.right.clone());
-        *subtree = match update_both(inner.bit, &mut left, &mut right, edits) {
+        let InnerNode::Loaded(inner) = &**inner else {
+            return update_stored(subtree, edits);
+        };
+        let mut copy = inner.clone();
+        *subtree = match update_both(copy.bit, &mut copy.left, &mut copy.right, edits) {
             (Update::Unchanged, Update::Unchanged) => return Update::Unchanged,
             (Update::Emptied, Update::Emptied) => return Update::Emptied,
-            (Update::Emptied, _) => right,
-            (_, Update::Emptied) => left,
-            _ => Subtree::from_children(inner.bit, &inner.prefix, left, right),
+            (Update::Emptied, _) => copy.right,
+            (_, Update::Emptied) => copy.left,
+            _ => {
+                update_storage(&mut copy);
+                Subtree::from_inner(copy)
+            }
         };
         return Update::Changed;
     };
@@ -209,12 +215,42 @@ fn update_inner(subtree: &mut Subtree, edits: &mut [Edit<'_>]) -> Update {
         _ => {
             let totals = own.left.totals().plus(own.right.totals());
             subtree.sum = Summary::pending(totals);
+            update_storage(own);
             if let Some(page) = merge_pages(totals, &own.left, &own.right) {
                 subtree.node = Node::Page(page);
             }
         }
     }
     Update::Changed
+}
+
+/// A subtree in memory stays there during a batch, so its unchanged child need not be read.
+#[inline]
+fn update_storage(inner: &mut Inner) {
+    if inner.storage != Storage::Memory {
+        inner.storage = Inner::storage_of(&inner.left, &inner.right);
+    }
+}
+
+/// Applies changes inside a deferred part or a piece. A piece becomes pieces again at once, so
+/// that a batch never has many of them in memory.
+#[cold]
+fn update_stored(subtree: &mut Subtree, edits: &mut [Edit<'_>]) -> Update {
+    let (mut content, piece) = match subtree.inner_node() {
+        Some(InnerNode::Deferred(deferred)) => (deferred.subtree().clone(), None),
+        Some(InnerNode::Piece(piece)) => (piece.memory.0.peek(piece.id), Some(piece)),
+        None | Some(InnerNode::Loaded(_)) => unreachable!("the caller handles nodes in memory"),
+    };
+    let result = update(&mut content, edits);
+    if result == Update::Changed {
+        if let Some(piece) = piece {
+            piece.memory.0.forget(piece.id);
+            seal(&mut content);
+            content = piece.memory.cached(&content);
+        }
+        *subtree = content;
+    }
+    result
 }
 
 /// Updates two subtrees that split at bit `at`, in parallel if there are many changes.
@@ -247,8 +283,10 @@ fn prefetch_paths(subtree: &Subtree, edits: &[Edit<'_>]) {
             let Node::Inner(shared) = node else {
                 continue;
             };
+            let InnerNode::Loaded(inner) = &**shared else {
+                continue;
+            };
             *copied |= !shared.is_unique();
-            let inner = shared.loaded();
             let right = bit(edit.place, inner.bit);
             if *copied {
                 // The copy and the original will share the other child, so its reference count changes.

@@ -19,7 +19,8 @@ pub struct Difference<'a> {
 }
 
 impl Tree {
-    /// The differences from this tree to `new`, sorted by place.
+    /// The differences from this tree to `new`, sorted by place. For trees that may not fit into
+    /// memory, see [`Self::differing_parts`].
     pub fn changes<'a>(&'a self, new: &'a Self) -> Changes<'a> {
         Changes {
             pending: vec![(self.top.as_ref(), new.top.as_ref())],

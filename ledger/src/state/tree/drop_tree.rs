@@ -6,7 +6,7 @@
 use super::node::{Inner, InnerNode, Node};
 use super::prefetch;
 use super::{Subtree, Tree};
-use std::{collections::VecDeque, sync};
+use std::collections::VecDeque;
 use triomphe::{Arc, UniqueArc};
 
 /// Subtrees with at least this many entries are freed in parallel.
@@ -63,9 +63,8 @@ fn into_children(node: Node) -> Option<(Subtree, Subtree)> {
     };
     match UniqueArc::into_inner(Arc::into_unique(inner)?) {
         InnerNode::Loaded(Inner { left, right, .. }) => Some((left, right)),
-        InnerNode::Deferred(deferred) => {
-            into_children(sync::Arc::into_inner(deferred)?.into_node()?)
-        }
+        InnerNode::Deferred(deferred) => into_children(deferred.into_node()?),
+        InnerNode::Piece(_) => None,
     }
 }
 
@@ -85,7 +84,7 @@ mod tests {
         let Node::Inner(node) = &subtree.node else {
             return (1, 0);
         };
-        let (own, inner) = (usize::from(!node.is_unique()), node.loaded());
+        let (own, inner) = (usize::from(!node.is_unique()), subtree.inner().unwrap());
         let [left, right] = [&inner.left, &inner.right].map(count);
         (1 + left.0 + right.0, own + left.1 + right.1)
     }

@@ -1,4 +1,4 @@
-//! The state tree: a persistent, path-compressed, binary radix Merkle tree over 32-byte places, in memory.
+//! The state tree: a persistent, path-compressed, binary radix Merkle tree over 32-byte places.
 //!
 //! It gives the root after every block, proofs of what is and is not in the state, snapshots of the state that cost one pointer,
 //! and pieces of the state that can be fetched and verified alone. It is not durable: the block log and the snapshots store the
@@ -35,6 +35,7 @@
 //! 215 bytes, with its place and all hashes.
 //!
 //! Parts of a tree can be [deferred](Subtree::deferred): the first read of an entry then loads its part, for example from disk.
+//! A tree that outgrows its [`StateMemory`] keeps most of its entries in a scratch file (`memory`).
 //!
 //! # Cost
 //! To update one of a million entries, in a batch of 10,000, about 19 blocks of SHA-256 are hashed: 3 for the entry, 5 inside its
@@ -60,6 +61,7 @@ mod changes;
 mod digest;
 mod drop_tree;
 mod fold;
+mod memory;
 mod node;
 mod page;
 mod partial;
@@ -70,6 +72,7 @@ mod range;
 mod seal;
 mod sha256_pair;
 mod summary;
+mod views;
 mod walk;
 
 #[cfg(test)]
@@ -78,6 +81,7 @@ mod tests;
 pub use build::{BuildError, JoinError};
 pub use changes::{Changes, Difference};
 pub use fold::{FoldError, FoldedTree, Part, fold, fold_split};
+pub use memory::MemoryUsage;
 pub use node::{PartSource, Subtree};
 pub use partial::{NotStored, PartialTree};
 pub use place::{PLACE_BITS, Place, Prefix, PrefixError};
@@ -100,6 +104,10 @@ pub const VALUE_BYTES_MAX: usize = 16 * 1024 * 1024;
 pub struct Tree {
     top: Option<Subtree>,
 }
+
+/// A budget of memory for trees, with a place for what does not fit. Clones share both.
+#[derive(Clone)]
+pub struct StateMemory(std::sync::Arc<memory::Cache>);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EntryRef<'a> {
@@ -159,6 +167,7 @@ impl Tree {
         self.top.as_ref().map(Subtree::totals).unwrap_or_default()
     }
 
+    /// For a tree that may not fit into memory, see [`Self::read`].
     pub fn get(&self, place: &Place) -> Option<EntryRef<'_>> {
         self.top.as_ref()?.get(place)
     }

@@ -5,14 +5,17 @@
 //!
 //! A part of the tree can be *deferred*: its entries are loaded when they are first read. Its position, hash and totals are enough to
 //! compute the hashes above it, and to leave the part unchanged. So a tree of many deferred parts has its root at once. This is how a node
-//! starts with a large state. Small parts are never deferred, so a deferred part always has an inner node at its top.
+//! starts with a large state.
+//!
+//! A tree that does not fit into memory has [pieces](super::memory) in place of its small subtrees.
 
 use super::page::{self, Page, Slot};
 use super::place::{Place, Prefix, bit, first_difference, masked};
 use super::prefetch;
-use super::summary::{Summary, Totals};
-use super::{EntryRef, Part};
+use super::summary::{PIECE_BYTES_MAX, Summary, Totals};
+use super::{EntryRef, Part, StateMemory};
 use crate::hash::Hash;
+use std::borrow::Cow;
 use std::sync::{self, OnceLock};
 use triomphe::Arc;
 
@@ -22,11 +25,47 @@ pub(super) enum Node {
     Inner(Arc<InnerNode>),
 }
 
-/// A node above the pages.
-#[derive(Clone)]
+/// A node above the pages, or what stands in for a subtree.
 pub(super) enum InnerNode {
     Loaded(Inner),
-    Deferred(sync::Arc<Deferred>),
+    Deferred(Box<Deferred>),
+    Piece(Piece),
+}
+
+/// Where the entries of a subtree are.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Storage {
+    /// It has no piece.
+    Memory,
+    /// It has pieces, and some entries outside them or pieces that should be joined.
+    Mixed,
+    Pieces,
+}
+
+/// A subtree that can be in the cache or in the scratch file.
+pub(super) struct Piece {
+    prefix: Prefix,
+    pub id: u64,
+    pub memory: StateMemory,
+    /// The subtree, once an entry was borrowed from it.
+    borrowed: OnceLock<Subtree>,
+}
+
+impl Piece {
+    pub(super) fn new(prefix: Prefix, id: u64, memory: StateMemory) -> Self {
+        Self {
+            prefix,
+            id,
+            memory,
+            borrowed: OnceLock::new(),
+        }
+    }
+}
+
+impl Drop for Piece {
+    fn drop(&mut self) {
+        self.memory.0.free(self.id);
+    }
 }
 
 #[derive(Clone)]
@@ -35,6 +74,7 @@ pub(super) struct Inner {
     pub bit: u16,
     /// The bits before it, which all entries share, followed by zeros.
     pub prefix: [u8; 32],
+    pub storage: Storage,
     pub left: Subtree,
     pub right: Subtree,
 }
@@ -51,7 +91,7 @@ impl Node {
     pub(super) fn loaded(&self) -> Loaded<'_> {
         match self {
             Self::Page(page) => Loaded::Page(page),
-            Self::Inner(inner) => Loaded::Inner(inner.loaded()),
+            Self::Inner(inner) => inner.loaded(),
         }
     }
 
@@ -66,15 +106,47 @@ impl Node {
 
 impl InnerNode {
     #[inline]
-    pub(super) fn loaded(&self) -> &Inner {
+    fn loaded(&self) -> Loaded<'_> {
         match self {
-            Self::Loaded(inner) => inner,
-            Self::Deferred(deferred) => deferred.node(),
+            Self::Loaded(inner) => Loaded::Inner(inner),
+            _ => self.loaded_indirectly(),
         }
+    }
+
+    #[inline(never)]
+    fn loaded_indirectly(&self) -> Loaded<'_> {
+        let subtree = match self {
+            Self::Loaded(inner) => return Loaded::Inner(inner),
+            Self::Deferred(deferred) => deferred.subtree(),
+            Self::Piece(piece) => piece
+                .borrowed
+                .get_or_init(|| piece.memory.0.borrow(piece.id)),
+        };
+        subtree.node.loaded()
     }
 }
 
 impl Inner {
+    /// The parent of two subtrees that split at bit `at`, and share `leading_bits` before it.
+    pub(super) fn new(at: u16, leading_bits: &[u8; 32], left: Subtree, right: Subtree) -> Self {
+        Self {
+            bit: at,
+            prefix: masked(leading_bits, at),
+            storage: Self::storage_of(&left, &right),
+            left,
+            right,
+        }
+    }
+
+    pub(super) fn storage_of(left: &Subtree, right: &Subtree) -> Storage {
+        let is_large = || left.totals().plus(right.totals()).memory_bytes() > PIECE_BYTES_MAX;
+        match (left.storage(), right.storage()) {
+            (Storage::Memory, Storage::Memory) => Storage::Memory,
+            (Storage::Pieces, Storage::Pieces) if is_large() => Storage::Pieces,
+            _ => Storage::Mixed,
+        }
+    }
+
     #[inline]
     pub(super) fn child(&self, right: bool) -> &Subtree {
         if right { &self.right } else { &self.left }
@@ -94,6 +166,8 @@ pub trait PartSource: Send + Sync {
 pub(super) struct Deferred {
     part: Part,
     source: sync::Arc<dyn PartSource>,
+    /// Where the entries go, if not into memory.
+    memory: Option<StateMemory>,
     loaded: OnceLock<Subtree>,
 }
 
@@ -108,12 +182,8 @@ impl Deferred {
     }
 
     #[inline]
-    fn node(&self) -> &Inner {
-        let loaded = self.loaded.get().unwrap_or_else(|| self.load());
-        match loaded.node.loaded() {
-            Loaded::Inner(inner) => inner,
-            Loaded::Page(_) => unreachable!("a part that fits into a page is never deferred"),
-        }
+    pub(super) fn subtree(&self) -> &Subtree {
+        self.loaded.get().unwrap_or_else(|| self.load())
     }
 
     #[cold]
@@ -122,7 +192,10 @@ impl Deferred {
         // Two threads may load the same part at the same time. If one waited for the other, a thread of rayon's pool could wait for
         // itself, because it takes on other work while it loads.
         let is_missing = || self.loaded.get().is_none();
-        let loaded = self.source.load(&self.part, &is_missing);
+        let mut loaded = self.source.load(&self.part, &is_missing);
+        if let Some(memory) = &self.memory {
+            loaded = loaded.map(|subtree| memory.within(&subtree));
+        }
         self.loaded.get_or_init(|| {
             let loaded = loaded.unwrap_or_else(|| unreachable!("another thread has loaded it"));
             assert_eq!(loaded.part(), self.part, "the source returns another part");
@@ -153,24 +226,86 @@ impl Subtree {
     /// The subtree that `part` describes. `source` is asked for its entries when they are first read. Returns `None` if they fit into one
     /// page: such a part must be loaded at once.
     pub fn deferred(part: Part, source: sync::Arc<dyn PartSource>) -> Option<Self> {
-        if page::fits(part.totals) {
-            return None;
-        }
+        Self::deferred_within(part, source, None)
+    }
+
+    /// Like [`Self::deferred`]. With a budget, the entries are put [within](StateMemory::within) it.
+    pub fn deferred_within(
+        part: Part,
+        source: sync::Arc<dyn PartSource>,
+        memory: Option<&StateMemory>,
+    ) -> Option<Self> {
+        (!page::fits(part.totals)).then(|| Self::defer(part, source, memory.cloned()))
+    }
+
+    pub(super) fn defer(
+        part: Part,
+        source: sync::Arc<dyn PartSource>,
+        memory: Option<StateMemory>,
+    ) -> Self {
         let deferred = Deferred {
             part,
             source,
+            memory,
             loaded: OnceLock::new(),
         };
-        let node = InnerNode::Deferred(sync::Arc::new(deferred));
-        Some(Self {
+        Self {
             sum: part.summary(),
-            node: Node::Inner(Arc::new(node)),
-        })
+            node: Node::Inner(Arc::new(InnerNode::Deferred(Box::new(deferred)))),
+        }
     }
 
     /// Loads the entries if they are deferred.
     pub fn load(&self) {
-        self.node.loaded();
+        if let Some(InnerNode::Deferred(deferred)) = self.inner_node() {
+            deferred.subtree();
+        }
+    }
+
+    #[inline]
+    pub(super) fn inner_node(&self) -> Option<&InnerNode> {
+        match &self.node {
+            Node::Page(_) => None,
+            Node::Inner(inner) => Some(inner),
+        }
+    }
+
+    /// The inner node at the top, if it is in memory. This loads nothing.
+    #[inline]
+    pub(super) fn inner(&self) -> Option<&Inner> {
+        match self.inner_node()? {
+            InnerNode::Loaded(inner) => Some(inner),
+            InnerNode::Deferred(_) | InnerNode::Piece(_) => None,
+        }
+    }
+
+    /// The same subtree with a page or an inner node at its top. This leaves the cache as it is.
+    pub(super) fn opened(&self) -> Cow<'_, Self> {
+        match self.inner_node() {
+            None | Some(InnerNode::Loaded(_)) => Cow::Borrowed(self),
+            Some(InnerNode::Deferred(deferred)) => deferred.subtree().opened(),
+            Some(InnerNode::Piece(piece)) => Cow::Owned(piece.memory.0.peek(piece.id)),
+        }
+    }
+
+    #[inline]
+    pub(super) fn storage(&self) -> Storage {
+        match self.inner_node() {
+            Some(InnerNode::Loaded(inner)) => inner.storage,
+            Some(InnerNode::Deferred(deferred)) if deferred.memory.is_some() => Storage::Pieces,
+            Some(InnerNode::Piece(_)) => Storage::Pieces,
+            None | Some(InnerNode::Deferred(_)) => Storage::Memory,
+        }
+    }
+
+    /// The budget of its first piece.
+    pub(super) fn memory(&self) -> Option<&StateMemory> {
+        match self.inner_node()? {
+            InnerNode::Loaded(inner) if inner.storage == Storage::Memory => None,
+            InnerNode::Loaded(inner) => inner.left.memory().or_else(|| inner.right.memory()),
+            InnerNode::Deferred(deferred) => deferred.memory.as_ref(),
+            InnerNode::Piece(piece) => Some(&piece.memory),
+        }
     }
 
     /// Whether the entries still have to be loaded, and another tree or subtree may need them.
@@ -179,7 +314,7 @@ impl Subtree {
             return false;
         };
         match &**inner {
-            InnerNode::Loaded(_) => false,
+            InnerNode::Loaded(_) | InnerNode::Piece(_) => false,
             InnerNode::Deferred(deferred) => deferred.loaded.get().is_none() && !inner.is_unique(),
         }
     }
@@ -187,18 +322,19 @@ impl Subtree {
     /// Creates the parent of two subtrees that split at bit `at`. Their places share the bits of `leading_bits` before it. The
     /// caller must seal the result.
     pub(super) fn from_children(at: u16, leading_bits: &[u8; 32], left: Self, right: Self) -> Self {
-        debug_assert!(at < left.split_bit() && at < right.split_bit());
+        Self::from_inner(Inner::new(at, leading_bits, left, right))
+    }
+
+    /// Like [`Self::from_children`].
+    #[inline]
+    pub(super) fn from_inner(inner: Inner) -> Self {
+        let (left, right) = (&inner.left, &inner.right);
+        debug_assert!(inner.bit < left.split_bit() && inner.bit < right.split_bit());
         let sum = Summary::pending(left.sum.totals.plus(right.sum.totals));
-        if let Some(page) = merge_pages(sum.totals, &left, &right) {
+        if let Some(page) = merge_pages(sum.totals, left, right) {
             let node = Node::Page(page);
             return Self { sum, node };
         }
-        let inner = Inner {
-            bit: at,
-            prefix: masked(leading_bits, at),
-            left,
-            right,
-        };
         Self {
             sum,
             node: Node::Inner(Arc::new(InnerNode::Loaded(inner))),
@@ -239,7 +375,23 @@ impl Subtree {
         }
     }
 
-    /// The page, if the subtree is one. This loads nothing, because deferred nodes are inner nodes.
+    /// Like [`Self::get`], but a piece only goes into the cache.
+    pub(super) fn read<T>(&self, place: &Place, f: impl FnOnce(Option<EntryRef<'_>>) -> T) -> T {
+        let mut subtree = self;
+        loop {
+            subtree = match subtree.inner_node() {
+                Some(InnerNode::Loaded(inner)) => inner.child(bit(&place.0, inner.bit)),
+                Some(InnerNode::Deferred(deferred)) => deferred.subtree(),
+                Some(InnerNode::Piece(piece)) if piece.prefix.contains(place) => {
+                    return f(piece.memory.0.get(piece.id).get(place));
+                }
+                Some(InnerNode::Piece(_)) => return f(None),
+                None => return f(subtree.get(place)),
+            }
+        }
+    }
+
+    /// The page, if the subtree is one and is in memory. This loads nothing.
     pub(super) fn page(&self) -> Option<&Page> {
         match &self.node {
             Node::Page(page) => Some(page),
@@ -255,6 +407,7 @@ impl Subtree {
             Node::Inner(inner) => match &**inner {
                 InnerNode::Loaded(inner) => inner.bit,
                 InnerNode::Deferred(deferred) => deferred.part().prefix.bit_count(),
+                InnerNode::Piece(piece) => piece.prefix.bit_count(),
             },
         }
     }
@@ -267,6 +420,7 @@ impl Subtree {
             Node::Inner(inner) => match &**inner {
                 InnerNode::Loaded(inner) => &inner.prefix,
                 InnerNode::Deferred(deferred) => &deferred.part().prefix.bits().0,
+                InnerNode::Piece(piece) => &piece.prefix.bits().0,
             },
         }
     }

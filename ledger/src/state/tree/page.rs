@@ -130,6 +130,15 @@ impl Page {
         Self(Arc::from(page))
     }
 
+    /// The page whose [`Self::bytes`] these are.
+    pub(super) fn from_bytes(bytes: &[u8]) -> Self {
+        Self(Arc::from(bytes))
+    }
+
+    pub(super) fn bytes(&self) -> &[u8] {
+        &self.0
+    }
+
     #[inline]
     pub(super) fn len(&self) -> usize {
         usize::from(self.0[0])

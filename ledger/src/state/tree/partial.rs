@@ -16,7 +16,7 @@ use super::fold::{FoldError, Part, fold, parent};
 use super::node::Subtree;
 use super::place::{Place, Prefix, bit, first_difference};
 use super::proof::{Proof, Step, path_to_leaf};
-use super::range::{NodeRef, PageLimits, PlaceRange, RangeProof, RangeSearch};
+use super::range::{PageLimits, PlaceRange, RangeProof, RangeSearch};
 use super::summary::Summary;
 use super::{EntryRef, Tree};
 use crate::hash::StateRoot;
@@ -106,6 +106,18 @@ impl PartialTree {
         Ok(subtree.and_then(|subtree| subtree.get(place)))
     }
 
+    /// Calls `f` with the entry at `place`, like [`Tree::read`].
+    pub fn read<T>(
+        &self,
+        place: &Place,
+        f: impl FnOnce(Option<EntryRef<'_>>) -> T,
+    ) -> Result<T, NotStored> {
+        Ok(match self.path_to(place)?.1 {
+            Some(subtree) => subtree.read(place, f),
+            None => f(None),
+        })
+    }
+
     /// Proves what is at `place`, like [`Tree::prove`].
     pub fn prove(&self, place: &Place) -> Result<Proof, NotStored> {
         let (steps, subtree) = self.path_to(place)?;
@@ -127,10 +139,7 @@ impl PartialTree {
         }
         let mut found = RangeSearch::new(range, limits);
         for index in first..parts.len() {
-            if found
-                .search(NodeRef::Subtree(self.stored(index)?))
-                .is_break()
-            {
+            if found.search(self.stored(index)?).is_break() {
                 break;
             }
         }
@@ -140,7 +149,7 @@ impl PartialTree {
                 return Vec::new();
             };
             if let Some(subtree) = subtree {
-                path_to_leaf(subtree, place, &mut steps);
+                path_to_leaf(&subtree.view(), place, &mut steps);
             }
             steps
         }))
@@ -208,7 +217,7 @@ impl From<Tree> for PartialTree {
 }
 
 fn has_entry_before(subtree: &Subtree, place: &Place) -> bool {
-    let first = Tree::from(subtree.clone()).iter().next().map(|e| e.place);
+    let first = subtree.view().iter().next().map(|e| e.place);
     first.is_some_and(|first| first < *place)
 }
 

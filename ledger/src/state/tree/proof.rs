@@ -159,7 +159,7 @@ impl Proof {
     ) -> Self {
         let end = match subtree {
             None => End::Empty,
-            Some(subtree) => End::of(path_to_leaf(subtree, place, &mut steps), place),
+            Some(subtree) => End::of(path_to_leaf(&subtree.view(), place, &mut steps), place),
         };
         Self { steps, end }
     }

@@ -163,12 +163,12 @@ impl Tree {
         let mut found = RangeSearch::new(range, limits);
         if let Some(top) = &self.top {
             // The search stops at the first leaf after the entries, so there is nothing to do with its result.
-            let _ = found.search(NodeRef::Subtree(top));
+            let _ = found.search(top);
         }
         found.proof(|place| {
             let mut steps = Vec::new();
             if let Some(top) = &self.top {
-                path_to_leaf(top, place, &mut steps);
+                path_to_leaf(&top.view(), place, &mut steps);
             }
             steps
         })
@@ -177,7 +177,7 @@ impl Tree {
 
 /// A node of the tree, either with an allocation of its own or inside a page.
 #[derive(Clone)]
-pub(super) enum NodeRef<'a> {
+enum NodeRef<'a> {
     Subtree(&'a Subtree),
     InPage(&'a Page, Range<usize>),
 }
@@ -206,7 +206,10 @@ impl<'a> NodeRef<'a> {
     /// The first entry of a page or of a node inside it. `None` for an inner node above the pages.
     fn entry(&self) -> Option<EntryRef<'a>> {
         match self {
-            Self::Subtree(subtree) => subtree.page().map(|page| page.entry(0)),
+            Self::Subtree(subtree) => match subtree.node.loaded() {
+                Loaded::Page(page) => Some(page.entry(0)),
+                Loaded::Inner(_) => None,
+            },
             Self::InPage(page, range) => Some(page.entry(range.start)),
         }
     }
@@ -242,17 +245,16 @@ impl<'a> NodeRef<'a> {
     }
 }
 
-pub(super) struct RangeSearch<'a> {
+pub(super) struct RangeSearch {
     range: PlaceRange,
     limits: PageLimits,
     bytes: u64,
-    /// The last subtree before the range.
-    before: Option<NodeRef<'a>>,
+    before: Option<Leaf>,
     entries: Vec<ProvenEntry>,
-    after: Option<EntryRef<'a>>,
+    after: Option<Leaf>,
 }
 
-impl<'a> RangeSearch<'a> {
+impl RangeSearch {
     pub(super) fn new(range: PlaceRange, limits: PageLimits) -> Self {
         Self {
             range,
@@ -265,26 +267,40 @@ impl<'a> RangeSearch<'a> {
     }
 
     /// Visits a subtree from left to right. Breaks at the first leaf after the entries.
-    pub(super) fn search(&mut self, at: NodeRef<'a>) -> ControlFlow<()> {
+    pub(super) fn search(&mut self, subtree: &Subtree) -> ControlFlow<()> {
+        let (view, mut before) = (subtree.view(), None);
+        let flow = self.descend(NodeRef::Subtree(&view), &mut before);
+        if let Some(before) = before {
+            self.before = Some(Leaf::of(before.last()));
+        }
+        flow
+    }
+
+    /// `before` gets the last subtree before the range.
+    fn descend<'a>(
+        &mut self,
+        at: NodeRef<'a>,
+        before: &mut Option<NodeRef<'a>>,
+    ) -> ControlFlow<()> {
         if at.is_before(&self.range.from) {
-            self.before = Some(at);
+            *before = Some(at);
             return ControlFlow::Continue(());
         }
         if let Some((left, right)) = at.children() {
-            self.search(left)?;
-            return self.search(right);
+            self.descend(left, before)?;
+            return self.descend(right, before);
         }
         at.entry()
             .map_or(ControlFlow::Continue(()), |entry| self.visit(entry))
     }
 
-    fn visit(&mut self, entry: EntryRef<'a>) -> ControlFlow<()> {
+    fn visit(&mut self, entry: EntryRef<'_>) -> ControlFlow<()> {
         let bytes = (entry.key.len() as u64).saturating_add(entry.value.len() as u64);
         let sum = self.bytes.saturating_add(bytes);
         let count = self.entries.len() as u64;
         let full = count > 0 && (count >= self.limits.entries || sum > self.limits.bytes);
         if full || entry.place > self.range.to {
-            self.after = Some(entry);
+            self.after = Some(Leaf::of(entry));
             return ControlFlow::Break(());
         }
         self.bytes = sum;
@@ -295,13 +311,10 @@ impl<'a> RangeSearch<'a> {
         });
         ControlFlow::Continue(())
     }
-}
 
-impl RangeSearch<'_> {
     /// Creates the proof of what was found. `path` returns the steps from the root to a leaf.
     pub(super) fn proof(self, path: impl Fn(&Place) -> Vec<Step>) -> RangeProof {
-        let before = self.before.map(NodeRef::last).map(Leaf::of);
-        let after = self.after.map(Leaf::of);
+        let (before, after) = (self.before, self.after);
         // The subtrees to the left or to the right of the path to a leaf.
         let beside = |leaf: &Option<Leaf>, left: bool| {
             let Some(Leaf { place, .. }) = leaf else {

@@ -45,9 +45,12 @@ impl Subtree {
 
     /// The two children; `None` for a single entry.
     pub fn children(&self) -> Option<(Self, Self)> {
-        match self.node.loaded() {
+        if self.totals().entries == 1 {
+            return None;
+        }
+        match self.opened().node.loaded() {
             Loaded::Inner(inner) => Some((inner.left.clone(), inner.right.clone())),
-            Loaded::Page(page) if page.len() > 1 => {
+            Loaded::Page(page) => {
                 let (_, middle) = page::split(page.places(), 0..page.len());
                 let slots: Vec<Slot<'_>> = page.slots().collect();
                 let (left, right) = slots.split_at(middle);
@@ -56,7 +59,6 @@ impl Subtree {
                     Self::from_page(Page::pack(right)),
                 ))
             }
-            Loaded::Page(_) => None,
         }
     }
 }
@@ -107,9 +109,8 @@ impl<'t> Levels<'t> {
                     self.gather_children(&page, &top, level + 1)
                 }
                 Node::Inner(inner) => {
-                    // Pending nodes are never shared, so this copies nothing.
-                    let InnerNode::Loaded(inner) = Arc::make_mut(inner) else {
-                        unreachable!("a deferred node has its hash")
+                    let Some(InnerNode::Loaded(inner)) = Arc::get_mut(inner) else {
+                        unreachable!("a pending node is new: it is in memory, and not shared")
                     };
                     let left = self.gather(&mut inner.left, level + 1);
                     let right = self.gather(&mut inner.right, level + 1);

@@ -7,6 +7,13 @@ use crate::hash::{Domain, Hash};
 /// The encoding of a chunk must not use more, so that a limit on the bytes of a subtree is also a limit on its chunk.
 pub const ENTRY_OVERHEAD_BYTES: u64 = 8;
 
+/// What an entry takes in memory besides its bytes: its place, hashes and share of the nodes.
+const ENTRY_MEMORY_BYTES: u64 = 136;
+
+/// The most memory that a [piece](super::memory) with several entries takes. Smaller pieces are read
+/// faster, but each keeps 432 bytes in memory.
+pub(super) const PIECE_BYTES_MAX: u64 = 32 << 10;
+
 /// The size of a subtree.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize,
@@ -18,6 +25,12 @@ pub struct Totals {
 }
 
 impl Totals {
+    /// An estimate of the memory that these entries take in a tree.
+    pub const fn memory_bytes(self) -> u64 {
+        let overhead = self.entries.saturating_mul(ENTRY_MEMORY_BYTES);
+        self.bytes.saturating_add(overhead)
+    }
+
     #[inline]
     pub(super) fn of_entry(key_bytes: usize, value_bytes: usize) -> Self {
         Self {

@@ -8,20 +8,14 @@ use super::{EntryRef, Part, Tree};
 use std::ops::Range;
 
 impl Tree {
-    /// All entries, sorted by place.
+    /// All entries, sorted by place. For a tree that may not fit into memory, see [`Self::scan`].
     pub fn iter(&self) -> Iter<'_> {
         Iter::over(self.top.as_ref())
     }
 
     /// Everything below `prefix`; `None` if there is nothing. The prefix of the result may be longer.
     pub fn subtree(&self, prefix: &Prefix) -> Option<Subtree> {
-        match self.descend(prefix)? {
-            Below::Whole(subtree) => Some(subtree.clone()),
-            Below::InPage(page, range) => {
-                let slots: Vec<Slot<'_>> = range.map(|index| page.slot(index)).collect();
-                Some(Subtree::from_page(Page::pack(&slots)))
-            }
-        }
+        self.top.as_ref()?.below(prefix)
     }
 
     /// Cuts the tree into the largest subtrees with at most `bytes_max` bytes, sorted by place. A single larger entry is a
@@ -42,31 +36,24 @@ impl Tree {
         }
         subtrees
     }
-
-    fn descend(&self, prefix: &Prefix) -> Option<Below<'_>> {
-        let mut subtree = self.top.as_ref()?;
-        loop {
-            if subtree.split_bit() >= prefix.bit_count() {
-                let inside = prefix.contains(&Place(*subtree.leading_bits()));
-                return inside.then_some(Below::Whole(subtree));
-            }
-            match subtree.node.loaded() {
-                Loaded::Inner(inner) => {
-                    subtree = inner.child(bit(&prefix.bits().0, inner.bit));
-                }
-                Loaded::Page(page) => {
-                    let places = page.places();
-                    let inside = |p: &[u8; 32]| prefix.contains(&Place(*p));
-                    let first = places.iter().position(inside)?;
-                    let count = places[first..].iter().take_while(|p| inside(p)).count();
-                    return Some(Below::InPage(page, first..first + count));
-                }
-            }
-        }
-    }
 }
 
 impl Subtree {
+    fn below(&self, prefix: &Prefix) -> Option<Self> {
+        if self.split_bit() >= prefix.bit_count() {
+            let inside = prefix.contains(&Place(*self.leading_bits()));
+            return inside.then(|| self.clone());
+        }
+        match self.opened().node.loaded() {
+            Loaded::Inner(inner) => inner.child(bit(&prefix.bits().0, inner.bit)).below(prefix),
+            Loaded::Page(page) => {
+                let inside = |slot: &Slot<'_>| prefix.contains(&Place(*slot.place));
+                let slots: Vec<Slot<'_>> = page.slots().filter(inside).collect();
+                (!slots.is_empty()).then(|| Self::from_page(Page::pack(&slots)))
+            }
+        }
+    }
+
     /// All entries, sorted by place.
     pub fn iter(&self) -> Iter<'_> {
         Iter::over(Some(self))
@@ -89,13 +76,6 @@ impl Subtree {
         }
         subtrees.iter().map(Self::part).collect()
     }
-}
-
-/// Everything below a prefix.
-enum Below<'a> {
-    Whole(&'a Subtree),
-    /// Some entries of a page, but not all.
-    InPage(&'a Page, Range<usize>),
 }
 
 /// An iterator over entries, sorted by place.

@@ -222,6 +222,28 @@ fn after_failure(
     all
 }
 
+/// The balances that are not 0, after some movements.
+fn balances(state: &State, movements: &[ledger::movement::Movement]) -> BTreeMap<Address, i128> {
+    let mut all = BTreeMap::new();
+    for entry in state.tree().iter() {
+        if let Ok(Key::Account(address)) = codec::decode(entry.key, entry.key.len()) {
+            all.insert(
+                address,
+                i128::from(state.account(&address).unwrap().balance.0),
+            );
+        }
+    }
+    for one in movements {
+        for (account, sign) in [(one.from, -1), (one.to, 1)] {
+            if let Some(at) = account {
+                *all.entry(at).or_default() += sign * i128::from(one.amount.0);
+            }
+        }
+    }
+    all.retain(|_, balance| *balance != 0);
+    all
+}
+
 /// The block with these transactions and their receipts, and the header that matches its execution.
 fn block_of(parent: &State, mut transactions: Vec<VerifiedTransaction>) -> Block {
     let mut header = Header {
@@ -349,7 +371,12 @@ proptest! {
             let verdict = execution.apply(&transaction);
             let is_full = !execution.has_room_for_programs();
             let receipt = execution.last_receipt().filter(|_| transaction.uses_programs()).cloned();
-            let after = execution.finish().state;
+            let executed = execution.finish();
+            let code = verdict.as_ref().ok().map(|outcome| outcome.code);
+            let index = u32::try_from(taken.len()).unwrap();
+            let moved = code.map(|code| executed.movements.of(index, transaction.signed(), code));
+            let after = executed.state;
+            prop_assert_eq!(balances(&before, &moved.unwrap_or_default()), balances(&after, &[]));
             versions.see(&after)?;
             is_sound(&after)?;
             prop_assert_eq!(supply(&after), money);

@@ -40,7 +40,7 @@ pub fn supply(chain: &Chain) -> u64 {
     held.sum()
 }
 
-fn approve(chain: &mut Chain, fees: Fees) {
+pub fn approve(chain: &mut Chain, fees: Fees) {
     for key in test_chain::keys(100, 4).iter().take(3) {
         assert_ne!(*chain.state.fees(), fees);
         assert_eq!(chain.send(key, vec![fees.operation()]).0, Outcome::APPLIED);
@@ -48,7 +48,7 @@ fn approve(chain: &mut Chain, fees: Fees) {
     assert_eq!(*chain.state.fees(), fees);
 }
 
-fn fees(per_kib: u64, per_million_fuel: u64) -> Fees {
+pub fn fees(per_kib: u64, per_million_fuel: u64) -> Fees {
     Fees {
         per_kib: Amount(per_kib),
         per_million_fuel: Amount(per_million_fuel),

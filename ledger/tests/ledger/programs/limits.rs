@@ -143,3 +143,14 @@ proptest::proptest! {
         proptest::prop_assert_eq!(run(), run());
     }
 }
+
+/// An interpreter whose stack grows with each instruction ends the process here.
+#[test]
+fn a_long_loop_of_loads_and_stores_needs_no_stack() {
+    let body = "(loop $again (i32.store (i32.const 64) (i32.load (i32.const 64))) (br $again))";
+    let (_, receipt) = Chain::with(&method(body)).send(&bob(), vec![call("p", "run", 0, b"")]);
+    assert_eq!(
+        receipt.error.unwrap().kind,
+        ledger::program::receipt::ProgramErrorKind::OutOfFuel
+    );
+}

@@ -5,4 +5,5 @@ mod calls;
 mod chain;
 mod fees;
 mod limits;
+mod movements;
 mod vectors;

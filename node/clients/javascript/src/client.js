@@ -1,6 +1,8 @@
 // Reads the chain from several nodes, and verifies the answers.
 
+import { checkedBlock } from './block.js';
 import { mostTelling } from './choice.js';
+import { readEntry, readPage, source } from './entries.js';
 import { invalid, TintypeError } from './error.js';
 import { follow } from './events.js';
 import { Freshness } from './freshness.js';
@@ -12,14 +14,13 @@ import { readIdentity } from './identity.js';
 import { asRequest, checkOptions, isMapped, nodeUrl, unicode } from './input.js';
 import { rangeQuery, readRange } from './key-range.js';
 import { headerHash, LightClient, trustBlock, trustGenesis } from './light.js';
-import { isSent, usesPrograms, withFacts } from './meaning.js';
+import { usesPrograms, withFacts } from './meaning.js';
 import { addressOrPrefix, digitsOf, historyOf, isPrefix, pathOf } from './paths.js';
-import { entryByPlace, recordsByPlace } from './places.js';
 import { contradicts, headOf } from './position.js';
 import { concernsByProgram, methodName, programAddress, programFailure, programName, programsAmong, queryArguments, receiptIn, withExactJson } from './programs.js';
 import { checkKey, Sender } from './sender.js';
-import { provenEntry, provenPage } from './state.js';
-import { asExecuted, concerns, isInBlock, readContent, verifyTransactions } from './transaction.js';
+import { momentText, readStatement } from './statement.js';
+import { asExecuted, concerns, isInBlock, readContent } from './transaction.js';
 
 /** @typedef {{ height: number, state_root: string, verified: boolean }} Source the state that an answer comes from */
 /** @typedef {{ address: string, name: string | null, balance: bigint, nonce: number, entries: number, deposit: number }} Account */
@@ -30,7 +31,7 @@ import { asExecuted, concerns, isInBlock, readContent, verifyTransactions } from
  *   written_at: number, deposit: number }} SpaceRecord
  */
 /** @typedef {{ sender: string, nonce: number, operations: import('./transaction.js').Operation[], transaction: string } & Partial<import('./meaning.js').Facts>} Content */
-/** @typedef {Content & { id: string, height: number, index: number, time: number, outcome: string }} TransactionDetail */
+/** @typedef {Content & MovementFacts & { id: string, height: number, index: number, time: number, outcome: string }} TransactionDetail */
 /**
  * `outcomes` has an item for each of the `transactions`. A verified block has `sent_transactions` only with its details.
  * @typedef {{ height: number, hash: string, parent: string, time: number, proposer: string, state_root: string, transactions: string[],
@@ -38,7 +39,7 @@ import { asExecuted, concerns, isInBlock, readContent, verifyTransactions } from
  */
 /**
  * `code`, `message` and `help` say why it failed, and `failed_operation` where, counted from 0.
- * @typedef {Partial<Content> & { id: string, status: 'committed' | 'failed' | 'pending' | 'unknown', code: string | null, message: string,
+ * @typedef {Partial<Content> & MovementFacts & { id: string, status: 'committed' | 'failed' | 'pending' | 'unknown', code: string | null, message: string,
  *   help?: string, failed_operation?: number | null, height: number | null, index: number | null,
  *   last_valid?: number, verified: boolean }} TransactionStatus
  */
@@ -50,6 +51,10 @@ import { asExecuted, concerns, isInBlock, readContent, verifyTransactions } from
 /** @typedef {AtHeight & { after?: string | null, limit?: number }} PageOptions `after` is `next_after` of the page before */
 
 /** @typedef {import('./programs.js').Receipt} Receipt */
+/** @typedef {import('./movements.js').Movement} Movement */
+/** @typedef {Partial<import('./movements.js').MovementFacts>} MovementFacts */
+/** @typedef {import('./statement.js').Statement} Statement */
+/** @typedef {import('./statement.js').StatementLine} StatementLine */
 
 /** Blocks that stay in memory, because somebody may ask for more of their transactions. */
 const BLOCKS_MAX = 4;
@@ -306,19 +311,7 @@ export class Client {
     const read = async (/** @type {string} */ node) => {
       const answer = await request(node, `/v1/blocks/${name}${query({ details })}`);
       const header = await this.#verifyHeader(node, answer, { past: name !== 'latest' });
-      answer.transactions_detail &&= await Promise.all(answer.transactions_detail.map(readContent));
-      if (!header) return { ...withoutProof(answer), protocol_version: answer.header?.protocol_version, verified: false };
-      const hash = await headerHash(header);
-      if (name !== 'latest' && `${name}` !== `${header.height}` && !hash.startsWith(`${name}`)) throw invalid('it is another block');
-      await verifyTransactions(header, answer.transactions, answer.outcomes);
-      const block = { ...withoutProof(answer), ...header, hash, verified: true };
-      /** @type {TransactionDetail[]} */
-      const found = block.transactions_detail ?? [];
-      if (found.length !== (details ? block.transactions.length : 0) || found.some((one, at) => one.index !== at || !isInBlock(one, block)))
-        throw invalid('a transaction does not match its block');
-      block.transactions_detail &&= found.map((one) => asExecuted(one, block));
-      block.sent_transactions = block.transactions_detail?.filter(isSent).length;
-      return block;
+      return checkedBlock(answer, header, name, details);
     };
     return this.#askFresh({ minHeight }, read, ({ height }) => (name === 'latest' ? height : Infinity));
   }
@@ -400,6 +393,35 @@ export class Client {
   }
 
   /**
+   * The balance of an account before and after a period, and each change. Both ends are included; by default they are the first and the
+   * latest block. If a node lacks a part, the others are asked. Lines that contradict the balances are the error `verification_failed`, and
+   * more than a million are `too_large`.
+   * @param {string} account
+   * @param {import('./statement.js').Moment | null} [since]
+   * @param {import('./statement.js').Moment | null} [until]
+   * @param {Fresh} [options]
+   * @returns {Promise<Statement>}
+   */
+  async statement(account, since, until, options = {}) {
+    if (isMapped(arguments)) since = until = null;
+    checkOptions(options, ['minHeight']);
+    const { minHeight } = options;
+    const period = { since: momentText('since', since), until: momentText('until', until) };
+    if (isPrefix(account)) account = (await this.account(account, { minHeight })).address;
+    const address = asRequest(() => readIdentity('tt', account, 'the account'));
+    const start = this.#canVerify() ? (await this.#startLight()).start.header.height : 0;
+    const genesis = this.#canVerify() && start === 0 ? genesisIn(`${this.#trust}`) : undefined;
+    const read = async (/** @type {string} */ node) => {
+      // A period that ends at a time does not show whether the node is behind.
+      const { height } = await headOf(node);
+      const others = this.nodes.filter((other) => other !== node).map((other) => this.#checked(other));
+      const least = Math.max(Number(minHeight ?? 0), this.#minHeight, this.#freshness.written?.height ?? 0);
+      return { height, statement: await readStatement(this.#checked(node), others, { address, ...period, genesis, start }, least) };
+    };
+    return (await this.#askFresh({ minHeight }, read)).statement;
+  }
+
+  /**
    * Follows the events of the chain.
    * @param {import('./events.js').EventOptions} [options]
    */
@@ -450,45 +472,16 @@ export class Client {
     return verified;
   }
 
-  /**
-   * `path` is null if no URL can name the entry.
-   * @type {(path: string | null, name: import('./state.js').Name, at: AtHeight) => Promise<any>}
-   */
+  /** @type {(node: string) => import('./entries.js').CheckedNode} */
+  #checked(node) {
+    return { node, verifyHeader: (answer, height) => this.#verifyHeader(node, answer, { height }) };
+  }
+
+  /** @type {(path: string | null, name: import('./state.js').Name, at: AtHeight) => Promise<any>} */
   #entry(path, name, at) {
     checkOptions(at, ['height', 'minHeight']);
     const { height } = at;
-    return this.#askFresh(at, async (node) => {
-      if (!path) return entryByPlace(node, await this.#stateAt(node, height), name);
-      /** @type {any} */
-      let missing;
-      const answer = await request(node, path + query({ height, proof: true })).catch((error) => {
-        missing = error;
-        return error.details.absence;
-      });
-      if (!answer) throw missing;
-      const header = await this.#verifyHeader(node, answer, { height });
-      // Only the node knows the rest of a prefix.
-      const isShort = name.kind === 'account' && name.address.length < 64;
-      if (isShort && missing) throw missing;
-      const full = isShort && answer.address?.startsWith(name.address) ? { ...name, address: answer.address } : name;
-      const entry = header && (await provenEntry(header.state_root, full, answer.proof));
-      // The proof decides whether there is an entry, and not the node.
-      if (!entry && (header || missing)) {
-        const { code = 'not_found', message = 'there is no such entry', help } = missing ?? {};
-        throw new TintypeError(code, message, help, { verified: header !== null, height: (header ?? answer).height });
-      }
-      return { ...withoutProof(answer), ...entry, ...source(header) };
-    });
-  }
-
-  /**
-   * The state of a height, or the newest one.
-   * @type {(node: string, height?: number) => Promise<Source>}
-   */
-  async #stateAt(node, height) {
-    const answer = await request(node, `/v1/light/${height ?? 'latest'}`);
-    const header = await this.#verifyHeader(node, answer, { height });
-    return { height: answer.header.height, state_root: answer.header.state_root, verified: false, ...source(header) };
+    return this.#askFresh(at, (node) => readEntry(this.#checked(node), path, name, height));
   }
 
   /**
@@ -498,19 +491,6 @@ export class Client {
   async #page(path, list, space, page) {
     checkOptions(page, ['height', 'minHeight', 'after', 'limit']);
     const { height, after, limit } = page;
-    return this.#askFresh(page, async (node) => {
-      if (!path) return recordsByPlace(node, await this.#stateAt(node, height), space, page);
-      const answer = await request(node, path + query({ height, after, limit, proof: true }));
-      const header = await this.#verifyHeader(node, answer, { height: page.height });
-      if (!header) return { ...withoutProof(answer), verified: false };
-      const { entries, next_after } = await provenPage(header.state_root, list, space, page.after, answer.proof);
-      return { [list]: entries.map((entry, index) => ({ ...answer[list][index], ...entry })), next_after, ...source(header) };
-    });
+    return this.#askFresh(page, (node) => readPage(this.#checked(node), path, list, space, { height, after, limit }));
   }
 }
-
-/** @type {(answer: any) => any} */
-const withoutProof = ({ proof, header, certificate, ...answer }) => answer;
-
-/** @type {(header: import('./light.js').Header | null) => Partial<Source>} */
-const source = (header) => (header ? { height: header.height, state_root: header.state_root, verified: true } : { verified: false });

@@ -14,7 +14,7 @@
 /** As in the nodes: the transactions on a page by default. */
 export const TRANSACTIONS = 20;
 /** A further node may be paused, and the caller has an answer without it. */
-const FURTHER_NODE_MS = 3000;
+export const FURTHER_NODE_MS = 3000;
 
 /** @type {(text: string) => { height: number, index: number }} */
 function position(text) {

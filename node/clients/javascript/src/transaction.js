@@ -6,6 +6,7 @@ import { MIGRATED_PROTOCOL, signedTransaction, transaction } from './formats.js'
 import { hasCryptography, hash, Tag } from './hash.js';
 import { toHex } from './hex.js';
 import { withFacts } from './meaning.js';
+import { withMovements } from './movements.js';
 
 /** @typedef {import('./formats.js').Operation} Operation */
 /** @typedef {{ id: string, transaction: string }} Signed a signed transaction in hex, and its id */
@@ -22,10 +23,11 @@ export async function signTransaction(key, content) {
 }
 
 /**
- * Replaces what a node says about a transaction by what the signed transaction says. Its id covers all of it.
- * @type {(answer: any) => Promise<any>}
+ * Replaces what a node says about a transaction by what the signed transaction says. Its id covers all of it, but not its movements.
+ * @type {(given: any) => Promise<any>}
  */
-export async function readContent(answer) {
+export async function readContent(given) {
+  const answer = withMovements(given);
   if (!hasCryptography()) return answer;
   // Nothing proves this content.
   if (!answer.transaction) return withFacts({ ...answer, sender: undefined, nonce: undefined, operations: undefined });

@@ -38,7 +38,7 @@ export type Content = {
     operations: import('./transaction.js').Operation[];
     transaction: string;
 } & Partial<import('./meaning.js').Facts>;
-export type TransactionDetail = Content & {
+export type TransactionDetail = Content & MovementFacts & {
     id: string;
     height: number;
     index: number;
@@ -59,7 +59,7 @@ export type Block = {
     protocol_version: number;
     verified: boolean;
 };
-export type TransactionStatus = Partial<Content> & {
+export type TransactionStatus = Partial<Content> & MovementFacts & {
     id: string;
     status: 'committed' | 'failed' | 'pending' | 'unknown';
     code: string | null;
@@ -83,6 +83,10 @@ export type PageOptions = AtHeight & {
     limit?: number;
 };
 export type Receipt = import('./programs.js').Receipt;
+export type Movement = import('./movements.js').Movement;
+export type MovementFacts = Partial<import('./movements.js').MovementFacts>;
+export type Statement = import('./statement.js').Statement;
+export type StatementLine = import('./statement.js').StatementLine;
 /** Reads one chain. If a node does not answer, lacks the data, or answers wrongly, the next one is asked. */
 export declare class Client {
     #private;
@@ -247,6 +251,17 @@ export declare class Client {
         complete: boolean;
         missing: import('./history.js').Heights[];
     }>;
+    /**
+     * The balance of an account before and after a period, and each change. Both ends are included; by default they are the first and the
+     * latest block. If a node lacks a part, the others are asked. Lines that contradict the balances are the error `verification_failed`, and
+     * more than a million are `too_large`.
+     * @param {string} account
+     * @param {import('./statement.js').Moment | null} [since]
+     * @param {import('./statement.js').Moment | null} [until]
+     * @param {Fresh} [options]
+     * @returns {Promise<Statement>}
+     */
+    statement(account: string, since?: import('./statement.js').Moment | null, until?: import('./statement.js').Moment | null, options?: Fresh): Promise<Statement>;
     /**
      * Follows the events of the chain.
      * @param {import('./events.js').EventOptions} [options]

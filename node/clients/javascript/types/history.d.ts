@@ -21,6 +21,8 @@ export type HistoryPage = {
  */
 /** As in the nodes: the transactions on a page by default. */
 export declare const TRANSACTIONS = 20;
+/** A further node may be paused, and the caller has an answer without it. */
+export declare const FURTHER_NODE_MS = 3000;
 /**
  * Asks `others` for the blocks that the page `first` lacks, below the position `before`, or else up
  * to the height `head`.

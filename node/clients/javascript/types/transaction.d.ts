@@ -17,10 +17,10 @@ export declare function signTransaction(key: Pick<import("./keys.js").Key, "publ
     operations: Operation[];
 }): Promise<Signed>;
 /**
- * Replaces what a node says about a transaction by what the signed transaction says. Its id covers all of it.
- * @type {(answer: any) => Promise<any>}
+ * Replaces what a node says about a transaction by what the signed transaction says. Its id covers all of it, but not its movements.
+ * @type {(given: any) => Promise<any>}
  */
-export declare function readContent(answer: any): Promise<any>;
+export declare function readContent(given: any): Promise<any>;
 /**
  * Reads the operations as their block executed them. Crafted bytes are valid in both encodings.
  * @type {(one: any, block: { protocol_version: number }) => any}

@@ -29,10 +29,12 @@ from .meaning import (
     action_of,
     call_of,
 )
+from .movements import Movement
 from .programs import call, deploy, program_address, renounce
 from .proof_checker import ProofChecker
 from .receipts import CallResult, Program, ProgramError, ProgramEvent, QueryResult, Receipt
 from .sender import Sender
+from .statement import ProvenParts, Statement, StatementLine
 from .transactions import (
     ActAs,
     Approve,
@@ -72,6 +74,7 @@ __all__ = [
     "Genesis",
     "History",
     "InputError",
+    "Movement",
     "NotVerifiedError",
     "Operation",
     "Parameters",
@@ -79,6 +82,7 @@ __all__ = [
     "ProgramError",
     "ProgramEvent",
     "ProofChecker",
+    "ProvenParts",
     "Put",
     "QueryResult",
     "Receipt",
@@ -91,6 +95,8 @@ __all__ = [
     "Sender",
     "SetWriters",
     "Space",
+    "Statement",
+    "StatementLine",
     "Status",
     "TakeSnapshot",
     "Transaction",

@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from .blocks import Certificate, Header
 from .codec import U32, U64, Bytes32, Hash
 from .meaning import Action, Call, ProgramAction, action_of, actions_of, failure_of, role_of
+from .movements import Movement
 from .programs import program_address
 from .receipts import Receipt
 from .transactions import ActAs, CreateSpace, Delete, Put, SetWriters, Transaction, Transfer
@@ -94,6 +95,11 @@ class TransactionDetail:
     transaction: Transaction
     verified: bool = field(default=False, kw_only=True)
     """Whether its block proves this."""
+    # One node may know these and another not, and it is the same transaction.
+    movements: tuple[Movement, ...] | None = field(default=None, compare=False)
+    """Each change of a balance, in order. Not proven, and `None` if the node does not know them."""
+    fee: U64 | None = field(default=None, compare=False)
+    """What the sender paid for bytes and fuel. Not proven, and `None` like `movements`."""
 
     def __post_init__(self) -> None:
         if self.transaction.id != self.id:
@@ -222,6 +228,10 @@ class TransactionStatus:
     """The position of the operation that failed, from 0, if the node knows it. Not proven."""
     last_valid: U64 | None = None
     """The last height at which a pending or unknown transaction can be committed."""
+    movements: tuple[Movement, ...] | None = field(default=None, compare=False)
+    """As in `TransactionDetail`: not proven. A `Sender` does not ask for them, and `Client.transaction` does."""
+    fee: U64 | None = field(default=None, compare=False)
+    """Not proven, and `None` like `movements`."""
 
     def __post_init__(self) -> None:
         if self.transaction is not None and self.transaction.id != self.id:

@@ -38,6 +38,7 @@ from .node import REQUEST_SECONDS, Node, api_path
 from .programs import checked_method, checked_name, is_program, program_address, query_arguments
 from .proof_checker import HASH_DIGITS_MIN, Document, Page, ProofChecker, read_unproven
 from .receipts import Program, QueryResult, Receipt, query_result, reading, receipt_in
+from .statement import Moment, Statement, StatementReader
 from .transactions import Parameters, Transaction
 
 T = TypeVar("T")
@@ -310,6 +311,23 @@ class Client:
             return self._ask_current(read, min_height)
 
         return History(read_page)
+
+    def statement(
+        self, account: str, since: Moment = None, until: Moment = None, *, min_height: int | None = None
+    ) -> Statement:
+        """The balance of an account before and after a period, and each change. Both ends are included.
+
+        An end is a height, a `date` in UTC, a `datetime` (local time if it has no zone), or a text such as
+        `2026-03` or `2026-03-31T18:00+02:00`. If a node lacks a part, the others are asked. Lines that
+        contradict the balances raise `NotVerifiedError`, and more than a million raise `too_large`.
+        """
+        reader = StatementReader(self.checker, checked(Address, account, "the account"), since, until)
+
+        def read(node: Node, floor: int) -> Statement:
+            _check_reached(node, floor)
+            return reader.read(node, [one for one in self.nodes if one is not node], floor)
+
+        return self._ask_current(read, min_height)
 
     def events(
         self,

@@ -18,7 +18,8 @@ A format is a frozen dataclass. The types of its fields say how they are encoded
 Each value has exactly one encoding, and `decode` refuses all others.
 
 `from_json` reads the same types from an answer of the HTTP API. A dataclass is an object there, or the hex of its
-encoding, which its method `_decode_any` reads if it has one. A missing list is empty.
+encoding, which its method `_decode_any` reads if it has one. A missing list is empty. The field `from_` is
+`from` there.
 """
 
 from __future__ import annotations
@@ -289,7 +290,7 @@ class _Struct(_Format):
         values = []
         for name, item in self.fields:
             try:
-                values.append(item.load(document.get(name)))
+                values.append(item.load(document.get(name.removesuffix("_"))))
             except ValueError as error:
                 raise ValueError(f"{name}: {getattr(error, 'message', error)}") from None
         return self.kind(*values)

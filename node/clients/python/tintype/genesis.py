@@ -98,6 +98,14 @@ class _Additions:
     continues: Predecessor | None
 
 
+@dataclass(frozen=True)
+class GenesisBalances:
+    """What a statement needs of a node's genesis."""
+
+    accounts: tuple[GenesisAccount, ...]
+    continues: Predecessor | None
+
+
 def _with_numbers(fields: dict[str, object]) -> dict[str, object]:
     """Nodes also read these numbers of a genesis from strings."""
     for name in ("balance", "power", "time", "height", "entry_deposit"):

@@ -53,7 +53,7 @@ class History(Iterator[TransactionDetail]):
             # Other nodes may have given this page.
             if lacking := _missing_of(self._page):
                 self.from_height = max(self.from_height, lacking[-1][1] + 1)
-                self.missing = _merged([*self.missing, *lacking])
+                self.missing = merged([*self.missing, *lacking])
 
 
 @dataclass(frozen=True)
@@ -74,7 +74,7 @@ def join_pages(
     else up to the height `head`. `read` gets a node and a position."""
     top = head
     if before is not None:
-        height, index = _position(before)
+        height, index = position(before)
         top = height if index else height - 1
     pages, covered = [first], [(first.from_height, first.to_height)]
 
@@ -107,7 +107,7 @@ def _missing_of(page: HistoryPage) -> tuple[Heights, ...]:
     return page.missing if isinstance(page, JoinedPage) else tuple(_uncovered([], 1, page.from_height - 1))
 
 
-def _position(text: str) -> Position:
+def position(text: str) -> Position:
     height, _, index = text.partition("-")
     if not (height.isdecimal() and index.isdecimal()):
         raise NotVerifiedError("verification_failed", "the answer names no position in a history", "ask another node")
@@ -115,22 +115,22 @@ def _position(text: str) -> Position:
 
 
 def _cut(pages: Sequence[HistoryPage]) -> Position | None:
-    return max((_position(page.next) for page in pages if page.next is not None), default=None)
+    return max((position(page.next) for page in pages if page.next is not None), default=None)
 
 
 def _uncovered(covered: Sequence[Heights], low: int, top: int) -> list[Heights]:
     missing = []
-    for first, last in (*_merged(covered), (top + 1, top + 1)):
+    for first, last in (*merged(covered), (top + 1, top + 1)):
         if low < min(first, top + 1):
             missing.append((low, min(first - 1, top)))
         low = max(low, last + 1)
     return missing
 
 
-def _merged(runs: Sequence[Heights]) -> tuple[Heights, ...]:
-    merged: list[Heights] = []
+def merged(runs: Sequence[Heights]) -> tuple[Heights, ...]:
+    joined: list[Heights] = []
     for first, last in sorted(run for run in runs if run[0] <= run[1]):
-        if merged and first <= merged[-1][1] + 1:
-            first, last = merged[-1][0], max(last, merged.pop()[1])
-        merged.append((first, last))
-    return tuple(merged)
+        if joined and first <= joined[-1][1] + 1:
+            first, last = joined[-1][0], max(last, joined.pop()[1])
+        joined.append((first, last))
+    return tuple(joined)

@@ -45,7 +45,6 @@ import threading
 import time
 from collections import deque
 from collections.abc import Callable
-from dataclasses import dataclass, field
 from itertools import islice, zip_longest
 
 from .answers import TransactionStatus
@@ -56,14 +55,13 @@ from .genesis import Genesis
 from .inputs import checked_secret_key, role_for, wrong_type
 from .keys import SecretKey
 from .meaning import PROGRAM_FAILED, failure_of
-from .mix_ups import Bare, MixUps, bare_in
+from .mix_ups import MixUps, bare_in
 from .node import Node, api_path
 from .programs import call
 from .proof_checker import Document, read_unproven
 from .receipts import Receipt
+from .submission import Future, Submission, given_up_error
 from .transactions import Operation, Transaction, Transfer, checked_operations
-
-Future = concurrent.futures.Future[TransactionStatus]
 
 # A transaction stays valid for this many blocks, and for a random number of further ones. If a key
 # has its own way to sign, and so no salt, only that number tells two equal payments apart.
@@ -89,36 +87,6 @@ INVALID = {"malformed", "invalid_signature", "operation_count", "out_of_bounds",
 UNPAID = "insufficient_for_fee"
 
 
-@dataclass(eq=False)
-class _Submission:
-    """Operations on their way into a block."""
-
-    operations: tuple[Operation, ...]
-    future: Future = field(default_factory=concurrent.futures.Future)
-    versions: list[Transaction] = field(default_factory=list)
-    """The signed transactions. All have the same nonce, so at most one of them can be in a block. The last one is sent.
-    """
-    error: Error | None = None
-    """Why the operations are invalid. Then the last version does nothing but use the nonce."""
-    bare: dict[Bare, str] = field(default_factory=dict)
-    """The hex that the chain has not been asked about, with its names for errors."""
-    may_be_held: bool = False
-    """Whether a node may have a version."""
-    is_named: bool = False
-    """Whether a caller has got its id with an error."""
-
-    def undecided(self, code: str, reason: str, help: str) -> UndecidedError:
-        """The error for a caller who stops waiting, with the id to look up."""
-        versions = [version for version in list(self.versions) if version.operations == self.operations]
-        if not versions:
-            message = f"the transaction is not signed yet, and may still be committed: {reason}"
-            return UndecidedError(code, message, help, {"status": "unknown"})
-        self.is_named, last = True, versions[-1]
-        fate = "may be committed" if code == "not_found" else f"may still be committed until height {last.last_valid}"
-        details = {"id": last.id, "status": "unknown", "last_valid": last.last_valid}
-        return UndecidedError(code, f"transaction {last.id} {fate}: {reason}", help, details)
-
-
 class Sender:
     """Sends transactions of one account. Many threads can share it, but use only one sender for each account in a
     program."""
@@ -133,11 +101,11 @@ class Sender:
         self._on_signed = on_signed
         self._lock = threading.Lock()
         # The lock protects these.
-        self._new: deque[_Submission] = deque()
+        self._new: deque[Submission] = deque()
         self._thread: threading.Thread | None = None
         self._is_stopping = False
         # Only the thread uses these.
-        self._undecided: list[_Submission] = []
+        self._undecided: list[Submission] = []
         self._mix_ups = MixUps(client)
         self._chain = ""
         self._next_nonce = 0
@@ -195,7 +163,7 @@ class Sender:
         if transaction.public_key != self._key.public_key:
             # If it expired, this sender would sign its operations with the wrong key.
             raise InputError("malformed", "another key has signed this transaction", "use a sender with that key")
-        return self._enqueue(_Submission(transaction.operations, versions=[transaction], may_be_held=True)).future
+        return self._enqueue(Submission(transaction.operations, versions=[transaction], may_be_held=True)).future
 
     def stop(self) -> None:
         """Gives up what is undecided: its futures raise an error with the code `stopped`. It may still get into a
@@ -203,16 +171,16 @@ class Sender:
         with self._lock:
             self._is_stopping = self._thread is not None
 
-    def _checked(self, operations: tuple[Operation, ...]) -> _Submission:
+    def _checked(self, operations: tuple[Operation, ...]) -> Submission:
         """Wrong operations raise an error here, and not in the thread."""
         trust = self._client.checker.trust
 
         def role_of(digits: str) -> str | None:
             return role_for(self._key, digits) or (trust.role_of(digits) if isinstance(trust, Genesis) else None)
 
-        return _Submission(checked_operations(operations, role_of, self._key), bare=bare_in(operations, role_of))
+        return Submission(checked_operations(operations, role_of, self._key), bare=bare_in(operations, role_of))
 
-    def _enqueue(self, submission: _Submission) -> _Submission:
+    def _enqueue(self, submission: Submission) -> Submission:
         if len(encode_as(tuple[Operation, ...], submission.operations)) > TRANSACTION_BYTES_MAX:
             # Nodes would refuse the whole request, with all other transactions in it.
             raise RefusedError("too_large", "a transaction has at most 1 MiB", "split it into smaller transactions")
@@ -254,7 +222,7 @@ class Sender:
             for submission in given_up:
                 future = submission.future
                 if not future.done() and (future.running() or future.set_running_or_notify_cancel()):
-                    future.set_exception(_given_up(submission, error))
+                    future.set_exception(given_up_error(submission, error))
 
     def _has_work(self) -> bool:
         with self._lock:
@@ -298,7 +266,7 @@ class Sender:
             self._next_nonce = max(self._next_nonce, submission.versions[-1].nonce + 1)
         self._undecided.sort(key=lambda submission: submission.versions[-1].nonce)
 
-    def _sign(self, submission: _Submission, nonce: int) -> None:
+    def _sign(self, submission: Submission, nonce: int) -> None:
         """Adds a version with this nonce."""
         operations = submission.operations if submission.error is None else (Transfer(self._key.address, 0),)
         last_valid = self._height + VALID_BLOCKS_MIN + secrets.randbelow(VALID_BLOCKS_SPREAD)
@@ -323,7 +291,7 @@ class Sender:
         if self._unpaid_turns:
             raise RefusedError(UNPAID, statuses[0].message, statuses[0].help or "")
         self._fill_gap(statuses[0])
-        last_waiting: _Submission | None = None
+        last_waiting: Submission | None = None
         for submission, status in zip(self._undecided, statuses):
             if self._apply(node, submission, status):
                 last_waiting = submission
@@ -371,7 +339,7 @@ class Sender:
         with self._lock:
             self._new.extendleft(reversed(moved))
 
-    def _apply(self, node: Node, submission: _Submission, status: TransactionStatus) -> bool:
+    def _apply(self, node: Node, submission: Submission, status: TransactionStatus) -> bool:
         """Does what a node's answer demands. Returns whether the transaction waits on this node."""
         if status.height is not None:
             self._settle(node, submission, status)
@@ -392,7 +360,7 @@ class Sender:
             self._sign(submission, submission.versions[-1].nonce)
         return False
 
-    def _settle(self, node: Node, submission: _Submission, status: TransactionStatus) -> None:
+    def _settle(self, node: Node, submission: Submission, status: TransactionStatus) -> None:
         """One of the versions is in a block."""
         operations = {version.id: version.operations for version in submission.versions}.get(status.id or "")
         if operations is None:
@@ -409,14 +377,16 @@ class Sender:
 
     def _failure(self, status: TransactionStatus, operations: tuple[Operation, ...]) -> RefusedError:
         """The error for a transaction that has failed in its block."""
+        # Programs write the details as JSON, and a failed transaction has moved only its fee.
+        details = {name: value for name, value in vars(status).items() if name != "movements"}
         if failure_of(status.code or "", operations) == PROGRAM_FAILED:
             receipt = self._client.receipt(status.id or "")
             if receipt.error:
-                return receipt.error.refusal(receipt.fuel, vars(status))
+                return receipt.error.refusal(receipt.fuel, details)
         message = f"the transaction failed: {status.message}"
-        return RefusedError(status.code or "failed", message, status.help or "", vars(status))
+        return RefusedError(status.code or "failed", message, status.help or "", details)
 
-    def _replace(self, submission: _Submission) -> None:
+    def _replace(self, submission: Submission) -> None:
         """A node says that the nonce is used. If it is certain that no version used it, a new nonce is needed."""
         is_certain, answered = False, 0
         own = {version.id for version in submission.versions}
@@ -462,7 +432,7 @@ class Sender:
             self._gap_since = None
             account = self._client.account(self._key.address)
             for nonce in range(account.nonce, self._undecided[0].versions[-1].nonce):
-                unused = _Submission((), error=Error("unused_nonce", "another program did not use this nonce"))
+                unused = Submission((), error=Error("unused_nonce", "another program did not use this nonce"))
                 self._sign(unused, nonce)
                 self._undecided.append(unused)
 
@@ -497,13 +467,3 @@ def _verdict(node: Node, answer: Document, transaction: Transaction) -> Transact
     if not is_well_formed or not (status.id == transaction.id or is_undecoded):
         raise Error("bad_answer", f"{node.url} gave no verdict on transaction {transaction.id}")
     return status
-
-
-def _given_up(submission: _Submission, cause: Exception) -> Exception:
-    """The error for a submission whose sender has ended. What is signed may be in a block."""
-    if not submission.versions:
-        return cause
-    code, reason = (cause.code, cause.message) if isinstance(cause, Error) else ("stopped", "the sender has failed")
-    error = submission.undecided(code, reason, "do not send a new one: look this one up, or resume it")
-    error.__cause__ = cause
-    return error

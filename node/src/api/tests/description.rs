@@ -6,16 +6,25 @@ use std::collections::BTreeSet;
 /// Whether the description of a parameter says which values are allowed. Keys and positions can be any text.
 fn has_limits(parameter: &serde_json::Value) -> bool {
     let (name, schema) = (&parameter["name"], &parameter["schema"]);
-    let is_any_text = ["key", "before", "arguments", "prefix", "from_key", "to_key"]
-        .iter()
-        .any(|any| name == any);
+    let is_any_text = [
+        "key",
+        "before",
+        "arguments",
+        "prefix",
+        "from_key",
+        "to_key",
+        "since",
+        "until",
+    ]
+    .iter()
+    .any(|any| name == any);
     let limits = ["pattern", "maxLength", "maximum", "minimum"];
     let has_limit = limits.iter().any(|limit| !schema[limit].is_null());
     is_any_text || has_limit || schema["type"].to_string().contains("boolean")
 }
 
 /// A new path must be added here, too.
-const PATHS: [&str; 41] = [
+const PATHS: [&str; 42] = [
     "/health",
     "/ready",
     "/caught-up",
@@ -27,6 +36,7 @@ const PATHS: [&str; 41] = [
     "/v1/transactions/{id}",
     "/v1/accounts",
     "/v1/accounts/{address}",
+    "/v1/accounts/{address}/movements",
     "/v1/accounts/{address}/transactions",
     "/v1/spaces",
     "/v1/spaces/{space}",

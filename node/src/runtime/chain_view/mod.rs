@@ -20,6 +20,7 @@ pub use attestations::Difference;
 use super::{
     NodeError, lock,
     monitoring::{alarms::Alarms, jobs::Jobs},
+    movement_log::MovementLog,
 };
 use crate::{
     handle::{HistoryPage, Position, ReadError},
@@ -68,6 +69,7 @@ pub struct ChainView {
     history: Option<History>,
     validator_sets: ValidatorSetStore,
     pub kept_headers: KeptHeaders,
+    pub movements: MovementLog,
     pub fetched_blocks: FetchedBlocks,
     recent: Mutex<RecentStates>,
     failed_operations: Mutex<FailedOperations>,
@@ -86,6 +88,7 @@ pub struct ChainViewInit {
     pub blocks: LogReader,
     pub index: TransactionIndex,
     pub history: Option<History>,
+    pub movements: MovementLog,
     /// `None` if this node has to get a state first.
     pub state: Option<State>,
     pub head: Option<CertifiedHeader>,
@@ -112,6 +115,7 @@ impl ChainView {
             blocks: init.blocks,
             index: init.index,
             history: init.history,
+            movements: init.movements,
             validator_sets: ValidatorSetStore::new(validators_dir, validators, jobs),
             kept_headers: KeptHeaders::new(validators_dir),
             fetched_blocks: FetchedBlocks::default(),
@@ -139,6 +143,7 @@ impl ChainView {
         } = &**committed;
         let indexed = IndexedBlock::new(block, &executed.outcomes);
         lock(&self.failed_operations).record(executed);
+        self.movements.record(&block.header, &executed.movements);
         // Wait without the lock: checking votes needs it too.
         self.index.wait_for_room();
         self.keep_change(&block.header);
@@ -148,7 +153,7 @@ impl ChainView {
             recent.push(committed, Instant::now())
         };
         if let Some(history) = &self.history {
-            history.notify();
+            history.notify(block.header.height);
         }
         self.state_dropper.drop_in_background(old);
         let transactions = block.transactions.iter();

@@ -2,7 +2,13 @@
 
 use super::{disputed::Disputed, paged_reads::PagedReads};
 use crate::replica::{Committed, Start};
-use ledger::{block::CertifiedHeader, hash::StateRoot, sorting, state::State, units::Height};
+use ledger::{
+    block::CertifiedHeader,
+    hash::StateRoot,
+    sorting,
+    state::{State, tree::StateMemory},
+    units::Height,
+};
 use std::{
     collections::{BTreeMap, VecDeque},
     sync::Arc,
@@ -11,6 +17,9 @@ use std::{
 
 /// States that are kept in memory, for queries about recent heights.
 const STATES_MAX: usize = 64;
+/// However small the budget is, clients must have the time to ask for the height that they saw.
+const STATES_MIN: usize = 8;
+const STATES_BYTES_MIN: u64 = 32 << 20;
 /// Blocks whose transactions are kept for peers that still need them to complete a proposal.
 const BLOCKS_MAX: usize = 16;
 
@@ -87,7 +96,8 @@ impl RecentStates {
         self.roots.insert(state.height(), state.root());
         self.states.push_back(state);
         let mut old = self.paged_reads.take_unread(now);
-        if self.states.len() > STATES_MAX
+        let bytes_max = StateMemory::of_process().map_or(u64::MAX, StateMemory::versions_bytes_max);
+        while are_too_many(self.states.iter().map(State::copied_bytes), bytes_max)
             && let Some(oldest) = self.states.pop_front()
         {
             old.extend(self.paged_reads.keep(oldest.height(), oldest, now));
@@ -146,5 +156,30 @@ impl RecentStates {
     /// This node's state at a height at which another node, or the chain, has a different one.
     pub fn disputed(&self) -> Option<&State> {
         self.disputed.as_ref().map(Disputed::state)
+    }
+}
+
+/// Whether the oldest state must go. Each has copied some bytes of the one before it.
+fn are_too_many(copied_bytes: impl ExactSizeIterator<Item = u64>, bytes_max: u64) -> bool {
+    let count = copied_bytes.len();
+    let bytes: u64 = copied_bytes.skip(1).sum();
+    count > STATES_MAX || (count > STATES_MIN && bytes > bytes_max.max(STATES_BYTES_MIN))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn fewer_states_are_kept_if_they_share_little() {
+        let kept = |copied, bytes_max| {
+            let fits =
+                |count: &usize| !are_too_many(std::iter::repeat_n(copied, *count), bytes_max);
+            (1..).take_while(fits).last().unwrap()
+        };
+        assert_eq!(kept(10 << 20, u64::MAX), STATES_MAX);
+        assert_eq!(kept(10 << 20, 200 << 20), 21);
+        assert_eq!(kept(10 << 20, 1), STATES_MIN);
+        assert_eq!(kept(10 << 10, 1), STATES_MAX);
     }
 }

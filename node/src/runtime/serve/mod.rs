@@ -55,6 +55,8 @@ pub async fn serve(
     services.disk.start(&node.dir, node.config.ledger, jobs);
 
     let http = listener.local_addr().map_err(unbound)?;
+    // Whoever finds the node's address in its folder must find its token there, too.
+    let api_config = create_api_config(&node)?;
     announce(&node, http, &network)?;
 
     let (replica_starts, until_running) = mpsc::channel();
@@ -62,7 +64,6 @@ pub async fn serve(
     let network_task = serve_peers(&services, network_events, until_running, stopping.clone())?;
     let stop_sender = Arc::new(stop_sender);
     let stop_task = tasks::spawn(forward_stop(stop, Arc::clone(&stop_sender)));
-    let api_config = create_api_config(&node)?;
     let until_stop = wait_for_stop(stopping.clone());
     let watch_task = start_watch(&services, &node.dir);
     let api = api::serve(services.clone(), listener, api_config, until_stop);

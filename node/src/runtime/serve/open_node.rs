@@ -52,6 +52,7 @@ use ledger::{
     genesis::Genesis,
     keys::SecretKey,
     store::{DirLock, disk::write_atomic},
+    upgrade::ApprovalPool,
 };
 use p2p::Network;
 use std::{
@@ -100,13 +101,14 @@ impl OpenNode {
     ) -> Result<(Self, FolderState, DirLock, FolderThreads), NodeError> {
         let (dir, mut config, jobs) = (recovered.dir, recovered.config, recovered.jobs);
         config.sync.backfill = backfills(&config, &recovered.genesis);
-        let public_key = recovered.key.public_key();
-        let id = Identity::new(config.name.clone(), public_key, recovered.genesis);
+        let id = Identity::new(&config, &recovered.key, recovered.genesis);
         let (replica, requests) = ReplicaHandle::new();
         let events = broadcast::Sender::new(EVENTS_MAX);
         let stored = (recovered.snapshots, recovered.last_snapshot);
         let (snapshots, snapshot_writer) = start_snapshots(stored, &dir, &config, &events, &jobs)?;
+        snapshots.sync_first(recovered.movements.clone());
         let init = ChainViewInit {
+            movements: recovered.movements,
             blocks: recovered.blocks,
             index: recovered.index,
             history: recovered.history,
@@ -118,7 +120,6 @@ impl OpenNode {
         let (transactions, accepted_writer) =
             TransactionTracker::open(&dir.accepted(), init.index.clone(), &jobs)?;
         let chain = ChainView::new(&id.genesis, &dir.validators(), init, &jobs)?;
-        let (software, approvals) = (config.software.clone(), recovered.approvals);
         let services = Arc::new(Services {
             spaces,
             backfills: config.sync.backfill,
@@ -132,17 +133,17 @@ impl OpenNode {
             signatures: SignatureCache::new(id.chain_id),
             verifier: Verifier::start(id.chain_id)?,
             absence: open_absence(&dir, &id, &chain, &jobs),
-            alarms: Alarms::new(&public_key, &id.genesis, events.clone()),
+            alarms: Alarms::new(&id.public_key, &id.genesis, events.clone()),
             charts: Charts::open(dir.charts()),
             diagnostics: Diagnostics::open(dir.went_back(), Instant::now()),
             disk: DiskWatch::default(),
             instruments: Instruments::new(&config.software.version),
-            vote_inclusion: VoteInclusion::new(public_key.address()),
+            vote_inclusion: VoteInclusion::new(id.public_key.address()),
             chain: Arc::new(chain),
             past: open_past(&dir, &id, &jobs),
             evidence: EvidenceFolder::new(&dir.evidence(), &jobs),
             pictured: PicturedBodies::open(dir.pictured(), &id.chain_id, &jobs),
-            upgrades: Upgrades::new(software, id.chain_id, dir.approvals(), approvals, &jobs),
+            upgrades: open_upgrades(&dir, &config, &id, recovered.approvals, &jobs),
             snapshots,
             transactions,
             id,
@@ -233,9 +234,11 @@ impl OpenNode {
 
     fn start_pruning(&mut self) -> Result<PruningThread, NodeError> {
         let limits = self.config.ledger;
+        let segments = pruning::segment_limits(limits);
         let pruning = Pruning {
             limits,
-            log: self.journal.pruner(pruning::segment_limits(limits)),
+            log: self.journal.pruner(segments),
+            movements: self.services.chain.movements.pruner(segments),
             chain: Arc::clone(&self.services.chain),
             snapshots: Arc::clone(&self.services.snapshots),
             jobs: self.services.jobs.clone(),
@@ -334,6 +337,17 @@ fn start_snapshots(
     let written = dir.snapshots().join("written.json");
     SnapshotService::start(store, written, config.snapshots, last, events.clone(), jobs)
         .map_err(NodeError::os("cannot start the snapshots' thread"))
+}
+
+fn open_upgrades(
+    dir: &NodeDir,
+    config: &Config,
+    id: &Identity,
+    approvals: ApprovalPool,
+    jobs: &Jobs,
+) -> Upgrades {
+    let software = config.software.clone();
+    Upgrades::new(software, id.chain_id, dir.approvals(), approvals, jobs)
 }
 
 fn open_absence(dir: &NodeDir, id: &Identity, chain: &ChainView, jobs: &Jobs) -> AbsenceWatch {

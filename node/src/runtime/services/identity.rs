@@ -1,6 +1,11 @@
 //! The node's name, key and chain. They do not change while the node runs.
 
-use ledger::{genesis::Genesis, hash::ChainId, keys::PublicKey};
+use crate::config::Config;
+use ledger::{
+    genesis::Genesis,
+    hash::ChainId,
+    keys::{PublicKey, SecretKey},
+};
 
 pub struct Identity {
     pub name: String,
@@ -10,10 +15,10 @@ pub struct Identity {
 }
 
 impl Identity {
-    pub fn new(name: String, public_key: PublicKey, genesis: Genesis) -> Self {
+    pub fn new(config: &Config, key: &SecretKey, genesis: Genesis) -> Self {
         Self {
-            name,
-            public_key,
+            name: config.name.clone(),
+            public_key: key.public_key(),
             chain_id: genesis.chain_id(),
             genesis,
         }

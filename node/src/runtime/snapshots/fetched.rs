@@ -39,7 +39,7 @@ impl SnapshotService {
     pub fn load_chunk(&self, target: &Manifest, chunk: &Part) -> Result<VerifiedChunk, StoreError> {
         let loaded = self.store.load_chunk(target, chunk);
         self.report_damage();
-        loaded
+        Ok(loaded?.kept_in(target.totals()))
     }
 
     pub fn start_chunk_writer(&self) -> Result<ChunkWriter, StoreError> {

@@ -9,6 +9,7 @@
 //! Snapshots that peers are fetching are leased ([`leases`]), so that newer ones do not replace them.
 
 mod fetched;
+mod key_saver;
 mod leases;
 mod old_states;
 mod serving;
@@ -19,20 +20,27 @@ use super::{
         jobs::{Job, Jobs},
         metrics::SnapshotFigures,
     },
+    movement_log::MovementLog,
     threads::background,
 };
 use crate::{
     config::Snapshots as Limits,
     handle::{Event, FailedSnapshot, ReadError, Snapshot},
+    key_order::KeyOrders,
 };
 use ::snapshot::{
     chunk::ChunkId,
     manifest::{LoadedSnapshot, Manifest},
     store::{RemovalReport, Store, StoreError, write_snapshot},
 };
+use key_saver::KeySaver;
 use leases::Leases;
 use ledger::{
-    block::CertifiedHeader, hash::Hash, state::State, store::disk::write_atomic, units::Height,
+    block::CertifiedHeader,
+    hash::Hash,
+    state::{State, tree::StateMemory},
+    store::disk::write_atomic,
+    units::Height,
 };
 use old_states::OldStates;
 use p2p::Peer;
@@ -40,7 +48,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     path::PathBuf,
     sync::{
-        Arc, Mutex, MutexGuard,
+        Arc, Mutex, MutexGuard, OnceLock,
         atomic::{AtomicBool, AtomicU64, Ordering},
         mpsc::{Receiver, RecvTimeoutError, SyncSender, TrySendError, sync_channel},
     },
@@ -75,6 +83,7 @@ pub struct SnapshotService {
     written_file: PathBuf,
     leases: Mutex<Leases<Holder>>,
     old_states: OldStates,
+    keys: KeySaver,
     events: broadcast::Sender<Event>,
     /// Whether an early snapshot was requested since the start.
     has_taken_early: AtomicBool,
@@ -84,6 +93,7 @@ pub struct SnapshotService {
     pause_us_max: AtomicU64,
     /// Whether damaged or missing files were found since a snapshot was last written.
     is_damaged: AtomicBool,
+    movements: OnceLock<MovementLog>,
 }
 
 /// The API's description of a snapshot. `new_bytes` is the number of bytes that were written for it.
@@ -132,6 +142,11 @@ impl SnapshotService {
             .and_then(|bytes| serde_json::from_slice(&bytes).ok())
             .unwrap_or_default();
         let (orders, queue) = sync_channel(1);
+        let state = loaded.as_ref().map(|l| l.tree.clone()).unwrap_or_default();
+        let dir = written_file.with_file_name("key-order");
+        let keys = KeyOrders::open(dir, &state, StateMemory::of_process());
+        let (keys, key_saver) = KeySaver::start(keys, jobs)?;
+        keys.save(&state);
         let snapshots = Arc::new(Self {
             store,
             limits,
@@ -143,18 +158,29 @@ impl SnapshotService {
             written_file,
             leases: Mutex::default(),
             old_states: OldStates::default(),
+            keys,
             events,
             has_taken_early: AtomicBool::new(false),
             skipped_total: AtomicU64::new(0),
             taken_total: AtomicU64::new(0),
             pause_us_max: AtomicU64::new(0),
             is_damaged: AtomicBool::new(false),
+            movements: OnceLock::new(),
         });
         // Before anything is offered or fetched: `keep` may be smaller now, and an interrupted sync or write may have left chunks.
         snapshots.retain();
         let weak = Arc::downgrade(&snapshots);
-        let writer = jobs.spawn("snapshots", move || run_writer(&weak, &queue))?;
+        let writer = jobs.spawn("snapshots", move || {
+            run_writer(&weak, &queue);
+            // A panic was reported as a job that fails.
+            let _ = key_saver.join();
+        })?;
         Ok((snapshots, writer))
+    }
+
+    /// Makes these movements durable before each snapshot, since no start executes its blocks again.
+    pub fn sync_first(&self, movements: MovementLog) {
+        self.movements.get_or_init(|| movements);
     }
 
     /// The state at the height of a snapshot. `None` if there is none, or if it is damaged.
@@ -169,7 +195,12 @@ impl SnapshotService {
         lock(&self.loaded).clone()
     }
 
+    pub fn key_orders(&self) -> &Arc<KeyOrders> {
+        &self.keys.orders
+    }
+
     fn set_loaded(&self, snapshot: LoadedSnapshot) {
+        self.keys.save(&snapshot.tree);
         let mut loaded = lock(&self.loaded);
         // Drop the old state after the lock is released.
         let previous = loaded.replace(snapshot);
@@ -270,6 +301,7 @@ impl SnapshotService {
             return Ok(self.info(known));
         }
         let begun = Instant::now();
+        self.movements.get().inspect(|movements| movements.sync());
         let report = write_snapshot(
             &self.store,
             state.tree(),

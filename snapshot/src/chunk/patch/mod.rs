@@ -55,7 +55,7 @@ pub fn encode(
     new: &Subtree,
     uncompressed_bytes_max: u64,
 ) -> Result<Option<Vec<u8>>, ChunkError> {
-    let (old, now) = (Tree::from(old.clone()), Tree::from(new.clone()));
+    let (old, now) = (Tree::from(old.view()), Tree::from(new.view()));
     let changes = old.changes(&now).map(|difference| Change {
         place: difference.place,
         op: match difference.new {

@@ -78,7 +78,8 @@ fn show_history(query: &Query<'_>, subject: &Key, what: &HistoryArgs) -> Result 
     // Nonces say nothing of the blocks that were not searched.
     let has_sent = has_sent.filter(|has_all| !has_all || missing.is_empty());
     let receipts = get_receipts(query, history)?;
-    let transactions = ExtendedDetail::all(history.transactions.clone(), receipts);
+    let mut transactions = ExtendedDetail::all(history.transactions.clone(), receipts);
+    joined.movements.add_to(&mut transactions);
     let document = json!({
         "transactions": transactions,
         "next": history.next,
@@ -107,7 +108,9 @@ fn show_history(query: &Query<'_>, subject: &Key, what: &HistoryArgs) -> Result 
         };
         let next = history.next.as_ref();
         let next = next.map(|next| format!("\nThere are more: add --before {next}\n"));
-        summary + "\n" + &list + &next.unwrap_or_default()
+        let more = account.filter(|_| next.is_none());
+        let more = more.map(|_| "\n`tintype query statement` also lists fees and refunds that others have paid to it\n".to_owned());
+        summary + "\n" + &list + &next.or(more).unwrap_or_default()
     });
     Ok(())
 }

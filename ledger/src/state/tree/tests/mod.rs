@@ -5,6 +5,7 @@ mod cuts;
 mod deferred;
 mod fixtures;
 mod histories;
+mod memory;
 mod partial;
 mod proofs;
 mod ranges;

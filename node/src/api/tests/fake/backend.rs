@@ -16,6 +16,10 @@ use ledger::{
     keys::PublicKey,
     light::LightBlock,
     state::{FailedOperation, Preview, State, StateView, entries::Key, subjects},
+    state::{
+        key_order::{KeyRange, SortedKeys},
+        tree::Subtree,
+    },
     transaction::{IdentifiedTransaction, SignedTransaction, VerifiedTransaction},
     units::{Height, Nonce, Round, TimestampMs},
     untrusted::Untrusted,
@@ -161,6 +165,18 @@ impl StateReader for FakeNode {
         Nonce(account.nonce.0 + pending.count() as u64)
     }
 
+    fn first_keys(
+        &self,
+        space: &str,
+        records: Option<Subtree>,
+        range: &KeyRange,
+        limit: usize,
+    ) -> Result<Vec<Vec<u8>>, ReadError> {
+        let mut keys = SortedKeys::default();
+        keys.update(space, records);
+        Ok(keys.first(range, limit))
+    }
+
     fn snapshots(&self) -> SnapshotList {
         SnapshotList::new(self.inner().snapshots.clone(), None)
     }
@@ -235,6 +251,17 @@ impl ChainReader for FakeNode {
 
     fn failed_operation(&self, _: Position) -> Option<FailedOperation> {
         None
+    }
+
+    fn movements(
+        &self,
+        header: &ledger::block::Header,
+    ) -> Option<ledger::movement::BlockMovements> {
+        self.inner().movements.get(&header.height).cloned()
+    }
+
+    fn heights_with_movements(&self) -> ledger::heights::Heights {
+        Vec::from_iter(self.inner().movements.keys().map(|at| *at..=*at))
     }
 
     fn history(

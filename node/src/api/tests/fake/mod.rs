@@ -41,6 +41,7 @@ pub struct FakeNode {
 pub struct Inner {
     states: Vec<State>,
     blocks: Vec<CommittedBlock>,
+    pub movements: BTreeMap<Height, ledger::movement::BlockMovements>,
     pending: Vec<VerifiedTransaction>,
     done: BTreeMap<TxId, Inclusion>,
     snapshots: Vec<Snapshot>,
@@ -71,6 +72,7 @@ impl FakeNode {
         let inner = Inner {
             states: vec![State::genesis(&genesis).unwrap()],
             blocks: vec![],
+            movements: BTreeMap::new(),
             pending: vec![],
             done: BTreeMap::new(),
             snapshots: vec![],
@@ -164,6 +166,7 @@ impl FakeNode {
             inner.done.insert(*id, committed);
         }
         inner.blocks.push(committed.clone());
+        inner.movements.insert(header.height, executed.movements);
         inner.states.push(executed.state);
         drop(inner);
         self.blocks_made.send_modify(|made| *made += 1);

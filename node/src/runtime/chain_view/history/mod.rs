@@ -1,4 +1,4 @@
-//! Finds the transactions of an account, a space or a record, newest first. Derived from the block log.
+//! Finds the transactions of an account, a space or a record, newest first. Derived from the block log and the movements.
 //!
 //! # How
 //! A thread of the lowest priority reads new blocks from the log, and writes their transactions to an index of its own
@@ -18,21 +18,24 @@ use crate::{
     runtime::{
         NodeError, lock,
         monitoring::jobs::{Job, Jobs},
+        movement_log::MovementLog,
         threads::background,
     },
 };
 use ledger::{
     block::CommittedBlock,
-    hash::{Domain, hash},
+    hash::{Domain, Hash, hash},
+    movement::{BlockMovements, Movement},
     protocol::Rules,
-    state::{block_subjects, entries::Key},
+    state::{block_subjects, entries::Key, indirect_movements},
     store::{BlockEntry, Index, IndexFolder, IndexKey, LogReader, StoreError},
     units::Height,
 };
 use std::{
+    collections::BTreeSet,
     sync::{
         Arc, Condvar, Mutex, PoisonError,
-        atomic::{AtomicBool, Ordering},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
     thread::JoinHandle,
     time::Duration,
@@ -52,13 +55,22 @@ const NICENESS: i32 = 19;
 /// The history index. Dropping it stops its thread.
 pub struct History {
     disk: Index,
-    log: LogReader,
+    blocks: Blocks,
     signals: Arc<UpdateSignals>,
     thread: Option<JoinHandle<()>>,
 }
 
+/// What the index is derived from.
+#[derive(Clone)]
+struct Blocks {
+    log: LogReader,
+    movements: MovementLog,
+}
+
 #[derive(Default)]
 struct UpdateSignals {
+    /// The last block whose movements are stored. The log may have the next one already.
+    published: AtomicU64,
     stop: AtomicBool,
     /// Whether the index has failed and is not used any more.
     failed: AtomicBool,
@@ -84,26 +96,31 @@ impl History {
     pub fn open(
         dir: impl Into<IndexFolder>,
         log: LogReader,
+        movements: MovementLog,
         jobs: &Jobs,
     ) -> Result<Self, NodeError> {
         let disk = Index::open(dir)?;
         let signals = Arc::new(UpdateSignals::default());
-        if follower(&disk, &log, &signals.stop, &|_| ())
+        let last = log.last().unwrap_or_default();
+        signals.published.store(last.0, Ordering::Release);
+        let blocks = Blocks { log, movements };
+        let read_entry = |payload: &[u8]| blocks.read_entry(payload);
+        if follower(&disk, &blocks.log, &signals.stop, &|_| (), &read_entry)
             .clear_if_foreign()
             .is_err()
         {
             disk.clear()?;
         }
         let thread = {
-            let (disk, log, signals) = (disk.clone(), log.clone(), Arc::clone(&signals));
+            let (disk, blocks, signals) = (disk.clone(), blocks.clone(), Arc::clone(&signals));
             let results = jobs.clone();
-            let update = move || update_in_background(&disk, &log, &signals, &results);
+            let update = move || update_in_background(&disk, &blocks, &signals, &results);
             jobs.spawn("history", update)
                 .map_err(NodeError::os("cannot start the history's thread"))?
         };
         Ok(Self {
             disk,
-            log,
+            blocks,
             signals,
             thread: Some(thread),
         })
@@ -113,15 +130,18 @@ impl History {
         &self.disk
     }
 
-    /// Tells the index that the log has new blocks.
-    pub fn notify(&self) {
+    /// Tells the index that the block of this height and its movements are stored.
+    pub fn notify(&self, height: Height) {
+        self.signals
+            .published
+            .fetch_max(height.0, Ordering::Release);
         *lock(&self.signals.has_new) = true;
         self.signals.changed.notify_all();
     }
 
     #[cfg(test)]
     fn wait_until_indexed(&self) {
-        let is_behind = |_: &mut bool| self.disk.up_to() < self.log.last();
+        let is_behind = |_: &mut bool| self.disk.up_to() < self.blocks.log.last();
         let has_new = lock(&self.signals.has_new);
         drop(self.signals.changed.wait_while(has_new, is_behind).unwrap());
     }
@@ -139,9 +159,9 @@ impl History {
         }
         let failed = |error: StoreError| ReadError::Failed(error.to_string());
         let before = before.unwrap_or(Position::LAST);
-        let last = self.log.last().unwrap_or_default();
+        let last = self.blocks.log.last().unwrap_or_default();
         let indexed = self.disk.up_to();
-        let first = self.log.first().unwrap_or_default();
+        let first = self.blocks.log.first().unwrap_or_default();
         // The log may have been pruned past the index.
         let up_to = indexed
             .unwrap_or_default()
@@ -172,7 +192,11 @@ impl History {
             next: found.last().copied().filter(|_| has_more),
             positions: found,
             // Read last: pruning and damage raise it.
-            from: self.disk.from().max(self.log.first()).unwrap_or_default(),
+            from: self
+                .disk
+                .from()
+                .max(self.blocks.log.first())
+                .unwrap_or_default(),
             to,
         })
     }
@@ -185,14 +209,15 @@ impl History {
         before: Position,
     ) -> Result<Vec<Position>, ReadError> {
         let mut found = Vec::new();
-        for record in self.log.iter_from(above.next()) {
+        for record in self.blocks.log.iter_from(above.next()) {
             let record = record.map_err(|e| ReadError::Failed(e.to_string()))?;
             if record.height > before.height {
                 break;
             }
             let block = CommittedBlock::from_log(&record.payload);
             let block = block.map_err(|e| ReadError::Failed(e.to_string()))?;
-            for (index, subjects) in (0..).zip(block_subjects(&block)) {
+            let movements = self.blocks.movements.get(&block.block.header);
+            for (index, subjects) in (0..).zip(all_subjects(&block, movements.as_ref())) {
                 let at = Position {
                     height: record.height,
                     index,
@@ -210,7 +235,7 @@ impl History {
 impl Drop for History {
     fn drop(&mut self) {
         self.signals.stop.store(true, Ordering::Relaxed);
-        self.notify();
+        self.notify(Height::GENESIS);
         if let Some(thread) = self.thread.take() {
             let _ = thread.join();
         }
@@ -221,26 +246,48 @@ fn key(subject: &Key) -> IndexKey {
     IndexKey::of(&hash(Domain::Place, &subject.encode()))
 }
 
-/// What the index keeps of a block.
-fn read_entry(payload: &[u8]) -> Result<BlockEntry, String> {
-    let block = CommittedBlock::from_log(payload).map_err(|e| e.to_string())?;
-    let header = &block.block.header;
-    let mut keys = Vec::new();
-    for (index, subjects) in (0..).zip(block_subjects(&block)) {
-        keys.extend(subjects.iter().map(|subject| (key(subject), index)));
-    }
-    // Release d95cb58 indexes no failed calls, and notes the block's own hash. With another hash,
-    // each of the two takes the index of the other for foreign, and rebuilds it.
-    let block_hash = header.hash();
-    let has_programs = Rules::of(header.protocol_version).is_ok_and(|rules| rules.runs_programs);
-    Ok(BlockEntry {
-        height: header.height,
-        hash: match has_programs {
-            true => hash(Domain::Place, &block_hash.0),
-            false => block_hash.into(),
-        },
-        keys,
+/// The subjects of each transaction, with the other accounts whose balances it has changed.
+fn all_subjects(
+    block: &CommittedBlock,
+    movements: Option<&BlockMovements>,
+) -> impl Iterator<Item = BTreeSet<Key>> {
+    let transactions = (0..).zip(block.block.transactions.iter().zip(&block.outcomes));
+    let all = block_subjects(block).zip(transactions);
+    all.map(move |(mut subjects, (index, (signed, outcome)))| {
+        let its = movements.map(|all| all.of(index, signed, outcome.code));
+        for account in its.iter().flatten().flat_map(Movement::accounts) {
+            if !subjects.contains(&Key::Account(account)) {
+                subjects.insert(indirect_movements(&account));
+            }
+        }
+        subjects
     })
+}
+
+impl Blocks {
+    /// What the index keeps of a block.
+    fn read_entry(&self, payload: &[u8]) -> Result<BlockEntry, String> {
+        let block = CommittedBlock::from_log(payload).map_err(|e| e.to_string())?;
+        let header = &block.block.header;
+        let (movements, mut keys) = (self.movements.get(header), Vec::new());
+        for (index, subjects) in (0..).zip(all_subjects(&block, movements.as_ref())) {
+            keys.extend(subjects.iter().map(|subject| (key(subject), index)));
+        }
+        // Release d95cb58 indexes neither failed calls nor movements, and notes the block's own
+        // hash. With another hash, each of the two takes the index of the other for foreign, and
+        // rebuilds it.
+        let has_programs =
+            Rules::of(header.protocol_version).is_ok_and(|rules| rules.runs_programs);
+        let additions = usize::from(has_programs) + usize::from(movements.is_some());
+        let noted = (0..additions).fold(header.hash().into(), |noted: Hash, _| {
+            hash(Domain::Place, &noted.0)
+        });
+        Ok(BlockEntry {
+            height: header.height,
+            hash: noted,
+            keys,
+        })
+    }
 }
 
 fn follower<'a>(
@@ -248,6 +295,7 @@ fn follower<'a>(
     log: &'a LogReader,
     stop: &'a AtomicBool,
     after_batch: &'a dyn Fn(Duration),
+    read_entry: &'a dyn Fn(&[u8]) -> Result<BlockEntry, String>,
 ) -> LogFollower<'a> {
     LogFollower {
         what: "history index",
@@ -259,9 +307,9 @@ fn follower<'a>(
     }
 }
 
-fn update_in_background(disk: &Index, log: &LogReader, signals: &UpdateSignals, jobs: &Jobs) {
+fn update_in_background(disk: &Index, blocks: &Blocks, signals: &UpdateSignals, jobs: &Jobs) {
     background::lower_priority(NICENESS);
-    if let Err(error) = update_until_stopped(disk, log, signals) {
+    if let Err(error) = update_until_stopped(disk, blocks, signals) {
         jobs.fails(
             Job::WriteHistory,
             format!("{error}; the next start completes it"),
@@ -281,13 +329,14 @@ fn rest_while_busy(log: &LogReader, signals: &UpdateSignals, worked: Duration) {
 
 fn update_until_stopped(
     disk: &Index,
-    log: &LogReader,
+    blocks: &Blocks,
     signals: &UpdateSignals,
 ) -> Result<(), NodeError> {
-    let rest = |worked: Duration| rest_while_busy(log, signals, worked);
-    let follower = follower(disk, log, &signals.stop, &rest);
+    let rest = |worked: Duration| rest_while_busy(&blocks.log, signals, worked);
+    let read_entry = |payload: &[u8]| blocks.read_entry(payload);
+    let follower = follower(disk, &blocks.log, &signals.stop, &rest, &read_entry);
     while !signals.is_stopped() {
-        follower.add_later_blocks()?;
+        follower.add_later_blocks(Height(signals.published.load(Ordering::Acquire)))?;
         follower.add_earlier_blocks()?;
         #[cfg(test)]
         {

@@ -1,7 +1,7 @@
 //! The history must be the same whether its blocks are in the index, in the log only, or in both, and after a restart or the loss of the
 //! index.
 
-use super::History;
+use super::{History, MovementLog};
 use crate::{
     audit::tests::chain::{Chain, TRANSACTIONS},
     config::NodeDir,
@@ -16,6 +16,11 @@ use ledger::{
 use std::fs;
 
 const BLOCKS: u64 = 12;
+
+fn open_history(dir: &NodeDir, log: LogReader) -> History {
+    let movements = MovementLog::open(&dir.movements(), log.clone(), &Default::default());
+    History::open(&dir.history(), log, movements.unwrap(), &Default::default()).unwrap()
+}
 
 /// All transactions about `subject`, newest first.
 fn expected(chain: &Chain, subject: &Key) -> Vec<Position> {
@@ -63,7 +68,7 @@ fn a_history_is_complete_wherever_its_blocks_are() {
     assert!(expected(&chain, &receiver).len() > 3, "some were received");
     let open = || {
         let (log, _) = LogReader::open(&dir.ledger()).unwrap();
-        History::open(&dir.history(), log, &Default::default()).unwrap()
+        open_history(&dir, log)
     };
     let check = |history: &History| {
         for limit in [1, 7, 1000] {
@@ -90,7 +95,7 @@ fn an_index_of_another_chain_is_replaced() {
     let [longer, dir] = [&folders[0], &folders[1]].map(|folder| NodeDir::new(folder.path()));
     let open = |dir: &NodeDir| {
         let (log, _) = LogReader::open(&dir.ledger()).unwrap();
-        History::open(&dir.history(), log, &Default::default()).unwrap()
+        open_history(dir, log)
     };
     Chain::new(BLOCKS + 5).write(&longer, 1);
     open(&longer).wait_until_indexed();
@@ -108,7 +113,7 @@ fn a_history_begins_where_the_pruned_log_does() {
     let chain = Chain::new(BLOCKS);
     chain.write(&dir, 1);
     let (mut log, _) = Log::open(&dir.ledger()).unwrap();
-    let history = History::open(&dir.history(), log.reader(), &Default::default()).unwrap();
+    let history = open_history(&dir, log.reader());
     history.wait_until_indexed();
     let limits = SegmentLimits {
         bytes: u64::MAX,

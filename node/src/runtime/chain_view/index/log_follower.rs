@@ -24,7 +24,7 @@ pub struct LogFollower<'a> {
     pub stop: &'a AtomicBool,
     /// Called after each batch of new blocks, with the time that it took.
     pub after_batch: &'a dyn Fn(Duration),
-    pub read_entry: fn(&[u8]) -> Result<BlockEntry, String>,
+    pub read_entry: &'a dyn Fn(&[u8]) -> Result<BlockEntry, String>,
 }
 
 impl LogFollower<'_> {
@@ -66,8 +66,8 @@ impl LogFollower<'_> {
         Ok(())
     }
 
-    /// Adds blocks that the log has above the index.
-    pub fn add_later_blocks(&self) -> Result<(), NodeError> {
+    /// Adds blocks that the log has above the index, up to a height.
+    pub fn add_later_blocks(&self, until: Height) -> Result<(), NodeError> {
         let above = self.disk.up_to().unwrap_or(Height::GENESIS);
         let Some(first) = self.log.first().map(|first| first.max(above.next())) else {
             return Ok(());
@@ -81,7 +81,11 @@ impl LogFollower<'_> {
         let mut count = 0;
         let mut started = Instant::now();
         for record in self.log.iter_from(first) {
-            let entry = self.entry(&record?)?;
+            let record = record?;
+            if record.height > until {
+                break;
+            }
+            let entry = self.entry(&record)?;
             // Empty blocks take memory, too.
             count += 1 + entry.keys.len();
             waiting.push(entry);

@@ -64,7 +64,7 @@ fn follower<'a>(disk: &'a Index, log: &'a LogReader, stop: &'a AtomicBool) -> Lo
         log,
         stop,
         after_batch: &|_| (),
-        read_entry: block::read_entry,
+        read_entry: &block::read_entry,
     }
 }
 
@@ -97,7 +97,7 @@ impl TransactionIndex {
             ..follower(&disk, &log, &never)
         };
         follower.clear_if_foreign()?;
-        follower.add_later_blocks()?;
+        follower.add_later_blocks(Height(u64::MAX))?;
         follower.add_earlier_blocks()?;
         let backlog = Arc::new(Backlog::default());
         let worker = Worker::start(Arc::clone(&backlog), disk.clone(), jobs)

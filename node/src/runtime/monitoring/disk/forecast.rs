@@ -5,7 +5,7 @@ use crate::config::format_bytes;
 use std::{collections::VecDeque, time::Duration};
 
 /// The folders that grow with the chain's age, and that `keep_bytes` limits.
-const GROWING: [&str; 3] = ["ledger", "index", "history"];
+const GROWING: [&str; 4] = ["ledger", "index", "history", "movements"];
 /// Growth is measured over this time.
 const WINDOW: Duration = Duration::from_secs(3600);
 /// A shorter burst says nothing about the next day.

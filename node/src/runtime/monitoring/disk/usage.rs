@@ -9,7 +9,15 @@ use std::{
 };
 
 /// The folders that are measured one by one. Each may be on a volume of its own.
-const FOLDERS: [&str; 6] = ["ledger", "index", "history", "snapshots", "wal", "past"];
+const FOLDERS: [&str; 7] = [
+    "ledger",
+    "index",
+    "history",
+    "movements",
+    "snapshots",
+    "wal",
+    "past",
+];
 /// Files that a node has set aside and never reads again.
 const SET_ASIDE: &str = "set_aside";
 /// The node's folder itself, among the folders of a volume.

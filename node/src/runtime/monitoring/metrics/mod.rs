@@ -12,7 +12,7 @@ use super::{
     instruments::Instruments,
 };
 use crate::{handle::Status, platform};
-use ledger::{hash::Address, units::Height};
+use ledger::{hash::Address, state::tree::StateMemory, units::Height};
 use page::{Labels, MetricsPage};
 
 pub struct NodeFigures<'a> {
@@ -246,6 +246,20 @@ impl NodeFigures<'_> {
         if let Some(bytes) = platform::resident_bytes() {
             let help = "The memory that the process uses";
             page.gauge("resident_memory_bytes", help, bytes);
+        }
+        if let Some(usage) = StateMemory::of_process().map(StateMemory::usage) {
+            let help = "The setting state.memory, or its default";
+            page.gauge("state_budget_bytes", help, usage.budget_bytes);
+            let help = "The memory of a state that is larger than its budget; 0 if it fits";
+            page.gauge("state_cache_bytes", help, usage.memory_bytes);
+            let help = "What the scratch file has of such a state";
+            page.gauge("state_scratch_bytes", help, usage.scratch_bytes);
+            let help = "Pieces of the state that were read from the scratch file";
+            page.counter("state_scratch_reads", help, usage.reads);
+            let help = "Pieces of the state that were written to the scratch file";
+            page.counter("state_scratch_writes", help, usage.writes);
+            let help = "Pieces of the state that were kept in memory outside the budget; always 0";
+            page.counter("state_pieces_borrowed", help, usage.borrowed);
         }
     }
 }

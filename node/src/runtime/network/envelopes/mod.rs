@@ -279,6 +279,9 @@ fn pass_on(services: &Services, envelope: OpenedEnvelope, verdicts: Verdicts) {
     } else {
         Verdict::Accept
     });
+    if let Some(state) = services.chain.newest_state() {
+        state.prefetch(transactions.iter().map(|verified| &**verified));
+    }
     let input = Input::GossipedTransactions {
         transactions,
         epoch,

@@ -10,10 +10,12 @@ use crate::{
     runtime::{services::Services, threads::clock},
 };
 use ledger::{
-    block::{CertifiedHeader, CommittedBlock},
+    block::{CertifiedHeader, CommittedBlock, Header},
     hash::TxId,
     hash_prefix::HashPrefix,
+    heights::Heights,
     light::LightBlock,
+    movement::BlockMovements,
     state::{FailedOperation, State, entries::Key},
     units::{Height, TimestampMs},
 };
@@ -91,6 +93,14 @@ impl ChainReader for Services {
 
     fn failed_operation(&self, position: Position) -> Option<FailedOperation> {
         self.chain.failed_operation(position)
+    }
+
+    fn movements(&self, header: &Header) -> Option<BlockMovements> {
+        self.chain.movements.get(header)
+    }
+
+    fn heights_with_movements(&self) -> Heights {
+        self.chain.movements.known()
     }
 
     fn history(

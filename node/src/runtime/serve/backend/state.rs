@@ -9,7 +9,12 @@ use ledger::{
     block::CertifiedHeader,
     hash::{Address, Hash, StateRoot, ValidatorSetHash},
     light::LightBlock,
-    state::{StateView, entries::Account},
+    state::{
+        StateView,
+        entries::Account,
+        key_order::{KeyRange, SpaceId},
+        tree::{Subtree, Tree},
+    },
     units::{Height, Nonce},
     validators::ValidatorSet,
 };
@@ -83,6 +88,22 @@ impl StateReader for Services {
             let account = state.and_then(|s| s.entry::<Account>(address).ok()?);
             account.map(|account| account.nonce).unwrap_or_default()
         })
+    }
+
+    fn first_keys(
+        &self,
+        space: &str,
+        records: Option<Subtree>,
+        range: &KeyRange,
+        limit: usize,
+    ) -> Result<Vec<Vec<u8>>, ReadError> {
+        let records = (
+            SpaceId::of(space),
+            records.map(Tree::from).unwrap_or_default(),
+        );
+        let found = self.snapshots.key_orders().first(records, range, limit);
+        let found = found.map_err(|e| ReadError::Failed(format!("the order of the keys: {e}")))?;
+        found.ok_or_else(|| ReadError::Busy("it is still sorting the keys of this space".into()))
     }
 
     fn snapshots(&self) -> SnapshotList {

@@ -80,6 +80,7 @@ impl Services {
             }
         };
         let valid: Vec<VerifiedTransaction> = verdicts.iter().flatten().cloned().collect();
+        self.prefetch(&valid).await;
         let answers = self.replica.submit(valid.clone()).await;
         let accepted = valid
             .into_iter()
@@ -108,6 +109,17 @@ impl Services {
         match self.alarms.needs_upgrade() {
             Some(why) => Err(Refusal::NotReady(why)),
             None => verdicts.ok_or_else(stopping),
+        }
+    }
+
+    /// Reads what the transactions name from disk, so that the replica need not wait for it.
+    async fn prefetch(&self, transactions: &[VerifiedTransaction]) {
+        let state = self.chain.newest_state();
+        if let Some(state) = state.filter(|state| state.tree().memory().is_some()) {
+            let transactions = transactions.to_vec();
+            let read = move || state.prefetch(transactions.iter().map(|verified| &**verified));
+            // This fails only if the node is stopping.
+            let _ = tasks::spawn_blocking(read).await;
         }
     }
 

@@ -1,7 +1,7 @@
 //! Keeps the block log and its indexes within the limits of `[ledger]`, and the indexes in few files.
 //!
 //! [`plan`] chooses the segments. First their headers that light clients need are kept, then the
-//! segments go, and then the partitions of the indexes. A crash after any step leaves only more
+//! segments go, and then the movements and the partitions of the indexes. A crash after any step leaves only more
 //! than is needed, and the next round removes that.
 
 mod plan;
@@ -41,6 +41,7 @@ const NICENESS: i32 = 10;
 pub struct Pruning {
     pub limits: Retention,
     pub log: Pruner,
+    pub movements: Pruner,
     pub chain: Arc<ChainView>,
     pub snapshots: Arc<SnapshotService>,
     pub jobs: Jobs,
@@ -97,7 +98,7 @@ impl Pruning {
         let stored = Stored {
             segments,
             log_bytes,
-            index_bytes: index_bytes.sum::<Result<_, _>>()?,
+            index_bytes: index_bytes.sum::<Result<u64, _>>()? + self.movements.segments().1,
             latest: self.chain.latest(),
         };
         let leased = self.snapshots.oldest_height();
@@ -122,6 +123,7 @@ impl Pruning {
             tracing::debug!(earliest = %segment.end, bytes = segment.bytes, "pruned old blocks");
         }
         let first = self.chain.first_block().unwrap_or_default();
+        self.movements.remove_below(first)?;
         self.chain
             .indexes()
             .try_for_each(|index| index.remove_below(first))

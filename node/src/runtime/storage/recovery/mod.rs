@@ -27,6 +27,7 @@ use crate::{
             kept_headers::KeptHeaders, validator_sets::ValidatorSetStore,
         },
         monitoring::jobs::Jobs,
+        movement_log::MovementLog,
         upgrades,
     },
     versions,
@@ -75,6 +76,7 @@ pub struct RecoveredNode {
     pub replayed: u64,
     /// Where the transactions of these blocks failed.
     pub failed_operations: FailedOperations,
+    pub movements: MovementLog,
     pub snapshots: Store,
     /// The snapshot that the state was loaded from.
     pub last_snapshot: Option<LoadedSnapshot>,
@@ -98,20 +100,19 @@ pub fn recover(dir: NodeDir) -> Result<RecoveredNode, NodeError> {
     let snapshots = versions::check_files(&dir)?;
     let lock = DirLock::acquire(dir.path())?;
     dir.claim_volumes()?;
+    config
+        .state
+        .apply_to_process(dir.path(), state_loader::end_without_scratch);
     let index = IndexFolder::check(&dir.index())?;
     let history = config.history.then(|| IndexFolder::check(&dir.history()));
     let history = history.transpose()?;
     let approvals = upgrades::file::read(&dir.approvals(), &genesis.chain_id())?;
     let snapshots = Store::open_supported(&snapshots)?;
     let jobs = Jobs::default();
-    let (log, rebuilt, index) =
+    let (log, movements, rebuilt, index) =
         replay_log(&dir, index, &snapshots, &genesis, config.ledger, &jobs)?;
-    let target = snapshots.read_sync_target()?;
     let height = rebuilt.height();
-    if target.is_some_and(|target| target.height_claimed() <= height) {
-        // The sync ended just before it could remove its target, or blocks have overtaken it.
-        snapshots.clear_sync_target()?;
-    }
+    clear_reached_target(&snapshots, height)?;
     for what in snapshots.take_damage_reports() {
         tracing::error!(what, "a snapshot on disk is damaged and is not used");
     }
@@ -129,7 +130,7 @@ pub fn recover(dir: NodeDir) -> Result<RecoveredNode, NodeError> {
         records,
     } = read_wal(&dir.wal(), height)?;
     let blocks = log.reader();
-    let open_history = |folder| History::open(folder, blocks.clone(), &jobs);
+    let open_history = |folder| History::open(folder, blocks.clone(), movements.clone(), &jobs);
     let history = history.map(open_history).transpose()?;
     let journal = DiskJournal::new(wal, dir.wal(), log);
     Ok(RecoveredNode {
@@ -146,6 +147,7 @@ pub fn recover(dir: NodeDir) -> Result<RecoveredNode, NodeError> {
         },
         replayed,
         failed_operations,
+        movements,
         snapshots,
         last_snapshot,
         state_loader,
@@ -157,6 +159,15 @@ pub fn recover(dir: NodeDir) -> Result<RecoveredNode, NodeError> {
         lock,
         jobs,
     })
+}
+
+/// A sync may have ended just before it could remove its target, or blocks may have overtaken it.
+fn clear_reached_target(snapshots: &Store, height: Height) -> Result<(), NodeError> {
+    let target = snapshots.read_sync_target()?;
+    if target.is_some_and(|target| target.height_claimed() <= height) {
+        snapshots.clear_sync_target()?;
+    }
+    Ok(())
 }
 
 /// Like [`recover`], for a node that has just fetched the snapshot in its folder.
@@ -174,14 +185,21 @@ fn replay_log(
     genesis: &Genesis,
     retention: Retention,
     jobs: &Jobs,
-) -> Result<(Log, Rebuilt, TransactionIndex), NodeError> {
+) -> Result<(Log, MovementLog, Rebuilt, TransactionIndex), NodeError> {
     let attempt = |index: IndexFolder| {
         let mut log = open_log(&dir.ledger())?;
         let keep_headers = |log: &LogReader| keep_headers_of(log, dir, genesis, jobs);
-        let rebuilt = rebuild(&mut log, snapshots, genesis, retention, &keep_headers)?;
+        let movements = MovementLog::open(&dir.movements(), log.reader(), jobs)?;
+        let rebuilt = rebuild(
+            (&mut log, &movements),
+            snapshots,
+            genesis,
+            retention,
+            &keep_headers,
+        )?;
         // Indexes all blocks that the index lacks, also those below the snapshot.
         let index = TransactionIndex::open(index, log.reader(), jobs)?;
-        Ok((log, rebuilt, index))
+        Ok((log, movements, rebuilt, index))
     };
     match attempt(index) {
         Err(NodeError::Store(error @ StoreError::Damaged { .. })) => {
@@ -273,7 +291,7 @@ fn check_chain(log: &Log, expected: ChainId) -> Result<(), NodeError> {
 
 /// Builds the state after the last block of the log.
 fn rebuild(
-    log: &mut Log,
+    (log, movements): (&mut Log, &MovementLog),
     snapshots: &Store,
     genesis: &Genesis,
     retention: Retention,
@@ -307,6 +325,7 @@ fn rebuild(
                 why,
             })?;
         rebuilt.failed_operations.record(&executed);
+        movements.record(&block.header, &executed.movements);
         state = executed.state;
         rebuilt.head = Some(CertifiedHeader {
             header: block.header,

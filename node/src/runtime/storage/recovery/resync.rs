@@ -21,6 +21,8 @@ pub fn set_blocks_aside(dir: &NodeDir) -> Result<Option<PathBuf>, StoreError> {
     // The indexes are rebuilt from the new log.
     volume::clear(&dir.index())?;
     volume::clear(&dir.history())?;
+    // They may come from the wrong state.
+    volume::clear(&dir.movements())?;
     let log = dir.ledger();
     // Earlier releases kept these headers only when they pruned. A resync must work on any log.
     if let (Ok((blocks, ..)), Ok(genesis)) = (LogReader::open_to_damage(&log), dir.genesis())

@@ -5,7 +5,7 @@ use ::snapshot::{
     manifest::Manifest,
     store::{DeferredChunks, Store, StoreError},
 };
-use ledger::state::tree::Tree;
+use ledger::{state::tree::Tree, store::scratch::ScratchError};
 use std::{thread::JoinHandle, time::Instant};
 
 /// Smaller states are loaded at once, which takes about a tenth of a second.
@@ -41,7 +41,7 @@ fn load_all(chunks: DeferredChunks) {
     }
     tracing::info!(
         after_ms = begun.elapsed().as_millis(),
-        "the whole state is in memory"
+        "the whole state is loaded"
     );
 }
 
@@ -51,6 +51,14 @@ fn end_process(store: &Store, error: &StoreError) -> ! {
     tracing::error!(
         %error, ?damage,
         "a part of the state cannot be read any more, so the node ends; start it again: if the snapshot is damaged, the node uses an older one, or gets the state from its peers"
+    );
+    std::process::exit(1)
+}
+
+pub fn end_without_scratch(error: &ScratchError) -> ! {
+    tracing::error!(
+        %error, code = error.code(),
+        "the node ends, because its state does not fit into state.memory and the disk fails; nothing is lost: the next start loads the state from its snapshot"
     );
     std::process::exit(1)
 }

@@ -1,6 +1,6 @@
 //! Sets of heights, as lists of ranges.
 
-use ledger::units::Height;
+use crate::units::Height;
 use std::ops::RangeInclusive;
 
 pub type Heights = Vec<RangeInclusive<Height>>;
@@ -8,7 +8,7 @@ pub type Heights = Vec<RangeInclusive<Height>>;
 /// The same heights in as few ranges as possible, lowest first.
 pub fn merged(ranges: impl IntoIterator<Item = RangeInclusive<Height>>) -> Heights {
     let mut sorted: Heights = ranges.into_iter().filter(|one| !one.is_empty()).collect();
-    ledger::sorting::by_key(&mut sorted, |range| *range.start());
+    crate::sorting::by_key(&mut sorted, |range| *range.start());
     let mut all = Heights::new();
     for range in sorted {
         match all.last_mut() {

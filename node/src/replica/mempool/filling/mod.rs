@@ -15,12 +15,16 @@ use std::time::Duration;
 /// A block is closed after this many accounts whose next transaction does not fit into it. Searching further would read the whole pool
 /// for a few bytes.
 const TOO_LARGE_MAX: usize = 64;
+/// From this size of the state on, a proposer keeps to protocol 10's limit of places under older
+/// protocols, too. A smaller state is in memory on any machine that can run a validator.
+const LARGE_STATE_BYTES: u64 = 128 << 20;
 
 impl Mempool {
     /// Fills a block with at most `max` ready transactions: the oldest first, and those of each account in the order of their nonces. A
     /// transaction that does not fit into the rest of the block only holds back its own account, and so does one that must
     /// wait for fuel.
     pub fn fill(&self, execution: &mut Execution<'_>, max: usize) -> Vec<VerifiedTransaction> {
+        let is_large = execution.parent().tree().totals().memory_bytes() >= LARGE_STATE_BYTES;
         let mut taken = self.reports.fill(execution);
         let (mut too_large, mut fuel) = (0, self.fuel.begin_block());
         let mut taken_to = DigestMap::<Address, Nonce>::default();
@@ -37,7 +41,9 @@ impl Mempool {
             for (nonce, PendingTransaction { transaction, .. }) in
                 queue.pending.range(from..=*nonce)
             {
-                if taken.len() >= max || too_large >= TOO_LARGE_MAX {
+                let lacks_places = !execution.has_room_for_places()
+                    || is_large && execution.has_read_many_places();
+                if taken.len() >= max || too_large >= TOO_LARGE_MAX || lacks_places {
                     return taken;
                 }
                 let fits = transaction.encoded_bytes() <= execution.bytes_left();
@@ -94,66 +100,4 @@ impl Mempool {
 }
 
 #[cfg(test)]
-mod tests {
-    use crate::replica::mempool::{Limits, Mempool, Source};
-    use ledger::{
-        hash::ChainId,
-        program::Action,
-        state::{Execution, State},
-        test_chain::{self, key},
-        transaction::{Operation, Transaction, VerifiedTransaction},
-        units::{Amount, Height, Nonce},
-        untrusted::Untrusted,
-    };
-
-    fn sign(from: u8, nonce: u64, operation: Operation) -> VerifiedTransaction {
-        let chain = ChainId::default();
-        let transaction = Transaction {
-            chain,
-            sender: key(from).public_key(),
-            nonce: Nonce(nonce),
-            last_valid: Height(100),
-            operations: vec![operation],
-        };
-        Untrusted::new(transaction.sign(&key(from)))
-            .verify(&chain)
-            .unwrap()
-    }
-
-    #[test]
-    fn neither_burning_fuel_nor_calling_large_programs_closes_a_block_to_others() {
-        let mut accounts = [1, 2, 3].map(|n| test_chain::alice(&key(n), 10_000));
-        (accounts[1].name, accounts[2].name) = ("bob".into(), "carol".into());
-        let genesis = test_chain::genesis("pool", &[key(9)], accounts.into());
-        let mut state = State::genesis(&genesis).unwrap();
-        for (nonce, name) in (0..).zip(["a", "b", "c"]) {
-            let methods = r#"(func (export "run")) (func (export "burn") (loop br 0))"#;
-            let data = name.repeat(if name == "c" { 1 } else { 240_000 });
-            let text =
-                format!(r#"(module (memory (export "memory") 1) {methods} (data "{data}"))"#);
-            let code = &wat::parse_str(text).unwrap();
-            let deployment = sign(3, nonce, Action::Deploy { code }.operation(name));
-            state = Execution::run_body(&state, &[deployment]).unwrap().state;
-        }
-        let call = |name, method| {
-            Action::Call {
-                method,
-                amount: Amount(0),
-                arguments: b"",
-            }
-            .operation(name)
-        };
-        for (names, method, taken) in [(["c"; 3], "burn", 1), (["a", "a", "b"], "run", 2)] {
-            let mut pool = Mempool::new(Limits::default(), Height::GENESIS);
-            let heavy = (0..)
-                .zip(names)
-                .map(|(nonce, name)| sign(1, nonce, call(name, method)));
-            let other = sign(2, 0, call("c", "run"));
-            for transaction in heavy.chain([other.clone()]) {
-                pool.add(transaction, Source::Client, &state).unwrap();
-            }
-            let block = pool.fill(&mut Execution::new(&state), 100);
-            assert_eq!((block.len(), block.last()), (taken + 1, Some(&other)));
-        }
-    }
-}
+mod tests;

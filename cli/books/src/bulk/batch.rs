@@ -1,0 +1,83 @@
+//! Fits the rows of a group into one transaction.
+
+use super::RowSet;
+use ledger::{codec, genesis::Parameters, transaction::Operation};
+
+/// The bytes of a signed transaction without operations.
+pub(super) const FRAME_BYTES: u64 = 152;
+
+pub(super) fn bytes_of(operation: &Operation) -> u64 {
+    codec::encode(operation).len() as u64
+}
+
+/// The rows of one transaction.
+pub(super) struct Batch {
+    pub rows: RowSet,
+    pub bytes: u64,
+}
+
+impl Batch {
+    /// As many of the first open rows as fit into a transaction after `head`.
+    ///
+    /// # Errors
+    /// Why the first one does not fit.
+    pub fn fitting(
+        head: impl Iterator<Item = Operation>,
+        rows: &[Operation],
+        open: RowSet,
+        limits: &Parameters,
+    ) -> Result<Self, String> {
+        let (mut count, mut batch) = (
+            0,
+            Self {
+                rows: 0,
+                bytes: FRAME_BYTES,
+            },
+        );
+        let mut add = |batch: &mut Self, operation: &Operation, row: RowSet| {
+            let bytes = batch.bytes + bytes_of(operation);
+            let (key, value) = match operation {
+                Operation::Put { key, value, .. } => (key.len() as u64, value.len() as u64),
+                _ => (0, 0),
+            };
+            count += 1;
+            for (found, max, what) in [
+                (key, limits.key_bytes_max.into(), "bytes in a key"),
+                (value, limits.value_bytes_max.into(), "bytes in a value"),
+                (
+                    count,
+                    limits.operations_max.into(),
+                    "operations in a transaction",
+                ),
+                (
+                    bytes,
+                    limits.transaction_bytes_max,
+                    "bytes in a transaction",
+                ),
+            ] {
+                if found > max {
+                    return Err(format!(
+                        "it needs {found} {what}, and the chain allows {max}"
+                    ));
+                }
+            }
+            (batch.rows, batch.bytes) = (batch.rows | row, bytes);
+            Ok(())
+        };
+        for operation in head {
+            add(&mut batch, &operation, 0).map_err(|why| format!("for its marker, {why}"))?;
+        }
+        for (at, row) in rows
+            .iter()
+            .enumerate()
+            .filter(|(at, _)| open >> at & 1 == 1)
+        {
+            match add(&mut batch, row, 1 << at) {
+                Err(why) if batch.rows == 0 => return Err(why),
+                Err(_) => break,
+                Ok(()) => {}
+            }
+        }
+        Ok(batch)
+    }
+}

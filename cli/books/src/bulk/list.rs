@@ -1,0 +1,221 @@
+//! The parsed rows of a file, as operations in a temporary file, and their hash.
+//!
+//! The hash covers what the rows mean, and not how they were saved: neither the form of the file, of
+//! an address or of a number, nor the order of the columns.
+
+use crate::rows::{self, Cell, Row, RowPlace};
+use client::{Error, Result};
+use ledger::{
+    codec,
+    hash::{Address, Hash},
+    keys::{PublicKey, SecretKey},
+    store::frames,
+    text::{Identity, IdentityError, secrets::concealed},
+    transaction::Operation,
+    units::Amount,
+};
+use sha2::{Digest, Sha256};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs::File,
+    io::{self, BufReader, BufWriter},
+    path::Path,
+};
+
+/// Checking so many rows takes 800 MB of memory.
+const ROWS_MAX: usize = 100_000_000;
+
+pub struct RowList {
+    file: File,
+    count: usize,
+    pub(super) hash: Hash,
+    /// The space of an import.
+    pub(super) space: Option<String>,
+    /// How many addresses are in hex, which has no checksum.
+    pub(super) in_hex: u64,
+}
+
+/// The accounts that a file can name, and whose keys it must not have.
+#[derive(Default)]
+pub struct KnownAccounts {
+    by_name: BTreeMap<String, Address>,
+    addresses: BTreeSet<Address>,
+    seeds: BTreeSet<[u8; 32]>,
+}
+
+impl KnownAccounts {
+    pub fn new(by_name: BTreeMap<String, Address>, keys: &[SecretKey]) -> Self {
+        let owners = keys.iter().map(SecretKey::address);
+        Self {
+            addresses: by_name.values().copied().chain(owners).collect(),
+            seeds: keys.iter().map(SecretKey::seed).collect(),
+            by_name,
+        }
+    }
+
+    /// The account in a cell, and whether it is in hex that nothing confirms.
+    pub fn address(&self, row: &Row<'_>, column: &str) -> Result<(Address, bool)> {
+        let text = row.filled(column)?;
+        let why = match Identity::parse(text) {
+            Ok(Identity::Address(bytes)) => return Ok((Address(bytes), false)),
+            Ok(Identity::Bare(bytes)) if self.seeds.contains(&bytes) => {
+                return Err(row.invalid(format_args!(
+                    "`{column}` is a secret key, and would become public"
+                )));
+            }
+            Ok(Identity::Bare(bytes)) if !self.addresses.contains(&PublicKey(bytes).address()) => {
+                return Ok((Address(bytes), !self.addresses.contains(&Address(bytes))));
+            }
+            Ok(_) => IdentityError::IsPublicKey.to_string(),
+            Err(why @ IdentityError::Checksum) => why.to_string(),
+            Err(_) => match self.by_name.get(text) {
+                Some(address) => return Ok((*address, false)),
+                None => "it is neither an address nor the name of an account".to_owned(),
+            },
+        };
+        let shown = concealed(&text.chars().take(80).collect::<String>());
+        Err(row.invalid(format_args!("`{column}` is {shown:?}: {why}")))
+    }
+}
+
+impl RowList {
+    /// Reads the columns `to` and `amount`.
+    pub fn payments(path: &Path, known: &KnownAccounts) -> Result<Self> {
+        let mut in_hex = 0;
+        let list = Self::read(path, &["to", "amount"], None, &mut |row, digest| {
+            let ((to, is_hex), amount) = (known.address(row, "to")?, Amount(row.amount("amount")?));
+            in_hex += u64::from(is_hex);
+            digest.update(codec::encode(&(to, amount)));
+            Ok(Operation::Transfer { to, amount })
+        })?;
+        Ok(Self { in_hex, ..list })
+    }
+
+    /// Reads records. Each value is the cell of `value_column`, or else the row as a JSON object.
+    /// `check` can refuse a key or a value.
+    pub fn records(
+        path: &Path,
+        space: &str,
+        (key_column, value_column): (&str, Option<&str>),
+        check: &dyn Fn(&Operation) -> Result,
+    ) -> Result<Self> {
+        let columns = Vec::from_iter(std::iter::once(key_column).chain(value_column));
+        Self::read(path, &columns, Some(space), &mut |row, digest| {
+            let key = row.filled(key_column)?;
+            if key != row.text(key_column)? {
+                return Err(row
+                    .invalid(format_args!("the key {key:?} has spaces around it"))
+                    .help("remove them"));
+            }
+            digest.update(codec::encode(key));
+            let value = match value_column {
+                Some(column) if row.cell(column).is_none() => {
+                    return Err(row.invalid(format_args!("`{column}` is missing")));
+                }
+                Some(column) => {
+                    digest.update(codec::encode(&comparable(row.text(column)?)));
+                    row.text(column)?.to_owned()
+                }
+                None => as_object(row, digest)?,
+            };
+            let operation = Operation::Put {
+                space: space.to_owned(),
+                key: key.into(),
+                value: value.into_bytes(),
+                expected: None,
+            };
+            check(&operation).map_err(|error| row.invalid(error))?;
+            Ok(operation)
+        })
+    }
+
+    fn read(
+        path: &Path,
+        columns: &[&str],
+        space: Option<&str>,
+        parse: &mut dyn FnMut(&Row<'_>, &mut Sha256) -> Result<Operation>,
+    ) -> Result<Self> {
+        let (file, mut count) = (tempfile::tempfile().map_err(spool_error)?, 0);
+        let mut digest = Sha256::new_with_prefix(codec::encode(&space));
+        let mut spool = BufWriter::new(&file);
+        rows::read(path, columns, &mut |row| {
+            count += 1;
+            if count > ROWS_MAX {
+                return Err(row.invalid(format_args!("a list may have {ROWS_MAX} rows")));
+            }
+            let written = frames::write(&mut spool, &(row.place, parse(row, &mut digest)?));
+            written.map(drop).map_err(spool_error)
+        })?;
+        spool
+            .into_inner()
+            .map_err(|e| spool_error(e.into_error()))?;
+        Ok(Self {
+            file,
+            count,
+            hash: Hash(digest.finalize().into()),
+            space: space.map(str::to_owned),
+            in_hex: 0,
+        })
+    }
+
+    pub(super) const fn len(&self) -> usize {
+        self.count
+    }
+
+    pub(super) fn rows(
+        &self,
+    ) -> Result<impl Iterator<Item = Result<(RowPlace, Operation)>> + use<>> {
+        let mut file = BufReader::new(SpoolReader(self.file.try_clone().map_err(spool_error)?, 0));
+        Ok((0..self.count).map(move |_| frames::read(&mut file).map_err(spool_error)))
+    }
+}
+
+/// Reads from an offset of its own, since the clones of a file share theirs.
+struct SpoolReader(File, u64);
+
+impl io::Read for SpoolReader {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let count = std::os::unix::fs::FileExt::read_at(&self.0, buffer, self.1)?;
+        self.1 += count as u64;
+        Ok(count)
+    }
+}
+
+/// The cells of CSV become strings, and those of JSON keep their types.
+fn as_object(row: &Row<'_>, digest: &mut Sha256) -> Result<String> {
+    let (mut fields, mut filled) = (Vec::new(), BTreeMap::new());
+    for (name, cell) in &row.cells {
+        let (json, text) = match cell {
+            Cell::Undecoded => return Err(row.undecoded(name)),
+            _ if name.contains(char::REPLACEMENT_CHARACTER) => return Err(row.undecoded(name)),
+            Cell::Text(text) => (serde_json::Value::from(&**text).to_string(), &**text),
+            Cell::Json("null") => ("null".to_owned(), ""),
+            Cell::Json(json) => ((*json).to_owned(), *json),
+        };
+        match (name.is_empty(), text.is_empty()) {
+            (true, true) => continue,
+            (true, false) => return Err(row.invalid("a value is in a column without a name")),
+            (false, true) => {}
+            (false, false) => drop(filled.insert(name.to_lowercase(), comparable(text))),
+        }
+        fields.push(format!("{}:{json}", serde_json::Value::from(*name)));
+    }
+    digest.update(codec::encode(&filled));
+    Ok(format!("{{{}}}", fields.join(",")))
+}
+
+/// JSON in a cell is the same in any layout.
+fn comparable(text: &str) -> String {
+    let nested = text
+        .starts_with(['{', '['])
+        .then(|| serde_json::from_str::<serde_json::Value>(text).ok());
+    nested
+        .flatten()
+        .map_or_else(|| text.to_owned(), |json| json.to_string())
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "it is for `map_err`")]
+fn spool_error(error: io::Error) -> Error {
+    recovery::error::io_error("cannot hold the rows in", &std::env::temp_dir(), &error)
+        .help("set TMPDIR to a folder with more room")
+}

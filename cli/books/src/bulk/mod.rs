@@ -1,0 +1,263 @@
+//! Pays or writes each row of a file exactly once, with no journal but the chain.
+//!
+//! The rows form *groups* of 63. Each group has a *marker*: a record that says which of its
+//! rows are done. A transaction has some rows of one group, and first replaces the marker, on the
+//! condition that it still has the version that was read. So of all transactions that were made from
+//! one reading, at most one applies, whoever has sent them and whenever they arrive. That makes it
+//! safe to send a row again without knowing what became of the last attempt.
+//!
+//! Groups do not depend on the chain's limits. With lower limits, a group takes more transactions.
+//!
+//! # Cost
+//! The parsed rows are in a temporary file. Memory has 8 bytes for each row while the list is checked.
+
+mod batch;
+mod list;
+mod markers;
+mod plan;
+mod send;
+
+pub use list::{KnownAccounts, RowList};
+pub use markers::Label;
+pub use plan::Summary;
+
+use client::{Client, Error, ErrorKind, ProofChecker, Result};
+use ledger::{
+    hash::{Address, ChainId, TxId},
+    keys::SecretKey,
+    transaction::Operation,
+    units::{Amount, Height},
+};
+use serde::Serialize;
+use std::{
+    cell::Cell,
+    collections::BTreeMap,
+    io,
+    time::{Duration, Instant},
+};
+
+/// With its marker, a group has as many operations as a transaction may have by default.
+const GROUP_ROWS: usize = 63;
+/// Further rows that fail get only their code.
+const MESSAGES_MAX: usize = 1_000;
+const RETRY_PAUSE: Duration = Duration::from_millis(100);
+
+/// Some rows of a group, one bit for each.
+type RowSet = u64;
+
+/// Who sends a list, and through which nodes.
+pub struct Payer<'a> {
+    pub key: &'a SecretKey,
+    /// On a fork that allows it: the account whose rows the key sends.
+    pub acts_as: Option<Address>,
+    pub chain: ChainId,
+    /// At least one. The next is used when one fails.
+    pub nodes: Vec<Client>,
+    pub checker: &'a ProofChecker<'a>,
+    /// How long to go on without progress.
+    pub patience: Duration,
+}
+
+impl Payer<'_> {
+    pub fn account(&self) -> Address {
+        self.acts_as.unwrap_or_else(|| self.key.address())
+    }
+}
+
+/// A list on its way into a chain.
+pub struct Bulk<'a> {
+    payer: Payer<'a>,
+    /// The index of the node in use.
+    current: Cell<usize>,
+    list: RowList,
+    label: Label,
+    groups: Vec<Group>,
+    /// The messages about failed rows, by their index.
+    messages: BTreeMap<usize, String>,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Group {
+    /// As the chain says, whoever has sent them.
+    done: RowSet,
+    /// What this run has sent, and is not known to have failed. The height is there once it applied.
+    sent: Vec<(RowSet, TxId, Option<Height>)>,
+    failed: Vec<(RowSet, String)>,
+}
+
+impl Group {
+    fn failed(&self) -> RowSet {
+        self.failed.iter().fold(0, |all, (rows, _)| all | rows) & !self.done
+    }
+
+    fn status(&self, row: RowSet) -> (RowStatus, Option<(TxId, Option<Height>)>) {
+        let sent = self.sent.iter().filter(|(rows, ..)| rows & row != 0);
+        let sent = sent
+            .map(|(_, id, height)| (*id, *height))
+            .max_by_key(|(_, height)| *height);
+        match (self.done & row != 0, sent) {
+            (_, Some((_, Some(_)))) => (RowStatus::Done, sent),
+            (true, _) => (RowStatus::AlreadyDone, None),
+            (false, Some(_)) => (RowStatus::Unknown, sent),
+            (false, None) if self.failed() & row != 0 => (RowStatus::Failed, None),
+            (false, None) => (RowStatus::NotSent, None),
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum RowStatus {
+    Done,
+    /// By an earlier run, or one at the same time.
+    AlreadyDone,
+    Failed,
+    /// It was sent, and may still be committed.
+    Unknown,
+    NotSent,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct RowResult<'a> {
+    /// Its number among the rows, from 1.
+    pub row: usize,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub to: Option<Address>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub amount: Option<Amount>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub key: Option<String>,
+    pub status: RowStatus,
+    /// The transaction, if this run has sent it.
+    pub id: Option<TxId>,
+    pub height: Option<Height>,
+    /// Why it has failed.
+    pub code: Option<&'a str>,
+    pub message: Option<&'a str>,
+}
+
+/// How many rows have each status.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct RowCounts {
+    pub rows: u64,
+    pub done: u64,
+    pub already_done: u64,
+    pub failed: u64,
+    pub unknown: u64,
+    pub not_sent: u64,
+}
+
+impl<'a> Bulk<'a> {
+    pub fn new(payer: Payer<'a>, list: RowList, label: Label) -> Self {
+        Self {
+            groups: vec![Group::default(); list.len().div_ceil(GROUP_ROWS)],
+            payer,
+            current: Cell::new(0),
+            list,
+            label,
+            messages: BTreeMap::new(),
+        }
+    }
+
+    pub fn counts(&self) -> RowCounts {
+        let mut counts = RowCounts::default();
+        for index in 0..self.list.len() {
+            counts.rows += 1;
+            *match self.groups[index / GROUP_ROWS]
+                .status(1 << (index % GROUP_ROWS))
+                .0
+            {
+                RowStatus::Done => &mut counts.done,
+                RowStatus::AlreadyDone => &mut counts.already_done,
+                RowStatus::Failed => &mut counts.failed,
+                RowStatus::Unknown => &mut counts.unknown,
+                RowStatus::NotSent => &mut counts.not_sent,
+            } += 1;
+        }
+        counts
+    }
+
+    /// Passes the result of each row to `on_result`, in order.
+    pub fn results(
+        &self,
+        on_result: &mut dyn FnMut(&RowResult<'_>) -> io::Result<()>,
+    ) -> io::Result<()> {
+        for (index, row) in self.list.rows().map_err(io::Error::other)?.enumerate() {
+            let (group, bit) = (&self.groups[index / GROUP_ROWS], 1 << (index % GROUP_ROWS));
+            let (status, sent) = group.status(bit);
+            let code = group.failed.iter().find(|(rows, _)| rows & bit != 0);
+            let code = code
+                .map(|(_, code)| code.as_str())
+                .filter(|_| status == RowStatus::Failed);
+            let (to, amount, key) = match row.map_err(io::Error::other)?.1 {
+                Operation::Transfer { to, amount } => (Some(to), Some(amount), None),
+                Operation::Put { key, .. } => (None, None, String::from_utf8(key).ok()),
+                _ => (None, None, None),
+            };
+            on_result(&RowResult {
+                row: index + 1,
+                to,
+                amount,
+                key,
+                status,
+                id: sent.map(|(id, _)| id),
+                height: sent.and_then(|(_, height)| height),
+                code,
+                message: code.and(self.messages.get(&index)).map(String::as_str),
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Writes a JSON object on a line, with the further field `results`.
+    pub fn write_json(&self, to: &mut dyn io::Write, object: &str) -> io::Result<()> {
+        write!(
+            to,
+            "{},\"results\":[",
+            object.strip_suffix('}').unwrap_or(object)
+        )?;
+        let mut json = Vec::new();
+        self.results(&mut |result| {
+            json.clear();
+            json.extend((result.row > 1).then_some(b','));
+            serde_json::to_writer(&mut json, result)?;
+            to.write_all(&json)
+        })?;
+        writeln!(to, "]}}")
+    }
+
+    fn node(&self) -> Client {
+        self.payer.nodes[self.current.get() % self.payer.nodes.len()].clone()
+    }
+
+    /// Changes the node after an error that another node, or a later attempt, may not have.
+    ///
+    /// # Errors
+    /// Any other error, and each one after the deadline.
+    fn recover_from(&self, error: Error, deadline: Instant) -> Result {
+        let passes = matches!(error.kind, ErrorKind::Unreachable | ErrorKind::Failed)
+            || matches!(
+                &*error.code,
+                "pruned" | "future_height" | "not_followed" | "busy" | "behind"
+            );
+        if !passes || error.code == crate::rows::INVALID_FILE_CODE || Instant::now() >= deadline {
+            return Err(error);
+        }
+        self.current.set(self.current.get() + 1);
+        std::thread::sleep(RETRY_PAUSE);
+        Ok(())
+    }
+
+    fn retrying<T>(&mut self, attempt: fn(&mut Self) -> Result<T>) -> Result<T> {
+        let deadline = Instant::now() + self.payer.patience;
+        loop {
+            match attempt(self) {
+                Err(error) => self.recover_from(error, deadline)?,
+                done => return done,
+            }
+        }
+    }
+}

@@ -1,0 +1,351 @@
+//! Checks a whole list against the chain, and says what its remaining rows will cost.
+
+use super::{
+    Bulk, GROUP_ROWS, RowSet,
+    batch::{Batch, FRAME_BYTES, bytes_of},
+    markers::{Markers, get_account, get_space},
+};
+use crate::rows::{RowPlace, invalid};
+use client::{Client, Error, ErrorKind, Prices, Result, api, get_prices, paths};
+use ledger::{
+    codec,
+    hash::Address,
+    keys::PublicKey,
+    state::{
+        entries::{Key, Record},
+        tree::{Place, PlaceRange, Prefix, RANGE_PROOF_BYTES_MAX, RangeProof},
+    },
+    transaction::Operation,
+    units::{Amount, Version},
+};
+use serde::Serialize;
+
+/// What is left to do, and what it will cost if nothing else changes the chain.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Summary {
+    pub rows: u64,
+    pub already_done: u64,
+    /// The sum of the amounts that are left.
+    pub total: u128,
+    pub fees: u128,
+    /// For new accounts, records and markers, less what replaced records of the payer give back.
+    pub deposits: u128,
+    pub new_accounts: u64,
+    pub new_records: u64,
+    pub transactions: u64,
+    /// How many addresses are in hex, which has no checksum.
+    pub in_hex: u64,
+    pub balance: Amount,
+    #[serde(skip)]
+    pub is_import: bool,
+}
+
+impl Summary {
+    pub const fn needed(&self) -> u128 {
+        self.total + self.fees + self.deposits
+    }
+
+    /// # Errors
+    /// `insufficient_balance`, with every part of what is needed.
+    pub fn check_balance(&self) -> Result {
+        if self.needed() <= self.balance.0.into() {
+            return Ok(());
+        }
+        let Self {
+            balance,
+            total,
+            deposits,
+            fees,
+            ..
+        } = self;
+        let message = format!(
+            "balance is {balance}, needs {}: {total} to transfer, {deposits} as deposits, {fees} for fees",
+            self.needed()
+        );
+        Err(Error::new(
+            ErrorKind::Refused,
+            "insufficient_balance",
+            message,
+        ))
+    }
+}
+
+/// The entries that rows write, each as the 64 bits of its place that follow their common prefix.
+struct Targets {
+    subtree: PlaceRange,
+    offset: usize,
+    /// Sorted.
+    digits: Vec<u64>,
+}
+
+impl Targets {
+    fn below(prefix: Prefix, offset: usize) -> Self {
+        Self {
+            subtree: prefix.into(),
+            offset,
+            digits: Vec::new(),
+        }
+    }
+
+    fn digits_of(&self, place: &Place) -> u64 {
+        place.0[self.offset..]
+            .first_chunk()
+            .map_or(0, |bytes| u64::from_be_bytes(*bytes))
+    }
+
+    /// Passes the targets that exist, and their values, to `on_entry`. Pages skip to the next target,
+    /// so this takes no more requests than there are targets, or pages in the subtree.
+    fn find(
+        &self,
+        node: &Client,
+        state: &api::StateProof,
+        on_entry: &mut dyn FnMut(u64, &[u8]),
+    ) -> Result {
+        let wrong = |why: &dyn std::fmt::Display| {
+            Error::failed("bad_answer", format!("{}: {why}", node.name()))
+        };
+        let mut rest = self.digits.as_slice();
+        while let Some((first, others)) = rest.split_first() {
+            let mut range = self.subtree;
+            range.from.0[self.offset..][..8].copy_from_slice(&first.to_be_bytes());
+            let path = format!(
+                "{}?from={}&to={}",
+                paths::state_entries(&state.height),
+                range.from,
+                range.to
+            );
+            let bytes = const_hex::decode(node.get::<api::StateRange>(&path)?.proof)
+                .map_err(|e| wrong(&e))?;
+            let proof: RangeProof =
+                codec::decode(&bytes, RANGE_PROOF_BYTES_MAX).map_err(|e| wrong(&e))?;
+            let page = proof
+                .verify(state.state_root, range)
+                .map_err(|e| wrong(&e))?;
+            for entry in &page.entries {
+                let digits = self.digits_of(&entry.place);
+                if rest.binary_search(&digits).is_ok() {
+                    on_entry(digits, entry.value);
+                }
+            }
+            let covered =
+                |digits: &u64| page.next.is_none_or(|next| *digits < self.digits_of(&next));
+            rest = &others[others.partition_point(covered)..];
+        }
+        Ok(())
+    }
+}
+
+fn place_of(operation: &Operation) -> Place {
+    match operation.clone() {
+        Operation::Transfer { to, .. } => Key::Account(to).place(),
+        Operation::Put { space, key, .. } => Key::Record { space, key }.place(),
+        _ => Place::default(),
+    }
+}
+
+impl Bulk<'_> {
+    /// Finds out which rows are done, and checks the others. Sends nothing.
+    ///
+    /// # Errors
+    /// `label_used`, a row that the chain cannot take, or a space that the payer cannot write to.
+    pub fn check(&mut self) -> Result<Summary> {
+        self.retrying(|bulk| {
+            let node = bulk.node();
+            let checker = bulk.payer.checker.asking(&node);
+            // The balance is read first. So another run cannot make it seem too low for what is left.
+            let balance = get_account(&checker, &bulk.payer.account())?
+                .account
+                .balance;
+            let claim = bulk.find_claim(&node)?;
+            if claim.missing.is_empty() {
+                for (number, group) in bulk.groups.iter_mut().enumerate() {
+                    group.done |= claim.markers.read(&checker, number)?.0;
+                }
+            }
+            let mut summary = Summary {
+                balance,
+                is_import: bulk.list.space.is_some(),
+                in_hex: bulk.list.in_hex,
+                ..Summary::default()
+            };
+            let prices = get_prices(&checker, &node)?;
+            for operation in &claim.missing {
+                bulk.count_transaction(&mut summary, &prices, FRAME_BYTES + bytes_of(operation));
+                summary.deposits += u128::from(prices.parameters.entry_deposit.0);
+            }
+            let targets = bulk.add_rows(&mut summary, &prices, &claim.markers)?;
+            bulk.add_entries(&mut summary, &prices, &node, targets)?;
+            Ok(summary)
+        })
+    }
+
+    fn count_transaction(&self, summary: &mut Summary, prices: &Prices, bytes: u64) {
+        summary.transactions += 1;
+        // The impersonator of a fork pays no fees.
+        if self.payer.acts_as.is_none() {
+            summary.fees += u128::from(prices.fees.for_bytes(bytes).0);
+        }
+    }
+
+    /// Counts the open rows as if each created its record. Returns what they write.
+    fn add_rows(
+        &self,
+        summary: &mut Summary,
+        prices: &Prices,
+        markers: &Markers,
+    ) -> Result<Targets> {
+        let mut targets = match &self.list.space {
+            Some(space) => Targets::below(Key::space_subtree(space), 8),
+            None => Targets::below(Key::accounts_subtree(), 1),
+        };
+        targets.digits.reserve_exact(self.list.len());
+        let (mut rows, limits) = (self.list.rows()?, &prices.parameters);
+        for (number, group) in self.groups.iter().enumerate() {
+            let read: Vec<(RowPlace, Operation)> =
+                rows.by_ref().take(GROUP_ROWS).collect::<Result<_>>()?;
+            let (places, operations): (Vec<_>, Vec<_>) = read.into_iter().unzip();
+            let mut open: RowSet = !group.done & ((1 << operations.len()) - 1);
+            summary.rows += operations.len() as u64;
+            summary.already_done += operations.len() as u64 - u64::from(open.count_ones());
+            summary.deposits += u128::from(limits.entry_deposit.0) * u128::from(group.done == 0);
+            let marker = markers.write(number, 0, Version(0));
+            while open != 0 {
+                let batch = Batch::fitting(
+                    self.prefix().chain([marker.clone()]),
+                    &operations,
+                    open,
+                    limits,
+                );
+                let batch = batch.map_err(|why| {
+                    let message = format!("{}: {why}", places[open.trailing_zeros() as usize]);
+                    Error::new(ErrorKind::Refused, "out_of_bounds", message)
+                })?;
+                self.count_transaction(summary, prices, batch.bytes);
+                open &= !batch.rows;
+            }
+            for (_, operation) in operations
+                .iter()
+                .enumerate()
+                .filter(|(at, _)| group.done >> at & 1 == 0)
+            {
+                targets.digits.push(targets.digits_of(&place_of(operation)));
+                match operation {
+                    Operation::Transfer { amount, .. } => summary.total += u128::from(amount.0),
+                    Operation::Put { value, .. } => {
+                        summary.deposits += u128::from(
+                            prices
+                                .rules
+                                .record_deposit(limits.entry_deposit, value.len())
+                                .0,
+                        );
+                    }
+                    _ => {}
+                }
+            }
+        }
+        targets.digits.sort_unstable();
+        Ok(targets)
+    }
+
+    fn add_entries(
+        &self,
+        summary: &mut Summary,
+        prices: &Prices,
+        node: &Client,
+        mut targets: Targets,
+    ) -> Result {
+        let (checker, payer) = (self.payer.checker.asking(node), self.payer.account());
+        let Some(name) = &self.list.space else {
+            targets.digits.dedup();
+            let (state, mut existing) = (get_account(&checker, &payer)?.state_proof, 0);
+            targets.find(node, &state, &mut |_, _| existing += 1)?;
+            summary.new_accounts = targets.digits.len() as u64 - existing;
+            summary.deposits +=
+                u128::from(summary.new_accounts) * u128::from(prices.parameters.entry_deposit.0);
+            return match summary.new_accounts > 0 && summary.in_hex > 0 {
+                true => self.refuse_public_keys(node, targets),
+                false => Ok(()),
+            };
+        };
+        self.refuse_repeated_keys(&targets)?;
+        let state = get_account(&checker, &payer)?.state_proof;
+        let Some(space) = get_space(&checker, name, state.height)?.map(|space| space.summary)
+        else {
+            return Err(Error::new(
+                ErrorKind::Refused,
+                "space_not_found",
+                format!("the space {name} does not exist"),
+            )
+            .help("create it with `tintype tx space create`"));
+        };
+        if space.owner != payer && !space.writers.contains(&payer) {
+            let message = format!("the sender may not write in the space {name}");
+            return Err(Error::new(ErrorKind::Refused, "not_a_writer", message)
+                .help("its owner can allow that with `tintype tx space writers`"));
+        }
+        summary.new_records = targets.digits.len() as u64;
+        targets.find(node, &state, &mut |_, value| {
+            summary.new_records = summary.new_records.saturating_sub(1);
+            let own = codec::decode::<Record>(value, value.len())
+                .ok()
+                .filter(|old| old.writer == payer);
+            summary.deposits = summary
+                .deposits
+                .saturating_sub(own.map_or(0, |old| old.deposit.0.into()));
+        })
+    }
+
+    /// A transfer to the public key of an account, in the place of its address, is lost.
+    fn refuse_public_keys(&self, node: &Client, mut targets: Targets) -> Result {
+        let owner = |operation: &Operation| match operation {
+            Operation::Transfer {
+                to: Address(bytes), ..
+            } => Key::Account(PublicKey(*bytes).address()).place(),
+            _ => Place::default(),
+        };
+        targets.digits.clear();
+        for row in self.list.rows()? {
+            targets.digits.push(targets.digits_of(&owner(&row?.1)));
+        }
+        targets.digits.sort_unstable();
+        let state =
+            get_account(&self.payer.checker.asking(node), &self.payer.account())?.state_proof;
+        let mut found = None;
+        targets.find(node, &state, &mut |digits, _| found = Some(digits))?;
+        for row in found
+            .map(|_| self.list.rows())
+            .transpose()?
+            .into_iter()
+            .flatten()
+        {
+            let (place, operation) = row?;
+            if Some(targets.digits_of(&owner(&operation))) == found {
+                return Err(invalid(format_args!(
+                    "{place}: `to` is the public key of an account, not its address"
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    /// Which of two rows with one key wins would depend on which run writes them.
+    fn refuse_repeated_keys(&self, targets: &Targets) -> Result {
+        for same in targets
+            .digits
+            .chunk_by(|a, b| a == b)
+            .filter(|same| same.len() > 1)
+        {
+            let mut seen: Vec<(RowPlace, Place)> = Vec::new();
+            for row in self.list.rows()? {
+                let (at, place) = row.map(|(at, operation)| (at, place_of(&operation)))?;
+                if let Some((first, _)) = seen.iter().find(|(_, other)| *other == place) {
+                    return Err(invalid(format_args!("{at} has the same key as {first}"))
+                        .help("remove one of them, or choose another --key-column"));
+                }
+                seen.extend((targets.digits_of(&place) == same[0]).then_some((at, place)));
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,13 @@
+//! Files into a chain, and a chain into SQL. `docs/books.md` is the manual.
+//!
+//! - [`rows`] reads CSV, TSV, JSON and JSON Lines as people save them.
+//! - [`bulk`] pays or writes each row of such a file exactly once.
+//! - [`mirror`] follows a chain into SQLite or PostgreSQL, and verifies the tables.
+//! - [`spreadsheet`] writes lists as CSV.
+//!
+//! It parses no arguments and prints nothing. Its errors are those of the client library.
+
+pub mod bulk;
+pub mod mirror;
+pub mod rows;
+pub mod spreadsheet;

@@ -1,0 +1,166 @@
+//! Reads the rows of a CSV, TSV, JSON or JSON Lines file, one at a time.
+//!
+//! The content says which form a file has, and its name does not matter. Nothing is guessed that
+//! could change a value or lose a row: the error then names the row and the cause.
+
+mod amount;
+mod delimited;
+mod encoding;
+mod json;
+#[cfg(test)]
+mod tests;
+
+use client::{Error, Result};
+use std::{
+    borrow::Cow,
+    fmt::{self, Display},
+    io::{BufRead, BufReader, Read},
+    path::Path,
+};
+
+/// The most bytes of one row, and of a JSON object that wraps the rows.
+pub const ROW_BYTES_MAX: u64 = 4 << 20;
+/// The code of an error about the content of a file.
+pub const INVALID_FILE_CODE: &str = "invalid_file";
+
+/// Where a row is, as an editor or a spreadsheet counts it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub enum RowPlace {
+    /// In CSV and TSV, with the header and empty lines.
+    Line(u64),
+    /// The number of a JSON object, from 1.
+    Object(u64),
+}
+
+impl Display for RowPlace {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Line(line) => write!(f, "line {line}"),
+            Self::Object(number) => write!(f, "row {number}"),
+        }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Cell<'a> {
+    Text(Cow<'a, str>),
+    /// Any JSON but a string, as it was written.
+    Json(&'a str),
+    /// Bytes in an encoding that is not known.
+    Undecoded,
+}
+
+#[derive(Debug)]
+pub struct Row<'a> {
+    pub place: RowPlace,
+    /// With the names of their columns.
+    pub cells: Vec<(&'a str, Cell<'a>)>,
+    /// Whether a comma in a number may stand before a fraction.
+    may_have_decimal_comma: bool,
+}
+
+impl<'a> Row<'a> {
+    /// Upper and lower case do not differ in the names of columns.
+    pub fn cell(&self, column: &str) -> Option<&Cell<'a>> {
+        let found = self.cells.iter().find(|(name, _)| is_named(name, column));
+        found.map(|(_, cell)| cell)
+    }
+
+    /// The text of a cell, unchanged. It is empty for a JSON null, and if the row lacks the column.
+    pub fn text(&self, column: &str) -> Result<&str> {
+        match self.cell(column) {
+            Some(Cell::Text(text)) => Ok(text),
+            None | Some(Cell::Json("null")) => Ok(""),
+            Some(Cell::Json(json)) => Ok(json),
+            Some(Cell::Undecoded) => Err(self.undecoded(column)),
+        }
+    }
+
+    /// The text of a cell without the spaces around it. It is not empty.
+    pub fn filled(&self, column: &str) -> Result<&str> {
+        match self.text(column)?.trim() {
+            "" => Err(self.invalid(format_args!("`{column}` is empty or missing"))),
+            text => Ok(text),
+        }
+    }
+
+    /// A whole number. It is never rounded.
+    pub fn amount(&self, column: &str) -> Result<u64> {
+        let text = self.filled(column)?;
+        let is_json = matches!(self.cell(column), Some(Cell::Json(_)));
+        amount::parse(text, is_json, self.may_have_decimal_comma).map_err(|why| {
+            let shown =
+                ledger::text::secrets::concealed(&text.chars().take(80).collect::<String>());
+            self.invalid(format_args!("`{column}` is {shown:?}: {why}"))
+        })
+    }
+
+    pub fn invalid(&self, why: impl Display) -> Error {
+        invalid(format_args!("{}: {why}", self.place))
+    }
+
+    pub(crate) fn undecoded(&self, column: &str) -> Error {
+        self.invalid(format_args!("`{column}` is not text in UTF-8 or UTF-16"))
+            .help("save the file as UTF-8")
+    }
+}
+
+/// Passes each row of a file to `on_row`. `-` is standard input. `columns` are those that the file
+/// must have; they show where its header is.
+///
+/// # Errors
+/// [`INVALID_FILE_CODE`], also for a file without rows. Errors of `on_row` get the file's name.
+pub fn read(path: &Path, columns: &[&str], on_row: &mut dyn FnMut(&Row<'_>) -> Result) -> Result {
+    let name = recovery::input::name(path);
+    read_from(Box::new(recovery::input::seekable(path)?), columns, on_row).map_err(|error| {
+        let message = format!("{name}: {error}");
+        Error { message, ..error }
+    })
+}
+
+fn read_from(
+    file: Box<dyn Read>,
+    columns: &[&str],
+    on_row: &mut dyn FnMut(&Row<'_>) -> Result,
+) -> Result {
+    let mut text = BufReader::with_capacity(delimited::HEAD_BYTES, encoding::as_utf8(file)?);
+    let head = text.fill_buf().map_err(invalid)?.trim_ascii_start();
+    // A title may begin with a bracket, too.
+    let is_json = match head {
+        [b'[', rest @ ..] => matches!(
+            rest.trim_ascii_start().first(),
+            None | Some(b'{' | b'[' | b']' | b'"')
+        ),
+        head => head.starts_with(b"{"),
+    };
+    let mut has_rows = false;
+    let on_row = &mut |row: &Row<'_>| {
+        has_rows = true;
+        on_row(row)
+    };
+    match is_json {
+        true => json::read(text, columns, on_row)?,
+        false => delimited::read(text, columns, on_row)?,
+    }
+    has_rows
+        .then_some(())
+        .ok_or_else(|| invalid("it has no rows"))
+}
+
+fn is_named(name: &str, column: &str) -> bool {
+    let (name, column) = (name.trim(), column.trim());
+    name.eq_ignore_ascii_case(column)
+        || !name.is_ascii() && name.to_lowercase() == column.to_lowercase()
+}
+
+/// The first name that two columns have.
+fn repeated<'a>(names: impl Iterator<Item = &'a str>) -> Option<&'a str> {
+    let mut seen = std::collections::BTreeSet::new();
+    names
+        .filter(|name| !name.is_empty())
+        .find(|name| !seen.insert(name.trim().to_lowercase()))
+}
+
+pub(crate) fn invalid(why: impl Display) -> Error {
+    Error::failed(INVALID_FILE_CODE, why.to_string())
+}

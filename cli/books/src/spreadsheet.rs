@@ -1,0 +1,80 @@
+//! Writes JSON objects as the rows of a CSV file.
+
+use serde::Serialize;
+use serde_json::value::RawValue;
+use std::{
+    collections::BTreeMap,
+    io::{self, Write},
+};
+
+pub struct CsvWriter<'a, W: Write> {
+    csv: csv::Writer<W>,
+    columns: &'a [&'a str],
+}
+
+impl<'a, W: Write> CsvWriter<'a, W> {
+    /// Writes the header. Each column is the name of a field.
+    pub fn new(to: W, columns: &'a [&'a str]) -> io::Result<Self> {
+        let mut csv = csv::Writer::from_writer(to);
+        csv.write_record(columns)?;
+        Ok(Self { csv, columns })
+    }
+
+    pub fn row(&mut self, object: &impl Serialize) -> io::Result<()> {
+        // A `Value` cannot hold every number.
+        let json = serde_json::to_string(object)?;
+        let fields: BTreeMap<&str, &RawValue> = serde_json::from_str(&json)?;
+        let cells = self
+            .columns
+            .iter()
+            .map(|name| cell(name, fields.get(name).map_or("null", |json| json.get())));
+        Ok(self.csv.write_record(cells)?)
+    }
+
+    pub fn finish(mut self) -> io::Result<()> {
+        self.csv.flush()
+    }
+}
+
+fn cell(column: &str, json: &str) -> String {
+    match (serde_json::from_str::<Option<String>>(json), json.parse()) {
+        (_, Ok(ms)) if column == "time" => iso_time(ms),
+        // A spreadsheet would run this text as a formula.
+        (Ok(Some(text)), _)
+            if text.trim_start().starts_with(['=', '+', '-', '@'])
+                || text.starts_with(['\t', '\r']) =>
+        {
+            format!("'{text}")
+        }
+        (Ok(text), _) => text.unwrap_or_default(),
+        (Err(_), _) => json.to_owned(),
+    }
+}
+
+/// A time in milliseconds since the Unix epoch, as `2026-03-01T12:00:00.000Z`.
+pub(crate) fn iso_time(ms: u64) -> String {
+    const YEAR_10000_MS: u64 = 253_402_300_800_000;
+    let time = std::time::UNIX_EPOCH + std::time::Duration::from_millis(ms.min(YEAR_10000_MS - 1));
+    humantime::format_rfc3339_millis(time).to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn text_stays_text_and_numbers_stay_numbers() {
+        let mut bytes = Vec::new();
+        let mut writer = CsvWriter::new(&mut bytes, &["key", "change", "time"]).unwrap();
+        writer
+            .row(&json!({"key": "=1+1", "change": -5, "time": 7}))
+            .unwrap();
+        writer
+            .row(&json!({"key": "a,\"b\"\nc", "change": u64::MAX}))
+            .unwrap();
+        writer.finish().unwrap();
+        let expected = "key,change,time\n'=1+1,-5,1970-01-01T00:00:00.007Z\n\"a,\"\"b\"\"\nc\",18446744073709551615,\n";
+        assert_eq!(String::from_utf8(bytes).unwrap(), expected);
+    }
+}

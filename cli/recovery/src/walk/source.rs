@@ -1,0 +1,353 @@
+//! The nodes or the files that a walk reads. Neither is trusted.
+
+use super::{Tip, Walk, went_back};
+use crate::{
+    blocks::{fetch_header_or_later, fetch_page, from_any, from_any_unless_pruned},
+    node_snapshot::NodeSnapshot,
+    older_node,
+    parallel_requests::with_parallel_requests,
+    sources::Sources,
+    trust::{Trust, invalid_snapshot},
+};
+use client::{Client, Error, ErrorKind, Result, SeenBlock, api, paths};
+use ledger::{
+    block::CommittedBlock,
+    heights::{Heights, merged},
+    light::{HeaderPath, LightBlock},
+    state::{State, tree::Tree},
+    units::Height,
+};
+use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
+use snapshot::manifest::Manifest;
+use std::{
+    cmp::Reverse,
+    path::Path,
+    time::{Duration, Instant},
+};
+
+/// How long the heights of the nodes are taken as known.
+const PROBE_INTERVAL: Duration = Duration::from_secs(1);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
+/// A page from files ends with the block that reaches one of these.
+const PAGE_BLOCKS_MAX: usize = 256;
+const PAGE_TRANSACTIONS_MAX: usize = 10_000;
+
+pub struct ChainSource<'a>(Kind<'a>);
+
+enum Kind<'a> {
+    Nodes(Nodes<'a>),
+    Files(Vec<String>, Box<Sources>),
+}
+
+struct Nodes<'a> {
+    running: &'a dyn Fn() -> Result<Vec<Client>>,
+    /// Those of the walk's chain with their heights, highest first.
+    known: Vec<(Client, Height)>,
+    probed_at: Option<Instant>,
+    /// How many nodes there are, and how long a jump waits for those that do not answer.
+    patience: (usize, Duration),
+    answering: usize,
+    waiting_since: Option<Instant>,
+}
+
+impl<'a> ChainSource<'a> {
+    /// `running` is asked again each second, and after a failure.
+    pub fn nodes(running: &'a dyn Fn() -> Result<Vec<Client>>) -> Self {
+        Self(Kind::Nodes(Nodes {
+            running,
+            known: Vec::new(),
+            probed_at: None,
+            patience: (0, Duration::ZERO),
+            answering: 0,
+            waiting_since: None,
+        }))
+    }
+
+    /// While fewer than `count` nodes answer, a jump fails for this long: another node may have the
+    /// blocks that it would skip.
+    #[must_use]
+    pub fn waiting_for(mut self, count: usize, limit: Duration) -> Self {
+        if let Kind::Nodes(nodes) = &mut self.0 {
+            nodes.patience = (count, limit);
+        }
+        self
+    }
+
+    /// Opens archives, backups and the folders of nodes.
+    pub fn files(names: &[String]) -> Result<Self> {
+        let sources = Sources::open_for_walk(names, Height(u64::MAX))?;
+        Ok(Self(Kind::Files(names.to_vec(), Box::new(sources))))
+    }
+
+    /// Files do not change, so a failure to read them does not pass.
+    pub const fn is_of_nodes(&self) -> bool {
+        matches!(self.0, Kind::Nodes(_))
+    }
+
+    /// The highest height that the source is known to have reached.
+    pub fn reached(&mut self, walk: &Walk) -> Result<Height> {
+        Ok(match &mut self.0 {
+            Kind::Nodes(nodes) => {
+                nodes.clients(walk)?;
+                nodes
+                    .known
+                    .first()
+                    .map(|(_, height)| *height)
+                    .unwrap_or_default()
+            }
+            Kind::Files(_, sources) => sources
+                .reached
+                .max(sources.blocks.last().unwrap_or_default()),
+        })
+    }
+
+    pub(super) fn heights(&mut self, walk: &Walk) -> Result<Heights> {
+        let nodes = match &mut self.0 {
+            Kind::Nodes(nodes) => nodes.clients(walk)?,
+            Kind::Files(_, sources) => return Ok(sources.blocks.heights()),
+        };
+        let (mut all, mut ask) = (Vec::new(), |node: &Client| {
+            node.get::<api::PastHeights>(paths::PAST)
+        });
+        // Fails if none answers.
+        all.extend(from_any(&nodes, &mut ask)?.blocks);
+        all.extend(
+            nodes
+                .iter()
+                .flat_map(ask)
+                .flat_map(|heights| heights.blocks),
+        );
+        Ok(merged(all.iter().map(|range| range.from..=range.to)))
+    }
+
+    /// Passes some blocks from a height on to `check`. If that fails, another node is asked. There
+    /// are no blocks if the chain has none yet. `None` if the source lacks them.
+    pub(super) fn read<T>(
+        &mut self,
+        walk: &Walk,
+        from: Height,
+        check: &dyn Fn(Vec<CommittedBlock>) -> Result<T>,
+    ) -> Result<Option<T>> {
+        let nodes = match &mut self.0 {
+            Kind::Nodes(nodes) => nodes,
+            Kind::Files(_, sources) => {
+                let blocks = read_files(sources, from)?;
+                return (!blocks.is_empty()).then(|| check(blocks)).transpose();
+            }
+        };
+        nodes.clients(walk)?;
+        let ahead = nodes.known.iter().filter(|(_, height)| *height >= from);
+        let mut asked: Vec<Client> = ahead.map(|(node, _)| node.clone()).collect();
+        let may_be_empty = asked.is_empty();
+        if may_be_empty {
+            asked = nodes.clients(walk)?;
+        }
+        let found =
+            from_any_unless_pruned(&asked, |node| match fetch_page(node, &paths::log(&from)) {
+                Ok(blocks) if blocks.is_empty() && !may_be_empty => {
+                    let message = format!("{} does not send block {from}", node.name());
+                    Err(Error::new(ErrorKind::Unreachable, "behind", message))
+                }
+                Ok(blocks) => check(blocks),
+                Err(error) if error.code == "not_found" => older_node::refuse(node).and(Err(error)),
+                Err(error) => Err(error),
+            });
+        found.inspect_err(|_| nodes.probed_at = None)
+    }
+
+    /// The oldest snapshot after the walk's tip and up to its end that can be read. It is verified.
+    pub(super) fn oldest_snapshot(&mut self, walk: &Walk) -> Result<Option<Tip>> {
+        let wanted = walk.height().next()..=walk.until;
+        let mut failure = None;
+        let mut first_intact =
+            |found: Result<Tip>| found.map_err(|e| failure.get_or_insert(e).clone()).ok();
+        let found = match &mut self.0 {
+            Kind::Nodes(nodes) => {
+                nodes.wait_for_others(*wanted.start())?;
+                let (nodes, mut offers) = (nodes.clients(walk)?, Vec::new());
+                for (at, node) in nodes.iter().enumerate() {
+                    let list = node.get::<api::Snapshots>(paths::SNAPSHOTS).into_iter();
+                    offers.extend(
+                        list.flat_map(|list| list.snapshots)
+                            .map(|one| (one.height, at)),
+                    );
+                }
+                offers.retain(|(height, _)| wanted.contains(height));
+                offers.sort_unstable();
+                let fetch = |(height, at)| {
+                    fetch_snapshot([&nodes[at..], &nodes[..at]].concat(), height, &walk.trust)
+                };
+                offers.into_iter().map(fetch).find_map(&mut first_intact)
+            }
+            Kind::Files(names, sources) => {
+                // A backup has many snapshots, of which only one is loaded.
+                if names
+                    .iter()
+                    .any(|name| !Path::new(name).is_file() && name != "-")
+                {
+                    **sources = Sources::open_for_walk(names, *wanted.start())?;
+                }
+                let mut offers = std::mem::take(&mut sources.snapshots);
+                offers.retain(|one| wanted.contains(&one.manifest.height()));
+                ledger::sorting::by_key(&mut offers, |one| one.manifest.height());
+                let found = offers.iter().find_map(|one| {
+                    let tree = one.tree().map_err(|e| invalid_snapshot(&one.source, &e));
+                    let proven = prove_with_files(
+                        sources,
+                        &walk.trust,
+                        &one.source,
+                        &one.manifest.light_block(),
+                    );
+                    first_intact(proven.and(tree).and_then(|tree| tip(&one.manifest, tree)))
+                });
+                sources.snapshots = offers;
+                found
+            }
+        };
+        failure.filter(|_| found.is_none()).map_or(Ok(found), Err)
+    }
+
+    pub(super) fn prove(&mut self, walk: &Walk, what: &str, block: &LightBlock) -> Result {
+        let nodes = match &mut self.0 {
+            Kind::Nodes(nodes) => nodes.clients(walk)?,
+            Kind::Files(_, sources) => return prove_with_files(sources, &walk.trust, what, block),
+        };
+        let fetch = &mut |height| fetch_header_or_later(&nodes, height);
+        walk.trust
+            .prove(what, block, &HeaderPath::new(), fetch)
+            .map(drop)
+    }
+}
+
+impl Nodes<'_> {
+    /// # Errors
+    /// If no node of the trusted chain answers, or if that chain has gone back.
+    fn clients(&mut self, walk: &Walk) -> Result<Vec<Client>> {
+        if self
+            .probed_at
+            .is_none_or(|at| at.elapsed() > PROBE_INTERVAL)
+        {
+            self.probed_at = None;
+            self.probe(walk)?;
+            self.probed_at = Some(Instant::now());
+        }
+        Ok(self.known.iter().map(|(node, _)| node.clone()).collect())
+    }
+
+    fn wait_for_others(&mut self, lacking: Height) -> Result {
+        let (count, limit) = self.patience;
+        if self.answering >= count
+            || self
+                .waiting_since
+                .get_or_insert_with(Instant::now)
+                .elapsed()
+                >= limit
+        {
+            return Ok(());
+        }
+        let message = format!(
+            "the nodes that answer lack block {lacking}, and the others get {} s to come back",
+            limit.as_secs()
+        );
+        Err(Error::new(ErrorKind::Unreachable, "unreachable", message))
+    }
+
+    fn probe(&mut self, walk: &Walk) -> Result {
+        let running = (self.running)()?;
+        let ask = |node: &Client| Some((node.clone(), node.status(PROBE_TIMEOUT).ok()?));
+        let mut found: Vec<_> = running.iter().filter_map(ask).collect();
+        self.answering = found.len();
+        if self.answering >= self.patience.0 {
+            self.waiting_since = None;
+        }
+        found.retain(|(_, status)| status.spaces.is_empty());
+        let Some((node, status)) = found.first().cloned() else {
+            return Err(Error::new(
+                ErrorKind::Unreachable,
+                "unreachable",
+                "no node with blocks is responding",
+            ));
+        };
+        if let Trust::Genesis(genesis) = &walk.trust {
+            found.retain(|(_, status)| status.chain_id == genesis.chain);
+            if found.is_empty() {
+                let (name, theirs) = (node.name(), status.chain_id);
+                let message = format!(
+                    "{name} runs chain {theirs:.12}, and the trusted genesis is of chain {:.12}",
+                    genesis.chain
+                );
+                return Err(Error::new(ErrorKind::NotVerified, "other_chain", message)
+                    .help("after a restore, start again with the --dir or the --genesis of the new chain"));
+            }
+        }
+        ledger::sorting::by_key(&mut found, |(_, status)| Reverse(status.height));
+        // A node that is only behind has an older block.
+        if let Some((last, (_, status))) = walk.last().zip(found.first())
+            && let head = SeenBlock::from(status)
+            && head.height <= last.height
+            && head.height > Height::GENESIS
+            && head.time > last.time
+        {
+            return Err(went_back(
+                last,
+                &format!("it is back at height {}", head.height),
+            ));
+        }
+        self.known = found
+            .into_iter()
+            .map(|(node, status)| (node, status.height))
+            .collect();
+        Ok(())
+    }
+}
+
+fn read_files(sources: &mut Sources, from: Height) -> Result<Vec<CommittedBlock>> {
+    let (mut blocks, mut transactions) = (Vec::new(), 0);
+    while blocks.len() < PAGE_BLOCKS_MAX
+        && transactions < PAGE_TRANSACTIONS_MAX
+        && let Some((block, _)) = sources.blocks.get(from.after(blocks.len() as u64))?
+    {
+        transactions += block.block.transactions.len();
+        blocks.push(block);
+    }
+    Ok(blocks)
+}
+
+fn prove_with_files(
+    sources: &mut Sources,
+    trust: &Trust,
+    what: &str,
+    block: &LightBlock,
+) -> Result {
+    let fetch = &mut |height| sources.blocks.light_block(height);
+    trust.prove(what, block, &sources.headers, fetch).map(drop)
+}
+
+/// Fetches a snapshot from the first node.
+fn fetch_snapshot(nodes: Vec<Client>, height: Height, trust: &Trust) -> Result<Tip> {
+    let source = NodeSnapshot::open(nodes, height, trust, &HeaderPath::new())?;
+    let totals = source.manifest.totals();
+    let fetch = |part| Ok(source.fetch(part)?.0.kept_in(totals).into_subtree());
+    let all = || {
+        source
+            .manifest
+            .chunks()
+            .par_iter()
+            .map(fetch)
+            .collect::<Result<Vec<_>>>()
+    };
+    let tree = Tree::join(&with_parallel_requests(all)??);
+    tip(
+        &source.manifest,
+        tree.map_err(|e| invalid_snapshot("a snapshot", &e))?,
+    )
+}
+
+fn tip(manifest: &Manifest, tree: Tree) -> Result<Tip> {
+    let state = State::after(manifest.header(), tree);
+    let what = format!("the snapshot of height {}", manifest.height());
+    Ok(Tip {
+        block: manifest.light_block(),
+        state: state.map_err(|e| invalid_snapshot(&what, &e))?,
+    })
+}

@@ -1,0 +1,75 @@
+//! Reads `--accounts-file`, the accounts of a new genesis.
+
+use crate::{
+    failure::Result,
+    names::{Names, is_ambiguous_name},
+};
+use books::rows;
+use ledger::{
+    genesis::{GenesisAccount, NAME_BYTES_MAX},
+    units::Amount,
+};
+use std::{collections::BTreeMap, path::Path};
+
+/// A genesis file may have 64 MiB, and an account takes up to 240 bytes there.
+const ACCOUNTS_MAX: usize = 250_000;
+
+/// Also returns whether an address is in hex that nothing confirms. An account without a name is
+/// named by its address. `is_taken` knows the names of the other accounts.
+pub(super) fn read(
+    path: &Path,
+    names: &Names,
+    is_taken: &dyn Fn(&str) -> bool,
+) -> Result<(Vec<GenesisAccount>, bool)> {
+    let (known, mut accounts, mut has_hex) = (names.known_accounts(None)?, Vec::new(), false);
+    let (mut by_address, mut by_name, mut supply) = (BTreeMap::new(), BTreeMap::new(), 0u64);
+    rows::read(path, &["address", "balance"], &mut |row| {
+        let ((address, is_hex), balance) = (known.address(row, "address")?, row.amount("balance")?);
+        let name = match row.text("name")?.trim() {
+            "" => address.to_bech32(),
+            name if name.len() > NAME_BYTES_MAX
+                || is_ambiguous_name(name) && name != address.to_bech32() =>
+            {
+                return Err(row.invalid(format_args!(
+                    "a name has up to {NAME_BYTES_MAX} bytes, and must not look like an address"
+                )));
+            }
+            name if is_taken(name) => {
+                return Err(row.invalid(format_args!(
+                    "the chain has another account or node called {name}"
+                )));
+            }
+            name => name.to_owned(),
+        };
+        if let Some(first) = by_address.insert(address, row.place) {
+            return Err(row
+                .invalid(format_args!("it has the same address as {first}"))
+                .help("add up their balances in one row"));
+        }
+        if let Some(first) = by_name.insert(name.clone(), row.place) {
+            return Err(row
+                .invalid(format_args!("it has the same name as {first}"))
+                .help("change one, or remove the column `name`"));
+        }
+        let too_much = || {
+            row.invalid(format_args!(
+                "the balances add up to more than {}",
+                u64::MAX
+            ))
+        };
+        supply = supply.checked_add(balance).ok_or_else(too_much)?;
+        if accounts.len() == ACCOUNTS_MAX {
+            return Err(row
+                .invalid(format_args!("a genesis may have {ACCOUNTS_MAX} accounts"))
+                .help("pay the others with `tintype tx pay`"));
+        }
+        has_hex |= is_hex;
+        accounts.push(GenesisAccount {
+            name,
+            address,
+            balance: Amount(balance),
+        });
+        Ok(())
+    })?;
+    Ok((accounts, has_hex))
+}

@@ -1,0 +1,240 @@
+//! `tintype mirror`: follows a chain into SQL tables, and verifies them.
+
+use super::snapshot::TrustArgs;
+use crate::{
+    failure::{Exit, Failure, Result},
+    nodes::context::Context,
+    output::table::{fields, grouped, table},
+    testnet::{Testnet, create::now},
+};
+use books::mirror::{HistoryGap, Mirror, MirrorProgress, Verdict, verify};
+use clap::{Args, Subcommand};
+use client::paths;
+use ledger::{block::Header, genesis::Genesis};
+use recovery::{trust::Trust, walk::ChainSource};
+use serde_json::{Value, json};
+use std::{
+    cell::Cell,
+    time::{Duration, Instant},
+};
+
+/// People get at most one line of progress in this time.
+const LINE_INTERVAL: Duration = Duration::from_secs(5);
+/// How long a mirror waits for a node that is down, before it skips blocks that the others lack.
+const GAP_DELAY: Duration = Duration::from_secs(60);
+const ONCE_GAP_DELAY: Duration = Duration::from_secs(5);
+
+#[derive(Debug, Args)]
+#[command(subcommand_negates_reqs = true)]
+pub struct MirrorArgs {
+    /// File for SQLite, or postgres://USER@HOST/DATABASE. The tables are created if there are none
+    #[arg(required = true, value_name = "FILE|URL")]
+    pub database: Option<String>,
+    /// Copy what there is now, and end. With --from, no node is asked
+    #[arg(long)]
+    pub once: bool,
+    #[command(flatten)]
+    pub source: SourceArgs,
+    #[command(subcommand)]
+    pub command: Option<MirrorCommand>,
+}
+
+#[derive(Debug, Args)]
+pub struct SourceArgs {
+    /// Archive, backup or node folder to read before the nodes (repeatable)
+    #[arg(long, value_name = "SOURCE")]
+    pub from: Vec<String>,
+    #[command(flatten)]
+    pub trust: TrustArgs,
+}
+
+#[derive(Debug, Subcommand)]
+pub enum MirrorCommand {
+    /// Compare the tables with the certified state root and blocks, and name the rows that differ
+    Verify {
+        /// File for SQLite, or postgres://USER@HOST/DATABASE
+        #[arg(value_name = "FILE|URL")]
+        database: String,
+        #[command(flatten)]
+        source: SourceArgs,
+    },
+}
+
+pub fn run(context: &Context, args: &MirrorArgs) -> Result {
+    let has_options =
+        args.once || !args.source.from.is_empty() || args.source.trust.given()?.is_some();
+    match (&args.command, &args.database) {
+        (Some(MirrorCommand::Verify { database, source }), None) if !has_options => {
+            check(context, database, source)
+        }
+        (None, Some(database)) if !database.is_empty() => follow(context, database, args),
+        _ => Err(Failure::usage(
+            "expected `mirror DATABASE [OPTIONS]` or `mirror verify DATABASE [OPTIONS]`",
+        )),
+    }
+}
+
+impl SourceArgs {
+    /// Also returns whether the user or the folder has named it.
+    fn trust(&self, context: &Context) -> Result<(Trust, bool)> {
+        if self.trust.given()?.is_some() || Testnet::at(&context.dir).genesis_file().exists() {
+            return Ok((self.trust.resolve(context)?, true));
+        }
+        context.out.note(
+            "warning: nothing shows that this is the right chain; set --dir, --genesis or --trust",
+        );
+        if !self.from.is_empty() {
+            return Ok((Trust::SelfSigned, false));
+        }
+        let genesis: Genesis = context.client()?.get(paths::GENESIS)?;
+        Ok((Trust::Genesis(Box::new(genesis.into())), false))
+    }
+
+    fn files(&self) -> Result<Option<ChainSource<'static>>> {
+        let files = (!self.from.is_empty()).then(|| ChainSource::files(&self.from));
+        Ok(files.transpose()?)
+    }
+}
+
+fn follow(context: &Context, database: &str, args: &MirrorArgs) -> Result {
+    let ((trust, _), files) = (args.source.trust(context)?, args.source.files()?);
+    if files.is_none() {
+        // A wrong folder or address is reported at once, and leaves no database behind.
+        context.client()?;
+    }
+    let (mut mirror, out) = (Mirror::open(database, trust)?, context.out);
+    let shown_at = Cell::new(None::<Instant>);
+    let report = |progress: MirrorProgress<'_>| match progress {
+        // A command that ends by itself prints one document.
+        MirrorProgress::Committed(_) | MirrorProgress::Gap(_) if args.once && out.is_json() => {}
+        MirrorProgress::Committed(last)
+            if out.is_json() || shown_at.get().is_none_or(|at| at.elapsed() > LINE_INTERVAL) =>
+        {
+            shown_at.set(Some(Instant::now()));
+            let document = block_document("blocks", last);
+            out.result(&document, || {
+                format!(
+                    "mirrored up to height {}, {} ms behind",
+                    grouped(last.height.0),
+                    document["behind_ms"]
+                )
+            });
+        }
+        MirrorProgress::Gap(gap) => {
+            let document =
+                json!({"kind": "gap", "from": gap.from, "to": gap.to, "lacks": gap.lacks});
+            out.result(&document, || format!("no source has {gap}"));
+        }
+        MirrorProgress::Waiting(why) => out.note(&format!("warning: {why}; trying again")),
+        _ => {}
+    };
+    if let Some(mut files) = files {
+        if mirror.last_block().is_some() && !mirror.gaps()?.is_empty() {
+            out.note("warning: --from adds only newer blocks; to fill the gaps of this mirror, begin a new one with it");
+        }
+        mirror.follow(&mut files, true, &report)?;
+    }
+    if !args.once || args.source.from.is_empty() {
+        let running = || Ok(context.clients()?);
+        let limit = if args.once { ONCE_GAP_DELAY } else { GAP_DELAY };
+        let mut nodes =
+            ChainSource::nodes(&running).waiting_for(context.selection()?.nodes.len(), limit);
+        mirror.follow(&mut nodes, args.once, &report)?;
+    }
+    let gaps = mirror.gaps()?;
+    let last = mirror
+        .last_block()
+        .ok_or_else(|| Failure::not_found("the source has no block and no snapshot"))?;
+    let mut document = block_document("done", last);
+    (document["complete"], document["gaps"]) = (gaps.is_empty().into(), json!(gaps));
+    out.result(&document, || {
+        fields(&[
+            ("height", grouped(last.height.0)),
+            ("state root", last.state_root.to_string()),
+            ("complete", list_or("no: it lacks", &gaps, "yes")),
+        ])
+    });
+    Ok(())
+}
+
+fn block_document(kind: &str, last: &Header) -> Value {
+    let behind_ms = now().0.saturating_sub(last.time.0);
+    json!({"kind": kind, "height": last.height, "root": last.state_root, "time": last.time, "behind_ms": behind_ms})
+}
+
+fn list_or(before: &str, gaps: &[HistoryGap], none: &str) -> String {
+    match gaps {
+        [] => none.to_owned(),
+        gaps => format!(
+            "{before} {}",
+            Vec::from_iter(gaps.iter().map(ToString::to_string)).join("; ")
+        ),
+    }
+}
+
+fn check(context: &Context, database: &str, args: &SourceArgs) -> Result {
+    let (trust, trusted) = args.trust(context)?;
+    // Where there are files, there may be no folder with nodes.
+    let running = || {
+        Ok(context
+            .clients()
+            .map_err(|failure| Failure::unreachable(failure.message))?)
+    };
+    let mut sources = Vec::from_iter(args.files()?);
+    sources.push(ChainSource::nodes(&running));
+    let verdict = verify(database, &trust, &mut sources).map_err(|error| {
+        let mut failure = Failure::from(error);
+        failure.details.insert("ok".into(), false.into());
+        failure
+    })?;
+    let mut document = json!(verdict);
+    document["trusted"] = trusted.into();
+    if verdict.ok {
+        context.out.result(&document, || verdict_text(&verdict));
+        return Ok(());
+    }
+    context.out.text(&verdict_text(&verdict));
+    Err(Failure::new(
+        Exit::Disagreement,
+        "verification_failed",
+        "the mirror differs from the chain",
+    )
+    .help("put the rows right, or mirror into a new database")
+    .with_details(&document))
+}
+
+fn verdict_text(verdict: &Verdict) -> String {
+    let state = match verdict.root == verdict.computed_root {
+        true => "the tables give this certified root".to_owned(),
+        false => format!("the tables give another root, {}", verdict.computed_root),
+    };
+    let mut pairs = vec![
+        ("height", grouped(verdict.height.0)),
+        ("state root", verdict.root.to_string()),
+        ("state", state),
+        ("wrong rows", grouped(verdict.differences_total)),
+        ("gaps", list_or("the mirror lacks", &verdict.gaps, "none")),
+        (
+            "checked",
+            list_or("all but", &verdict.unchecked, "all rows"),
+        ),
+    ];
+    pairs.extend(verdict.warnings.iter().map(|why| ("warning", why.clone())));
+    pairs.push((
+        "complete",
+        if verdict.complete { "yes" } else { "no" }.into(),
+    ));
+    pairs.push(("ok", if verdict.ok { "yes" } else { "no" }.into()));
+    let rows = verdict.differences.iter().map(|one| {
+        vec![
+            one.table.into(),
+            one.difference.into(),
+            one.row.clone(),
+            one.columns.join("; "),
+        ]
+    });
+    match Vec::from_iter(rows).as_slice() {
+        [] => fields(&pairs),
+        rows => fields(&pairs) + "\n" + &table(&["TABLE", "WHAT", "ROW", "COLUMNS"], rows),
+    }
+}

@@ -1,0 +1,274 @@
+//! `tintype tx pay` and `tintype tx import`: send the rows of a file, each exactly once.
+
+use super::{
+    args::{ImportArgs, ListArgs, TxArgs},
+    operations::refuse_secrets,
+};
+use crate::{
+    failure::{Exit, Failure, Result},
+    names::{Names, Signer},
+    nodes::{
+        context::Context,
+        proofs::proof_checker,
+        sender::{other_nodes, sender},
+    },
+    output::{
+        Output,
+        interrupt::{self, UnfinishedWork},
+        table::{counted, fields, grouped, short, visible},
+    },
+};
+use books::{
+    bulk::{Bulk, Label, Payer, RowCounts, RowList, RowResult, RowStatus, Summary},
+    spreadsheet::CsvWriter,
+};
+use indicatif::{ProgressBar, ProgressStyle};
+use ledger::transaction::Operation;
+use serde::Serialize;
+use std::{
+    io::{self, Write},
+    time::Duration,
+};
+
+/// The name of this work for [`interrupt::set_unfinished`].
+const WORK: &str = "list";
+const RUN_AGAIN: &str = "run the same command again: it sends only the rows that are left";
+
+#[derive(Serialize)]
+struct Document<'a> {
+    label: &'a Label,
+    #[serde(flatten)]
+    counts: RowCounts,
+    summary: &'a Summary,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    error: Option<serde_json::Value>,
+}
+
+pub(super) fn pay(
+    context: &Context,
+    args: &TxArgs,
+    (names, signer): (&Names, &Signer),
+    list: &ListArgs,
+) -> Result {
+    check_options(args)?;
+    let rows = RowList::payments(&list.file, &names.known_accounts(Some(&signer.key))?)?;
+    send(context, args, (names, signer), rows, &list.label)
+}
+
+pub(super) fn import(
+    context: &Context,
+    args: &TxArgs,
+    (names, signer): (&Names, &Signer),
+    import: &ImportArgs,
+) -> Result {
+    check_options(args)?;
+    let columns = (import.key_column.as_str(), import.value_column.as_deref());
+    let check = |row: &Operation| {
+        Ok(refuse_secrets(
+            std::slice::from_ref(row),
+            &signer.key,
+            names,
+        )?)
+    };
+    let rows = RowList::records(&import.list.file, &import.space, columns, &check)?;
+    send(context, args, (names, signer), rows, &import.list.label)
+}
+
+fn check_options(args: &TxArgs) -> Result {
+    match args.no_wait || args.sign_only || args.nonce.is_some() || args.valid_for.is_some() {
+        true => Err(
+            Failure::usage("a list takes many transactions, and waits for each")
+                .help("remove --no-wait, --sign-only, --nonce and --valid-for"),
+        ),
+        false => Ok(()),
+    }
+}
+
+fn send(
+    context: &Context,
+    args: &TxArgs,
+    (names, signer): (&Names, &Signer),
+    rows: RowList,
+    label: &Label,
+) -> Result {
+    let (client, out) = (context.client()?, context.out);
+    let checker = proof_checker(&context.dir, &client)?;
+    let payer = Payer {
+        key: &signer.key,
+        acts_as: signer.acts_as,
+        chain: sender(&client, context)?.chain(),
+        nodes: [vec![client.clone()], other_nodes(&client, context)?].concat(),
+        checker: &checker,
+        patience: Duration::from_secs(args.timeout),
+    };
+    let account = names.show(&payer.account());
+    let mut bulk = Bulk::new(payer, rows, label.clone());
+    let summary = bulk.check()?;
+    let (text, is_open) = (
+        summary_text(&summary, &account, label),
+        summary.already_done < summary.rows,
+    );
+    let document = |counts, error| Document {
+        label,
+        counts,
+        summary: &summary,
+        error,
+    };
+    if let (Err(error), false) = (summary.check_balance(), args.force) {
+        out.tell(&text);
+        return Err(Failure::from(error)
+            .help("nothing was sent; add to the balance, or send the rows that it covers with --force")
+            .with_details(&document(bulk.counts(), None)));
+    }
+    if args.dry_run {
+        out.result(&document(bulk.counts(), None), || text);
+        return Ok(());
+    }
+    out.tell(&text);
+    if is_open && !args.yes && !out.confirm("Send these rows?") {
+        return Err(Failure::failed("cancelled", "nothing was sent"));
+    }
+    let sent = if is_open {
+        send_with_progress(out, &mut bulk, &summary)
+    } else {
+        Ok(())
+    };
+    let counts = bulk.counts();
+    let failure = sent.err().map(|failure| failure.help(RUN_AGAIN));
+    let failure = failure.or_else(|| failed_rows(counts));
+    let document = document(
+        counts,
+        failure
+            .as_ref()
+            .map(|failure| failure.document()["error"].take()),
+    );
+    out.stream(&mut |to| write_results(out, to, &bulk, &document, names));
+    out.tell(&counts_text(counts));
+    match failure {
+        Some(failure) if out.is_json() => Err(Failure::silent(failure.exit)),
+        failure => failure.map_or_else(|| out.check_written(), Err),
+    }
+}
+
+fn failed_rows(counts: RowCounts) -> Option<Failure> {
+    let (failed, rows) = (grouped(counts.failed), counted(counts.rows, "row"));
+    let failure = Failure::new(
+        Exit::Refused,
+        "rows_failed",
+        format!("{failed} of {rows} failed"),
+    );
+    (counts.failed > 0).then(|| failure.help(format!("remove the cause, and {RUN_AGAIN}")))
+}
+
+fn send_with_progress(out: Output, bulk: &mut Bulk<'_>, summary: &Summary) -> Result {
+    let work = UnfinishedWork {
+        message: "a part of the list may be done".into(),
+        help: RUN_AGAIN.into(),
+        ..UnfinishedWork::default()
+    };
+    interrupt::set_unfinished(WORK, work);
+    let bar = match out.has_progress() {
+        true => ProgressBar::new(summary.rows),
+        false => ProgressBar::hidden(),
+    };
+    if let Ok(style) =
+        ProgressStyle::with_template("{bar:30} {human_pos} of {human_len} rows, {eta} left")
+    {
+        bar.set_style(style);
+    }
+    let sent = bulk.send(summary, &|settled| bar.set_position(settled));
+    bar.finish_and_clear();
+    Ok(sent?)
+}
+
+fn summary_text(summary: &Summary, account: &str, label: &Label) -> String {
+    let amount = |sum: u128| u64::try_from(sum).map_or_else(|_| sum.to_string(), grouped);
+    let rows = format!(
+        "{}, of which {} are done",
+        grouped(summary.rows),
+        grouped(summary.already_done)
+    );
+    let mut pairs = vec![
+        ("from", account.to_owned()),
+        ("label", label.to_string()),
+        ("rows", rows),
+    ];
+    pairs.push(match summary.is_import {
+        true => ("new records", grouped(summary.new_records)),
+        false => ("new accounts", grouped(summary.new_accounts)),
+    });
+    pairs.extend((!summary.is_import).then(|| ("total", amount(summary.total))));
+    pairs.extend([
+        ("fees", amount(summary.fees)),
+        ("deposits", amount(summary.deposits)),
+        (
+            "balance",
+            format!(
+                "{}, of which this takes {}",
+                grouped(summary.balance.0),
+                amount(summary.needed())
+            ),
+        ),
+    ]);
+    let in_hex = format!(
+        "{}: these have no checksum, so a wrong digit is not noticed",
+        counted(summary.in_hex, "row")
+    );
+    pairs.extend((summary.in_hex > 0).then_some(("in hex", in_hex)));
+    fields(&pairs)
+}
+
+fn counts_text(counts: RowCounts) -> String {
+    let parts = [
+        (counts.done, "done"),
+        (counts.already_done, "already done"),
+        (counts.failed, "failed"),
+        (counts.unknown, "unknown"),
+        (counts.not_sent, "not sent"),
+    ];
+    let parts = parts.iter().filter(|(count, _)| *count > 0);
+    let parts = parts.map(|(count, status)| format!("{} {status}", grouped(*count)));
+    format!(
+        "{}: {}",
+        counted(counts.rows, "row"),
+        Vec::from_iter(parts).join(", ")
+    )
+}
+
+/// Writes row by row, since a list can be larger than memory.
+fn write_results(
+    out: Output,
+    to: &mut dyn Write,
+    bulk: &Bulk<'_>,
+    document: &Document<'_>,
+    names: &Names,
+) -> io::Result<()> {
+    if let Some(list) = out.csv() {
+        let mut writer = CsvWriter::new(to, list.columns)?;
+        bulk.results(&mut |result| writer.row(result))?;
+        return writer.finish();
+    }
+    if !out.is_json() {
+        return bulk.results(&mut |result| writeln!(to, "{}", result_text(result, names)));
+    }
+    bulk.write_json(to, &serde_json::to_string(document)?)
+}
+
+fn result_text(result: &RowResult<'_>, names: &Names) -> String {
+    let what = match (result.to.zip(result.amount), &result.key) {
+        (Some((to, amount)), _) => format!("{} to {}", grouped(amount.0), names.show(&to)),
+        (None, key) => key.clone().unwrap_or_default(),
+    };
+    let id = result.id.as_ref().map(short).unwrap_or_default();
+    let status = match result.status {
+        RowStatus::Done => format!("done in {id}"),
+        RowStatus::AlreadyDone => "already done".to_owned(),
+        RowStatus::Failed => format!(
+            "failed: {}",
+            result.message.or(result.code).unwrap_or_default()
+        ),
+        RowStatus::Unknown => format!("unknown: {id} may still be committed"),
+        _ => "not sent".to_owned(),
+    };
+    visible(&format!("row {}: {what}: {status}", result.row)).into_owned()
+}

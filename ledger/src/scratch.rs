@@ -1,0 +1,20 @@
+//! What a state needs of a disk when it is larger than memory. `store::scratch` provides it.
+
+/// Where pieces go that do not fit into memory. Nothing in it has to survive the process.
+///
+/// The tree has no answer without its entries. So a method that fails must not return: it ends the
+/// process or panics.
+pub trait Scratch: Send + Sync {
+    fn write(&self, bytes: Vec<u8>) -> Extent;
+    /// Returns exactly the bytes that were written.
+    fn read(&self, extent: Extent) -> Vec<u8>;
+    fn free(&self, extent: Extent);
+}
+
+/// What a [`Scratch`] needs to find a piece again. Only it gives the fields a meaning.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Extent {
+    pub offset: u64,
+    pub len: u32,
+    pub checksum: u32,
+}

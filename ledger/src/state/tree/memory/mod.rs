@@ -1,0 +1,165 @@
+//! Keeps trees within a budget of memory, and the rest of them in a scratch file.
+//!
+//! A tree that fits is left alone. A larger one is cut into *pieces*, its largest subtrees of at
+//! most [`PIECE_BYTES_MAX`]. Only the nodes above them stay in memory. A piece never changes, and
+//! all versions of the tree share it. It is in the cache, in the file, or in both. Pieces are found
+//! through the tree, so the file needs no index and no compaction. Hashes do not depend on any of
+//! this.
+//!
+//! | share of the budget | for |
+//! |---|---|
+//! | a half | the cache and the nodes above the pieces, or five eighths for a whole tree |
+//! | a quarter | recent versions ([`StateMemory::versions_bytes_max`]) |
+//! | an eighth | sorted keys ([`StateMemory::keys_bytes_max`]) |
+//!
+//! # Reading
+//! A borrowed entry must stay valid as long as its tree. So [`Tree::get`], [`Tree::iter`] and
+//! [`Tree::changes`] keep each piece that they meet in memory. Code that can meet a large state uses
+//! [`Tree::read`], or calls these on a [view](Tree::view), a [scan](Tree::scan) or the
+//! [differing parts](Tree::differing_parts).
+
+mod cache;
+mod encoding;
+
+pub(super) use cache::Cache;
+pub use cache::MemoryUsage;
+
+use super::node::{Inner, InnerNode, Node, Piece, Storage, Subtree};
+use super::summary::{PIECE_BYTES_MAX, Totals};
+use super::{Change, Op, StateMemory, Tree, seal::seal};
+use crate::scratch::Scratch;
+use std::sync::{Arc, OnceLock};
+
+/// The most pieces that one batch creates besides those for its changes. A tree that has outgrown
+/// its budget is so converted over many blocks, and delays none.
+const CONVERTED_PIECES_MAX: usize = 4096;
+/// What one change copies in a large tree: a page or the node of a piece, and some nodes above.
+const PATH_BYTES: u64 = 2 << 10;
+
+static OF_PROCESS: OnceLock<StateMemory> = OnceLock::new();
+
+impl StateMemory {
+    /// A budget of `bytes` for all trees that are put [within](Self::within) it.
+    pub fn new(bytes: u64, scratch: Box<dyn Scratch>) -> Self {
+        Self(Arc::new(Cache::new(bytes, scratch)))
+    }
+
+    /// Makes this the budget for every tree of the process that outgrows it. Only the first call
+    /// counts. Without one, all trees stay in memory.
+    pub fn set_for_process(self) {
+        let _ = OF_PROCESS.set(self);
+    }
+
+    pub fn of_process() -> Option<&'static Self> {
+        OF_PROCESS.get()
+    }
+
+    /// The budget of the process, if a tree of this size does not fit into it.
+    pub fn needed_for(totals: Totals) -> Option<&'static Self> {
+        Self::of_process().filter(|memory| totals.memory_bytes() > memory.0.budget / 8 * 5)
+    }
+
+    /// What older versions of a tree may take.
+    pub fn versions_bytes_max(&self) -> u64 {
+        self.0.budget / 4
+    }
+
+    /// What [sorted keys](crate::state::key_order) may take.
+    pub fn keys_bytes_max(&self) -> u64 {
+        self.0.budget / 8
+    }
+
+    pub fn usage(&self) -> MemoryUsage {
+        self.0.usage()
+    }
+
+    /// The same subtree, with all entries in the scratch file. It and all later versions stay
+    /// within this budget. Nothing is put into the cache.
+    pub fn within(&self, subtree: &Subtree) -> Subtree {
+        self.cut(subtree, &mut { usize::MAX }, Cache::write_through)
+    }
+
+    /// The same subtree as pieces in the cache.
+    pub(super) fn cached(&self, subtree: &Subtree) -> Subtree {
+        self.cut(subtree, &mut { usize::MAX }, Cache::insert)
+    }
+
+    /// Turns what is not in pieces yet into at most `count` of them. `add` returns a piece's id.
+    fn cut(
+        &self,
+        subtree: &Subtree,
+        count: &mut usize,
+        add: fn(&Cache, Subtree) -> u64,
+    ) -> Subtree {
+        if *count == 0 || subtree.storage() == Storage::Pieces {
+            return subtree.clone();
+        }
+        let totals = subtree.totals();
+        let node = if totals.entries == 1 || totals.memory_bytes() <= PIECE_BYTES_MAX {
+            *count -= 1;
+            let id = add(&self.0, in_memory(subtree));
+            InnerNode::Piece(Piece::new(subtree.prefix(), id, self.clone()))
+        } else {
+            let Some((left, right)) = subtree.children() else {
+                return subtree.clone();
+            };
+            let (left, right) = (self.cut(&left, count, add), self.cut(&right, count, add));
+            let (at, bits) = (subtree.split_bit(), subtree.leading_bits());
+            InnerNode::Loaded(Inner::new(at, bits, left, right))
+        };
+        Subtree {
+            sum: subtree.sum,
+            node: Node::Inner(triomphe::Arc::new(node)),
+        }
+    }
+}
+
+/// The same subtree without pieces and deferred parts.
+fn in_memory(subtree: &Subtree) -> Subtree {
+    let opened = subtree.opened();
+    let Some(inner) = opened.inner() else {
+        return opened.into_owned();
+    };
+    let (left, right) = (in_memory(&inner.left), in_memory(&inner.right));
+    if left.is_same_node(&inner.left) && right.is_same_node(&inner.right) {
+        return opened.into_owned();
+    }
+    // After removals, two pieces may fit into one page.
+    let mut joined = Subtree::from_children(inner.bit, &inner.prefix, left, right);
+    seal(&mut joined);
+    joined
+}
+
+impl Tree {
+    /// The budget that this tree's pieces belong to. `None` if it has none, and so is in memory.
+    pub fn memory(&self) -> Option<&StateMemory> {
+        self.top.as_ref()?.memory()
+    }
+
+    /// An estimate of the memory that the version after `batch` does not share with this one.
+    pub fn copied_bytes(&self, batch: &[Change<'_>]) -> u64 {
+        let value_bytes = |change: &Change<'_>| match change.op {
+            Op::Put { value, .. } => value.len() as u64,
+            Op::Remove => 0,
+        };
+        let paths = PATH_BYTES.saturating_mul(batch.len() as u64);
+        paths.min(self.totals().memory_bytes()) + batch.iter().map(value_bytes).sum::<u64>()
+    }
+
+    /// Cuts what a batch of `changes` has added into pieces, if the tree has some or needs them.
+    pub(super) fn keep_within_budget(&mut self, changes: usize) {
+        let memory = self
+            .memory()
+            .or_else(|| StateMemory::needed_for(self.totals()));
+        if let (Some(memory), Some(top)) = (memory, &self.top) {
+            let mut count = changes.saturating_add(CONVERTED_PIECES_MAX);
+            self.top = Some(memory.cut(top, &mut count, Cache::insert));
+        }
+    }
+}
+
+impl std::fmt::Debug for StateMemory {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "StateMemory({} bytes)", self.0.budget)
+    }
+}

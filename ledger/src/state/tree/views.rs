@@ -1,0 +1,108 @@
+//! Reads trees of any size within their [budget](super::memory).
+
+use super::node::{PartSource, Storage, Subtree};
+use super::place::{Place, bit, first_difference};
+use super::{EntryRef, Part, Tree};
+use std::sync::Arc;
+
+/// The most bytes of a tree that a scan or a comparison has in memory at a time.
+const SCANNED_BYTES_MAX: u64 = 256 << 10;
+
+impl Tree {
+    /// Calls `f` with the entry at `place`, if there is one.
+    pub fn read<T>(&self, place: &Place, f: impl FnOnce(Option<EntryRef<'_>>) -> T) -> T {
+        match &self.top {
+            Some(top) => top.read(place, f),
+            None => f(None),
+        }
+    }
+
+    pub fn contains(&self, place: &Place) -> bool {
+        self.read(place, |entry| entry.is_some())
+    }
+
+    /// The same tree. What is read through it stays in memory only as long as the result.
+    #[must_use]
+    pub fn view(&self) -> Self {
+        let top = self.top.as_ref().map(Subtree::view);
+        Self { top }
+    }
+
+    /// The whole tree as small [views](Self::view), sorted by place.
+    pub fn scan(&self) -> impl Iterator<Item = Self> + use<> {
+        Self::default().differing_parts(self).map(|(_, part)| part)
+    }
+
+    /// Pairs of small [views](Self::view) of this tree and of `new`, sorted by place. Their
+    /// [changes](Self::changes) together are those of the two trees.
+    pub fn differing_parts(&self, new: &Self) -> impl Iterator<Item = (Self, Self)> + use<> {
+        let mut pending = vec![[self.top.clone(), new.top.clone()]];
+        std::iter::from_fn(move || {
+            loop {
+                let pair = pending.pop()?;
+                let [old, new] = pair.each_ref().map(|side| side.as_ref().map(Subtree::hash));
+                if old == new {
+                    continue;
+                }
+                if pair.iter().flatten().all(is_small) {
+                    let [old, new] = pair.map(|top| Self { top }.view());
+                    return Some((old, new));
+                }
+                let at = first_split(&pair);
+                let [old, new] = pair.map(|side| halves(side, at));
+                pending.extend([[old.1, new.1], [old.0, new.0]]);
+            }
+        })
+    }
+}
+
+fn is_small(subtree: &Subtree) -> bool {
+    let totals = subtree.totals();
+    totals.entries == 1 || totals.bytes <= SCANNED_BYTES_MAX
+}
+
+/// The first bit in which any two places of the subtrees differ.
+fn first_split(pair: &[Option<Subtree>; 2]) -> u16 {
+    let between = match pair {
+        [Some(a), Some(b)] => first_difference(a.leading_bits(), b.leading_bits()),
+        _ => u16::MAX,
+    };
+    let within = pair.iter().flatten().map(Subtree::split_bit);
+    within.fold(between, u16::min)
+}
+
+/// The entries without bit `at`, and those with it. All share the bits before.
+fn halves(subtree: Option<Subtree>, at: u16) -> (Option<Subtree>, Option<Subtree>) {
+    match subtree {
+        Some(subtree) if subtree.split_bit() == at => subtree.children().unzip(),
+        Some(subtree) if bit(subtree.leading_bits(), at) => (None, Some(subtree)),
+        left => (left, None),
+    }
+}
+
+impl Subtree {
+    /// The same subtree. What is read through it stays in memory only as long as the result.
+    #[must_use]
+    pub fn view(&self) -> Self {
+        match self.storage() {
+            Storage::Memory => self.clone(),
+            _ => Self::defer(self.part(), Arc::new(Viewed(self.clone())), None),
+        }
+    }
+}
+
+/// A view copies a node when it is first read, and so owns the pieces that it has met.
+struct Viewed(Subtree);
+
+impl PartSource for Viewed {
+    fn load(&self, _: &Part, _: &dyn Fn() -> bool) -> Option<Subtree> {
+        let opened = self.0.opened();
+        let Some(inner) = opened.inner().filter(|i| i.storage != Storage::Memory) else {
+            return Some(opened.into_owned());
+        };
+        let (left, right) = (inner.left.view(), inner.right.view());
+        let mut copy = Subtree::from_children(inner.bit, &inner.prefix, left, right);
+        copy.sum = opened.sum;
+        Some(copy)
+    }
+}

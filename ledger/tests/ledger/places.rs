@@ -1,0 +1,68 @@
+//! Tests of protocol 10's limit on the places that a block reads.
+
+use crate::samples::{CHAIN, key};
+use ledger::{
+    hash::Address,
+    protocol::BLOCK_PLACES_MAX,
+    state::{Execution, InvalidBlock, State},
+    test_chain,
+    transaction::{Operation, VerifiedTransaction},
+    units::Amount,
+    untrusted::Untrusted,
+};
+
+fn state(protocol: u32) -> State {
+    let accounts = vec![test_chain::alice(&key(20), 1_000_000)];
+    let mut genesis = test_chain::genesis("places", &[key(1)], accounts);
+    genesis.protocol_version = protocol;
+    State::genesis(&genesis).unwrap()
+}
+
+/// Pays each of these accounts, and then one more in a transaction of its own.
+fn payments(receivers: impl Iterator<Item = usize>, fail: bool) -> Vec<VerifiedTransaction> {
+    let pay = |number: usize, amount| {
+        let mut to = Address([7; 32]);
+        to.0[..8].copy_from_slice(&(number as u64).to_be_bytes());
+        let amount = Amount(amount);
+        Operation::Transfer { to, amount }
+    };
+    let all: Vec<_> = receivers.map(|number| pay(number, 1)).collect();
+    let too_much = fail.then(|| pay(0, u64::MAX / 2));
+    let group = |some: &[Operation]| some.iter().cloned().chain(too_much.clone()).collect();
+    let groups = all.chunks(50).map(group).chain([vec![pay(0, 1)]]);
+    let sign = |(nonce, operations)| {
+        let signed = test_chain::signed(CHAIN, &key(20), nonce, 100, operations);
+        Untrusted::new(signed).verify(&CHAIN).unwrap()
+    };
+    (0..).zip(groups).map(sign).collect()
+}
+
+#[test]
+fn a_block_takes_no_transaction_after_its_last_place_even_if_those_before_failed() {
+    for fail in [false, true] {
+        // The sender has a place, too.
+        let fitting = payments(0..BLOCK_PLACES_MAX - 2, fail);
+        let executed = Execution::run_body(&state(10), &fitting).unwrap();
+        assert_eq!(executed.failed_operations.is_empty(), !fail);
+        let all = payments(0..BLOCK_PLACES_MAX - 1, fail);
+        let refused = Execution::run_body(&state(10), &all).err();
+        assert_eq!(refused, all.last().map(|t| InvalidBlock::NoFuel(t.id())));
+        Execution::run_body(&state(9), &all).unwrap();
+    }
+}
+
+#[test]
+fn a_place_counts_once() {
+    let same = (0..3 * BLOCK_PLACES_MAX).map(|number| number % 100);
+    Execution::run_body(&state(10), &payments(same, true)).unwrap();
+}
+
+#[test]
+fn the_transaction_that_passes_the_limit_has_its_whole_effect() {
+    let mut all = payments(0..BLOCK_PLACES_MAX + 2, false);
+    all.pop();
+    let [old, new] = [9, 10].map(|version| Execution::run_body(&state(version), &all).unwrap());
+    assert_eq!(new.outcomes, old.outcomes);
+    assert!(new.failed_operations.is_empty());
+    assert_eq!(new.state.root(), old.state.root());
+}

@@ -1,0 +1,134 @@
+//! JSON documents about the changes of balances.
+
+use super::HeightRange;
+use ledger::{
+    hash::{Address, TxId},
+    movement::{self, MovementKind},
+    units::{Amount, Height, TimestampMs},
+};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// One reason for which balances have changed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[non_exhaustive]
+pub struct Movement {
+    /// `transfer`, `fee`, `deposit`, `refund` of a deposit, or `payout` of a program. Later versions
+    /// may add kinds.
+    pub kind: String,
+    /// The account that pays. Null for a refund.
+    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
+    pub from: Option<Address>,
+    /// The account that receives. Null for a deposit, which its entry keeps.
+    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
+    pub to: Option<Address>,
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
+    pub amount: Amount,
+}
+
+impl From<movement::Movement> for Movement {
+    fn from(one: movement::Movement) -> Self {
+        Self {
+            kind: one.kind.name().into(),
+            from: one.from,
+            to: one.to,
+            amount: one.amount,
+        }
+    }
+}
+
+impl Movement {
+    pub fn is(&self, kind: MovementKind) -> bool {
+        self.kind == kind.name()
+    }
+
+    /// What it adds to the balance of an account.
+    pub fn change_of(&self, account: &Address) -> i128 {
+        let part = |side: Option<Address>| i128::from(side == Some(*account));
+        i128::from(self.amount.0) * (part(self.to) - part(self.from))
+    }
+}
+
+/// The movements that a node has sent with some transactions. The released documents drop them.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct MovementsById(pub(crate) BTreeMap<TxId, Vec<Movement>>);
+
+impl MovementsById {
+    /// Reads them from the JSON of a history, a block or a block event.
+    pub fn in_answer(json: &[u8]) -> Self {
+        #[derive(Deserialize)]
+        struct Listed {
+            id: TxId,
+            movements: Option<Vec<Movement>>,
+        }
+        #[derive(Deserialize)]
+        struct Block {
+            #[serde(alias = "transactions_detail")]
+            details: Vec<Listed>,
+        }
+        #[derive(Deserialize)]
+        struct History {
+            transactions: Vec<Listed>,
+        }
+        let all = serde_json::from_slice(json).map(|block: Block| block.details);
+        let all = all.or_else(|_| serde_json::from_slice(json).map(|h: History| h.transactions));
+        let known = |one: Listed| Some((one.id, one.movements?));
+        Self(all.into_iter().flatten().filter_map(known).collect())
+    }
+
+    pub fn append(&mut self, mut other: Self) {
+        self.0.append(&mut other.0);
+    }
+}
+
+/// A movement, and its transaction.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[non_exhaustive]
+pub struct PlacedMovement {
+    /// Id of the transaction.
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
+    pub id: TxId,
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
+    pub height: Height,
+    /// Position of the transaction in its block, from 0.
+    pub index: u32,
+    /// The block's time, in milliseconds since the Unix epoch.
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
+    pub time: TimestampMs,
+    #[serde(flatten)]
+    pub movement: Movement,
+}
+
+impl PlacedMovement {
+    pub fn new(id: TxId, header: &ledger::block::Header, index: u32, movement: Movement) -> Self {
+        Self {
+            id,
+            height: header.height,
+            index,
+            time: header.time,
+            movement,
+        }
+    }
+}
+
+/// A page of the movements of an account. No proof covers it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[non_exhaustive]
+pub struct AccountMovements {
+    /// Newest first.
+    pub movements: Vec<PlacedMovement>,
+    /// Use this as `?before=` to get the next page; null on the last page.
+    pub next: Option<String>,
+    /// The first height of the period. It is `until` + 1 if the period has no block.
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
+    pub since: Height,
+    /// The last height of the period.
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
+    pub until: Height,
+    /// The heights of the period of which the node may lack movements, lowest first. Of these it
+    /// lists the transfers, if it has the blocks.
+    pub missing: Vec<HeightRange>,
+}

@@ -1,0 +1,26 @@
+export type Source = import('./client.js').Source;
+export type Header = import('./light.js').Header;
+export type CheckedNode = {
+    node: string;
+    verifyHeader: (answer: any, height?: number) => Promise<Header | null>;
+};
+/** @typedef {import('./client.js').Source} Source */
+/** @typedef {import('./light.js').Header} Header */
+/**
+ * A node, and the check of its answers. `verifyHeader` returns null if there is nothing to verify with.
+ * @typedef {{ node: string, verifyHeader: (answer: any, height?: number) => Promise<Header | null> }} CheckedNode
+ */
+/**
+ * `path` is null if no URL can name the entry.
+ * @type {(from: CheckedNode, path: string | null, name: import('./state.js').Name, height?: number) => Promise<any>}
+ */
+export declare function readEntry(from: CheckedNode, path: string | null, name: import("./state.js").Name, height: number | undefined): Promise<any>;
+/**
+ * @type {(from: CheckedNode, path: string | null, list: 'accounts' | 'spaces' | 'records', space: string,
+ *   page: import('./client.js').PageOptions) => Promise<any>}
+ */
+export declare function readPage(from: CheckedNode, path: string | null, list: "accounts" | "records" | "spaces", space: string, page: import("./client.js").PageOptions): Promise<any>;
+/** @type {(answer: any) => any} */
+export declare const withoutProof: (answer: any) => any;
+/** @type {(header: Header | null) => Partial<Source>} */
+export declare const source: (header: Header | null) => Partial<Source>;

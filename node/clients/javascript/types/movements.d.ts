@@ -1,0 +1,54 @@
+export type Movement = {
+    kind: string;
+    from: string | null;
+    to: string | null;
+    amount: bigint;
+};
+export type MovementFacts = {
+    movements: Movement[] | null;
+    fee: number | bigint | null;
+};
+export type PlacedMovement = Movement & {
+    id: string;
+    height: number;
+    index: number;
+    time: number;
+};
+export type MovementsPage = {
+    movements: PlacedMovement[];
+    next: string | null;
+    since: number;
+    until: number;
+    missing: import('./history.js').Heights[];
+};
+/**
+ * `kind` is `transfer`, `fee`, `deposit`, `refund` or `payout`, and later nodes may add kinds. `from` is null for a refund, and `to` for a
+ * deposit, which its entry keeps.
+ * @typedef {{ kind: string, from: string | null, to: string | null, amount: bigint }} Movement
+ */
+/**
+ * Each change of a balance in order, and what the sender paid for bytes and fuel. Both are the word of the node, also where `verified` is
+ * true. They are null if it does not know them. As in a receipt, the fee is a bigint only if it is too large for a number.
+ * @typedef {{ movements: Movement[] | null, fee: number | bigint | null }} MovementFacts
+ */
+/** @typedef {Movement & { id: string, height: number, index: number, time: number }} PlacedMovement a movement, and its transaction */
+/**
+ * The movements of an account from the height `since` to `until`, newest first. Of the heights in `missing`, it has at most the transfers.
+ * @typedef {{ movements: PlacedMovement[], next: string | null, since: number, until: number, missing: import('./history.js').Heights[] }}
+ *   MovementsPage
+ */
+/** @type {(number: unknown) => boolean} */
+export declare const isAmount: (number: unknown) => boolean;
+/** Gives a node's description of a transaction both fields, with exact amounts. @type {(one: any) => any} */
+export declare const withMovements: (one: any) => any;
+/** What a movement adds to the balance of an account. @type {(movement: Movement, address: string) => bigint} */
+export declare const changeOf: (movement: Movement, address: string) => bigint;
+/**
+ * @type {(node: string, address: string, wanted: { since?: number | string, until?: number | string, before?: string },
+ *   signal?: AbortSignal) => Promise<MovementsPage>}
+ */
+export declare function readMovements(node: string, address: string, wanted: {
+    since?: number | string;
+    until?: number | string;
+    before?: string;
+}, signal: AbortSignal | undefined): Promise<MovementsPage>;

@@ -1,0 +1,53 @@
+"""What a sender remembers of one call, and the errors for a caller whose transaction stays undecided."""
+
+from __future__ import annotations
+
+import concurrent.futures
+from dataclasses import dataclass, field
+
+from .answers import TransactionStatus
+from .errors import Error, UndecidedError
+from .mix_ups import Bare
+from .transactions import Operation, Transaction
+
+Future = concurrent.futures.Future[TransactionStatus]
+
+
+@dataclass(eq=False)
+class Submission:
+    """Operations on their way into a block."""
+
+    operations: tuple[Operation, ...]
+    future: Future = field(default_factory=concurrent.futures.Future)
+    versions: list[Transaction] = field(default_factory=list)
+    """The signed transactions. All have the same nonce, so at most one of them can be in a block. The last one is sent.
+    """
+    error: Error | None = None
+    """Why the operations are invalid. Then the last version does nothing but use the nonce."""
+    bare: dict[Bare, str] = field(default_factory=dict)
+    """The hex that the chain has not been asked about, with its names for errors."""
+    may_be_held: bool = False
+    """Whether a node may have a version."""
+    is_named: bool = False
+    """Whether a caller has got its id with an error."""
+
+    def undecided(self, code: str, reason: str, help: str) -> UndecidedError:
+        """The error for a caller who stops waiting, with the id to look up."""
+        versions = [version for version in list(self.versions) if version.operations == self.operations]
+        if not versions:
+            message = f"the transaction is not signed yet, and may still be committed: {reason}"
+            return UndecidedError(code, message, help, {"status": "unknown"})
+        self.is_named, last = True, versions[-1]
+        fate = "may be committed" if code == "not_found" else f"may still be committed until height {last.last_valid}"
+        details = {"id": last.id, "status": "unknown", "last_valid": last.last_valid}
+        return UndecidedError(code, f"transaction {last.id} {fate}: {reason}", help, details)
+
+
+def given_up_error(submission: Submission, cause: Exception) -> Exception:
+    """The error for a submission whose sender has ended. What is signed may be in a block."""
+    if not submission.versions:
+        return cause
+    code, reason = (cause.code, cause.message) if isinstance(cause, Error) else ("stopped", "the sender has failed")
+    error = submission.undecided(code, reason, "do not send a new one: look this one up, or resume it")
+    error.__cause__ = cause
+    return error

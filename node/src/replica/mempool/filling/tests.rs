@@ -1,0 +1,79 @@
+//! Tests which transactions a block takes.
+
+use crate::replica::mempool::{Limits, Mempool, Source};
+use ledger::{
+    hash::{Address, ChainId},
+    program::Action,
+    state::{Execution, State},
+    test_chain::{self, key},
+    transaction::{Operation, VerifiedTransaction},
+    units::{Amount, Height},
+    untrusted::Untrusted,
+};
+
+const CHAIN: ChainId = ChainId([0; 32]);
+
+fn sign(from: u8, nonce: u64, operation: Operation) -> VerifiedTransaction {
+    let signed = test_chain::signed(CHAIN, &key(from), nonce, 100, vec![operation]);
+    Untrusted::new(signed).verify(&CHAIN).unwrap()
+}
+
+#[test]
+fn neither_burning_fuel_nor_calling_large_programs_closes_a_block_to_others() {
+    let mut accounts = [1, 2, 3].map(|n| test_chain::alice(&key(n), 10_000));
+    (accounts[1].name, accounts[2].name) = ("bob".into(), "carol".into());
+    let genesis = test_chain::genesis("pool", &[key(9)], accounts.into());
+    let mut state = State::genesis(&genesis).unwrap();
+    for (nonce, name) in (0..).zip(["a", "b", "c"]) {
+        let methods = r#"(func (export "run")) (func (export "burn") (loop br 0))"#;
+        let data = name.repeat(if name == "c" { 1 } else { 240_000 });
+        let text = format!(r#"(module (memory (export "memory") 1) {methods} (data "{data}"))"#);
+        let code = &wat::parse_str(text).unwrap();
+        let deployment = sign(3, nonce, Action::Deploy { code }.operation(name));
+        state = Execution::run_body(&state, &[deployment]).unwrap().state;
+    }
+    let call = |name, method| {
+        Action::Call {
+            method,
+            amount: Amount(0),
+            arguments: b"",
+        }
+        .operation(name)
+    };
+    for (names, method, taken) in [(["c"; 3], "burn", 1), (["a", "a", "b"], "run", 2)] {
+        let mut pool = Mempool::new(Limits::default(), Height::GENESIS);
+        let heavy = (0..)
+            .zip(names)
+            .map(|(nonce, name)| sign(1, nonce, call(name, method)));
+        let other = sign(2, 0, call("c", "run"));
+        for transaction in heavy.chain([other.clone()]) {
+            pool.add(transaction, Source::Client, &state).unwrap();
+        }
+        let block = pool.fill(&mut Execution::new(&state), 100);
+        assert_eq!((block.len(), block.last()), (taken + 1, Some(&other)));
+    }
+}
+
+#[test]
+fn a_proposer_ends_its_block_where_the_limit_of_places_does() {
+    let accounts = vec![test_chain::alice(&key(1), 1_000_000)];
+    let mut genesis = test_chain::genesis("pool", &[key(9)], accounts);
+    for (protocol, fitting) in [(9, 40), (10, 32)] {
+        genesis.protocol_version = protocol;
+        let state = State::genesis(&genesis).unwrap();
+        let mut pool = Mempool::new(Limits::default(), Height::GENESIS);
+        for nonce in 0..40 {
+            let pay = |n| Operation::Transfer {
+                to: Address(std::array::from_fn(|at| if at == 0 { nonce } else { n })),
+                amount: Amount(1),
+            };
+            let operations = (0..64).map(pay).collect();
+            let signed = test_chain::signed(CHAIN, &key(1), nonce.into(), 100, operations);
+            let transaction = Untrusted::new(signed).verify(&CHAIN).unwrap();
+            pool.add(transaction, Source::Client, &state).unwrap();
+        }
+        let block = pool.fill(&mut Execution::new(&state), 100);
+        assert_eq!(block.len(), fitting);
+        Execution::run_body(&state, &block).unwrap();
+    }
+}

@@ -1,0 +1,126 @@
+"""Scenarios with a state that is larger than its budget of memory."""
+
+import json
+import os
+import threading
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from functools import partial
+from pathlib import Path
+from statistics import quantiles
+
+from chains import NEVER, Chain, fetch_seconds, stopped_testnet, testnet
+from meter import output, peak_and_resident_bytes, thread_seconds
+from results import Figures, Result
+from settings import Settings
+from states import by_size, timed
+
+PROOFS = 1000
+ROWS_PER_SECOND = 5000
+DROP_SECONDS = 0.1
+
+
+def option(entries: int) -> str:
+    """A budget of a twentieth of the state, but at least 64 MiB."""
+    return f"--state-memory {max(64 << 20, entries * 15)}"
+
+
+def scratch_files(pid: int) -> list[Path]:
+    return [file for file in Path(f"/proc/{pid}/fd").iterdir() if "/scratch-" in os.path.realpath(file)]
+
+
+@contextmanager
+def without_page_cache(pid: int) -> Iterator[None]:
+    """Drops the pages of a node's scratch file again and again."""
+    [path], done = scratch_files(pid), threading.Event()
+    with path.open("rb") as file:
+
+        def drop() -> None:
+            while not done.wait(DROP_SECONDS):
+                os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+        os.fdatasync(file.fileno())
+        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        (dropper := threading.Thread(target=drop)).start()
+        try:
+            yield
+        finally:
+            done.set()
+            dropper.join()
+
+
+def bytes_from_disk(pid: int) -> int:
+    return int(dict(line.split(": ") for line in Path(f"/proc/{pid}/io").read_text().splitlines())["read_bytes"])
+
+
+def cold_proofs(chain: Chain, pid: int) -> Figures:
+    """Each proves that a random key has no record, which needs its piece all the same."""
+    urls = (f"{chain.url}/v1/spaces/generated/records/{os.urandom(16).hex()}?proof=true" for _ in range(PROOFS))
+    curl = ["curl", "--silent", "--noproxy", "*", "--write-out", "%{http_code} %{time_total}\n"]
+    with without_page_cache(pid):
+        lines = output(chain.host, curl + [word for url in urls for word in ("-o", "/dev/null", url)]).splitlines()
+    assert {line.split()[0] for line in lines} == {"404"}, f"a proof has failed: {set(lines)}"
+    times = quantiles((1e3 * float(line.split()[1]) for line in lines), n=100)
+    return {"cold proof, p50, ms": times[49], "cold proof, p99, ms": times[98]}
+
+
+def cold_writes(chain: Chain, pid: int, rows: int) -> Figures:
+    with (chain.host.folder / "rows.jsonl").open("w") as file:
+        file.writelines(json.dumps({"key": os.urandom(16).hex(), "value": "v" * 48}) + "\n" for _ in range(rows))
+    # The deposits.
+    chain(f"tx transfer faucet alice {10 * rows}")
+    with without_page_cache(pid):
+        [reads], read_bytes = chain.metrics("state_scratch_reads_total"), bytes_from_disk(pid)
+        seconds = timed(lambda: chain("tx import generated rows.jsonl --from alice --label cold --yes"))
+        return {
+            "cold writes/s": rows / seconds,
+            "pieces read for each": (chain.metrics("state_scratch_reads_total")[0] - reads) / rows,
+            "KB from the disk for each": (bytes_from_disk(pid) - read_bytes) / rows / 1e3,
+        }
+
+
+def cold(settings: Settings) -> Result:
+    """one validator whose budget is a twentieth of its state: cold reads and writes, restart and join"""
+
+    def measure(entries: int) -> Figures:
+        with stopped_testnet(settings.program) as chain:
+            options = f"--validators 1 --entries {entries} --snapshot-interval {NEVER} {option(entries)}"
+            figures = {"first block, s": timed(lambda: chain.start(options))}
+            while not chain.metrics("snapshot_height")[0]:
+                time.sleep(1)
+            [pid] = chain.pids()
+            budget, scratch = chain.metrics("state_budget_bytes", "state_scratch_bytes")
+            figures |= {"budget, MB": budget / 1e6, "scratch file, MB": scratch / 1e6}
+            figures |= cold_proofs(chain, pid) | cold_writes(chain, pid, ROWS_PER_SECOND * settings.seconds)
+            figures["a snapshot after that, s"] = timed(lambda: chain("snapshot take"))
+            figures["peak memory, MB"] = peak_and_resident_bytes(pid)[0] / 1e6
+            chain("testnet kill node0")
+            restart = timed(lambda: (chain("testnet start node0"), chain("tx transfer alice bob 1")))
+            figures["restart: first transfer, s"] = restart
+            [pid] = chain.pids()
+            while "state-loader" in thread_seconds(pid):
+                time.sleep(1)
+            chain("testnet add --sync snapshot --timeout 3600")
+            fetch = fetch_seconds(chain.host.folder / "testnet/node1/node.log")
+            assert fetch, "the new node fetched no snapshot"
+            figures["join: entries/s"] = entries / fetch
+            figures["join: peak memory, MB"] = peak_and_resident_bytes(chain.pids()[-1])[0] / 1e6
+            return figures
+
+    return by_size(settings, measure, [4_000_000, 20_000_000])
+
+
+def within_budget(settings: Settings) -> Result:
+    """transfers on one validator, if only the accounts in use fit the budget and if the whole state does"""
+    entries = settings.large_state(1_000_000)
+
+    def measure(budget: str) -> Figures:
+        with testnet(settings.program, f"--validators 1 --entries {entries} {budget}") as chain:
+            chain.await_snapshot()
+            rate = chain.load(settings.program, settings.seconds, f"--accounts {settings.accounts}").rate
+            return {"transfers/s": rate, "peak memory, MB": peak_and_resident_bytes(chain.pids()[0])[0] / 1e6}
+
+    result = settings.compare({"with a budget": partial(measure, option(entries)), "without": partial(measure, "")}, 3)
+    result.options += f" --accounts {settings.accounts}"
+    return result

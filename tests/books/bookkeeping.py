@@ -1,0 +1,59 @@
+"""What the tests of statements, lists and the mirror share: a testnet, and lists with known sums."""
+
+import csv
+import hashlib
+import io
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from typing import Any
+
+from program import Program, eventually
+from scene import Scene
+
+Payments = list[tuple[str, int]]
+
+
+def address(name: object) -> str:
+    return hashlib.sha256(str(name).encode()).hexdigest()
+
+
+def payments(stem: str, count: int) -> Payments:
+    """Each fifth row pays the account of the row before it again."""
+    return [(address((stem, row - (row % 5 == 4))), 1 + row % 7) for row in range(count)]
+
+
+def sums(rows: Payments) -> dict[str, int]:
+    total: Counter[str] = Counter()
+    for to, amount in rows:
+        total[to] += amount
+    return dict(total)
+
+
+def start_testnet(program: Program, options: str = "") -> None:
+    program(f"testnet --detach --base-port {program.reserve_ports()} {options}")
+
+
+class Books(Scene):
+    def save(self, name: str, rows: Iterable[Sequence[Any]], header: str = "to,amount") -> str:
+        text = io.StringIO()
+        csv.writer(text).writerows([header.split(","), *rows])
+        (self.program.folder / name).write_text(text.getvalue())
+        return name
+
+    def balances(self, options: str = "") -> dict[str, int]:
+        return {one["address"]: one["balance"] for one in self.program(f"query accounts {options}")["accounts"]}
+
+    def assert_paid(self, rows: Payments, options: str = "") -> None:
+        def agree() -> bool:
+            found = self.balances(options)
+            return all(found.get(to, 0) >= total for to, total in sums(rows).items())
+
+        eventually("a node has all payments", agree)
+        found = self.balances(options)
+        self.assertEqual({to: found.get(to) for to in sums(rows)}, sums(rows))
+
+    def address_of(self, name: str) -> str:
+        return str(self.program(f"keys show {name}")["address"])
+
+    def mirror(self, arguments: str, exit_code: int = 0) -> Any:
+        return self.program(f"mirror {arguments} --once", exit_code)

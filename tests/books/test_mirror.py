@@ -1,0 +1,184 @@
+"""A mirror equals the chain or says what it lacks, and `mirror verify` names each changed row."""
+
+import json
+import sqlite3
+from contextlib import closing
+from datetime import datetime, timezone
+
+from bookkeeping import Books, address, payments, start_testnet
+from program import eventually, example, stop
+
+LARGE = 2**63 + 5
+EDITS = [
+    ("UPDATE accounts SET balance = 7 WHERE balance = 1000000", "accounts", "edited"),
+    ("UPDATE accounts SET balance = -7 WHERE balance = 1000000", "accounts", "edited"),
+    ("DELETE FROM records WHERE key = 'berlin'", "records", "missing"),
+    (f"INSERT INTO accounts VALUES ('{address('ghost')}', 5, 0, 0, 0)", "accounts", "added"),
+    ("UPDATE movements SET amount = 2 WHERE kind = 'deposit'", "movements", "edited"),
+    ("DELETE FROM blocks WHERE height = 2", "blocks", "missing"),
+    ("UPDATE transactions SET sender = id WHERE role = 'user'", "transactions", "edited"),
+    ("ALTER TABLE events DROP COLUMN json; ALTER TABLE events ADD json jsonb", "events", "edited"),
+    ("DELETE FROM events", "events", "missing"),
+    ("INSERT INTO movements (height, tx_index, number, kind) VALUES (99999, 0, 0, 'fee')", "movements", "added"),
+]
+
+
+class Contents(Books):
+    """PostgreSQL runs these tests, too."""
+
+    @classmethod
+    def prepare(cls):
+        program = cls.program
+        (program.folder / "large.csv").write_text(f"address,balance\n{address('whale')},{LARGE}\n")
+        (program.folder / "binary").write_bytes(b"\xff\0")
+        start_testnet(program, "--validators 1 --accounts-file large.csv")
+        program("tx space create cities")
+        program("""tx put cities berlin '{"river": "Spree"}'""")
+        program("""tx put cities "'); DROP TABLE records; --" 'no JSON'""")
+        program("tx put cities binary --value-file binary")
+        program("tx put cities gone soon")
+        program.write("zero.json", [{"kind": "put", "space": "cities", "key_hex": "00ff", "value": '"\\u0000"'}])
+        program("tx batch zero.json")
+        program(f"program deploy counter {example('counter')}")
+        program("""program call counter add '{"by": 2}'""")
+
+    def database(self, name):
+        return f"{name}.sqlite"
+
+    def sql(self, database, statement):
+        with closing(sqlite3.connect(self.program.folder / database)) as connection, connection:
+            return [row for one in statement.split("; ") for row in connection.execute(one)]
+
+    def test_the_tables_have_the_chain_and_follow_it_after_a_kill(self):
+        database = self.database("contents")
+        running = self.program.spawn(f"mirror {database}")
+        running.stdout.readline()
+        running.kill()
+        self.program("tx delete cities gone")
+        self.assert_has(self.mirror(database), complete=True, gaps=[])
+        largest = self.sql(database, "SELECT address, balance FROM accounts ORDER BY balance DESC LIMIT 1")
+        self.assertEqual([(holder, int(balance)) for holder, balance in largest], [(address("whale"), LARGE)])
+        records = self.sql(database, "SELECT key, json ->> 'river' FROM records WHERE space = 'cities'")
+        keys = ["'); DROP TABLE records; --", "binary", "\ufffd\ufffd"]
+        self.assertEqual(dict(records), {"berlin": "Spree"} | dict.fromkeys(keys))
+        calls = self.sql(database, "SELECT space, key, CAST(json ->> 'by' AS int) FROM operations WHERE kind = 'call'")
+        self.assertEqual(calls, [("counter", "add", 2)])
+        self.assertEqual(self.sql(database, "SELECT program FROM events"), [("counter",)])
+        self.assert_has(self.program(f"mirror verify {database}"), ok=True, complete=True)
+
+    def test_each_changed_row_is_named(self):
+        for number, (statement, table, difference) in enumerate(EDITS):
+            with self.subTest(statement):
+                database = self.database(f"edited{number}")
+                self.mirror(database)
+                self.sql(database, statement)
+                verdict = self.program(f"mirror verify {database}", 4)
+                self.assertIs(verdict["ok"], False)
+                named = {(one["table"], one["difference"]) for one in verdict["differences"]}
+                self.assertEqual(named, {(table, difference)})
+                if table in ("accounts", "records"):
+                    self.assertEqual(self.mirror(database, 4)["error"]["code"], "verification_failed")
+
+    def test_a_second_mirror_does_not_write_into_the_same_tables(self):
+        database = self.database("twice")
+        first = self.program.spawn(f"mirror {database}")
+        first.stdout.readline()
+        both = [first, self.program.spawn(f"mirror {database}")]
+        ended = eventually("one has ended", lambda: next((one for one in both if one.poll() is not None), None))
+        self.assertEqual(json.loads(ended.stdout.readlines()[-1])["error"]["code"], "already_running")
+        self.assert_has(self.program(f"mirror verify {database}"), ok=True)
+
+
+class Years(Books):
+    @classmethod
+    def prepare(cls):
+        start_testnet(cls.program, "--validators 1 --protocol 5 --snapshot-interval 10")
+
+    def back_up(self, height, is_whole=lambda: True):
+        backup = self.program.spawn("backup backups")
+        eventually("the backup has the block", lambda: self.program("backup verify backups")["to"] >= height)
+        eventually("it has the older blocks", is_whole)
+        stop(backup)
+
+    def test_through_an_upgrade_pruning_and_a_restore(self):
+        program, early, late = self.program, payments("early", 70), payments("late", 5)
+        self.mirror("whole.sqlite")
+        program(f"tx pay {self.save('early.csv', early)} --label early")
+        self.assert_has(program("query statement alice"), complete=True, opening=1_000_000)
+        program("snapshot take")
+        then = datetime.now(timezone.utc).isoformat(timespec="milliseconds")
+        program("tx upgrade")
+        program("tx fees --per-kib 3 --collector dave")
+        self.mirror("whole.sqlite")
+        self.mirror("stale.sqlite")
+        for _ in range(30):
+            height = program("tx transfer carol bob 1")["height"]
+        self.back_up(height, lambda: program("backup verify backups")["blocks_from"] == 1)
+        program("testnet down")
+        program("testnet --detach --keep-blocks 16")
+        for count in range(30):
+            height = program("tx transfer carol bob 1")["height"]
+            if count % 6 == 5:
+                self.back_up(height)
+        stale = self.program("mirror verify stale.sqlite")["height"]
+        eventually("the node prunes", lambda: program.status("testnet/node0")["earliest_block"] > stale + 1)
+
+        pruned = program("query statement carol")
+        self.assert_has(pruned, complete=False, opening=1_000_000, closing=1_000_000 - 120)
+        self.assertEqual(pruned["unexplained"], -120 + len(pruned["lines"]))
+        earliest = program.status("testnet/node0")["earliest_block"]
+        self.assertIsNotNone(program(f"query statement carol --since {earliest}")["closing"])
+        self.assert_fails(f"query statement carol --since {then}", 3, "pruned")
+        recent = program(f"query statement carol --since {height}")
+        self.assert_has(recent, complete=True, opening=1_000_000 - 118)
+        for database in ("pruned.sqlite", "stale.sqlite"):
+            self.assertEqual(self.mirror(database)["gaps"][0]["lacks"], "blocks")
+            self.assert_has(program(f"mirror verify {database}"), ok=True, complete=False)
+        self.assert_has(self.mirror("whole.sqlite --from backups"), complete=True)
+        verdict = program("mirror verify whole.sqlite")
+        self.assert_has(verdict, ok=True, complete=False, gaps=[])
+        self.assertEqual(verdict["unchecked"][0]["from"], 1)
+        self.assert_has(program("mirror verify whole.sqlite --from backups"), ok=True, complete=True)
+
+        program("snapshot export latest state.tintype")
+        self.assertEqual(self.mirror("archive.sqlite --from state.tintype")["gaps"][0]["from"], 1)
+        program("testnet down")
+        self.assert_has(program("mirror verify archive.sqlite --from state.tintype"), ok=True)
+        self.restore(f"backups --to-height {height - 5}", "earlier")
+        self.assertEqual(self.mirror("whole.sqlite --dir earlier", 4)["error"]["code"], "chain_went_back")
+        self.restore("testnet backups", "restored")
+        self.assert_has(program("tx pay early.csv --label early --dir restored --key testnet/keys/alice"), done=0)
+        program(f"tx pay {self.save('late.csv', late)} --label late --dir restored --key testnet/keys/alice")
+        self.assert_paid(early + late, "--dir restored")
+        self.assert_has(self.mirror("whole.sqlite --dir restored"), complete=True)
+        self.assert_has(program("mirror verify whole.sqlite --dir restored"), ok=True, gaps=[])
+        with closing(sqlite3.connect(program.folder / "whole.sqlite")) as sql:
+            fees = sql.execute("SELECT sum(amount) FROM movements WHERE kind = 'fee'").fetchone()
+        self.assertEqual(fees, (self.balances("--dir restored")[self.address_of("dave")] - 1_000_000,))
+        restored = program(f"query statement {early[0][0]} --dir restored")
+        self.assert_has(restored, complete=False, closing=1)
+        self.assertEqual([line["amount"] for line in restored["lines"]], [1])
+
+        taken = program("snapshot take --local --dir restored")["height"]
+        program(f"snapshot export {taken} second.tintype --dir restored")
+        second = "second.tintype --genesis restored/genesis.json"
+        self.restore(f"{second} --in-flight drop", "third")
+        self.assertEqual(self.mirror("archive.sqlite --dir third", 4)["error"]["code"], "other_chain")
+        self.mirror(f"archive.sqlite --from {second}")
+        self.mirror("archive.sqlite --dir third")
+        self.assert_has(program("mirror verify archive.sqlite --dir third"), ok=True)
+
+
+class Outage(Books):
+    @classmethod
+    def prepare(cls):
+        start_testnet(cls.program, "--validators 1")
+
+    def test_a_mirror_waits_for_the_node_that_has_the_old_blocks(self):
+        self.program("snapshot take")
+        self.program("testnet add --sync snapshot")
+        self.program("testnet stop node0")
+        mirror = self.program.spawn("mirror ledger.sqlite", "mirror.log")
+        eventually("it waits", lambda: "to come back" in (self.program.folder / "mirror.log").read_text())
+        self.program("testnet start node0")
+        self.assertEqual(json.loads(mirror.stdout.readline())["kind"], "blocks")

@@ -1,0 +1,95 @@
+"""Every job works on a state that is larger than its budget, and gives what it gives without one."""
+
+import re
+import unittest
+from pathlib import Path
+
+from program import binary, eventually, request, sandbox
+from scene import Scene
+
+# They take about 3 MB.
+ENTRIES, BUDGET = 10_000, "--state-memory 1MB"
+
+
+def metric(program, node, name):
+    return float(re.search(rf"(?m)^tintype_state_{name} (\S+)$", request(f"{program.url(node)}/metrics")[1])[1])
+
+
+class LargerThanMemory(Scene):
+    @classmethod
+    def prepare(cls):
+        program = cls.program
+        program(f"testnet --detach --validators 1 --entries {ENTRIES} {BUDGET} --base-port {program.reserve_ports()}")
+        program("testnet add roomy --sync blocks --state-memory 1GB")
+        cls.first = program("snapshot take")["height"]
+        cls.records = {f"key{number:03}": f"value{number}" for number in range(150)}
+        program.write("rows.json", [{"key": key, "value": value} for key, value in cls.records.items()])
+        program("tx import generated rows.json --label rows --from alice --yes")
+        cls.second = program("snapshot take")["height"]
+
+    def assert_within_budget(self, node):
+        self.assertGreater(metric(self.program, node, "scratch_bytes"), 2_000_000)
+        self.assertLess(metric(self.program, node, "cache_bytes"), 1_000_000)
+        self.assertEqual(metric(self.program, node, "pieces_borrowed_total"), 0)
+
+    def test_a_node_answers_like_one_without_a_budget(self):
+        at = f"--height {self.second}"
+        for line in (
+            f"query record generated key007 {at}",
+            f"query space generated --limit 300 {at}",
+            f"query space generated --reverse --limit 10 {at}",
+            f"query space generated --from-key 8 --limit 10 {at}",
+            f"query space generated --prefix key01 {at}",
+            f"snapshot diff {self.first} {self.second}",
+        ):
+            with self.subTest(line):
+                small, roomy = (self.program(f"{line} --node {node}") for node in ("node0", "roomy"))
+                self.assertEqual(small | {"node": None}, roomy | {"node": None})
+        manifests = {self.program(f"snapshot show {self.second} --node {n}")["manifest"] for n in ("node0", "roomy")}
+        self.assertEqual(len(manifests), 1)
+        self.assert_within_budget("testnet/node0")
+        self.assertEqual(metric(self.program, "testnet/roomy", "scratch_writes_total"), 0)
+
+    def test_nodes_join_follow_a_space_and_start_again(self):
+        for node, options in (("joined", "--sync snapshot"), ("follower", "--space generated")):
+            self.program(f"testnet add {node} {options} {BUDGET}")
+            for _ in range(2):
+                self.assertEqual(self.query(f"record generated key007 --node {node}", "testnet")["value"], "value7")
+                self.assert_within_budget(f"testnet/{node}")
+                self.program(f"testnet kill {node}")
+                self.program(f"testnet start {node}")
+                eventually("it serves", lambda node=node: self.program(f"query space generated --node {node}"))
+
+    def test_commands_restore_verify_and_mirror(self):
+        self.program(f"snapshot export {self.second} archive {BUDGET}")
+        self.restore(f"archive {BUDGET}", "restored")
+        self.assertEqual(self.query("record generated key149", "restored")["value"], "value149")
+        self.assert_within_budget("restored/node0")
+        self.assert_has(self.program(f"verify ledger --node node0 {BUDGET}"), ok=True)
+        self.program(f"mirror ledger.sqlite --once {BUDGET}")
+        self.assert_has(self.program(f"mirror verify ledger.sqlite {BUDGET}"), ok=True, complete=True)
+
+    def test_a_command_without_a_scratch_file_says_so(self):
+        self.program(f"snapshot export {self.second} other")
+        self.program.env["TMPDIR"] = "missing"
+        self.addCleanup(self.program.env.pop, "TMPDIR")
+        for line in ("verify ledger --node node0", "mirror none.sqlite --once --from other"):
+            error = self.program(f"{line} {BUDGET}", 1)["error"]
+            self.assertEqual(error["code"], "disk_error")
+            self.assertIn("scratch file in missing", error["message"])
+            self.program(line)
+
+
+class FailingDisk(unittest.TestCase):
+    def test_a_damaged_scratch_file_ends_the_node_and_loses_nothing(self):
+        with sandbox(binary()) as program:
+            program(f"testnet --detach --validators 1 --entries {ENTRIES} {BUDGET}")
+            before = program("query space generated --limit 1000")["records"]
+            files = Path(f"/proc/{program.read('testnet/node0/run.json')['pid']}/fd").iterdir()
+            [scratch] = [file for file in files if "/scratch-" in str(file.resolve())]
+            with scratch.open("r+b") as file:
+                file.write(bytes(scratch.stat().st_size))
+            self.assertNotEqual(program.run("query space generated --all")[0], 0)
+            self.assertIn("scratch file", (program.folder / "testnet/node0/node.log").read_text())
+            eventually("it starts again", lambda: program("testnet start node0"))
+            self.assertEqual(program("query space generated --limit 1000")["records"], before)
