@@ -112,8 +112,12 @@ pub const OLDEST: u32 = RULES[0].version;
 pub const NEWEST: u32 = RULES[RULES.len() - 1].version;
 
 /// From version 10 on, a block takes no further transaction of a user once it has read this many
-/// places of its parent's state. A validator may have to take each from disk, and must vote in time.
+/// places of a large state. A validator may have to take each from disk, and must vote in time.
 pub const BLOCK_PLACES_MAX: usize = 2048;
+/// A state is large from this many entries or bytes on. A smaller one takes no more reads as a
+/// whole, and the limit would cost it a third of its rate.
+pub const LARGE_STATE_ENTRIES: u64 = 100_000;
+pub const LARGE_STATE_BYTES: u64 = 16 << 20;
 
 /// The bytes of a value that one `entry_deposit` pays for.
 const DEPOSIT_UNIT_BYTES: usize = 1024;

@@ -4,7 +4,7 @@ import json
 import os
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
@@ -14,7 +14,7 @@ from chains import NEVER, Chain, fetch_seconds, stopped_testnet, testnet
 from meter import output, peak_and_resident_bytes, thread_seconds
 from results import Figures, Result
 from settings import Settings
-from states import by_size, timed
+from states import by_size, crate_bench, peer_bench, timed
 
 PROOFS = 1000
 ROWS_PER_SECOND = 5000
@@ -80,6 +80,19 @@ def cold_writes(chain: Chain, pid: int, rows: int) -> Figures:
         }
 
 
+def await_key_order(pid: int) -> None:
+    """Returns when the thread that saves the keys of a snapshot has been idle for some seconds."""
+    before = None
+    while before != (before := thread_seconds(pid)["key-order"]):
+        time.sleep(3)
+
+
+def latest_ten_ms(chain: Chain) -> float:
+    url = f"{chain.url}/v1/spaces/generated/range?reverse=true&limit=10&proof=true"
+    curl = ["curl", "--fail", "--silent", "--noproxy", "*", "--write-out", "%{time_total}", "-o", "/dev/null", url]
+    return 1e3 * float(output(chain.host, curl))
+
+
 def cold(settings: Settings) -> Result:
     """one validator whose budget is a twentieth of its state: cold reads and writes, restart and join"""
 
@@ -95,9 +108,11 @@ def cold(settings: Settings) -> Result:
             figures |= cold_proofs(chain, pid) | cold_writes(chain, pid, ROWS_PER_SECOND * settings.seconds)
             figures["a snapshot after that, s"] = timed(lambda: chain("snapshot take"))
             figures["peak memory, MB"] = peak_and_resident_bytes(pid)[0] / 1e6
+            await_key_order(pid)
             chain("testnet kill node0")
             restart = timed(lambda: (chain("testnet start node0"), chain("tx transfer alice bob 1")))
             figures["restart: first transfer, s"] = restart
+            figures["restart: the latest ten, ms"] = latest_ten_ms(chain)
             [pid] = chain.pids()
             while "state-loader" in thread_seconds(pid):
                 time.sleep(1)
@@ -109,6 +124,21 @@ def cold(settings: Settings) -> Result:
             return figures
 
     return by_size(settings, measure, [4_000_000, 20_000_000])
+
+
+def nomt(settings: Settings) -> Result:
+    """cold updates of the state tree with 64 MiB of cache, beside those of the crate `nomt`"""
+    entries = settings.large_state(4_000_000)
+
+    def measure(run: Callable[[], dict[str, Figures]]) -> Figures:
+        cases = run()
+        return {
+            "cold updates/s": cases["cold"]["updates_per_second"],
+            "KB from the disk for each": cases["read"]["bytes_per_update"] / 1e3,
+        }
+
+    ours, theirs = partial(crate_bench, "ledger", "tree", entries, CASE="cold"), partial(peer_bench, "nomt", entries)
+    return settings.compare({"Tintype": partial(measure, ours), "`nomt`": partial(measure, theirs)}, runs=3)
 
 
 def within_budget(settings: Settings) -> Result:

@@ -14,7 +14,7 @@ from speed import SETTLE_SECONDS
 
 # A stack counts for the first part of which a frame has one of the words.
 PARTS = {
-    "checking signatures": ("ed25519", "curve25519", "verify_batch"),
+    "checking signatures": ("ed25519", "curve25519", "verify_sources", "verify_with"),
     "the state: execution, tree, hashing": ("ledger_core::state",),
     "snapshots": ("snapshot::", "zstd", "ZSTD"),
     "index": ("sled", "store::index"),

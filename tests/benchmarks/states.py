@@ -18,18 +18,10 @@ from settings import Settings
 
 SIZES = [10_000, 100_000, 1_000_000, 10_000_000]
 REPLAYED_TRANSFERS = 200_000
-# A package outside the workspace, so that no other build needs `jmt`.
-JMT_MANIFEST = f"""
-workspace = {{}}
-package = {{ name = "jmt-bench", edition = "2024" }}
-bin = [{{ name = "jmt-bench", path = {json.dumps(str(ROOT / "ledger/benches/tree/jmt.rs"))} }}]
-profile.release.overflow-checks = true
-
-[dependencies]
-anyhow = "1"
-jmt = {{ version = "=0.12.0", default-features = false, features = ["std", "sha2"] }}
-sha2 = "0.11"
-"""
+PEERS = {
+    "jmt": 'jmt = { version = "=0.12.0", default-features = false, features = ["std", "sha2"] }',
+    "nomt": 'nomt = "=1.0.5"\ntempfile = "3"',
+}
 
 
 def by_size(
@@ -118,6 +110,24 @@ def crate_bench(crate: str, name: str, entries: int, **variables: str) -> dict[s
     return cargo(entries, "bench", "--locked", "-p", f"tintype-{crate}", "--bench", name, **variables)
 
 
+def peer_bench(name: str, entries: int) -> dict[str, Figures]:
+    """Runs the benchmark of another tree. Its package is outside the workspace, so no other build needs it."""
+    manifest, source = TARGET / name / "Cargo.toml", json.dumps(str(ROOT / f"ledger/benches/tree/{name}.rs"))
+    manifest.parent.mkdir(parents=True, exist_ok=True)
+    manifest.write_text(f"""
+workspace = {{}}
+package = {{ name = "{name}-bench", edition = "2024" }}
+bin = [{{ name = "{name}-bench", path = {source} }}]
+profile.release.overflow-checks = true
+
+[dependencies]
+anyhow = "1"
+sha2 = "0.11"
+{PEERS[name]}
+""")
+    return cargo(entries, "run", "--release", "--manifest-path", manifest)
+
+
 def tree(settings: Settings) -> Result:
     """updates of the state tree"""
     kinds = {"held": "snapshot kept", "roots8": "8 states kept"}
@@ -135,13 +145,10 @@ def tree(settings: Settings) -> Result:
 
 def jmt(settings: Settings) -> Result:
     """the state tree beside that of the crate `jmt`"""
-    manifest = TARGET / "jmt/Cargo.toml"
-    manifest.parent.mkdir(parents=True, exist_ok=True)
-    manifest.write_text(JMT_MANIFEST)
 
     def measure(entries: int) -> Figures:
         ours = crate_bench("ledger", "tree", entries, CASE="held")["held"]["updates_per_second"]
-        theirs = cargo(entries, "run", "--release", "--manifest-path", manifest)["held"]["updates_per_second"]
+        theirs = peer_bench("jmt", entries)["held"]["updates_per_second"]
         return {"Tintype, updates/s": ours, "`jmt`, updates/s": theirs, "times as fast as `jmt`": ours / theirs}
 
     return by_size(settings, measure, SIZES[:-1])

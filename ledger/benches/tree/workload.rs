@@ -4,6 +4,8 @@
 use sha2::{Digest, Sha256};
 
 pub type Value = [u8; 48];
+/// What a tree may cache while it is measured with cold keys.
+pub const COLD_CACHE_MIB: usize = 64;
 /// The number of batches from one snapshot to the next. With more of them, the tree would share less and less with the snapshot,
 /// and batches would become cheaper.
 pub const SNAPSHOT_BATCHES: usize = 60;

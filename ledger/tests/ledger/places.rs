@@ -2,8 +2,9 @@
 
 use crate::samples::{CHAIN, key};
 use ledger::{
+    genesis::Generated,
     hash::Address,
-    protocol::BLOCK_PLACES_MAX,
+    protocol::{BLOCK_PLACES_MAX, LARGE_STATE_ENTRIES},
     state::{Execution, InvalidBlock, State},
     test_chain,
     transaction::{Operation, VerifiedTransaction},
@@ -12,9 +13,14 @@ use ledger::{
 };
 
 fn state(protocol: u32) -> State {
+    state_with(protocol, LARGE_STATE_ENTRIES)
+}
+
+fn state_with(protocol: u32, records: u64) -> State {
     let accounts = vec![test_chain::alice(&key(20), 1_000_000)];
     let mut genesis = test_chain::genesis("places", &[key(1)], accounts);
     genesis.protocol_version = protocol;
+    genesis.generated = Some(Generated::of(records));
     State::genesis(&genesis).unwrap()
 }
 
@@ -48,6 +54,19 @@ fn a_block_takes_no_transaction_after_its_last_place_even_if_those_before_failed
         let refused = Execution::run_body(&state(10), &all).err();
         assert_eq!(refused, all.last().map(|t| InvalidBlock::NoFuel(t.id())));
         Execution::run_body(&state(9), &all).unwrap();
+    }
+}
+
+#[test]
+fn the_limit_begins_with_the_entries_of_a_large_state() {
+    let others = state_with(10, 1).tree().totals().entries - 1;
+    let all = payments(0..BLOCK_PLACES_MAX, false);
+    for (entries, is_valid) in [
+        (LARGE_STATE_ENTRIES - 1, true),
+        (LARGE_STATE_ENTRIES, false),
+    ] {
+        let state = state_with(10, entries - others);
+        assert_eq!(Execution::run_body(&state, &all).is_ok(), is_valid);
     }
 }
 

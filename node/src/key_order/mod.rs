@@ -29,7 +29,7 @@ use std::{
     sync::{
         Arc, Mutex, MutexGuard, PoisonError,
         atomic::{AtomicBool, Ordering::Relaxed},
-        mpsc::{RecvTimeoutError, channel},
+        mpsc::{RecvTimeoutError, TryRecvError, channel},
     },
     time::Duration,
 };
@@ -64,6 +64,17 @@ struct AskedSpace {
     keys: Mutex<(SpaceKeys, Hash)>,
     /// Whether a request has given up, and its work goes on.
     is_late: Mutex<bool>,
+    /// Whether a request has come since the last snapshot.
+    is_in_use: AtomicBool,
+}
+
+/// Marks the end of a request's work, also if a damaged old snapshot unwinds it.
+struct Sorting(Arc<AskedSpace>);
+
+impl Drop for Sorting {
+    fn drop(&mut self) {
+        *lock(&self.0.is_late) = false;
+    }
 }
 
 impl KeyOrders {
@@ -99,6 +110,7 @@ impl KeyOrders {
 
     /// Saves the keys of the large spaces of a snapshot's state. Only one thread may call this.
     pub fn save(&self, snapshot: &Tree) -> io::Result<()> {
+        self.forget_unused();
         let (mut saved, mut result) = (BTreeMap::new(), Ok(()));
         for (space, records) in self.spaces_to_save(snapshot) {
             let before = lock(&self.saved).get(&space).cloned();
@@ -147,6 +159,7 @@ impl KeyOrders {
         limit: usize,
     ) -> io::Result<Option<Vec<Vec<u8>>>> {
         let asked = self.asked(space);
+        asked.is_in_use.store(true, Relaxed);
         if records.totals().memory_bytes() < LARGE_SPACE_BYTES {
             return self.find(&asked, (space, records), range, limit).map(Some);
         }
@@ -156,13 +169,17 @@ impl KeyOrders {
         let (sender, answer) = channel();
         let (orders, own, range) = (Arc::clone(self), Arc::clone(&asked), range.clone());
         tasks::spawn_thread("key-order", move || {
-            let _ = sender.send(orders.find(&own, (space, records), &range, limit));
-            *lock(&own.is_late) = false;
+            // The sender ends first, so a request that sees no end can rely on `Sorting`.
+            let (own, sender) = (Sorting(own), sender);
+            let _ = sender.send(orders.find(&own.0, (space, records), &range, limit));
         })?;
         let found = answer.recv_timeout(WAIT).or_else(|error| {
             // With this lock, the thread cannot end between the last look and the mark.
             let mut is_late = lock(&asked.is_late);
-            let found = answer.try_recv().map_err(|_| error);
+            let found = answer.try_recv().map_err(|now| match now {
+                TryRecvError::Empty => error,
+                TryRecvError::Disconnected => RecvTimeoutError::Disconnected,
+            });
             *is_late |= matches!(found, Err(RecvTimeoutError::Timeout));
             found
         });
@@ -214,6 +231,17 @@ impl KeyOrders {
         }
         all.insert(space, Arc::clone(&asked));
         asked
+    }
+
+    /// The records of an old request would become a second copy of their space.
+    fn forget_unused(&self) {
+        let mut all = lock(&self.asked);
+        let unused = all.iter().filter(|(_, asked)| {
+            !asked.is_in_use.swap(false, Relaxed) && Arc::strong_count(asked) == 1
+        });
+        let unused: Vec<SpaceId> = unused.map(|(space, _)| *space).collect();
+        let _forgotten = Vec::from_iter(unused.iter().map(|space| all.remove(space)));
+        drop(all);
     }
 
     fn spaces_to_save(&self, snapshot: &Tree) -> Vec<(SpaceId, Tree)> {

@@ -41,25 +41,24 @@ impl Numbers {
 }
 
 impl Version {
-    fn set(&mut self, key: Vec<u8>, exists: bool) {
+    fn put(&mut self, key: Vec<u8>, value: Option<&[u8]>) {
         let name = Key::Record {
             space: "log".into(),
             key: key.clone(),
         };
         let (place, encoded) = (name.place(), name.encode());
-        let put = Op::Put {
+        let op = value.map_or(Op::Remove, |value| Op::Put {
             key: &encoded,
-            value: b"v",
-        };
-        let op = if exists { put } else { Op::Remove };
+            value,
+        });
         self.tree.apply(&[Change { place, op }]).unwrap();
         self.keys.remove(&key);
-        self.keys.extend(exists.then_some(key));
+        self.keys.extend(value.map(|_| key));
     }
 
     fn with_keys(count: u16) -> Self {
         let mut version = Self::default();
-        (0..count).for_each(|n| version.set(n.to_be_bytes().into(), true));
+        (0..count).for_each(|n| version.put(n.to_be_bytes().into(), Some(b"v")));
         version
     }
 
@@ -94,7 +93,7 @@ fn each_version_gives_what_a_filter_over_all_keys_gives() {
         for _ in 0..60 {
             let mut next = versions.last().unwrap().clone();
             for _ in 0..random.below(80) {
-                next.set(random.key(4), random.below(3) > 0);
+                next.put(random.key(4), (random.below(3) > 0).then_some(b"v"));
             }
             let event = random.below(10);
             if event < 4 {
@@ -160,23 +159,14 @@ fn no_damaged_or_missing_byte_changes_an_answer() {
 fn a_request_does_not_wait_for_a_sorting_that_another_one_gave_up_on() {
     let dir = tempfile::tempdir().unwrap();
     let mut version = Version::default();
-    let (value, name) = (
-        vec![0; 64 << 20],
-        Key::Record {
-            space: "log".into(),
-            key: vec![7],
-        },
-    );
-    let (place, key) = (name.place(), &name.encode());
-    let op = Op::Put { key, value: &value };
-    version.tree.apply(&[Change { place, op }]).unwrap();
+    (0..1024_u16).for_each(|n| version.put(n.to_be_bytes().into(), Some(&[0; 1 << 16])));
     let (orders, space) = (open(dir.path(), &version, 1 << 40), SpaceId::of("log"));
-    let ask = || orders.first((space, version.tree.clone()), &KeyRange::default(), 9);
+    let ask = || orders.first((space, version.tree.clone()), &KeyRange::default(), 1);
     let asked = orders.asked(space);
     let sorting = lock(&asked.keys);
     assert_eq!([ask().unwrap(), ask().unwrap()], [None, None]);
     assert_eq!(Arc::strong_count(&asked), 3, "one thread waits");
     drop(sorting);
     let found = std::iter::repeat_with(|| ask().unwrap()).flatten().next();
-    assert_eq!(found, Some(vec![vec![7]]));
+    assert_eq!(found, Some(vec![vec![0, 0]]));
 }

@@ -10,11 +10,11 @@ use ledger::{
     certificate::BlockProposal,
     hash::{Address, BlockHash, TxId},
     meaning::Role,
-    program::receipt::PAGES_BYTES_MAX,
+    program::receipt::{PAGES_BYTES_MAX, PAGES_MAX},
     sorting,
     state::ExecutedBlock,
     transaction::VerifiedTransaction,
-    units::Round,
+    units::{Round, TimestampMs},
     validators::VALIDATORS_MAX,
 };
 use std::{
@@ -26,6 +26,9 @@ use std::{
 /// Blocks that a replica keeps for each round. A byzantine proposer can fill only its own rounds, so it does not displace others. The
 /// consensus library keeps the same number, and also limits the rounds.
 const BLOCKS_PER_ROUND_MAX: usize = 2;
+/// About as many receipts of simple calls fill a page. If a block lacks more transactions than that
+/// explains, executing it would probably be in vain.
+const PAGE_RECEIPTS: usize = 400;
 
 /// The blocks proposed at the current height.
 #[derive(Debug, Default)]
@@ -55,6 +58,8 @@ pub enum Validity {
 struct CompleteBlock {
     block: Arc<Block>,
     validity: Validity,
+    /// The result of its body, if this node executed that to get the receipts.
+    executed_body: Option<ExecutedBlock>,
     /// Proposals of the block that consensus does not know to be valid or invalid yet.
     awaiting_validation: Proposals,
     /// Whether the block is withheld until the time in its header. A timer runs until then.
@@ -87,6 +92,8 @@ pub(super) struct IncompleteBlock {
     missing: HashSet<TxId>,
     /// Whether the transactions are larger than a block may be. Then no more of them are fetched.
     too_large: bool,
+    /// Whether this node has executed the block to get its receipts.
+    was_executed: bool,
 }
 
 impl IncompleteBlock {
@@ -113,6 +120,14 @@ impl IncompleteBlock {
             have: found,
             missing,
             too_large: false,
+            was_executed: false,
+        }
+    }
+
+    fn add(&mut self, bodies: &[VerifiedTransaction]) {
+        for body in bodies.iter().filter(|t| self.missing.remove(&t.id())) {
+            self.have_bytes += body.encoded_bytes();
+            self.have.insert(body.id(), body.clone());
         }
     }
 
@@ -192,6 +207,7 @@ impl Candidates {
         self.complete.entry(hash).or_insert(CompleteBlock {
             block,
             validity: Validity::Unknown,
+            executed_body: None,
             awaiting_validation,
             withheld: false,
             positions: OnceCell::new(),
@@ -348,13 +364,50 @@ impl Candidates {
         let mut grown = Vec::new();
         for (hash, incomplete) in self.incomplete.iter_mut().filter(|(_, i)| !i.too_large) {
             let before = incomplete.have_bytes;
-            for body in bodies.iter().filter(|t| incomplete.missing.remove(&t.id())) {
-                incomplete.have_bytes += body.encoded_bytes();
-                incomplete.have.insert(body.id(), body.clone());
-            }
+            incomplete.add(bodies);
             grown.extend((incomplete.have_bytes > before).then_some(*hash));
         }
         grown
+    }
+
+    /// The time and the transactions of a block that seems to lack only its receipts, if `is_due`
+    /// accepts a proposal of it at that time. Each block is returned once.
+    pub(super) fn take_body_without_receipts(
+        &mut self,
+        hash: &BlockHash,
+        is_due: impl Fn(&BlockProposal, TimestampMs) -> bool,
+    ) -> Option<(TimestampMs, Vec<VerifiedTransaction>)> {
+        let block = self.incomplete.get_mut(hash).filter(|b| !b.was_executed)?;
+        let (time, missing) = (block.compact.header.time, block.missing.len());
+        let calls = || block.have.values().filter(|t| t.uses_programs()).count();
+        let seems_so =
+            (1..=PAGES_MAX).contains(&missing) && missing <= calls().div_ceil(PAGE_RECEIPTS);
+        if !seems_so || !block.proposals.values().any(|p| is_due(&p.proposal, time)) {
+            return None;
+        }
+        let ids = block.compact.transactions.iter();
+        let body = ids
+            .take(block.have.len())
+            .map(|id| block.have.get(id).cloned());
+        let body = body.collect::<Option<_>>()?;
+        block.was_executed = true;
+        Some((time, body))
+    }
+
+    /// Completes a block with the receipts of its body, if they are all that it lacks.
+    pub(super) fn add_receipts(&mut self, hash: &BlockHash, executed: ExecutedBlock) {
+        if let Some(block) = self.incomplete.get_mut(hash) {
+            block.add(&executed.pages);
+        }
+        if self.try_complete(hash)
+            && let Some(complete) = self.complete.get_mut(hash)
+        {
+            complete.executed_body = Some(executed);
+        }
+    }
+
+    pub(super) fn take_executed_body(&mut self, hash: &BlockHash) -> Option<ExecutedBlock> {
+        self.complete.get_mut(hash)?.executed_body.take()
     }
 
     /// Whether a timer runs for each block whose transactions are still wanted.

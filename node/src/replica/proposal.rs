@@ -29,7 +29,7 @@ impl Replica {
                 WalRecord::Block(block) => {
                     let block = block.as_ref().clone().from_own_log();
                     let hash = self.candidates.insert(Arc::new(block));
-                    let validity = self.candidates.block(&hash).map(|b| self.validate(b));
+                    let validity = self.candidates.block(&hash).map(|b| self.validate(b, None));
                     if let Some(validity) = validity {
                         self.candidates.record_validity(&hash, validity);
                     }
@@ -97,7 +97,6 @@ impl Replica {
         let room = PROPOSAL_TRANSACTIONS_MAX - PAGES_MAX - transactions.len();
         transactions.extend(self.mempool.fill(&mut execution, room));
         let executed = execution.finish();
-        // The other validators fetch these from this node, like any transaction that they lack.
         transactions.extend(executed.pages.iter().cloned());
         let sets = executed.state.validators();
         let header = Header {

@@ -17,8 +17,8 @@ use ledger::{
     block::{Block, rules::HeaderContext},
     certificate::BlockProposal,
     hash::{Address, BlockHash},
-    state::{Execution, State},
-    units::Round,
+    state::{ExecutedBlock, Execution, State},
+    units::{Round, TimestampMs},
 };
 use std::time::Duration;
 
@@ -85,6 +85,23 @@ impl Replica {
         // Consensus had no room for the proposal when it arrived. It has now, because a quorum wants the block.
         let proposal = library::Input::Proposal(signed.into());
         self.consensus.feed(proposal, step.journal)
+    }
+
+    /// Executes a block that seems to lack only its receipts, which saves the round trip to fetch
+    /// them. It does so only if it would execute the complete block now.
+    pub(crate) fn compute_receipts(&mut self, hash: BlockHash, now: Now) {
+        let is_due = |proposal: &BlockProposal, time: TimestampMs| {
+            let voters = self.state.next_validators();
+            self.consensus.has_room(proposal.round, hash)
+                && self.consensus.awaits_proposal(proposal.round)
+                && self.proposers.may_execute(&proposal.proposer, voters)
+                && time.0.saturating_sub(now.unix.0) <= AHEAD_MS_MAX
+        };
+        if let Some((time, body)) = self.candidates.take_body_without_receipts(&hash, is_due)
+            && let Ok(executed) = Execution::run_body_at(&self.state, &body, time)
+        {
+            self.candidates.add_receipts(&hash, executed);
+        }
     }
 
     /// Whether the block's time allows a vote now. A time that is too far ahead must come first. The earliest time that the chain allows
@@ -180,10 +197,11 @@ impl Replica {
             Some(Validity::Unknown) => {}
             known => return Ok(matches!(known, Some(Validity::Valid(_)))),
         }
+        let executed_body = self.candidates.take_executed_body(hash);
         let Some(block) = self.candidates.block(hash) else {
             return Ok(false);
         };
-        let validity = self.validate(block);
+        let validity = self.validate(block, executed_body);
         let valid = matches!(validity, Validity::Valid(_));
         self.candidates.record_validity(hash, validity);
         if valid {
@@ -193,7 +211,7 @@ impl Replica {
     }
 
     /// Validates a block. The result depends only on the parent state and the block.
-    pub(crate) fn validate(&self, block: &Block) -> Validity {
+    pub(crate) fn validate(&self, block: &Block, executed_body: Option<ExecutedBlock>) -> Validity {
         let context = HeaderContext {
             chain: &self.config.chain,
             genesis_time: self.config.genesis_time,
@@ -207,7 +225,11 @@ impl Replica {
         if let Err(error) = context.check_new(&block.header, certificate, &is_verified) {
             return Validity::Invalid(error.to_string());
         }
-        match Execution::run(&self.state, block) {
+        let executed = match executed_body {
+            Some(executed) => executed.compared_with(block),
+            None => Execution::run(&self.state, block),
+        };
+        match executed {
             Ok(executed) => Validity::Valid(Box::new(executed)),
             Err(error) => Validity::Invalid(error.to_string()),
         }

@@ -13,6 +13,7 @@ use std::collections::BTreeSet;
 
 /// The number of places whose chunks are loaded together.
 const BATCH_PLACES: usize = 16;
+const BATCH_CHUNKS_MAX: usize = 4 * BATCH_PLACES;
 
 /// A place in the tree where two states have different parts. One of the lists may be empty.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -85,6 +86,23 @@ fn join(chunks: impl Iterator<Item = VerifiedChunk>) -> Result<Tree, JoinError> 
     Tree::join(&chunks.map(VerifiedChunk::into_subtree).collect::<Vec<_>>())
 }
 
+/// One chunk of a small state can face all chunks of a large one. Those stay within the budget.
+fn load<S: ChunkSource>(
+    manifest: &Manifest,
+    source: &S,
+    chunks: &[Part],
+) -> Result<impl Iterator<Item = VerifiedChunk> + use<S>, S::Error> {
+    let mut loaded = Vec::new();
+    for batch in chunks.chunks(BATCH_CHUNKS_MAX) {
+        let keep = |chunk: VerifiedChunk| match chunks.len() > BATCH_CHUNKS_MAX {
+            true => chunk.kept_in(manifest.totals()),
+            false => chunk,
+        };
+        loaded.extend(source.load(batch)?.into_iter().map(keep));
+    }
+    Ok(loaded.into_iter())
+}
+
 /// Calls `on_difference` for every entry that was added, removed or changed, in tree order.
 pub fn compare<A: ChunkSource, B: ChunkSource>(
     (old, old_chunks): (&Manifest, &A),
@@ -94,18 +112,14 @@ pub fn compare<A: ChunkSource, B: ChunkSource>(
     for places in differing_parts(old.chunks(), new.chunks()).chunks(BATCH_PLACES) {
         let olds: Vec<Part> = places.iter().flat_map(|at| at.old.clone()).collect();
         let news: Vec<Part> = places.iter().flat_map(|at| at.new.clone()).collect();
-        let mut olds = old_chunks
-            .load(&olds)
-            .map_err(CompareError::Old)?
-            .into_iter();
-        let mut news = new_chunks
-            .load(&news)
-            .map_err(CompareError::New)?
-            .into_iter();
+        let mut olds = load(old, old_chunks, &olds).map_err(CompareError::Old)?;
+        let mut news = load(new, new_chunks, &news).map_err(CompareError::New)?;
         for at in places {
             let before = join(olds.by_ref().take(at.old.len()))?;
             let after = join(news.by_ref().take(at.new.len()))?;
-            before.changes(&after).for_each(&mut on_difference);
+            for (before, after) in before.differing_parts(&after) {
+                before.changes(&after).for_each(&mut on_difference);
+            }
         }
     }
     Ok(())

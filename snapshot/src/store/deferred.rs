@@ -86,7 +86,8 @@ impl Store {
         let chunks = manifest.chunks();
         chunks.par_iter().try_for_each(|c| self.check_chunk(c))?;
         let source = self.chunk_source(manifest, on_lost_chunk, None);
-        let (tree, chunks) = self.join_deferred(&source)?;
+        let memory = StateMemory::needed_for(manifest.totals());
+        let (tree, chunks) = self.join_deferred(&source, memory)?;
         Ok((tree, DeferredChunks { chunks, _pin: pin }))
     }
 
@@ -101,7 +102,8 @@ impl Store {
     ) -> Result<StateOnDisk> {
         let pin = self.pin(manifest.chunk_ids());
         let chunks = self.chunk_source(manifest, on_lost_chunk, Some(pin));
-        let (tree, _) = self.join_deferred(&chunks)?;
+        let memory = StateMemory::needed_for_old(manifest.totals());
+        let (tree, _) = self.join_deferred(&chunks, memory)?;
         Ok(StateOnDisk { tree, chunks })
     }
 
@@ -121,11 +123,15 @@ impl Store {
     }
 
     /// The tree of a snapshot, and its chunks.
-    fn join_deferred(&self, source: &Arc<StoredChunks>) -> Result<(Tree, Vec<Subtree>)> {
+    fn join_deferred(
+        &self,
+        source: &Arc<StoredChunks>,
+        memory: Option<&StateMemory>,
+    ) -> Result<(Tree, Vec<Subtree>)> {
         let (manifest, totals) = (&source.manifest, source.manifest.totals());
         let load = |chunk: &Part| {
             let source: Arc<dyn PartSource> = Arc::<StoredChunks>::clone(source);
-            match Subtree::deferred_within(*chunk, source, StateMemory::needed_for(totals)) {
+            match Subtree::deferred_within(*chunk, source, memory) {
                 Some(deferred) => Ok(deferred),
                 None => Ok(self
                     .load_chunk(manifest, chunk)?

@@ -44,12 +44,7 @@ impl<'a> Execution<'a> {
         if found != expected {
             return Err(InvalidBlock::Height { found, expected });
         }
-        let executed = Self::run_body_at(parent, &block.transactions, block.header.time)?;
-        check_header(&block.header, &executed)?;
-        if split_pages(&block.transactions).1 != executed.pages {
-            return Err(InvalidBlock::Receipts);
-        }
-        Ok(executed)
+        Self::run_body_at(parent, &block.transactions, block.header.time)?.compared_with(block)
     }
 
     /// Like [`Self::run_body_at`], for transactions that do not read the time.
@@ -88,6 +83,18 @@ impl<'a> Execution<'a> {
                 .map_err(|why| InvalidBlock::Transaction { id, why })?;
         }
         Ok(execution.finish())
+    }
+}
+
+impl ExecutedBlock {
+    /// Compares this with the header and the receipts of the block whose body was
+    /// [executed](Execution::run_body_at).
+    pub fn compared_with(self, block: &Block) -> Result<Self, InvalidBlock> {
+        check_header(&block.header, &self)?;
+        if split_pages(&block.transactions).1 != self.pages {
+            return Err(InvalidBlock::Receipts);
+        }
+        Ok(self)
     }
 }
 

@@ -55,7 +55,11 @@ use attempt::{Abort, ApprovedChange, Attempt};
 use fees::Prepayment;
 use places_read::PlacesRead;
 use program_use::{BlockPrograms, ProgramRun};
-use std::{cell::Cell, collections::BTreeMap, sync::Arc};
+use std::{
+    cell::Cell,
+    collections::{BTreeMap, HashMap},
+    sync::Arc,
+};
 
 /// Snapshots that users may request from one regular snapshot to the next. So nobody can keep all nodes busy with snapshots.
 const REQUESTED_PER_INTERVAL_MAX: u64 = 10;
@@ -97,7 +101,8 @@ pub struct Execution<'a> {
     fees: Fees,
     /// The validator sets after this block, if no further change is approved.
     sets: ValidatorSets,
-    changed: Overlay,
+    /// Like an [`Overlay`], but too large to be kept in order. Nothing depends on its order.
+    changed: HashMap<Place, ChangedEntry>,
     /// The places of the last two accounts. A transfer needs them seven times.
     recent_places: Cell<[Option<(Address, Place)>; 2]>,
     places_read: PlacesRead,
@@ -119,8 +124,10 @@ struct Attempted {
     shortfall: Option<Shortfall>,
 }
 
-/// Keys and encoded values by place. The value is `None` if the entry was removed.
-type Overlay = BTreeMap<Place, (Vec<u8>, Option<Vec<u8>>)>;
+/// A key and an encoded value, which is `None` if the entry was removed.
+type ChangedEntry = (Vec<u8>, Option<Vec<u8>>);
+/// The changes of one transaction.
+type Overlay = BTreeMap<Place, ChangedEntry>;
 
 #[derive(Clone, Debug)]
 pub struct ExecutedBlock {
@@ -162,9 +169,9 @@ impl<'a> Execution<'a> {
                 next: sets.after_next.clone(),
                 after_next: sets.after_next.clone(),
             },
-            changed: Overlay::new(),
+            changed: HashMap::new(),
             recent_places: Cell::default(),
-            places_read: PlacesRead::default(),
+            places_read: PlacesRead::of(parent.tree().totals()),
             requests_snapshot: false,
             bytes: 0,
             outcomes: Vec::new(),
@@ -478,7 +485,7 @@ pub(super) fn check_admissible(
     }
 }
 
-fn from_overlay(place: Place, (key, value): &(Vec<u8>, Option<Vec<u8>>)) -> Option<EntryRef<'_>> {
+fn from_overlay(place: Place, (key, value): &ChangedEntry) -> Option<EntryRef<'_>> {
     let value = value.as_deref()?;
     Some(EntryRef { place, key, value })
 }

@@ -74,6 +74,7 @@ impl Execution<'_> {
             let after = after.clone();
             (before != after).then_some(EntryChange { key, before, after })
         };
-        self.changed.iter().filter_map(change).collect()
+        let by_place = std::collections::BTreeMap::from_iter(&self.changed);
+        by_place.into_iter().filter_map(change).collect()
     }
 }

@@ -194,7 +194,10 @@ impl Attempt<'_, '_> {
         }
         let compiled = match self.execution.programs.called.get(&hash) {
             Some(compiled) => Arc::clone(compiled),
-            None => compiled(program, || self.code(name, program))?,
+            // Only a node whose cache lacks the program reads its code.
+            None => compiled(program, || {
+                self.execution.uncounted(|| self.code(name, program))
+            })?,
         };
         self.run.called.insert(hash, Arc::clone(&compiled));
         Ok(compiled)

@@ -173,7 +173,9 @@ impl Replica {
         for proposal in too_large.into_iter().flatten() {
             self.feed_validation_result(&ValidationResult::on(&proposal, false), step)?;
         }
-        self.candidates.try_complete(&block);
+        if !self.candidates.try_complete(&block) {
+            self.compute_receipts(block, step.now);
+        }
         Ok(())
     }
 }

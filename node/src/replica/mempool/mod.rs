@@ -95,7 +95,8 @@ impl From<&VerifiedTransaction> for Validity {
 #[derive(Debug, Default)]
 pub struct Mempool {
     limits: Limits,
-    senders: BTreeMap<Address, Queue>,
+    /// Use [`Self::queues`] wherever the order matters.
+    senders: DigestMap<Address, Queue>,
     by_id: DigestMap<TxId, VerifiedTransaction>,
     by_arrival: BTreeMap<u64, (Address, Nonce)>,
     /// Transactions by the last height at which they are valid.
@@ -152,6 +153,10 @@ impl Mempool {
 
     pub fn get(&self, id: &TxId) -> Option<&VerifiedTransaction> {
         self.by_id.get(id).or_else(|| self.reports.get(id))
+    }
+
+    fn queues(&self) -> BTreeMap<&Address, &Queue> {
+        self.senders.iter().collect()
     }
 
     /// The nonce for an account's next transaction. `account` is the nonce in the current state.

@@ -130,11 +130,9 @@ impl Mempool {
 
     /// The transactions that [`Self::report`] lists.
     pub fn pictured(&self, height: Height) -> Vec<VerifiedTransaction> {
-        let pending = self
-            .senders
-            .values()
-            .flat_map(|queue| queue.pending.values());
-        pending
+        let queues = self.queues().into_values();
+        queues
+            .flat_map(|queue| queue.pending.values())
             .filter(|p| p.epoch < height)
             .map(|p| p.transaction.clone())
             .collect()

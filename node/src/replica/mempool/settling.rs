@@ -8,7 +8,6 @@ use ledger::{
     transaction::VerifiedTransaction,
     units::{Height, Nonce},
 };
-use std::collections::BTreeSet;
 
 impl Mempool {
     /// Removes the transactions in the block that led to `head`, and those that can no longer be in any block. Only the latter are
@@ -20,32 +19,40 @@ impl Mempool {
     ) {
         self.epoch = head.last_snapshot_height();
         self.reports.remove_settled(head);
-        let mut touched = BTreeSet::new();
-        let mut ids = DigestMap::default();
+        let (mut senders, mut next_nonces) = (Vec::new(), DigestMap::default());
         let committed = committed.into_iter().filter(|t| t.uses_nonce());
         for transaction in committed {
             let (id, sender, nonce) = (transaction.id(), transaction.sender(), transaction.nonce);
-            touched.insert(sender);
-            ids.insert(id, ());
+            if next_nonces.insert(sender, nonce.next()).is_none() {
+                senders.push(sender);
+            }
             self.nonces.record_used(sender, nonce, id);
+            let queue = self.senders.get(&sender);
+            if let Some(pending) = queue.and_then(|queue| queue.pending.get(&nonce))
+                && pending.transaction == *transaction
+            {
+                self.remove_entry(pending.arrival);
+            }
         }
-        for sender in touched {
-            let expected = head.account(&sender).map(|a| a.nonce).unwrap_or_default();
+        // Only its own transactions change an account's nonce, so the state need not be read.
+        for (sender, expected) in senders
+            .into_iter()
+            .map(|sender| (sender, next_nonces[&sender]))
+        {
+            debug_assert_eq!(head.account(&sender).map(|a| a.nonce), Some(expected));
             for (found, arrival) in self.stale(&sender, expected) {
                 let Some(transaction) = self.remove_entry(arrival) else {
                     continue;
                 };
-                if !ids.contains_key(&transaction.id()) {
-                    let why = match self.nonces.used_by(sender, found) {
-                        Some(by) => Refusal::NonceUsed {
-                            nonce: found,
-                            by,
-                            next: expected,
-                        },
-                        None => Inadmissible::StaleNonce { found, expected }.into(),
-                    };
-                    self.report_dropped(&transaction, why);
-                }
+                let why = match self.nonces.used_by(sender, found) {
+                    Some(by) => Refusal::NonceUsed {
+                        nonce: found,
+                        by,
+                        next: expected,
+                    },
+                    None => Inadmissible::StaleNonce { found, expected }.into(),
+                };
+                self.report_dropped(&transaction, why);
             }
             if let Some(queue) = self.senders.get_mut(&sender) {
                 queue.advance(expected, &mut self.ahead);
@@ -56,7 +63,7 @@ impl Mempool {
         if self.parameters != Some((*head.parameters(), *head.fees())) {
             self.parameters = Some((*head.parameters(), *head.fees()));
             self.drop_beyond_limits(head);
-            for sender in Vec::from_iter(self.senders.keys().copied()) {
+            for sender in Vec::from_iter(self.queues().into_keys().copied()) {
                 self.drop_unpaid(&sender, head);
             }
         }
@@ -78,7 +85,7 @@ impl Mempool {
 
     /// Removes transactions that the chain's parameters no longer allow.
     fn drop_beyond_limits(&mut self, head: &State) {
-        let all = self.senders.values().flat_map(|q| q.pending.values());
+        let all = self.queues().into_values().flat_map(|q| q.pending.values());
         let beyond: Vec<_> = all
             .filter_map(|w| Some((w.arrival, head.check_limits(&w.transaction).err()?)))
             .collect();

@@ -7,6 +7,7 @@ mod heads;
 mod late;
 mod pause;
 mod proposers;
+mod receipts;
 mod refused;
 mod starting;
 mod validation;

@@ -59,10 +59,13 @@ impl EffectHandler {
         services.absence.start(&services.chain.next_validators());
         let network = services.network.clone();
         let replica = services.replica.clone();
+        // A fetch that is still running must not keep a stopped node's files open.
+        let weak = Arc::downgrade(&services);
+        let newest_state = Arc::new(move || weak.upgrade()?.chain.newest_state());
         Self {
             timers: Timers::default(),
             envelopes: EnvelopeSender::new(network.clone(), key.clone(), chain_id, incarnation),
-            fetches: BlockFetches::new(Tokio::current(), network, replica, chain_id),
+            fetches: BlockFetches::new(Tokio::current(), network, replica, chain_id, newest_state),
             services,
             key,
         }

@@ -8,7 +8,7 @@
 //!
 //! | share of the budget | for |
 //! |---|---|
-//! | a half | the cache and the nodes above the pieces, or five eighths for a whole tree |
+//! | a half | the cache and the nodes above the pieces, or five eighths for a whole tree and its last snapshot |
 //! | a quarter | recent versions ([`StateMemory::versions_bytes_max`]) |
 //! | an eighth | sorted keys ([`StateMemory::keys_bytes_max`]) |
 //!
@@ -54,9 +54,15 @@ impl StateMemory {
         OF_PROCESS.get()
     }
 
-    /// The budget of the process, if a tree of this size does not fit into it.
+    /// The budget of the process, if a tree of this size does not fit into it. It must fit twice,
+    /// because after many writes it shares nothing with its last snapshot.
     pub fn needed_for(totals: Totals) -> Option<&'static Self> {
-        Self::of_process().filter(|memory| totals.memory_bytes() > memory.0.budget / 8 * 5)
+        Self::of_process().filter(|memory| totals.memory_bytes() > memory.0.budget / 16 * 5)
+    }
+
+    /// Like [`Self::needed_for`], for an old state that is read beside the current one.
+    pub fn needed_for_old(totals: Totals) -> Option<&'static Self> {
+        Self::of_process().filter(|memory| totals.memory_bytes() > memory.0.budget / 16)
     }
 
     /// What older versions of a tree may take.

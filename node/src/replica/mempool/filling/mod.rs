@@ -15,16 +15,12 @@ use std::time::Duration;
 /// A block is closed after this many accounts whose next transaction does not fit into it. Searching further would read the whole pool
 /// for a few bytes.
 const TOO_LARGE_MAX: usize = 64;
-/// From this size of the state on, a proposer keeps to protocol 10's limit of places under older
-/// protocols, too. A smaller state is in memory on any machine that can run a validator.
-const LARGE_STATE_BYTES: u64 = 128 << 20;
 
 impl Mempool {
     /// Fills a block with at most `max` ready transactions: the oldest first, and those of each account in the order of their nonces. A
     /// transaction that does not fit into the rest of the block only holds back its own account, and so does one that must
     /// wait for fuel.
     pub fn fill(&self, execution: &mut Execution<'_>, max: usize) -> Vec<VerifiedTransaction> {
-        let is_large = execution.parent().tree().totals().memory_bytes() >= LARGE_STATE_BYTES;
         let mut taken = self.reports.fill(execution);
         let (mut too_large, mut fuel) = (0, self.fuel.begin_block());
         let mut taken_to = DigestMap::<Address, Nonce>::default();
@@ -41,8 +37,8 @@ impl Mempool {
             for (nonce, PendingTransaction { transaction, .. }) in
                 queue.pending.range(from..=*nonce)
             {
-                let lacks_places = !execution.has_room_for_places()
-                    || is_large && execution.has_read_many_places();
+                // Only protocol 10 demands this, but validators need it under older ones, too.
+                let lacks_places = execution.has_read_many_places();
                 if taken.len() >= max || too_large >= TOO_LARGE_MAX || lacks_places {
                     return taken;
                 }

@@ -2,8 +2,10 @@
 
 use crate::replica::mempool::{Limits, Mempool, Source};
 use ledger::{
+    genesis::Generated,
     hash::{Address, ChainId},
     program::Action,
+    protocol::LARGE_STATE_ENTRIES,
     state::{Execution, State},
     test_chain::{self, key},
     transaction::{Operation, VerifiedTransaction},
@@ -58,8 +60,8 @@ fn neither_burning_fuel_nor_calling_large_programs_closes_a_block_to_others() {
 fn a_proposer_ends_its_block_where_the_limit_of_places_does() {
     let accounts = vec![test_chain::alice(&key(1), 1_000_000)];
     let mut genesis = test_chain::genesis("pool", &[key(9)], accounts);
-    for (protocol, fitting) in [(9, 40), (10, 32)] {
-        genesis.protocol_version = protocol;
+    for (entries, fitting) in [(1, 40), (LARGE_STATE_ENTRIES, 32)] {
+        genesis.generated = Some(Generated::of(entries));
         let state = State::genesis(&genesis).unwrap();
         let mut pool = Mempool::new(Limits::default(), Height::GENESIS);
         for nonce in 0..40 {

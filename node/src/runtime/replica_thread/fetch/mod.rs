@@ -18,7 +18,9 @@ use ledger::{
     certificate::Certificate,
     hash::{BlockHash, ChainId, Domain, TxId, hash},
     keys::PublicKey,
+    protocol::BLOCK_PLACES_MAX,
     sorting,
+    state::State,
     transaction::{SignedTransaction, VerifiedTransaction, verify_batch},
     units::{Height, Round},
 };
@@ -44,7 +46,10 @@ struct Fetcher {
     network: Network,
     replica: ReplicaHandle,
     chain_id: ChainId,
+    newest_state: NewestState,
 }
+
+pub type NewestState = Arc<dyn Fn() -> Option<State> + Send + Sync>;
 
 pub struct BlockFetches {
     tokio: Tokio,
@@ -84,19 +89,34 @@ impl Fetcher {
         self.replica.send(ReplicaRequest::Input(input));
     }
 
+    /// Reads what the first transactions name from disk, so that the replica need not wait for it.
+    /// More would push each other out of the cache.
+    fn prefetch<'t>(&self, transactions: impl Iterator<Item = &'t VerifiedTransaction>) {
+        if let Some(state) = (self.newest_state)() {
+            state.prefetch(transactions.take(2 * BLOCK_PLACES_MAX).map(|one| &**one));
+        }
+    }
+
     fn next_peer(&self, peers: &Mutex<PeerOrder>) -> Option<Peer> {
         lock(peers).next(&connected(&self.network))
     }
 }
 
 impl BlockFetches {
-    pub fn new(tokio: Tokio, network: Network, replica: ReplicaHandle, chain_id: ChainId) -> Self {
+    pub fn new(
+        tokio: Tokio,
+        network: Network,
+        replica: ReplicaHandle,
+        chain_id: ChainId,
+        newest_state: NewestState,
+    ) -> Self {
         Self {
             tokio,
             fetcher: Fetcher {
                 network,
                 replica,
                 chain_id,
+                newest_state,
             },
             bodies: HashMap::new(),
             proposals: HashMap::new(),
@@ -321,7 +341,7 @@ async fn fetch_bodies_from(fetcher: &Fetcher, peer: Peer, block: BlockHash, miss
         let last_sent = bodies
             .last()
             .map(|b| hash(Domain::TransactionId, &b.0).into());
-        let transactions = verify_bodies(fetcher.chain_id, missing.filter_missing(bodies)).await;
+        let transactions = verify_bodies(fetcher.clone(), missing.filter_missing(bodies)).await;
         if !transactions.is_empty() {
             fetcher.pass_on(Input::Bodies {
                 block,
@@ -341,11 +361,16 @@ async fn fetch_bodies_from(fetcher: &Fetcher, peer: Peer, block: BlockHash, miss
     }
 }
 
-async fn verify_bodies(chain_id: ChainId, bodies: Vec<Payload>) -> Vec<VerifiedTransaction> {
+async fn verify_bodies(fetcher: Fetcher, bodies: Vec<Payload>) -> Vec<VerifiedTransaction> {
     let verify = move || {
         let decode = |b: &Payload| SignedTransaction::decode(&b.0).ok();
-        let verified = verify_batch(bodies.iter().filter_map(decode).collect(), &chain_id);
-        verified.into_iter().flatten().collect()
+        let verified = verify_batch(
+            bodies.iter().filter_map(decode).collect(),
+            &fetcher.chain_id,
+        );
+        let verified: Vec<_> = verified.into_iter().flatten().collect();
+        fetcher.prefetch(verified.iter());
+        verified
     };
     let verified = tasks::spawn_blocking(verify).await;
     verified.unwrap_or_default()
@@ -371,14 +396,13 @@ async fn request_blocks(
         return vec![];
     };
     blocks.truncate(usize::try_from(max).unwrap_or(usize::MAX));
-    let chain_id = fetcher.chain_id;
-    let network = fetcher.network.clone();
+    let (chain_id, fetcher) = (fetcher.chain_id, fetcher.clone());
     let verify = move || {
         let verify = |payload: &Payload| {
             let claimed = CommittedBlock::decode(&payload.0).ok()?;
             // The certificate covers only the header, so the body must match the header.
             let Ok(committed) = claimed.verify_body() else {
-                network.penalize(peer, Fault::WrongContent);
+                fetcher.network.penalize(peer, Fault::WrongContent);
                 return None;
             };
             // The outcomes are dropped: this node computes them when it executes the block.
@@ -391,7 +415,9 @@ async fn request_blocks(
             ))
         };
         // Only the blocks before the first invalid one can be used.
-        blocks.iter().map_while(verify).collect::<Vec<_>>()
+        let blocks: Vec<_> = blocks.iter().map_while(verify).collect();
+        fetcher.prefetch(blocks.iter().flat_map(|(block, _)| &block.transactions));
+        blocks
     };
     tasks::spawn_blocking(verify).await.unwrap_or_default()
 }

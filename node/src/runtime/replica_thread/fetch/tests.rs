@@ -92,7 +92,7 @@ async fn the_next_peer_is_asked_when_one_lacks_what_is_missing() {
         tokio::task::yield_now().await;
     }
     let (replica, requests) = ReplicaHandle::new();
-    let mut fetches = BlockFetches::new(Tokio::current(), own, replica, CHAIN);
+    let mut fetches = BlockFetches::new(Tokio::current(), own, replica, CHAIN, Arc::new(|| None));
     let targets = FetchTargets {
         requests_max: 2,
         ..targets(&peers(2..5), 0)
