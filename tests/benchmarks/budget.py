@@ -5,6 +5,7 @@ import os
 import threading
 import time
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
@@ -19,6 +20,8 @@ from states import by_size, crate_bench, peer_bench, timed
 PROOFS = 1000
 ROWS_PER_SECOND = 5000
 DROP_SECONDS = 0.1
+# With 100 M entries, each node needs 40 GB of disk.
+JOINED_ENTRIES_MAX = 20_000_000
 
 
 def option(entries: int) -> str:
@@ -70,9 +73,15 @@ def cold_writes(chain: Chain, pid: int, rows: int) -> Figures:
         file.writelines(json.dumps({"key": os.urandom(16).hex(), "value": "v" * 48}) + "\n" for _ in range(rows))
     # The deposits.
     chain(f"tx transfer faucet alice {10 * rows}")
-    with without_page_cache(pid):
+    line = "tx import generated rows.jsonl --key-column key --value-column value --from alice --label cold --yes"
+    sent = chain.metrics("transactions_total")
+    with without_page_cache(pid), ThreadPoolExecutor() as pool:
+        command = pool.submit(chain, line)
+        # The command checks all rows before it sends the first.
+        while chain.metrics("transactions_total") == sent and not command.done():
+            time.sleep(0.02)
         [reads], read_bytes = chain.metrics("state_scratch_reads_total"), bytes_from_disk(pid)
-        seconds = timed(lambda: chain("tx import generated rows.jsonl --from alice --label cold --yes"))
+        seconds = timed(command.result)
         return {
             "cold writes/s": rows / seconds,
             "pieces read for each": (chain.metrics("state_scratch_reads_total")[0] - reads) / rows,
@@ -113,6 +122,8 @@ def cold(settings: Settings) -> Result:
             restart = timed(lambda: (chain("testnet start node0"), chain("tx transfer alice bob 1")))
             figures["restart: first transfer, s"] = restart
             figures["restart: the latest ten, ms"] = latest_ten_ms(chain)
+            if entries > JOINED_ENTRIES_MAX:
+                return figures
             [pid] = chain.pids()
             while "state-loader" in thread_seconds(pid):
                 time.sleep(1)

@@ -2,6 +2,7 @@
 
 import json
 from functools import partial
+from pathlib import Path
 from statistics import median
 
 from chains import NEVER, testnet
@@ -18,15 +19,18 @@ REQUESTS = 200
 
 
 def calls(settings: Settings) -> Result:
-    """calls of the counter beside transfers, with four validators under full load"""
+    """calls of the counter beside transfers or a baseline, with four validators under full load"""
     code = example("counter")
 
-    def measure(options: str) -> Figures:
-        with testnet(settings.program) as chain:
+    def measure(options: str, program: Path) -> Figures:
+        with testnet(program) as chain:
             chain(f"program deploy counter {code}")
             return {RATE: chain.load(settings.program, settings.seconds, options).rate}
 
-    sides = {"calls": partial(measure, "--call counter add"), "transfers": partial(measure, "")}
+    of_calls = partial(measure, "--call counter add")
+    if settings.baseline:
+        return settings.against_baseline(of_calls)
+    sides = {"calls": partial(of_calls, settings.program), "transfers": partial(measure, "", settings.program)}
     return settings.compare(sides)
 
 

@@ -24,7 +24,7 @@ class LargerThanMemory(Scene):
         cls.first = program("snapshot take")["height"]
         cls.records = {f"key{number:03}": f"value{number}" for number in range(150)}
         program.write("rows.json", [{"key": key, "value": value} for key, value in cls.records.items()])
-        program("tx import generated rows.json --label rows --from alice --yes")
+        program("tx import generated rows.json --key-column key --value-column value --label rows --from alice --yes")
         cls.second = program("snapshot take")["height"]
 
     def assert_within_budget(self, node):
@@ -50,6 +50,11 @@ class LargerThanMemory(Scene):
         self.assert_within_budget("testnet/node0")
         self.assertEqual(metric(self.program, "testnet/roomy", "scratch_writes_total"), 0)
 
+    def test_a_list_finds_its_few_records_among_many(self):
+        self.program.write("more.json", [{"key": f"key{number:03}", "value": "new"} for number in range(100, 170)])
+        line = "tx import generated more.json --key-column key --label more --from alice --dry-run"
+        self.assertEqual(self.program(line)["summary"]["new_records"], 20)
+
     def test_nodes_join_follow_a_space_and_start_again(self):
         for node, options in (("joined", "--sync snapshot"), ("follower", "--space generated")):
             self.program(f"testnet add {node} {options} {BUDGET}")
@@ -65,7 +70,7 @@ class LargerThanMemory(Scene):
         self.restore(f"archive {BUDGET}", "restored")
         self.assertEqual(self.query("record generated key149", "restored")["value"], "value149")
         self.assert_within_budget("restored/node0")
-        self.assert_has(self.program(f"verify ledger --node node0 {BUDGET}"), ok=True)
+        self.assert_has(self.program(f"verify ledger node0 {BUDGET}"), ok=True)
         self.program(f"mirror ledger.sqlite --once {BUDGET}")
         self.assert_has(self.program(f"mirror verify ledger.sqlite {BUDGET}"), ok=True, complete=True)
 
@@ -73,7 +78,7 @@ class LargerThanMemory(Scene):
         self.program(f"snapshot export {self.second} other")
         self.program.env["TMPDIR"] = "missing"
         self.addCleanup(self.program.env.pop, "TMPDIR")
-        for line in ("verify ledger --node node0", "mirror none.sqlite --once --from other"):
+        for line in ("verify ledger node0", "mirror none.sqlite --once --from other"):
             error = self.program(f"{line} {BUDGET}", 1)["error"]
             self.assertEqual(error["code"], "disk_error")
             self.assertIn("scratch file in missing", error["message"])

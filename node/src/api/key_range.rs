@@ -108,7 +108,7 @@ fn read(
         let proof = with_proofs.then(prove).transpose()?;
         records.push(ProvenRecord {
             record: types::SpaceRecord::new(key, record),
-            proof: proof.map(|proof| hex::encode(codec::encode(&proof))),
+            proof: proof.map(|proof| const_hex::encode(codec::encode(&proof))),
         });
     }
     Ok(records)

@@ -72,7 +72,7 @@ pub(super) fn state_proof_with(
         certificate: None,
     };
     if let Some(proof) = proof {
-        state_proof.proof = Some(hex::encode(proof));
+        state_proof.proof = Some(const_hex::encode(proof));
         if let Some(certified) = certified {
             state_proof.header = Some(certified.header);
             state_proof.certificate = Some(certified.certificate);

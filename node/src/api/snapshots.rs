@@ -37,7 +37,7 @@ pub(super) fn show(node: &dyn Backend, call: &Call) -> ApiResult<types::Snapshot
     };
     Ok(Json(types::SnapshotDetail {
         snapshot: snapshot.clone(),
-        manifest_hex: hex::encode(node.manifest(height)?),
+        manifest_hex: const_hex::encode(node.manifest(height)?),
     }))
 }
 

@@ -49,7 +49,7 @@ pub(super) fn parts(node: &dyn Backend, call: &Call) -> ApiResult<types::StatePa
     Ok(Json(types::StateParts {
         height,
         state_root: state.root(),
-        parts_hex: hex::encode(codec::encode(&parts.unwrap_or_default())),
+        parts_hex: const_hex::encode(codec::encode(&parts.unwrap_or_default())),
     }))
 }
 
@@ -70,6 +70,6 @@ pub(super) fn entries(node: &dyn Backend, call: &Call) -> ApiResult<types::State
     Ok(Json(types::StateRange {
         height,
         state_root: state.root(),
-        proof: hex::encode(codec::encode(&proof)),
+        proof: const_hex::encode(codec::encode(&proof)),
     }))
 }

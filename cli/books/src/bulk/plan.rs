@@ -71,6 +71,9 @@ impl Summary {
     }
 }
 
+/// A request takes about as long as this many entries of a page.
+const ENTRIES_PER_REQUEST: usize = 32;
+
 /// The entries that rows write, each as the 64 bits of its place that follow their common prefix.
 struct Targets {
     subtree: PlaceRange,
@@ -95,7 +98,8 @@ impl Targets {
     }
 
     /// Passes the targets that exist, and their values, to `on_entry`. Pages skip to the next target,
-    /// so this takes no more requests than there are targets, or pages in the subtree.
+    /// so this takes no more requests than there are targets. Where a page has few of them, as in a
+    /// large state, each is asked for alone.
     fn find(
         &self,
         node: &Client,
@@ -105,10 +109,13 @@ impl Targets {
         let wrong = |why: &dyn std::fmt::Display| {
             Error::failed("bad_answer", format!("{}: {why}", node.name()))
         };
-        let mut rest = self.digits.as_slice();
+        let (mut rest, mut is_sparse) = (self.digits.as_slice(), false);
         while let Some((first, others)) = rest.split_first() {
             let mut range = self.subtree;
             range.from.0[self.offset..][..8].copy_from_slice(&first.to_be_bytes());
+            if is_sparse {
+                range.to.0[self.offset..][..8].copy_from_slice(&first.to_be_bytes());
+            }
             let path = format!(
                 "{}?from={}&to={}",
                 paths::state_entries(&state.height),
@@ -128,9 +135,13 @@ impl Targets {
                     on_entry(digits, entry.value);
                 }
             }
-            let covered =
-                |digits: &u64| page.next.is_none_or(|next| *digits < self.digits_of(&next));
-            rest = &others[others.partition_point(covered)..];
+            let end = page.next.map(|next| self.digits_of(&next));
+            let covered = others.partition_point(|digits| match is_sparse {
+                true => digits == first,
+                false => end.is_none_or(|end| *digits < end),
+            });
+            is_sparse |= covered * ENTRIES_PER_REQUEST < page.entries.len();
+            rest = &others[covered..];
         }
         Ok(())
     }

@@ -68,6 +68,10 @@ const NICENESS: i32 = 10;
 /// How often a chunk is read and verified, so that damage on disk is found before anybody needs the chunk. A state of 1 GiB takes about an hour.
 const VERIFY_INTERVAL: Duration = Duration::from_secs(1);
 
+/// Looking for unneeded chunks walks the index of all. Between snapshots it gets 1 % of the time.
+const RETAIN_PAUSE_FACTOR: u32 = 100;
+const RETAIN_PAUSE_MAX: Duration = Duration::from_secs(10);
+
 pub struct SnapshotService {
     store: Store,
     limits: Limits,
@@ -442,6 +446,7 @@ fn run_writer(snapshots: &std::sync::Weak<SnapshotService>, orders: &Receiver<Or
     background::leave_thread_pool();
     background::lower_priority(NICENESS);
     let (mut verified_at, mut round) = (Instant::now(), Vec::new());
+    let mut retain_at = Instant::now();
     loop {
         // When a lease expires, remove its snapshot even if no new one is taken.
         let lease = snapshots
@@ -458,7 +463,12 @@ fn run_writer(snapshots: &std::sync::Weak<SnapshotService>, orders: &Receiver<Or
         let order = match order {
             Ok(order) => order,
             Err(RecvTimeoutError::Timeout) => {
-                snapshots.retain();
+                let begun = Instant::now();
+                if begun >= retain_at {
+                    snapshots.retain();
+                    let pause = begun.elapsed() * RETAIN_PAUSE_FACTOR;
+                    retain_at = begun + pause.min(RETAIN_PAUSE_MAX);
+                }
                 continue;
             }
             Err(RecvTimeoutError::Disconnected) => return,
