@@ -2,13 +2,15 @@
 
 use crate::samples::{CHAIN, key};
 use ledger::{
-    genesis::Generated,
     hash::Address,
     protocol::{BLOCK_PLACES_MAX, LARGE_STATE_ENTRIES},
-    state::{Execution, InvalidBlock, State},
+    state::{
+        Execution, InvalidBlock, State,
+        tree::{Change, Op, Place},
+    },
     test_chain,
     transaction::{Operation, VerifiedTransaction},
-    units::Amount,
+    units::{Amount, Height},
     untrusted::Untrusted,
 };
 
@@ -16,12 +18,21 @@ fn state(protocol: u32) -> State {
     state_with(protocol, LARGE_STATE_ENTRIES)
 }
 
-fn state_with(protocol: u32, records: u64) -> State {
+/// It has this many entries, most of which are tiny.
+fn state_with(protocol: u32, entries: u64) -> State {
     let accounts = vec![test_chain::alice(&key(20), 1_000_000)];
-    let mut genesis = test_chain::genesis("places", &[key(1)], accounts);
-    genesis.protocol_version = protocol;
-    genesis.generated = Some(Generated::of(records));
-    State::genesis(&genesis).unwrap()
+    let genesis = test_chain::genesis("places", &[key(1)], accounts);
+    let mut tree = State::genesis(&genesis).unwrap().tree().clone();
+    let filler = |number: u64| {
+        let mut place = Place([5; 32]);
+        place.0[8..16].copy_from_slice(&number.to_be_bytes());
+        let (key, value) = (b"k", b"v");
+        let op = Op::Put { key, value };
+        Change { place, op }
+    };
+    let fillers: Vec<_> = (tree.totals().entries..entries).map(filler).collect();
+    tree.apply(&fillers).unwrap();
+    State::from_parts(protocol, Height::GENESIS, tree).unwrap()
 }
 
 /// Pays each of these accounts, and then one more in a transaction of its own.
@@ -59,13 +70,12 @@ fn a_block_takes_no_transaction_after_its_last_place_even_if_those_before_failed
 
 #[test]
 fn the_limit_begins_with_the_entries_of_a_large_state() {
-    let others = state_with(10, 1).tree().totals().entries - 1;
     let all = payments(0..BLOCK_PLACES_MAX, false);
     for (entries, is_valid) in [
         (LARGE_STATE_ENTRIES - 1, true),
         (LARGE_STATE_ENTRIES, false),
     ] {
-        let state = state_with(10, entries - others);
+        let state = state_with(10, entries);
         assert_eq!(Execution::run_body(&state, &all).is_ok(), is_valid);
     }
 }
