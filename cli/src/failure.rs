@@ -176,6 +176,7 @@ impl From<node::config::ConfigError> for Failure {
             E::Io { path, source } => Self::io("cannot use", &path, &source),
             E::KeyExposed { advice, .. } => Self::failed("key_exposed", message).help(advice),
             E::KeyMalformed { .. } => Self::failed("key_malformed", message),
+            E::KeyLocked { .. } => Self::failed("key_locked", message),
             E::Genesis { .. } => Self::failed("genesis_malformed", message),
             E::Malformed { .. } | E::Value { .. } => Self::failed("config_malformed", message)
                 .help("fix the file; `tintype init` creates a valid one for comparison"),

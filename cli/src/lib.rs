@@ -61,6 +61,7 @@ pub fn main() -> ExitCode {
         .and_then(|()| context.check_dir())
         .and_then(|()| cli.check_csv())
         .and_then(|()| cli.apply_ca_file())
+        .and_then(|()| cli.apply_secrets(&context))
         .and_then(|()| commands::run(&context, cli.command, Cli::command));
     match result {
         Ok(()) => ExitCode::SUCCESS,

@@ -112,6 +112,37 @@ impl Untrusted<Envelope> {
     }
 }
 
+/// A validator's statement that a node with another key stands for it. Peers then send that node
+/// what the validator needs. It cannot vote with this.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NodeCertificate {
+    pub claim: CertifiedNode,
+    pub of_validator: Signature,
+    /// Without this, a validator could claim the node of another one.
+    pub of_node: Signature,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CertifiedNode {
+    pub validator: PublicKey,
+    pub node: PublicKey,
+    /// Of two certificates of one validator, the one that ends later counts.
+    pub ends: crate::units::TimestampMs,
+}
+
+impl SignedContent for CertifiedNode {
+    const DOMAIN: Domain = Domain::NodeCertificate;
+}
+
+impl Untrusted<NodeCertificate> {
+    pub fn verify(self, chain: &ChainId) -> Result<NodeCertificate, InvalidSignature> {
+        let (signed, claim) = (self.claim(), self.claim().claim);
+        claim.verify(chain, &claim.validator, &signed.of_validator)?;
+        claim.verify(chain, &claim.node, &signed.of_node)?;
+        Ok(self.into_verified())
+    }
+}
+
 /// A node's signed statement of its state root at a snapshot height. Nodes compare these to find one that diverged.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Attestation {

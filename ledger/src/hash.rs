@@ -41,6 +41,8 @@ pub enum Domain {
     Envelope = 0x22,
     /// A state root, signed by a node that attests it.
     Attestation = 0x23,
+    /// A validator's statement of the node that stands for it.
+    NodeCertificate = 0x24,
     Manifest = 0x30,
     Picture = 0x31,
 }

@@ -21,6 +21,7 @@ pub mod heights;
 pub mod keys;
 pub mod light;
 pub mod meaning;
+pub mod members;
 pub mod movement;
 pub mod newer;
 pub mod outcome;

@@ -126,9 +126,7 @@ impl BlockMovements {
         if transaction.role() != Role::User {
             return Vec::new();
         }
-        let (sender, bytes) = (transaction.sender.address(), || {
-            codec::encode(signed).len() as u64
-        });
+        let (sender, bytes) = (transaction.account(), || codec::encode(signed).len() as u64);
         self.plain(sender, &transaction.operations, code, bytes)
             .collect()
     }

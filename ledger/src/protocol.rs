@@ -37,6 +37,8 @@ pub struct Rules {
     pub runs_programs: bool,
     /// Whether a block ends once it has read [`BLOCK_PLACES_MAX`] places.
     pub limits_places: bool,
+    /// Whether there are [members](crate::members), and keys and owners can be replaced.
+    pub controls_access: bool,
 }
 
 /// All versions that this program can execute, oldest first.
@@ -50,6 +52,7 @@ pub const RULES: &[Rules] = &[
         names_validators: false,
         runs_programs: false,
         limits_places: false,
+        controls_access: false,
     },
     Rules {
         version: 6,
@@ -60,6 +63,7 @@ pub const RULES: &[Rules] = &[
         names_validators: false,
         runs_programs: false,
         limits_places: false,
+        controls_access: false,
     },
     Rules {
         version: 7,
@@ -70,6 +74,7 @@ pub const RULES: &[Rules] = &[
         names_validators: false,
         runs_programs: false,
         limits_places: false,
+        controls_access: false,
     },
     Rules {
         version: 8,
@@ -80,6 +85,7 @@ pub const RULES: &[Rules] = &[
         names_validators: true,
         runs_programs: false,
         limits_places: false,
+        controls_access: false,
     },
     Rules {
         version: 9,
@@ -90,6 +96,7 @@ pub const RULES: &[Rules] = &[
         names_validators: true,
         runs_programs: true,
         limits_places: false,
+        controls_access: false,
     },
     Rules {
         version: 10,
@@ -100,6 +107,7 @@ pub const RULES: &[Rules] = &[
         names_validators: true,
         runs_programs: true,
         limits_places: true,
+        controls_access: true,
     },
 ];
 

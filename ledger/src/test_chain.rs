@@ -55,6 +55,7 @@ pub fn genesis(
         accounts,
         generated: None,
         continues: None,
+        members: None,
     }
 }
 

@@ -9,6 +9,7 @@ use crate::{
     genesis::Parameters,
     hash::{Address, ChainId, Domain, TxId, hash},
     keys::{Batch, PublicKey, SecretKey, Signature},
+    meaning::Meaning,
     outcome::{Code, Outcome},
     picture::WaitingReport,
     units::{Amount, Height, Nonce, Power, Version},
@@ -88,7 +89,7 @@ pub enum Proposal {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Transaction {
     pub chain: ChainId,
-    /// The sender's key. The account is the address of this key.
+    /// The key that signs. [`Transaction::account`] is its address, or the account that it signs for.
     pub sender: PublicKey,
     /// The number of transactions that the sender has made before.
     pub nonce: Nonce,
@@ -99,7 +100,9 @@ pub struct Transaction {
 }
 
 impl Transaction {
-    pub fn sign(self, key: &SecretKey) -> SignedTransaction {
+    /// A key that [signs for another account](SecretKey::for_account) adds an operation that names it.
+    pub fn sign(mut self, key: &SecretKey) -> SignedTransaction {
+        self.name_account(key);
         let signature = key.sign(Domain::TransactionPayload, &codec::encode(&self));
         SignedTransaction {
             transaction: self,
@@ -109,11 +112,19 @@ impl Transaction {
 
     /// Like [`Transaction::sign`], but each salt gives another id. So two equal payments that got
     /// the same nonce are not taken for one.
-    pub fn sign_salted(self, key: &SecretKey, salt: &[u8; 32]) -> SignedTransaction {
+    pub fn sign_salted(mut self, key: &SecretKey, salt: &[u8; 32]) -> SignedTransaction {
+        self.name_account(key);
         let signature = key.sign_salted(Domain::TransactionPayload, &codec::encode(&self), salt);
         SignedTransaction {
             transaction: self,
             signature,
+        }
+    }
+
+    fn name_account(&mut self, key: &SecretKey) {
+        if let Some(account) = key.signs_for().filter(|_| self.signs_for().is_none()) {
+            self.operations
+                .push(Meaning::SignFor { account }.operation());
         }
     }
 }
@@ -187,6 +198,7 @@ impl VerifiedTransaction {
         self.0.id
     }
 
+    /// See [`Transaction::account`]. Only a state says whether the key may sign for it.
     #[inline]
     pub fn sender(&self) -> Address {
         self.0.sender
@@ -224,7 +236,7 @@ impl VerifiedTransaction {
     fn with_id(signed: SignedTransaction, encoded: &[u8], id: TxId) -> Self {
         Self(Arc::new(VerifiedContent {
             id,
-            sender: signed.transaction.sender.address(),
+            sender: signed.transaction.account(),
             encoded_bytes: u32::try_from(encoded.len()).unwrap_or(u32::MAX),
             signed,
         }))
@@ -280,7 +292,7 @@ impl VerifiedTransaction {
         if found > max {
             return Err(TransactionError::TooLarge { found, max });
         }
-        let count = self.operations.len();
+        let count = self.own_operations().len();
         let max = parameters.operations_max;
         if count == 0 || !u32::try_from(count).is_ok_and(|n| n <= max) {
             return Err(TransactionError::OperationCount { found: count, max });

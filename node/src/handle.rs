@@ -165,6 +165,11 @@ pub trait Backend: StateReader + Send + Sync + 'static {
     fn status(&self) -> Status;
     /// Whether the node with this key is connected to this one, or is this one.
     fn is_connected(&self, node: &PublicKey) -> Option<bool>;
+    /// Whether the chain accepts only validators and members as peers.
+    fn is_private(&self) -> bool;
+    fn peers(&self) -> api_types::Peers;
+    /// `None` if this node has its key itself.
+    fn signer(&self) -> Option<api_types::SignerStatus>;
     /// Why nothing that this node has of the chain may be served, if the chain has left its branch.
     fn why_abandoned(&self) -> Option<String>;
     /// Samples of the last hour, oldest first.

@@ -11,6 +11,7 @@ pub mod past;
 pub mod platform;
 pub mod replica;
 pub mod runtime;
+pub mod signer;
 mod tasks;
 pub mod versions;
 

@@ -2,6 +2,7 @@
 
 use crate::{
     PROTOCOL_VERSION,
+    admission::{Admission, Gate, OnlyAdmitted},
     config::{Config, Limits},
     direct::Direct,
     error::Error,
@@ -140,17 +141,18 @@ impl gossipsub::DataTransform for TopicRules {
 /// refusal does not undo what earlier ones have recorded.
 #[derive(NetworkBehaviour)]
 pub(crate) struct Behaviour {
+    pub(crate) gate: Gate,
     limits: connection_limits::Behaviour,
     pub(crate) blocked: allow_block_list::Behaviour<BlockedPeers>,
 
     pub(crate) incoming: IncomingLimiter,
     ping: ping::Behaviour,
     pub(crate) identify: identify::Behaviour,
-    pub(crate) direct: Toggle<Direct>,
+    pub(crate) direct: OnlyAdmitted<Toggle<Direct>>,
     /// Gossip of consensus messages. It has its own streams and queues, so that votes never wait behind transactions.
-    pub(crate) consensus: Gossipsub,
+    pub(crate) consensus: OnlyAdmitted<Gossipsub>,
     /// Gossip of all other channels.
-    pub(crate) gossip: Gossipsub,
+    pub(crate) gossip: OnlyAdmitted<Gossipsub>,
     pub(crate) requests: request_response::Behaviour<FrameCodec>,
 }
 
@@ -167,7 +169,8 @@ pub(crate) fn swarm(
     let setup = |error: &dyn std::fmt::Display| Error::Setup(error.to_string());
     let keypair = Keypair::ed25519_from_bytes(config.key.seed()).map_err(|e| setup(&e))?;
     let limiter = HandshakeLimiter::default();
-    let behaviour = behaviour(config, &keypair, limiter.clone()).map_err(Error::Setup)?;
+    let behaviour =
+        behaviour(config, &keypair, limiter.clone(), &flow.admission).map_err(Error::Setup)?;
     let transport = LimitedTransport {
         transport: transport::new(&keypair, flow.clone()).map_err(|e| setup(&e))?,
         limiter,
@@ -197,6 +200,7 @@ fn behaviour(
     config: &Config,
     keypair: &Keypair,
     handshakes: HandshakeLimiter,
+    admission: &Admission,
 ) -> Result<Behaviour, String> {
     let (chain, limits) = (&config.chain, &config.limits);
     let ping = ping::Config::new()
@@ -207,7 +211,7 @@ fn behaviour(
         .with_agent_version(config.software.to_agent())
         .with_push_listen_addr_updates(true)
         // Peers keep only a few addresses, so those of the interfaces could crowd these out.
-        .with_hide_listen_addrs(!config.advertise.is_empty())
+        .with_hide_listen_addrs(!config.advertise.is_empty() || !config.discovers)
         .with_cache_size(0);
     // Offering several names for a stream would cost a round trip. The frames are the same in all.
     let support = |version| match version {
@@ -234,14 +238,15 @@ fn behaviour(
     );
     let direct = config.has_direct_streams.then(|| Direct::new(chain));
     Ok(Behaviour {
+        gate: Gate::new(admission.clone()),
         limits: connection_limits::Behaviour::new(connection_limits(limits)),
         blocked: allow_block_list::Behaviour::default(),
         incoming: IncomingLimiter::new(incoming_max(limits), handshakes),
         ping: ping::Behaviour::new(ping),
         identify: identify::Behaviour::new(identify),
-        direct: direct.transpose()?.into(),
-        consensus: gossip(chain, config.receives_gossip, true)?,
-        gossip: gossip(chain, config.receives_gossip, false)?,
+        direct: OnlyAdmitted::new(direct.transpose()?.into(), admission),
+        consensus: OnlyAdmitted::new(gossip(chain, config.receives_gossip, true)?, admission),
+        gossip: OnlyAdmitted::new(gossip(chain, config.receives_gossip, false)?, admission),
         requests,
     })
 }

@@ -1,6 +1,7 @@
 //! What the handle and the network task exchange: commands, and the state that both see.
 
 use crate::{
+    admission::Admission,
     direct::Link,
     error::RequestError,
     faults::Fault,
@@ -11,8 +12,10 @@ use crate::{
     origin::Origin,
     peer::{Peer, PeerInfo},
 };
+use ledger::keys::PublicKey;
 use libp2p::Multiaddr;
 use std::{
+    collections::HashMap,
     net::{IpAddr, Ipv4Addr},
     sync::Mutex,
 };
@@ -57,8 +60,17 @@ pub(crate) struct SharedState {
     pub(crate) links: watch::Sender<Vec<Link>>,
     peers: Mutex<Vec<PeerInfo>>,
     listening: Mutex<Vec<Multiaddr>>,
-    /// The last argument of [`crate::Network::prefer`], until the task takes it.
-    preferred: Mutex<Option<Vec<Peer>>>,
+    pub(crate) admission: Admission,
+    /// The last argument of [`crate::Network::prefer`], and whether the task must take it.
+    preferred: Mutex<(Vec<Peer>, bool)>,
+    stand_ins: Mutex<StandIns>,
+}
+
+/// Nodes that stand for a validator with another key, in both directions.
+#[derive(Default)]
+struct StandIns {
+    nodes: HashMap<PublicKey, Peer>,
+    validators: HashMap<PublicKey, PublicKey>,
 }
 
 impl SharedState {
@@ -87,10 +99,30 @@ impl SharedState {
     }
 
     pub(crate) fn prefer(&self, peers: Vec<Peer>) {
-        *lock(&self.preferred) = Some(peers);
+        *lock(&self.preferred) = (peers, true);
     }
 
     pub(crate) fn take_preferred(&self) -> Option<Vec<Peer>> {
-        lock(&self.preferred).take()
+        let (peers, is_new) = &mut *lock(&self.preferred);
+        let with_stand_in = |peer: &Peer| [Some(*peer), self.stand_in(&peer.public_key())];
+        std::mem::take(is_new).then(|| peers.iter().flat_map(with_stand_in).flatten().collect())
+    }
+
+    pub(crate) fn set_stand_ins(&self, nodes: HashMap<PublicKey, Peer>) {
+        let validators = nodes
+            .iter()
+            .map(|(key, peer)| (peer.public_key(), *key))
+            .collect();
+        *lock(&self.stand_ins) = StandIns { nodes, validators };
+        lock(&self.preferred).1 = true;
+        self.links.send_modify(|_| ());
+    }
+
+    pub(crate) fn stand_in(&self, validator: &PublicKey) -> Option<Peer> {
+        lock(&self.stand_ins).nodes.get(validator).copied()
+    }
+
+    pub(crate) fn stands_for(&self, node: &PublicKey) -> Option<PublicKey> {
+        lock(&self.stand_ins).validators.get(node).copied()
     }
 }

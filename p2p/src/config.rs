@@ -1,7 +1,10 @@
 //! The configuration of the network.
 
 use crate::versions::Software;
-use ledger::{hash::ChainId, keys::SecretKey};
+use ledger::{
+    hash::ChainId,
+    keys::{PublicKey, SecretKey},
+};
 use libp2p::Multiaddr;
 use std::{net::SocketAddr, time::Duration};
 
@@ -28,6 +31,10 @@ pub struct Config {
     pub receives_gossip: bool,
     /// Whether this node has direct streams. Its peers then send it only what it asks for.
     pub has_direct_streams: bool,
+    /// Whether this node asks for the addresses of other peers, dials them, and passes them on.
+    pub discovers: bool,
+    /// The first argument of [`crate::Network::admit`]. It counts before any port is open.
+    pub admitted: Option<Vec<PublicKey>>,
     /// What this node tells its peers about its program.
     pub software: Software,
     pub limits: Limits,
@@ -45,6 +52,8 @@ impl Config {
             name_servers: Vec::new(),
             receives_gossip: true,
             has_direct_streams: false,
+            discovers: true,
+            admitted: None,
             software: Software::default(),
             limits: Limits::default(),
         }

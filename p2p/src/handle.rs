@@ -13,7 +13,7 @@ use crate::{
     metrics::{add, add_bytes},
     task,
 };
-use ledger::codec;
+use ledger::{codec, keys::PublicKey};
 use std::{
     collections::{HashMap, hash_map::RandomState},
     hash::{BuildHasher, Hasher},
@@ -64,6 +64,7 @@ impl Network {
         let local = Peer::from_public_key(&config.key.public_key())
             .ok_or_else(|| Error::Setup("the node's key is not a valid Ed25519 key".to_owned()))?;
         let shared = Arc::new(SharedState::default());
+        shared.admission.set(config.admitted.as_deref());
         let (commands, commands_receiver) = mpsc::channel(COMMANDS_MAX);
         let (bulk, bulk_receiver) = mpsc::channel(BULK_MAX);
         let request_timeout = config.limits.request_timeout;
@@ -112,6 +113,45 @@ impl Network {
     /// the addresses where they were last connected. Replaces the previous preferred peers within a second.
     pub fn prefer(&self, peers: Vec<Peer>) {
         self.0.shared.prefer(peers);
+    }
+
+    /// Admits only these keys as peers, or with `None` everybody. Others get no answer from now on,
+    /// and are disconnected within a second.
+    pub fn admit(&self, keys: Option<&[PublicKey]>) {
+        self.0.shared.admission.set(keys);
+    }
+
+    /// Whether configured peers are dialled although they are not admitted, because the list may be
+    /// outdated. They can be asked, but get neither answers nor gossip.
+    pub fn ask_configured_peers(&self, asks: bool) {
+        self.0.shared.admission.set_dials_sources(asks);
+    }
+
+    /// Whether a peer has lately refused this node because its network is private.
+    pub fn is_refused(&self) -> bool {
+        self.0.shared.admission.is_refused()
+    }
+
+    /// Says which node stands for each validator whose key is with a signer.
+    pub fn set_stand_ins(&self, nodes: HashMap<PublicKey, Peer>) {
+        self.0.shared.set_stand_ins(nodes);
+    }
+
+    /// The key of the validator that a peer stands for, or else its own.
+    pub fn key_of(&self, peer: Peer) -> PublicKey {
+        self.validator_of(&peer.public_key())
+    }
+
+    /// Like [`Self::key_of`], for the key of a node.
+    pub fn validator_of(&self, node: &PublicKey) -> PublicKey {
+        self.0.shared.stands_for(node).unwrap_or(*node)
+    }
+
+    /// The reverse of [`Self::key_of`]. A validator may have gone back to a node with its own key.
+    pub fn peer_of(&self, key: &PublicKey) -> Option<Peer> {
+        let stand_in = self.0.shared.stand_in(key);
+        let stand_in = stand_in.filter(|node| self.reaches(*node));
+        stand_in.or_else(|| Peer::from_public_key(key))
     }
 
     pub fn metrics(&self) -> Metrics {

@@ -25,6 +25,8 @@
 //! - **Discovery.** Configured peers are redialled indefinitely. Every peer is asked for the addresses of other peers,
 //!   which are dialled until the target number is reached, and preferred ones beyond it. So one known address is enough to find the whole network.
 //!   A peer that has moved is dialled at its new address, and a host with a new key under that key.
+//! - **Admission.** [`Network::admit`] closes the network to all but some keys. Others are neither
+//!   accepted nor dialled, and get no address.
 //!
 //! # Trust model
 //! The local node, its configuration and the transport's cryptography are trusted. Peers are not:
@@ -43,6 +45,7 @@
 //! (as if ignored) and requests are refused.
 
 mod address_book;
+mod admission;
 mod backlog;
 mod batching;
 mod behaviour;
@@ -64,6 +67,7 @@ mod metrics;
 mod origin;
 mod peer;
 mod request_memory;
+mod secure_stream;
 mod stale_connections;
 mod task;
 mod throttle;
@@ -82,11 +86,13 @@ pub use gossip::{Channel, Gossip, GossipId, GossipPermit, PublishOutcome, Verdic
 pub use handle::{Network, Publication};
 pub use libp2p::Multiaddr;
 pub use messages::{
-    APPROVALS_SENT_MAX, BLOCKS_ASKED_MAX, BODIES_ASKED_MAX, BODIES_BYTES_MAX, Payload, Request,
-    Response, SNAPSHOTS_OFFERED_MAX, SnapshotOffer, Status,
+    APPROVALS_SENT_MAX, BLOCKS_ASKED_MAX, BODIES_ASKED_MAX, BODIES_BYTES_MAX,
+    CERTIFICATES_SENT_MAX, Payload, Request, Response, SNAPSHOTS_OFFERED_MAX, SnapshotOffer,
+    Status,
 };
 pub use metrics::Metrics;
 pub use peer::{Peer, PeerInfo, can_advertise};
+pub use secure_stream::SecureStream;
 pub use versions::{PROTOCOL_VERSION, PROTOCOL_VERSIONS, Software};
 
 use std::sync::{Mutex, MutexGuard, PoisonError};

@@ -3,7 +3,13 @@
 //! By default the operating system retransmits for a quarter of an hour before it gives up a connection, and closing a
 //! connection waits until the peer has received everything. This module limits both.
 
-use crate::{backlog::Backlogs, batching::Crowd, layer::Layer, throttle::Throttle};
+use crate::{
+    admission::{self, Admission},
+    backlog::Backlogs,
+    batching::Crowd,
+    layer::Layer,
+    throttle::Throttle,
+};
 use libp2p::{
     PeerId, Transport,
     core::{muxing::StreamMuxerBox, transport::Boxed, upgrade::Version},
@@ -34,6 +40,7 @@ pub(crate) struct FlowControl {
     pub(crate) throttle: Throttle,
     /// Who gets messages in batches.
     pub(crate) crowd: Crowd,
+    pub(crate) admission: Admission,
 }
 
 pub(crate) fn new(
@@ -42,12 +49,20 @@ pub(crate) fn new(
 ) -> Result<Boxed<(PeerId, StreamMuxerBox)>, noise::Error> {
     let mut multiplexer = yamux::Config::default();
     multiplexer.set_max_num_streams(STREAMS_MAX);
+    let admission = flow.admission.clone();
     Ok(tcp_transport()
         .upgrade(Version::V1Lazy)
         .authenticate(noise::Config::new(keypair)?)
         .multiplex(multiplexer)
+        .and_then(move |(peer, muxer), endpoint| async move {
+            let muxer = StreamMuxerBox::new(muxer);
+            match endpoint.is_dialer() || admission.admits(&peer) {
+                true => Ok((peer, muxer)),
+                false => Err(admission::refuse(muxer).await),
+            }
+        })
         .map(move |(peer, muxer), _| {
-            let muxer = CloseWithTimeout::default().wrap(StreamMuxerBox::new(muxer));
+            let muxer = CloseWithTimeout::default().wrap(muxer);
             let muxer = flow.throttle.layer(peer).wrap(muxer);
             let muxer = flow.backlogs.layer().wrap(muxer);
             // Last, or a stream that rests would look like one that the peer does not read.

@@ -12,7 +12,8 @@ use std::ops::RangeInclusive;
 /// message carry this number, because programs that speak only this version require it there.
 pub const PROTOCOL_VERSION: u32 = 4;
 /// All versions that this program speaks. Version 5 adds [`crate::Request::Approvals`],
-/// version 6 [`crate::Request::Absence`], and version 7 [`crate::Request::Clock`].
+/// version 6 [`crate::Request::Absence`], and version 7 [`crate::Request::Clock`] and
+/// [`crate::Request::Certificates`].
 pub const PROTOCOL_VERSIONS: RangeInclusive<u32> = PROTOCOL_VERSION..=7;
 
 /// The only chain protocol of the programs that do not announce one.

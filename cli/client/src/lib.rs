@@ -39,8 +39,8 @@ pub use explained::Explained;
 pub use follower::Follower;
 pub use history::{get_history, is_detail_of};
 pub use http::{
-    BAD_CERTIFICATE_CODE, CATCH_UP_TIMEOUT, CaFile, Client, Lookup, Readiness, SeenBlock,
-    WENT_BACK_CODE,
+    BAD_CERTIFICATE_CODE, CATCH_UP_TIMEOUT, CaFile, Client, Credentials, Lookup, Readiness,
+    SeenBlock, WENT_BACK_CODE,
 };
 pub use joined_history::{JoinedHistory, MissingHeights, get_joined_history, get_program_history};
 pub use key_range::{RecordsInOrder, get_range};

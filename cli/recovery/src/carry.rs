@@ -7,8 +7,7 @@ use crate::{
 use client::Result;
 use ledger::{
     block::CommittedBlock,
-    hash::TxId,
-    keys::PublicKey,
+    hash::{Address, TxId},
     outcome::{Code, Outcome},
     state::State,
     transaction::VerifiedTransaction,
@@ -21,7 +20,7 @@ pub type CarriedTransactions = Vec<(VerifiedTransaction, Outcome)>;
 
 #[derive(Default)]
 pub struct Undecided {
-    by_nonce: BTreeMap<(PublicKey, Nonce), Vec<VerifiedTransaction>>,
+    by_nonce: BTreeMap<(Address, Nonce), Vec<VerifiedTransaction>>,
     /// Reported even if a block has them.
     pictured: BTreeSet<TxId>,
     decided: Vec<WaitingOutcome>,
@@ -41,7 +40,7 @@ impl Undecided {
         for (id, transaction) in std::mem::take(&mut sources.waiting) {
             sources.completeness.found(&id);
             all.by_nonce
-                .entry((transaction.signed().transaction.sender, transaction.nonce))
+                .entry((transaction.sender(), transaction.nonce))
                 .or_default()
                 .push(transaction);
         }
@@ -52,7 +51,7 @@ impl Undecided {
         let height = committed.block.header.height;
         let all = committed.block.transactions.iter().zip(&committed.outcomes);
         for (signed, outcome) in all.filter(|(signed, _)| signed.transaction.uses_nonce()) {
-            let slot = (signed.transaction.sender, signed.transaction.nonce);
+            let slot = (signed.transaction.account(), signed.transaction.nonce);
             for waiting in self.by_nonce.remove(&slot).unwrap_or_default() {
                 let decided = match waiting.signed() == signed {
                     true if !self.pictured.contains(&waiting.id()) => continue,

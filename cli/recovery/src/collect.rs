@@ -135,7 +135,7 @@ fn last_deciding_block(
     let mut undecided = BTreeMap::new();
     for transaction in &supplement.picture.transactions {
         let last_valid = undecided
-            .entry((transaction.signed().transaction.sender, transaction.nonce))
+            .entry((transaction.sender(), transaction.nonce))
             .or_default();
         *last_valid = transaction.last_valid.max(*last_valid);
     }
@@ -157,7 +157,7 @@ fn last_deciding_block(
             .iter()
             .filter(|signed| signed.transaction.uses_nonce())
         {
-            undecided.remove(&(signed.transaction.sender, signed.transaction.nonce));
+            undecided.remove(&(signed.transaction.account(), signed.transaction.nonce));
         }
         undecided.retain(|_, last_valid| *last_valid > height);
         if supplement.add_pictured(committed.block.transactions)? || undecided.len() < before {

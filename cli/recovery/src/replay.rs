@@ -98,10 +98,16 @@ pub fn recover(
     let (state, supply) = tip
         .checked_state()
         .map_err(|e| invalid_snapshot(&name, &e))?;
+    let state = sources.with_later_access(state, tip.last.chain_id)?;
     undecided.read_fates(&mut sources, &state)?;
     let (state, carried, outcomes) =
         undecided.carry((&state, TimestampMs(tip.time.0 + 1)), options.drops_waiting);
     let undone = sources.undone_after(tip.last.height, &carried)?;
+    if !undone.complete && state.members().private {
+        let why = "the sources lack later blocks, which may have removed members or replaced \
+                   keys: check `tintype query members` on the new chain";
+        sources.warnings.push(why.into());
+    }
     sources
         .warnings
         .extend(std::mem::take(&mut sources.blocks.faults).into_values());

@@ -48,6 +48,7 @@ impl Recovery {
             accounts,
             generated: None,
             continues: Some(self.last),
+            members: Some(self.state.members()).and_then(|all| all.private.then_some(all.keys)),
         };
         let digest = Sha256::digest(codec::encode(&(
             label,

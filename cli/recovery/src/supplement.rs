@@ -285,7 +285,7 @@ impl SectionReader<'_> {
 
     fn decides(&self, committed: &CommittedBlock) -> bool {
         let slot =
-            |signed: &SignedTransaction| (signed.transaction.sender, signed.transaction.nonce);
+            |signed: &SignedTransaction| (signed.transaction.account(), signed.transaction.nonce);
         let used: BTreeSet<_> = committed.block.transactions.iter().map(slot).collect();
         // A false report can list a transaction that had expired before the first block.
         let first = self.read.picture.picture.height.next();

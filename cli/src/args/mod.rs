@@ -77,6 +77,10 @@ pub struct Cli {
     #[arg(long, global = true, value_name = "SIZE", allow_negative_numbers = true, help_heading = GLOBAL_OPTIONS)]
     pub state_memory: Option<MemorySize>,
 
+    /// Read the passphrase of a key, or the PIN of its HSM, from this file [default: systemd's credential `passphrase`, or ask]
+    #[arg(long, global = true, value_name = "FILE", env = "TINTYPE_PASSPHRASE_FILE", help_heading = GLOBAL_OPTIONS)]
+    pub passphrase_file: Option<OsString>,
+
     #[command(subcommand)]
     pub command: Command,
 }
@@ -126,6 +130,18 @@ impl Cli {
             ca_file.set_as_default();
         }
         Ok(())
+    }
+
+    /// Says where the passphrases of this process come from, and which node gets which token.
+    pub fn apply_secrets(&self, context: &Context) -> Result<(), Failure> {
+        if let Some(file) = self.passphrase_file.as_ref().filter(|f| !f.is_empty()) {
+            crate::names::passphrase::use_file(file.as_ref());
+        }
+        let given = [self.command.named_nodes(), &self.node].concat();
+        match self.command {
+            Command::Node(_) | Command::Signer(_) | Command::Remote(_) => Ok(()),
+            _ => crate::nodes::credentials::apply(&context.dir, &given),
+        }
     }
 
     /// Keeps the states of this process within `--state-memory`. A node has a setting instead,

@@ -149,6 +149,9 @@ fn payers(context: &Context, client: &Client) -> Result<Vec<(u64, SecretKey, Add
     let names = Names::of(&context.dir);
     let mut payers = Vec::new();
     for name in names.client_keys()? {
+        if node::config::KeyFile::read(&names.key_file(&name)?)?.is_protected() {
+            continue;
+        }
         let key = names.secret(&name)?;
         let address = key.address();
         if let Some(found) = lookup(client, &address)? {

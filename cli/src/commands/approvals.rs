@@ -191,6 +191,10 @@ pub fn check_not_made(state: &ChangeState, change: &Change) -> Result {
             "the parameters have these values already".to_owned(),
             "choose another value",
         ),
+        Change::Network(_) => (
+            "the network is like that already".to_owned(),
+            "see `tintype query members`",
+        ),
         Change::Fees(_) => (
             "the chain has these fees already".to_owned(),
             "see them with `tintype query fees`",

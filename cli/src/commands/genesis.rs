@@ -55,6 +55,12 @@ pub struct GenesisArgs {
     /// Protocol version that the chain begins with
     #[arg(long, value_name = "N", default_value_t = PROTOCOL_VERSION, value_parser = crate::output::version::parse_protocol)]
     pub protocol: u32,
+    /// Accept only validators and members as peers, and require tokens off loopback
+    #[arg(long)]
+    pub private: bool,
+    /// Public key of another node that may connect (repeatable)
+    #[arg(long = "member", value_name = "KEY", requires = "private")]
+    pub members: Vec<String>,
     /// Output file; the genesis is also copied to the given node folders
     #[arg(long, default_value = "genesis.json", value_name = "FILE")]
     pub out: PathBuf,
@@ -86,6 +92,8 @@ pub fn run(context: &Context, args: &GenesisArgs) -> Result {
     let (listed, has_hex) = listed.transpose()?.unwrap_or_default();
     accounts.extend(listed);
     refuse_mixed_up(&validators, &accounts)?;
+    let members = args.members.iter().map(|text| typed.validator_key(text));
+    let members = members.collect::<Result<_>>()?;
     let mut parameters = Parameters::default();
     if let Some(interval) = args.snapshot_interval {
         parameters.snapshot_interval = interval;
@@ -99,6 +107,7 @@ pub fn run(context: &Context, args: &GenesisArgs) -> Result {
         accounts,
         generated: args.entries.map(Generated::of),
         continues: None,
+        members: args.private.then_some(members),
     };
     genesis.check().map_err(|e| Failure::usage(e.to_string()))?;
     let folders = args
@@ -114,6 +123,7 @@ pub fn run(context: &Context, args: &GenesisArgs) -> Result {
             .help("a genesis cannot be changed; to start a new chain, move the old file away"));
     }
     let keys = genesis.validators.iter().map(|v| &v.public_key.0);
+    let keys = keys.chain(genesis.members.iter().flatten().map(|key| &key.0));
     let mut all = keys.chain(genesis.accounts.iter().map(|a| &a.address.0));
     if !args.yes && (has_hex || all.any(|bytes| typed.is_unchecked(bytes))) {
         confirm_hex(context)?;

@@ -2,7 +2,7 @@
 
 use crate::{
     failure::{Failure, Result},
-    names::{Names, is_ambiguous_name},
+    names::{Names, is_ambiguous_name, passphrase},
     nodes::context::Context,
     output::table::{fields, table},
 };
@@ -12,10 +12,13 @@ use ledger::{
     keys::{PublicKey, SecretKey},
     text::secrets::concealed,
 };
-use node::config::{import_key, is_stdin, random_key, read_key, write_key};
+use node::config::{
+    KeyFile, encrypt_key, is_stdin, link_account, random_key, with_public_key, write_key_text,
+};
 use serde::Serialize;
 use serde_json::json;
 use std::path::{Path, PathBuf};
+use zeroize::Zeroizing;
 
 #[derive(Debug, Subcommand)]
 pub enum KeysCommand {
@@ -23,6 +26,27 @@ pub enum KeysCommand {
     Add {
         /// Name of the new key
         name: String,
+        /// Encrypt it with a passphrase
+        #[arg(long)]
+        protect: bool,
+    },
+    /// Set, change or remove the passphrase of a key
+    Protect {
+        /// Name of the key
+        name: String,
+        /// Read the new passphrase from this file [default: that of --passphrase-file, or ask]
+        #[arg(long, value_name = "FILE")]
+        new_passphrase_file: Option<PathBuf>,
+        /// Store the key without a passphrase
+        #[arg(long, conflicts_with = "new_passphrase_file")]
+        remove: bool,
+    },
+    /// Say which account a key signs for, after `tx key replace` on another host
+    Account {
+        /// Name of the key
+        name: String,
+        /// Name or address of the account
+        account: String,
     },
     /// List all keys
     List,
@@ -35,7 +59,7 @@ pub enum KeysCommand {
     Import {
         /// Name of the imported key
         name: String,
-        /// File from `keys export`, or an Ed25519 key from OpenSSL or ssh-keygen; `-` reads standard input
+        /// File from `keys export`, or an Ed25519 key from OpenSSL or ssh-keygen, or the PKCS #11 URI of one; `-` reads standard input
         file: PathBuf,
     },
     /// Print the secret seed of a key, or write it to a file that only you can read
@@ -53,15 +77,22 @@ struct KeyInfo {
     name: String,
     address: Address,
     public_key: PublicKey,
+    /// The address again, if the key has replaced that account's first one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    account: Option<Address>,
 }
 
 impl KeyInfo {
     fn of(name: &str, key: &SecretKey) -> Self {
-        let (name, address, public_key) = (name.to_owned(), key.address(), key.public_key());
+        Self::new(name, (key.public_key(), key.address()))
+    }
+
+    fn new(name: &str, (public_key, address): (PublicKey, Address)) -> Self {
         Self {
-            name,
+            name: name.to_owned(),
             address,
             public_key,
+            account: Some(address).filter(|address| *address != public_key.address()),
         }
     }
 
@@ -77,23 +108,76 @@ impl KeyInfo {
 pub fn run(context: &Context, command: &KeysCommand) -> Result {
     let names = Names::of(&context.dir);
     match command {
-        KeysCommand::Add { name } => store(context, &names, name, &random_key()),
-        KeysCommand::Import { name, file } => store(context, &names, name, &import(&names, file)?),
+        KeysCommand::Add { name, protect } => {
+            let (file, key) = (free_file(&names, name)?, random_key());
+            let passphrase = protect.then(|| passphrase::choose(None)).transpose()?;
+            store(context, (name, &file), &key, &text_of(&key, passphrase)?)
+        }
+        KeysCommand::Import { name, file } => {
+            let (key, text) = import(&names, file)?;
+            store(context, (name, &free_file(&names, name)?), &key, &text)
+        }
+        KeysCommand::Protect {
+            name,
+            new_passphrase_file,
+            remove,
+        } => {
+            let (file, key) = (client_key(&names, name)?, names.secret(name)?);
+            let new = (!remove).then(|| passphrase::choose(new_passphrase_file.as_deref()));
+            write_key_text(&file, &text_of(&key, new.transpose()?)?, true)?;
+            link_account(&file, key.signs_for())?;
+            show(context, &names, name)
+        }
+        KeysCommand::Account { name, account } => {
+            let (file, account) = (client_key(&names, name)?, names.address(account)?);
+            let own = names.identity(name)?.0.address();
+            link_account(&file, Some(account).filter(|account| *account != own))?;
+            show(context, &names, name)
+        }
         KeysCommand::List => list(context, &names),
         KeysCommand::Show { name } => {
             let name = name.clone().or_else(|| names.own_name()).ok_or_else(|| {
                 Failure::usage("which key? This is not a node's folder")
                     .help("give a name, or set --dir to the folder of a node")
             })?;
-            let info = find(&names, &name)?;
-            context.out.result(&info, || info.text());
-            Ok(())
+            show(context, &names, &name)
         }
         KeysCommand::Export { name, file } => export(context, &names, name, file.as_deref()),
     }
 }
 
-fn store(context: &Context, names: &Names, name: &str, key: &SecretKey) -> Result {
+fn show(context: &Context, names: &Names, name: &str) -> Result {
+    let info = find(names, name)?;
+    context.out.result(&info, || info.text());
+    Ok(())
+}
+
+/// A node could not start with a key that these commands have changed.
+fn client_key(names: &Names, name: &str) -> Result<PathBuf> {
+    let file = names.file_of(name)?;
+    match names.key_file(name).is_ok_and(|own| own == file) {
+        true => Ok(file),
+        false => Err(Failure::usage("this is not the name of a client's key")
+            .help("see `tintype keys list`; `tintype signer` protects a validator's key")),
+    }
+}
+
+/// What the file of a key has.
+fn text_of(key: &SecretKey, passphrase: Option<Zeroizing<String>>) -> Result<Zeroizing<String>> {
+    let seed = key
+        .try_seed()
+        .ok_or_else(|| Failure::usage("an HSM does not give its key away"))?;
+    let encrypted = passphrase
+        .map(|passphrase| encrypt_key(key, &passphrase))
+        .transpose();
+    let encrypted = encrypted.map_err(|error| Failure::failed("key_locked", error.to_string()))?;
+    Ok(Zeroizing::new(
+        encrypted.unwrap_or_else(|| hex::encode(seed)),
+    ))
+}
+
+/// The file for a new key with this name.
+fn free_file(names: &Names, name: &str) -> Result<PathBuf> {
     let file = names.key_file(name)?;
     if is_ambiguous_name(name) {
         let message = format!(
@@ -116,11 +200,16 @@ fn store(context: &Context, names: &Names, name: &str, key: &SecretKey) -> Resul
         let message = format!("key {name:?} already exists: {}", file.display());
         return Err(Failure::failed("exists", message).help("choose another name"));
     }
+    Ok(file)
+}
+
+fn store(context: &Context, (name, file): (&str, &Path), key: &SecretKey, text: &str) -> Result {
     if let Some(dir) = file.parent() {
         std::fs::create_dir_all(dir)
             .map_err(|e| Failure::io("cannot create the folder", dir, &e))?;
     }
-    write_key(&file, key)?;
+    write_key_text(file, text, false)?;
+    link_account(file, key.signs_for())?;
     let info = KeyInfo::of(name, key);
     context.out.result(&info, || info.text());
     Ok(())
@@ -130,7 +219,7 @@ fn all(names: &Names) -> Result<Vec<KeyInfo>> {
     let found = names.client_keys()?;
     found
         .iter()
-        .map(|name| Ok(KeyInfo::of(name, &read_key(&names.key_file(name)?)?)))
+        .map(|name| Ok(KeyInfo::new(name, names.identity(name)?)))
         .collect()
 }
 
@@ -151,18 +240,23 @@ fn list(context: &Context, names: &Names) -> Result {
 }
 
 fn find(names: &Names, text: &str) -> Result<KeyInfo> {
-    let by_prefix = || names.secret(&names.address(text).ok()?.to_bech32()).ok();
+    let by_prefix = || names.identity(&names.address(text).ok()?.to_bech32()).ok();
     let key = names
-        .secret(text)
+        .identity(text)
         .or_else(|failure| by_prefix().ok_or(failure))?;
     let is_named = names.is_node(text) || names.key_file(text).is_ok_and(|file| file.is_file());
-    let name = names.name_of(&key.address()).filter(|_| !is_named);
-    Ok(KeyInfo::of(name.as_deref().unwrap_or(text), &key))
+    let name = names.name_of(&key.1).filter(|_| !is_named);
+    Ok(KeyInfo::new(name.as_deref().unwrap_or(text), key))
 }
 
 /// Reads a key. A public key or an address looks like a seed, and anybody could sign with it.
-fn import(names: &Names, file: &Path) -> Result<SecretKey> {
-    let key = import_key(file)?;
+/// Also returns the text to store, which is protected like the file.
+fn import(names: &Names, file: &Path) -> Result<(SecretKey, Zeroizing<String>)> {
+    let source = KeyFile::import(file)?;
+    let key = source.open(&passphrase::of_key)?;
+    if let Some(uri) = source.device_uri() {
+        return Ok((key.clone(), Zeroizing::new(with_public_key(&key, uri))));
+    }
     let readings = [PublicKey(key.seed()).address(), Address(key.seed())];
     match readings.iter().find_map(|address| names.name_of(address)) {
         Some(name) => {
@@ -173,7 +267,10 @@ fn import(names: &Names, file: &Path) -> Result<SecretKey> {
             Err(Failure::failed("key_malformed", message)
                 .help("`tintype keys export NAME FILE` creates a key file"))
         }
-        None => Ok(key),
+        None => {
+            let passphrase = source.is_protected().then(|| passphrase::of_key(file).ok());
+            text_of(&key, passphrase.flatten()).map(|text| (key, text))
+        }
     }
 }
 
@@ -181,7 +278,12 @@ fn export(context: &Context, names: &Names, name: &str, file: Option<&Path>) -> 
     let key = names.secret(name)?;
     let mut document = json!(KeyInfo::of(name, &key));
     if let Some(file) = file.filter(|file| !is_stdin(file)) {
-        write_key(file, &key)?;
+        let source = names.file_of(name)?;
+        let passphrase = KeyFile::read(&source)?
+            .is_protected()
+            .then(|| passphrase::of_key(&source).ok());
+        write_key_text(file, &text_of(&key, passphrase.flatten())?, false)?;
+        link_account(file, key.signs_for())?;
         let file = file.display().to_string();
         document["file"] = json!(file);
         context.out.result(&document, || {
@@ -189,7 +291,7 @@ fn export(context: &Context, names: &Names, name: &str, file: Option<&Path>) -> 
         });
         return Ok(());
     }
-    let seed = hex::encode(key.seed());
+    let seed = text_of(&key, None)?.to_string();
     document["seed"] = json!(seed);
     context.out.result(&document, || seed.clone());
     Ok(())

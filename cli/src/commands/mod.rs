@@ -20,6 +20,7 @@ pub mod mirror;
 mod module_file;
 pub mod node;
 pub mod parameter;
+mod peers;
 pub mod picture;
 pub mod program;
 pub mod query;
@@ -27,9 +28,11 @@ pub mod remote;
 pub mod restore;
 pub mod review;
 mod settings;
+mod signer;
 pub mod snapshot;
 pub mod status;
 pub mod testnet;
+mod token;
 pub mod tx;
 mod upgrade;
 pub mod validator;
@@ -100,6 +103,19 @@ Examples:
   tintype remote list
   tintype remote remove oslo")]
     Remote(RemoteCommand),
+    /// Manage the tokens with which apps use a node's API
+    #[command(subcommand)]
+    #[command(after_help = "\
+Examples:
+  tintype token add shop --scope send --dir /var/lib/tintype
+  TINTYPE_TOKEN=TOKEN tintype query account bob --node https://rome.example
+  tintype token remove shop --dir /var/lib/tintype")]
+    Token(token::TokenCommand),
+    /// Hold a validator's key, and sign for its node and a spare one
+    #[command(after_help = "\
+Examples:
+  tintype signer --dir /var/lib/tintype-signer --listen 192.0.2.7:26002 --allow NODE_KEY")]
+    Signer(signer::SignerArgs),
     /// Send a transaction and wait until it is committed
     #[command(after_help = "\
 Examples:
@@ -300,6 +316,15 @@ impl Command {
         }
     }
 
+    /// The nodes or the sources that the command names itself, besides those of `--node`.
+    pub fn named_nodes(&self) -> &[String] {
+        match self {
+            Self::Status(args) => &args.nodes,
+            Self::Restore(args) => &args.from,
+            _ => &[],
+        }
+    }
+
     /// Whether the command works on files alone, so that `--node` would mislead.
     const fn ignores_node(&self) -> bool {
         if let Self::Program(command) = self {
@@ -314,6 +339,7 @@ impl Command {
                 | Self::Init(_)
                 | Self::Genesis(_)
                 | Self::Node(_)
+                | Self::Signer(_)
                 | Self::Doctor
                 | Self::Verify(VerifyCommand::Ledger { .. })
                 | Self::Snapshot(SnapshotCommand::Import { .. })
@@ -331,6 +357,8 @@ pub fn run(context: &Context, command: Command, program: fn() -> clap::Command) 
         Command::Testnet(args) => testnet::run(context, args),
         Command::Status(args) => status::run(context, &args),
         Command::Remote(command) => remote::run(context, &command),
+        Command::Token(command) => token::run(context, &command),
+        Command::Signer(args) => signer::run(context, &args),
         Command::Tx(args) => tx::run(context, &args),
         Command::Query(args) => query::run(context, &args),
         Command::Program(command) => program::run(context, &command),

@@ -1,8 +1,9 @@
 //! `tintype remote`: names the nodes on other hosts, in the file `remotes.json` of `--dir`.
 
 use crate::{
+    commands::snapshot::read_token,
     failure::{Exit, Failure, Result},
-    nodes::{KnownNode, REMOTE_TIMEOUT, context::Context, local_nodes, remotes},
+    nodes::{KnownNode, REMOTE_TIMEOUT, context::Context, credentials, local_nodes, remotes},
     output::table::{or_dash, short, table},
     testnet::{Testnet, create::make_dir, lock::lock_testnet},
 };
@@ -14,7 +15,10 @@ use ledger::{
 };
 use node::config::{ConfigError, NodeDir, Remote, check_remotes, write_remotes};
 use serde_json::{Value, json};
-use std::{path::Path, time::Duration};
+use std::{
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 /// A genesis with many accounts has megabytes.
 const GENESIS_TIMEOUT: Duration = Duration::from_secs(60);
@@ -25,11 +29,14 @@ pub enum RemoteCommand {
     Add {
         /// Name by which other commands choose it
         name: String,
-        /// URL of its HTTP API, or HOST:PORT
+        /// URL of its HTTP API, or HOST:PORT. It may have a proxy's password, as in https://USER:PASSWORD@HOST
         url: String,
         /// Require this chain, and save its genesis.json if the folder has none. Get the id from a source you trust
         #[arg(long, value_name = "ID")]
         chain_id: Option<ChainId>,
+        /// Store the token in this file for the node; `-` reads standard input [default: TINTYPE_TOKEN]
+        #[arg(long, value_name = "FILE")]
+        token_file: Option<PathBuf>,
     },
     /// List the remotes; `tintype status` asks them
     #[command(alias = "ls")]
@@ -48,18 +55,40 @@ pub fn run(context: &Context, command: &RemoteCommand) -> Result {
             name,
             url,
             chain_id,
-        } => add(context, name, url, *chain_id),
+            token_file,
+        } => {
+            let client = client_of(context, (name, url), token_file.as_deref())?;
+            add(context, &client, *chain_id)
+        }
         RemoteCommand::List => list(context),
         RemoteCommand::Remove { name } => remove(context, name),
     }
 }
 
-fn add(context: &Context, name: &str, url: &str, chain_id: Option<ChainId>) -> Result {
+/// What is not given stays as it was stored for this URL.
+fn client_of(
+    context: &Context,
+    (name, url): (&str, &str),
+    token_file: Option<&Path>,
+) -> Result<Client> {
     if !is_node_address(url) {
         return Err(Failure::usage(format!("invalid URL {:?}", concealed(url)))
             .help("give a name and then a URL, as in `tintype remote add rome http://192.0.2.7:26001`"));
     }
-    let (folder, client) = (Testnet::at(&context.dir), Client::new(name, url));
+    for (url, stored) in credentials::read(&context.dir)? {
+        stored.set_for_process(&url);
+    }
+    let token = match token_file {
+        Some(file) => Some(read_token(context, file)?),
+        None => credentials::token_of_environment()?,
+    };
+    let client = Client::new(name, url);
+    let token = token.or_else(|| client.credentials().token.clone());
+    Ok(client.with_token(token))
+}
+
+fn add(context: &Context, client: &Client, chain_id: Option<ChainId>) -> Result {
+    let (folder, name) = (Testnet::at(&context.dir), client.name());
     let mut remote = Remote {
         name: name.to_owned(),
         url: client.url().to_owned(),
@@ -81,12 +110,13 @@ fn add(context: &Context, name: &str, url: &str, chain_id: Option<ChainId>) -> R
         }
         Err(failure) => return Err(failure),
     }
-    let genesis = wants_genesis.map(|chain| fetch_genesis(&client, chain));
+    let genesis = wants_genesis.map(|chain| fetch_genesis(client, chain));
     let genesis = genesis.transpose()?;
     make_dir(&context.dir)?;
     let _lock = lock_testnet(&folder)?;
     let own = has_genesis.then(|| folder.genesis()).transpose()?;
     let all = with_remote(&context.dir, own.map(|own| own.chain_id()), &remote)?;
+    credentials::store(&context.dir, &remote.url, client.credentials())?;
     write_remotes(&context.dir, all)?;
     if let Some(genesis) = &genesis {
         write_atomic(&folder.genesis_file(), genesis)?;
@@ -145,8 +175,10 @@ fn refuse_local_name(dir: &Path, name: &str, key: Option<PublicKey>) -> Result {
         return Ok(());
     }
     for node in local_nodes(dir)? {
-        let own = node.member().and_then(|member| member.dir.key().ok());
-        let has_key = key.zip(own).map(|(key, own)| key == own.public_key());
+        let own = node
+            .member()
+            .and_then(|member| member.dir.validator_key().ok());
+        let has_key = key.zip(own).map(|(key, own)| key == own);
         let is_itself = matches!(node, KnownNode::Own(_)) && has_key != Some(false);
         let (local, dir) = (node.name(), dir.display());
         let message = match (local == name, has_key) {
@@ -238,6 +270,7 @@ fn remove(context: &Context, name: &str) -> Result {
         );
     };
     let removed = all.remove(index);
+    credentials::store(&context.dir, &removed.url, &client::Credentials::default())?;
     write_remotes(&context.dir, all)?;
     let text = || format!("removed {name}: {}", removed.url);
     context.out.result(&document(&removed), text);

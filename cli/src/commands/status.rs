@@ -28,12 +28,18 @@ pub struct StatusArgs {
     /// Ask again for up to this long, until the command would succeed
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(0..=86_400))]
     pub wait: Option<u64>,
+    /// List each node's peers: who is connected, from where, and as what
+    #[arg(long, conflicts_with_all = ["watch", "ready", "wait"])]
+    pub peers: bool,
 }
 
 /// # Errors
 /// See `check_health` and `check_ready`.
 pub fn run(context: &Context, args: &StatusArgs) -> Result {
     let (out, given) = (context.out, [&args.nodes[..], &context.nodes].concat());
+    if args.peers {
+        return super::peers::show(context, &given);
+    }
     let mut poller = Poller::of(&context.dir, given);
     if args.watch {
         return view::watch_until_closed(out, &mut poller);

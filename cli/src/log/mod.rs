@@ -34,9 +34,18 @@ const LINE_BYTES_MAX: usize = 4 << 10;
 /// `bad_config` if the level is invalid.
 pub fn start(dir: &NodeDir) -> Result {
     let (level, warning) = level::of_node(dir)?;
+    start_at(&level)?;
+    if let Some(warning) = warning {
+        tracing::warn!("{warning}");
+    }
+    Ok(())
+}
+
+pub fn start_at(level: &str) -> Result {
     // The consensus library logs every vote at the level `info`. Gossipsub warns about each message that a slow peer misses. The network
-    // layer counts these itself and writes one line a minute.
-    let quiet = "arc_malachitebft_core_consensus=warn,libp2p_gossipsub=error";
+    // layer counts these itself and writes one line a minute. Malachite also warns of each vote that a spare node leaves unsigned.
+    let quiet = "arc_malachitebft_core_consensus=warn,arc_malachitebft_core_consensus::handle::vote=error,\
+                 libp2p_gossipsub=error";
     let filter = EnvFilter::try_new(format!("{quiet},{level}"))
         .map_err(|e| Failure::failed("bad_config", format!("invalid log_level {level:?}: {e}")))?;
     let lines = tracing_subscriber::fmt::layer()
@@ -52,9 +61,6 @@ pub fn start(dir: &NodeDir) -> Result {
     tracing_subscriber::registry()
         .with(lines.with_filter(filter.and(LineLimit::default())))
         .init();
-    if let Some(warning) = warning {
-        tracing::warn!("{warning}");
-    }
     Ok(())
 }
 

@@ -3,6 +3,7 @@
 //! A name is looked up as a client key in `TESTNET/keys`, then as a node (its validator key), then as an account of the genesis. An
 //! address is [bech32m or hex](ledger::text), or 8 or more of the first characters of a known one.
 
+pub mod passphrase;
 pub mod typed;
 
 use crate::{
@@ -17,7 +18,7 @@ use ledger::{
     state::ValidatorNames,
     text::{Identity, IdentityError, secrets::concealed, without_hex_prefix},
 };
-use node::config::{NodeDir, is_name, read_key};
+use node::config::{KeyFile, NodeDir, is_name, read_key};
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
@@ -163,6 +164,22 @@ impl Names {
 
     /// The key with this name, address or public key.
     pub fn secret(&self, text: &str) -> Result<SecretKey> {
+        passphrase::open_key(&self.file_of(text)?)
+    }
+
+    /// The public key of [`Self::secret`], and its account. It seldom needs a passphrase.
+    pub fn identity(&self, text: &str) -> Result<(PublicKey, Address)> {
+        let opened = || {
+            self.secret(text)
+                .map(|key| (key.public_key(), key.address()))
+        };
+        let listed = KeyFile::read(&self.file_of(text)?)?.identity()?;
+        listed.map_or_else(opened, Ok)
+    }
+
+    /// The file of the key with this name, address or public key.
+    pub fn file_of(&self, text: &str) -> Result<PathBuf> {
+        let own_file = NodeDir::new(self.testnet.dir()).key_file();
         let owner = |bytes| self.local_name_of(&PublicKey(bytes).address());
         let known = match Identity::parse(text) {
             Ok(Identity::Address(bytes)) => self.local_name_of(&Address(bytes)),
@@ -179,21 +196,19 @@ impl Names {
                 Identity::parse(text)
             && [own.address().0, own.public_key().0].contains(&bytes)
         {
-            return Ok(own);
+            return Ok(own_file);
         }
         let name = known.as_deref().unwrap_or(text);
         let file = self.key_file(name)?;
         if file.is_file() {
-            return Ok(read_key(&file)?);
+            return Ok(file);
         }
         let node = self.testnet.node_dir(name).key_file();
         if node.is_file() {
-            return Ok(read_key(&node)?);
+            return Ok(node);
         }
-        if self.own_name().as_deref() == Some(text)
-            && let Some(own) = self.own_key()?
-        {
-            return Ok(own);
+        if self.own_name().as_deref() == Some(text) {
+            return Ok(own_file);
         }
         let known = self.client_keys()?;
         let help = if let Some(help) = other_case(name, &known) {
@@ -285,7 +300,7 @@ impl Names {
                 .refuse_secret(&SecretKey::from_seed(bytes))
                 .map(|()| PublicKey(bytes)),
             Ok(Identity::PublicKey(bytes)) => Ok(PublicKey(bytes)),
-            _ => Ok(self.secret(text)?.public_key()),
+            _ => Ok(self.identity(text)?.0),
         }
     }
 
@@ -294,9 +309,15 @@ impl Names {
         let is_own = self
             .own_key()
             .is_ok_and(|own| own.is_some_and(|own| own.address() == key.address()));
+        let has_key = |name: &String| {
+            let file = KeyFile::read(&self.testnet.keys_dir().join(name));
+            let identity = file.and_then(|file| file.identity()).ok().flatten();
+            identity.is_some_and(|(public_key, _)| public_key == key.public_key())
+        };
         let own = self.own_name().filter(|_| is_own);
         own.or_else(|| self.name_of(&key.address()))
             .or_else(|| self.local_name_of(&key.address()))
+            .or_else(|| self.client_keys().ok()?.into_iter().find(has_key))
             .map_or(Ok(()), |name| Err(typed::is_secret(&name)))
     }
 
@@ -356,7 +377,7 @@ impl Names {
             .map(|member| member.name);
         let local = members
             .chain(self.client_keys()?)
-            .filter_map(|name| self.secret(&name).ok());
+            .filter_map(|name| read_key(&self.file_of(&name).ok()?).ok());
         let keys = local
             .chain(self.own_key().ok().flatten())
             .chain(signer.cloned());
@@ -383,8 +404,9 @@ impl Names {
             known.extend(dir.key().ok().map(|key| (name, key.address())));
         }
         for name in self.client_keys()? {
-            let key = read_key(&self.testnet.keys_dir().join(&name));
-            known.extend(key.ok().map(|key| (name, key.address())));
+            let file = KeyFile::read(&self.testnet.keys_dir().join(&name));
+            let identity = file.and_then(|file| file.identity()).ok().flatten();
+            known.extend(identity.map(|(_, account)| (name, account)));
         }
         Ok(known)
     }

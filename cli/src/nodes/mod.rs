@@ -6,10 +6,12 @@
 //!
 //! # Trust
 //! Only the client of a node whose folder is here has that node's API token, and it sends to the
-//! address in the folder's `run.json`. No URL that a user types or stores gets the token.
+//! address in the folder's `run.json`. No URL that a user types or stores gets that token, only its
+//! own [`credentials`].
 
 mod choice;
 pub mod context;
+pub mod credentials;
 #[cfg(test)]
 pub(crate) mod fake_node;
 pub mod proofs;

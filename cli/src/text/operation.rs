@@ -2,8 +2,8 @@
 
 use crate::{names::Names, output::table::grouped};
 use ledger::{
-    fees::Fees, hash::Address, meaning::Meaning, program::Action, transaction::Operation,
-    validator_change::ValidatorChange,
+    fees::Fees, hash::Address, meaning::Meaning, members::NetworkChange, program::Action,
+    transaction::Operation, validator_change::ValidatorChange,
 };
 
 /// The longest value that is shown in full, in characters.
@@ -68,7 +68,26 @@ pub fn describe(operation: &Operation, names: &Names) -> String {
         Meaning::Receipts(_) => "list the receipts of programs".to_owned(),
         Meaning::TakeSnapshot => "request a snapshot".to_owned(),
         Meaning::ActAs { account } => format!("act as {}", name(&account)),
+        Meaning::ApproveNetwork(change) => format!("approve: {}", network_text(change, names)),
+        Meaning::ReplaceKey(key) => format!("replace the account's key by {}", key.to_bech32()),
+        Meaning::SignFor { account } => format!("sign for {}", name(&account)),
+        Meaning::SetSpaceOwner { space, owner } => {
+            format!("give space {space} to {}", name(&owner))
+        }
+        Meaning::SetProgramOwner { program, owner } => {
+            format!("give program {program} to {}", name(&owner))
+        }
         _ => "an operation that this version does not know".to_owned(),
+    }
+}
+
+pub fn network_text(change: NetworkChange, names: &Names) -> String {
+    match change {
+        NetworkChange::Private => "make the network private".to_owned(),
+        NetworkChange::Open => "open the network".to_owned(),
+        NetworkChange::AddMember(key) => format!("add the member {}", names.show_key(&key)),
+        NetworkChange::RemoveMember(key) => format!("remove the member {}", names.show_key(&key)),
+        _ => "a change that this version does not know".to_owned(),
     }
 }
 

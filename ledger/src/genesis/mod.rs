@@ -4,6 +4,7 @@ use crate::{
     codec,
     hash::{Address, BlockHash, ChainId, Domain, Hash, Hasher, StateRoot, hash},
     keys::PublicKey,
+    members::MEMBERS_MAX,
     protocol::{self, Rules, UnsupportedProtocol},
     units::{Amount, Height, Power, TimestampMs},
     validators::{Validator, ValidatorSet, ValidatorSetError},
@@ -179,6 +180,9 @@ pub struct Genesis {
     /// snapshot.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub continues: Option<Predecessor>,
+    /// If this is there, the chain begins [private](crate::members), with these members.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub members: Option<Vec<PublicKey>>,
 }
 
 /// The block of another network after which a new one continues.
@@ -308,7 +312,21 @@ impl Genesis {
             }
         }
         self.validator_set()?;
+        self.check_members()?;
         self.check_generated()
+    }
+
+    fn check_members(&self) -> Result<(), GenesisError> {
+        let Some(members) = &self.members else {
+            return Ok(());
+        };
+        let why = match members.iter().find(|key| !key.can_be_owned()) {
+            Some(key) => format!("the member {} is not a valid public key", key.to_bech32()),
+            None if members.len() > MEMBERS_MAX => format!("it has over {MEMBERS_MAX} members"),
+            None if !self.rules()?.controls_access => "a private chain needs protocol 10".into(),
+            None => return Ok(()),
+        };
+        Err(GenesisError::Malformed(why))
     }
 
     /// The height of the state from which the chain executes its first block. A chain that

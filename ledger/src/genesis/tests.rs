@@ -18,6 +18,7 @@ fn of(validators: &[(&str, PublicKey)]) -> Genesis {
         accounts: vec![],
         generated: None,
         continues: None,
+        members: None,
     }
 }
 

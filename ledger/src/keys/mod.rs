@@ -13,7 +13,7 @@ use batch::{Equation, point_of};
 use curve25519_dalek::{EdwardsPoint, Scalar};
 use ed25519_dalek::{Signer, SigningKey};
 use sha2::{Digest, Sha512};
-use std::fmt;
+use std::{fmt, sync::Arc};
 use zeroize::Zeroizing;
 
 /// A public key. It need not be a valid curve point.
@@ -28,10 +28,25 @@ fixed_bytes!(Signature, 64);
 
 /// A secret key. It is zeroized when dropped and never printed.
 #[derive(Clone)]
-pub struct SecretKey(SigningKey);
+pub struct SecretKey {
+    secret: Secret,
+    signs_for: Option<Address>,
+}
+
+#[derive(Clone)]
+enum Secret {
+    Seed(Box<SigningKey>),
+    Held(PublicKey, Arc<dyn KeyHolder>),
+}
+
+/// A device that signs with a key, and does not give it away.
+pub trait KeyHolder: Send + Sync + std::panic::RefUnwindSafe {
+    /// An Ed25519 signature. If the device fails, this reports why and returns an invalid one.
+    fn sign(&self, message: &[u8]) -> Signature;
+}
 
 // Fails to compile without the feature of `ed25519-dalek` that wipes keys.
-const _: fn(&SecretKey) -> &dyn zeroize::ZeroizeOnDrop = |key| &key.0;
+const _: fn(&SigningKey) -> &dyn zeroize::ZeroizeOnDrop = |key| key;
 
 /// The signature does not match the key and the signed bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -41,41 +56,88 @@ pub struct InvalidSignature;
 impl SecretKey {
     /// Derives the key from a 32-byte seed.
     pub fn from_seed(seed: [u8; 32]) -> Self {
-        Self(SigningKey::from_bytes(&seed))
+        Self {
+            secret: Secret::Seed(Box::new(SigningKey::from_bytes(&seed))),
+            signs_for: None,
+        }
+    }
+
+    /// A key whose secret stays in a device.
+    pub fn held_by(public_key: PublicKey, holder: Arc<dyn KeyHolder>) -> Self {
+        Self {
+            secret: Secret::Held(public_key, holder),
+            signs_for: None,
+        }
+    }
+
+    /// The same key, for an account whose first key it has replaced. Its transactions and its
+    /// [address](Self::address) are then those of that account.
+    #[must_use]
+    pub fn for_account(self, account: Address) -> Self {
+        let signs_for = (account != self.public_key().address()).then_some(account);
+        Self { signs_for, ..self }
+    }
+
+    /// What [`Self::for_account`] has set.
+    pub const fn signs_for(&self) -> Option<Address> {
+        self.signs_for
     }
 
     /// The seed, for the key file and for the network transport, which uses the same identity.
+    ///
+    /// # Panics
+    /// If a device [holds](Self::held_by) the key. [`Self::try_seed`] does not.
+    #[expect(clippy::expect_used, reason = "releases have no keys in devices")]
     pub fn seed(&self) -> [u8; 32] {
-        self.0.to_bytes()
+        self.try_seed().expect("the key is not in a device")
+    }
+
+    /// `None` if a device holds the key.
+    pub fn try_seed(&self) -> Option<[u8; 32]> {
+        match &self.secret {
+            Secret::Seed(key) => Some(key.to_bytes()),
+            Secret::Held(..) => None,
+        }
     }
 
     pub fn public_key(&self) -> PublicKey {
-        PublicKey(self.0.verifying_key().to_bytes())
+        match &self.secret {
+            Secret::Seed(key) => PublicKey(key.verifying_key().to_bytes()),
+            Secret::Held(public_key, _) => *public_key,
+        }
     }
 
+    /// The account that this key signs for.
     pub fn address(&self) -> Address {
-        self.public_key().address()
+        self.signs_for
+            .unwrap_or_else(|| self.public_key().address())
     }
 
     /// Signs `bytes` in a domain.
     pub fn sign(&self, domain: Domain, bytes: &[u8]) -> Signature {
         let message = [&domain_tag(domain), bytes].concat();
-        Signature(self.0.sign(&message).to_bytes())
+        match &self.secret {
+            Secret::Seed(key) => Signature(key.sign(&message).to_bytes()),
+            Secret::Held(_, holder) => holder.sign(&message),
+        }
     }
 
     /// Like [`SecretKey::sign`], but each salt gives another signature. It follows RFC 8032, except
     /// that the secret nonce also depends on the salt. The nonce still depends on the key and the
-    /// whole message, so a salt that repeats or can be guessed reveals nothing.
+    /// whole message, so a salt that repeats or can be guessed reveals nothing. A device ignores it.
     pub fn sign_salted(&self, domain: Domain, bytes: &[u8], salt: &[u8; 32]) -> Signature {
+        let Secret::Seed(key) = &self.secret else {
+            return self.sign(domain, bytes);
+        };
         let scalar_of = |first: &[u8], second: &[u8]| {
             let hash = Sha512::new().chain_update(first).chain_update(second);
             let hash = hash.chain_update(domain_tag(domain)).chain_update(bytes);
             Scalar::from_bytes_mod_order_wide(&hash.finalize().into())
         };
-        let nonce = Zeroizing::new(scalar_of(self.0.as_bytes(), salt));
+        let nonce = Zeroizing::new(scalar_of(key.as_bytes(), salt));
         let commitment = EdwardsPoint::mul_base(&nonce).compress().0;
         let challenge = scalar_of(&commitment, &self.public_key().0);
-        let response = *nonce + challenge * *Zeroizing::new(self.0.to_scalar());
+        let response = *nonce + challenge * *Zeroizing::new(key.to_scalar());
         let mut signature = [0; 64];
         signature[..32].copy_from_slice(&commitment);
         signature[32..].copy_from_slice(response.as_bytes());

@@ -14,6 +14,10 @@
 //! | `call/NAME/METHOD/AMOUNT` | the arguments | 9 |
 //! | `renounce/NAME` | empty | 9 |
 //! | `receipts` | a page of [`Receipt`]s as JSON | 9 |
+//! | `network` | a [`NetworkChange`] as JSON | 10 |
+//! | `key/KEY` | empty | 10 |
+//! | `for/ACCOUNT` | empty | 10 |
+//! | `space-owner/ACCOUNT/NAME`, `program-owner/ACCOUNT/NAME` | empty | 10 |
 //!
 //! What a user signs has only one valid spelling, so equal meanings are equal bytes.
 //!
@@ -33,13 +37,15 @@ use crate::{
     fees::Fees,
     genesis::Parameters,
     hash::Address,
+    keys::PublicKey,
+    members::NetworkChange,
     outcome::Code,
     picture::WaitingReport,
     program::{
         Action,
         receipt::{PROGRAM_FAILED, Receipt},
     },
-    transaction::{Operation, Proposal, Transaction},
+    transaction::{Operation, Proposal, SPACE_NAME_BYTES_MAX, Transaction},
     units::{Amount, Nonce, Version},
     validator_change::ValidatorChange,
 };
@@ -92,6 +98,21 @@ pub enum Meaning<'a> {
     TakeSnapshot,
     ActAs {
         account: Address,
+    },
+    ApproveNetwork(NetworkChange),
+    /// From now on only this key signs for the sender's account.
+    ReplaceKey(PublicKey),
+    /// Names the account of a transaction that a replacing key has signed. It is the last operation.
+    SignFor {
+        account: Address,
+    },
+    SetSpaceOwner {
+        space: &'a str,
+        owner: Address,
+    },
+    SetProgramOwner {
+        program: &'a str,
+        owner: Address,
     },
     /// An operation of a later protocol, or a misspelt one.
     Unknown(&'a Operation),
@@ -158,9 +179,30 @@ fn decode_reserved<'a>(key: &'a [u8], value: &'a [u8]) -> Option<Meaning<'a>> {
             };
             (program, call)
         }
-        Some(_) => return None,
+        Some((kind, rest)) => {
+            let meaning = decode_access(kind, rest)?;
+            return (meaning.operation() == reserved(key, value)).then_some(meaning);
+        }
     };
     Some(Meaning::Program { program, action })
+}
+
+fn decode_access<'a>(kind: &str, rest: &'a str) -> Option<Meaning<'a>> {
+    let (digits, name) = rest.split_once('/').unwrap_or((rest, ""));
+    let mut bytes = [0; 32];
+    hex::decode_to_slice(digits, &mut bytes).ok()?;
+    let owner = Address(bytes);
+    match kind {
+        "key" => Some(Meaning::ReplaceKey(PublicKey(bytes))),
+        "for" => Some(Meaning::SignFor { account: owner }),
+        _ if !(1..=SPACE_NAME_BYTES_MAX).contains(&name.len()) => None,
+        "space-owner" => Some(Meaning::SetSpaceOwner { space: name, owner }),
+        "program-owner" => Some(Meaning::SetProgramOwner {
+            program: name,
+            owner,
+        }),
+        _ => None,
+    }
 }
 
 fn decode_approval(key: &str, value: &[u8]) -> Option<Meaning<'static>> {
@@ -169,6 +211,7 @@ fn decode_approval(key: &str, value: &[u8]) -> Option<Meaning<'static>> {
         "upgrade" => Meaning::ApproveProtocol(serde_json::from_slice(value).ok()?),
         "validator" => Meaning::ApproveValidator(serde_json::from_slice(value).ok()?),
         "fees" => Meaning::ApproveFees(serde_json::from_slice(value).ok()?),
+        "network" => Meaning::ApproveNetwork(serde_json::from_slice(value).ok()?),
         _ => return None,
     };
     (meaning.operation() == reserved(key, value)).then_some(meaning)
@@ -187,6 +230,18 @@ fn approval(key: &str, value: &impl Serialize) -> Operation {
     #[expect(clippy::expect_used, reason = "own types encode")]
     let json = serde_json::to_vec(value).expect("own types encode");
     reserved(key, &json)
+}
+
+fn on_program(program: &str, action: Action<'_>) -> Operation {
+    match action {
+        Action::Deploy { code } => reserved(&format!("deploy/{program}"), code),
+        Action::Call {
+            method,
+            amount,
+            arguments,
+        } => reserved(&format!("call/{program}/{method}/{amount}"), arguments),
+        Action::Renounce => reserved(&format!("renounce/{program}"), &[]),
+    }
 }
 
 impl Meaning<'_> {
@@ -222,15 +277,7 @@ impl Meaning<'_> {
                 key: key.into(),
                 expected,
             },
-            Self::Program { program, action } => match action {
-                Action::Deploy { code } => reserved(&format!("deploy/{program}"), code),
-                Action::Call {
-                    method,
-                    amount,
-                    arguments,
-                } => reserved(&format!("call/{program}/{method}/{amount}"), arguments),
-                Action::Renounce => reserved(&format!("renounce/{program}"), &[]),
-            },
+            Self::Program { program, action } => on_program(program, action),
             Self::ApproveValidator(ref change) if change.is_of_power() => {
                 let (public_key, power) = (change.public_key, change.power);
                 let proposal = Proposal::Validator { public_key, power };
@@ -246,6 +293,15 @@ impl Meaning<'_> {
             Self::Receipts(json) => reserved("receipts", json),
             Self::TakeSnapshot => Operation::TakeSnapshot,
             Self::ActAs { account } => Operation::ActAs { account },
+            Self::ApproveNetwork(ref change) => approval("network", change),
+            Self::ReplaceKey(key) => reserved(&format!("key/{key}"), &[]),
+            Self::SignFor { account } => reserved(&format!("for/{account}"), &[]),
+            Self::SetSpaceOwner { space, owner } => {
+                reserved(&format!("space-owner/{owner}/{space}"), &[])
+            }
+            Self::SetProgramOwner { program, owner } => {
+                reserved(&format!("program-owner/{owner}/{program}"), &[])
+            }
             Self::Unknown(operation) => operation.clone(),
         }
     }
@@ -273,6 +329,16 @@ impl Transaction {
             Some(Meaning::Receipts(_)) => Role::Receipts,
             Some(Meaning::ApproveProtocol(_)) if self.nonce == Nonce(0) => Role::Upgrade,
             _ => Role::User,
+        }
+    }
+
+    /// The account that the last operation names, if a replacing key has signed.
+    pub fn signs_for(&self) -> Option<Address> {
+        let last = self.operations.last()?;
+        let is_candidate = matches!(last, Operation::Put { key, .. } if key.starts_with(b"for/"));
+        match is_candidate.then(|| last.meaning())? {
+            Meaning::SignFor { account } => Some(account),
+            _ => None,
         }
     }
 

@@ -3,6 +3,7 @@
 use super::{Meaning, Reason, Role, use_programs};
 use crate::{
     fees::Fees,
+    hash::Address,
     outcome::Outcome,
     program::Action,
     transaction::{Operation, Transaction},
@@ -35,6 +36,16 @@ impl Outcome {
 }
 
 impl Transaction {
+    /// The account that sends it: the address of its key, unless that has replaced another one.
+    pub fn account(&self) -> Address {
+        self.signs_for().unwrap_or_else(|| self.sender.address())
+    }
+
+    /// The operations without the one that [names the account](Self::signs_for).
+    pub fn own_operations(&self) -> &[Operation] {
+        &self.operations[..self.operations.len() - usize::from(self.signs_for().is_some())]
+    }
+
     /// Whether it deploys, calls or renounces a program. Then it uses fuel, and gets a receipt.
     pub fn uses_programs(&self) -> bool {
         use_programs(&self.operations)

@@ -4,6 +4,7 @@
 //! A [`State`] never changes. Cloning it copies a pointer, and the state after a block shares everything that the block did not
 //! change.
 
+pub mod access;
 pub mod entries;
 #[cfg(feature = "execute")]
 mod execute;
@@ -40,6 +41,7 @@ use crate::{
     genesis::{Generated, Genesis, GenesisError, Parameters},
     hash::{Address, StateRoot},
     meaning::Meaning,
+    members::Members,
     picture::{self, Pictures, WaitingReport},
     program::NEEDS_PROTOCOL,
     protocol::{Rules, UnsupportedProtocol},
@@ -130,6 +132,7 @@ impl State {
                 .map(|(address, account)| encoded(address, account)),
         );
         entries.extend(space.iter().map(|space| encoded(Generated::SPACE, space)));
+        entries.extend(genesis.members.as_deref().map(first_members));
         let changes: Vec<Change<'_>> = entries
             .iter()
             .map(|(place, key, value)| Change {
@@ -184,7 +187,8 @@ impl State {
             snapshot_height: pictures.map(|p| p.newest.height).unwrap_or_default(),
             copied_bytes: 0,
         };
-        state.given_names()?;
+        state.reserved::<reserved::GivenNames>(&())?;
+        state.reserved::<Members>(&())?;
         Ok(state)
     }
 
@@ -265,13 +269,13 @@ impl State {
             return pictures.is_some_and(|pictures| {
                 let newest = &pictures.newest;
                 newest.accepts(node, report, self.height.next())
-                    && (newest.has_validator(node) || self.has_account(node))
+                    && (newest.has_validator(node) || self.has_account_with_own_key(node))
             });
         }
         let blocks_ahead = report.height.0.saturating_sub(self.height.0);
         let is_validator = self.next_validators().get(node).is_some();
         let is_page = (report.page as usize) < picture::pages_max(is_validator);
-        let may_report = is_validator || self.has_account(node);
+        let may_report = is_validator || self.has_account_with_own_key(node);
         is_page && blocks_ahead <= AHEAD_MAX && may_report
     }
 
@@ -302,14 +306,39 @@ fn check_limits(
                     "{NEEDS_PROTOCOL}, and the chain uses {in_force}"
                 )));
             }
+            meaning if is_of_access(&meaning) && !rules.controls_access => {
+                let (needs, in_force) = (access::NEEDS_PROTOCOL_10, rules.version);
+                let message = format!("{needs}, and the chain uses {in_force}");
+                return Err(TransactionError::Malformed(message));
+            }
+            Meaning::SignFor { .. } if index + 1 < transaction.operations.len() => {
+                let message = "only the last operation can name the account";
+                return Err(TransactionError::Malformed(message.into()));
+            }
             _ => {}
         }
     }
     transaction.check_limits_except(parameters, |operation| match operation.meaning() {
         Meaning::Program { .. } | Meaning::ApproveFees(_) => rules.runs_programs,
         Meaning::ApproveValidator(_) => rules.names_validators,
-        _ => false,
+        meaning => is_of_access(&meaning),
     })
+}
+
+const fn is_of_access(meaning: &Meaning<'_>) -> bool {
+    matches!(
+        meaning,
+        Meaning::ApproveNetwork(_)
+            | Meaning::ReplaceKey(_)
+            | Meaning::SignFor { .. }
+            | Meaning::SetSpaceOwner { .. }
+            | Meaning::SetProgramOwner { .. }
+    )
+}
+
+fn first_members(keys: &[crate::keys::PublicKey]) -> (Place, Vec<u8>, Vec<u8>) {
+    let record = reserved::as_record(&Members::only(keys), Address::default(), Height::GENESIS);
+    encoded(&Members::record_name(&()), &record)
 }
 
 fn encoded<E: Entry>(name: &E::Name, entry: &E) -> (Place, Vec<u8>, Vec<u8>) {

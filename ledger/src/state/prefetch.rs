@@ -12,7 +12,7 @@ impl State {
         }
         for transaction in transactions {
             // Anybody can sign, so a stranger must not cause more than one read.
-            let sender = Key::Account(transaction.sender.address());
+            let sender = Key::Account(transaction.account());
             if self.tree.contains(&sender.place()) {
                 for key in subjects(transaction, &Outcome::APPLIED) {
                     self.tree.contains(&key.place());

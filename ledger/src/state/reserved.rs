@@ -15,7 +15,7 @@ use crate::{
     fees::Fees,
     genesis::Genesis,
     hash::Address,
-    units::Height,
+    units::{Amount, Height, Version},
     validator_change::ValidatorChange,
     validators::{VALIDATORS_MAX, ValidatorSet},
 };
@@ -46,6 +46,16 @@ pub trait ReservedRecord: Default + Serialize + DeserializeOwned {
             codec::decode(&record.value, record.value.len())
                 .map_err(|_| UnreadableEntry(Self::key(name).place()))
         })
+    }
+}
+
+pub(super) fn as_record(value: &impl ReservedRecord, writer: Address, height: Height) -> Record {
+    Record {
+        value: codec::encode(value),
+        version: Version(1),
+        writer,
+        written_at: height,
+        deposit: Amount(0),
     }
 }
 
@@ -169,13 +179,13 @@ impl State {
     /// # Panics
     /// Never on a state that was executed or loaded, since [`State::after`] reads the names.
     pub fn validator_names(&self, genesis: &Genesis) -> ValidatorNames {
-        let given = assert_readable(self.given_names());
+        let given = assert_readable(self.reserved::<GivenNames>(&()));
         ValidatorNames::of_genesis(genesis).with(&given, &self.validators.current)
     }
 
-    pub(super) fn given_names(&self) -> Result<GivenNames, UnreadableEntry> {
-        let record: Option<Record> = self.entry(&GivenNames::record_name(&()))?;
-        GivenNames::of_record(&(), record.as_ref())
+    pub fn reserved<R: ReservedRecord>(&self, name: &R::Name) -> Result<R, UnreadableEntry> {
+        let record: Option<Record> = self.entry(&R::record_name(name))?;
+        R::of_record(name, record.as_ref())
     }
 }
 

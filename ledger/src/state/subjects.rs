@@ -18,7 +18,7 @@ const FAILED_CALLS: &str = "failed/";
 /// The entries that a transaction is about: its sender and, if it was applied, whoever it transferred something to, and the spaces and
 /// records that it changed. If it has failed, it is among the [`failed_calls`] of its programs.
 pub fn subjects(transaction: &Transaction, outcome: &Outcome) -> BTreeSet<Key> {
-    let sender = Key::Account(transaction.sender.address());
+    let sender = Key::Account(transaction.account());
     let mut subjects = BTreeSet::from([sender]);
     if *outcome != Outcome::APPLIED {
         for operation in &transaction.operations {
@@ -36,6 +36,11 @@ pub fn subjects(transaction: &Transaction, outcome: &Outcome) -> BTreeSet<Key> {
             Meaning::CreateSpace { space, .. } | Meaning::SetWriters { space, .. } => {
                 subjects.insert(Key::Space(space.into()));
             }
+            Meaning::SetSpaceOwner { space: name, owner }
+            | Meaning::SetProgramOwner {
+                program: name,
+                owner,
+            } => subjects.extend([Key::Space(name.into()), Key::Account(owner)]),
             Meaning::Program { program, action } => {
                 subjects.insert(Key::Space(program.into()));
                 if !matches!(action, Action::Call { amount, .. } if amount.0 == 0) {

@@ -9,6 +9,7 @@
     reason = "helpers of tests"
 )]
 
+mod access;
 mod arbitrary;
 mod changes;
 mod codec;

@@ -35,6 +35,12 @@ pub struct StatusDocument {
     /// and pages of receipts. It is missing until a node has committed a block since its start.
     #[serde(default)]
     pub last_block_sent_transactions: Option<u64>,
+    /// Whether the chain accepts only validators and members as peers, as far as the node knows.
+    #[serde(default)]
+    pub private: bool,
+    /// Null unless a signer has the key of this node's validator.
+    #[serde(default)]
+    pub signer: Option<crate::SignerStatus>,
 }
 
 impl StatusDocument {
@@ -44,6 +50,8 @@ impl StatusDocument {
             absence,
             clock: Some(clock),
             last_block_sent_transactions: None,
+            private: false,
+            signer: None,
         }
     }
 }

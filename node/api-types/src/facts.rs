@@ -11,6 +11,7 @@ use ledger::{
     hash::{Address, Hash, TxId},
     keys::PublicKey,
     meaning::{Meaning, Reason, Role},
+    members::NetworkChange,
     movement::MovementKind,
     program::{Action, Program},
     state::Code,
@@ -173,7 +174,7 @@ pub struct PlacedAction {
     pub action: TypedAction,
 }
 
-/// An operation on a program, or an approval. Later versions may add kinds.
+/// An operation on a program, a key or an owner, or an approval. Later versions may add kinds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(tag = "kind", rename_all = "snake_case")]
@@ -230,6 +231,40 @@ pub enum TypedAction {
     ApproveProtocol { version: u32 },
     /// Lists receipts of its block. Each is also shown with its own transaction.
     Receipts,
+    /// Approves that the chain becomes private, or open.
+    #[non_exhaustive]
+    ApproveNetwork { private: bool },
+    /// Approves that a node becomes a member, or stops being one.
+    #[non_exhaustive]
+    ApproveMember {
+        #[cfg_attr(feature = "schema", schema(value_type = String))]
+        public_key: PublicKey,
+        member: bool,
+    },
+    /// From now on only this key signs for the sender.
+    #[non_exhaustive]
+    ReplaceKey {
+        #[cfg_attr(feature = "schema", schema(value_type = String))]
+        public_key: PublicKey,
+    },
+    /// Names the sender, because the key that has signed is not its first one.
+    #[non_exhaustive]
+    SignFor {
+        #[cfg_attr(feature = "schema", schema(value_type = String))]
+        account: Address,
+    },
+    #[non_exhaustive]
+    SetSpaceOwner {
+        space: String,
+        #[cfg_attr(feature = "schema", schema(value_type = String))]
+        owner: Address,
+    },
+    #[non_exhaustive]
+    SetProgramOwner {
+        program: String,
+        #[cfg_attr(feature = "schema", schema(value_type = String))]
+        owner: Address,
+    },
 }
 
 impl TypedAction {
@@ -251,6 +286,28 @@ impl TypedAction {
             },
             Meaning::ApproveProtocol(version) => Self::ApproveProtocol { version },
             Meaning::Receipts(_) => Self::Receipts,
+            Meaning::ApproveNetwork(change) => Self::on_network(change)?,
+            Meaning::ReplaceKey(public_key) => Self::ReplaceKey { public_key },
+            Meaning::SignFor { account } => Self::SignFor { account },
+            Meaning::SetSpaceOwner { space, owner } => Self::SetSpaceOwner {
+                space: space.into(),
+                owner,
+            },
+            Meaning::SetProgramOwner { program, owner } => Self::SetProgramOwner {
+                program: program.into(),
+                owner,
+            },
+            _ => return None,
+        })
+    }
+
+    fn on_network(change: NetworkChange) -> Option<Self> {
+        let member = |public_key, member| Self::ApproveMember { public_key, member };
+        Some(match change {
+            NetworkChange::Private => Self::ApproveNetwork { private: true },
+            NetworkChange::Open => Self::ApproveNetwork { private: false },
+            NetworkChange::AddMember(key) => member(key, true),
+            NetworkChange::RemoveMember(key) => member(key, false),
             _ => return None,
         })
     }

@@ -8,6 +8,7 @@ mod events;
 mod facts;
 mod key_range;
 mod lists;
+mod members;
 mod movements;
 mod network;
 mod operations;
@@ -32,6 +33,7 @@ pub use facts::{
 };
 pub use key_range::{ProvenRecord, RecordRange};
 pub use lists::{Accounts, ListedAccount, ListedSpace, SpaceSummary, Spaces};
+pub use members::{ConnectedPeer, Members, Peers, SignerStatus};
 pub use movements::{AccountMovements, Movement, MovementsById, PlacedMovement};
 pub use network::{ChartSample, Charts, Network, NetworkNode};
 pub use operations::{History, Operation, RecordKey, TransactionContent, TransactionDetail};

@@ -175,7 +175,7 @@ impl From<&transaction::Operation> for Operation {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct TransactionContent {
-    /// Address of the account that signed it.
+    /// Address of the account that sent it. That stays the same when its key is replaced.
     #[cfg_attr(feature = "schema", schema(value_type = String, required = false))]
     pub sender: Address,
     /// The number of transactions that the sender had made before.
@@ -199,7 +199,7 @@ impl TransactionContent {
     pub fn in_protocol(version: u32, signed: &SignedTransaction) -> Self {
         let transaction = &signed.transaction;
         Self {
-            sender: transaction.sender.address(),
+            sender: transaction.account(),
             nonce: transaction.nonce,
             operations: transaction.operations.iter().map(Operation::from).collect(),
             transaction: hex::encode(legacy::encode_transaction(version, signed)),

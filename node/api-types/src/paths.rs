@@ -7,6 +7,10 @@ pub const GENESIS: &str = "/v1/genesis";
 pub const NETWORK: &str = "/v1/network";
 /// Figures of the last hour.
 pub const CHARTS: &str = "/v1/charts";
+/// The connected peers.
+pub const PEERS: &str = "/v1/peers";
+/// Whether the chain is private, and its members.
+pub const MEMBERS: &str = "/v1/members";
 /// The times in which validators were absent.
 pub const OUTAGES: &str = "/v1/outages";
 pub const EVENTS: &str = "/v1/events";

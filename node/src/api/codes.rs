@@ -6,6 +6,7 @@ use crate::handle::{DropCause, Refusal};
 use axum::http::StatusCode;
 use ledger::{
     program::NEEDS_PROTOCOL,
+    state::access::{NEEDS_PROTOCOL_10, WRONG_KEY},
     state::{Code, Inadmissible},
     transaction::TransactionError,
     upgrade::UpgradeError,
@@ -90,6 +91,7 @@ const fn dropped(cause: DropCause) -> &'static str {
         DropCause::TooLarge => "too_large",
         DropCause::OperationCount => "operation_count",
         DropCause::OutOfBounds => "out_of_bounds",
+        DropCause::WrongKey => "wrong_key",
     }
 }
 
@@ -191,11 +193,20 @@ pub(super) fn transaction(error: &TransactionError) -> ErrorCode {
             "invalid_signature",
             "sign exactly these bytes with the sender's key",
         ),
-        TransactionError::Malformed(why) if why.starts_with(NEEDS_PROTOCOL) => code(
-            StatusCode::BAD_REQUEST,
-            "malformed",
-            "the validators can approve it with `tintype tx upgrade`",
+        TransactionError::Malformed(why) if why.starts_with(WRONG_KEY) => code(
+            StatusCode::CONFLICT,
+            "wrong_key",
+            "sign with the account's present key; `tintype keys account KEY ACCOUNT` says which account a key signs for",
         ),
+        TransactionError::Malformed(why)
+            if why.starts_with(NEEDS_PROTOCOL) || why.starts_with(NEEDS_PROTOCOL_10) =>
+        {
+            code(
+                StatusCode::BAD_REQUEST,
+                "malformed",
+                "the validators can approve it with `tintype tx upgrade`",
+            )
+        }
         TransactionError::Malformed(_) => code(
             StatusCode::BAD_REQUEST,
             "malformed",

@@ -1,4 +1,4 @@
-//! Checks and limits that apply before every handler: allowed hosts, concurrent requests, time, memory, and the API token.
+//! Checks and limits that apply before every handler: allowed hosts, concurrent requests, time and memory.
 //!
 //! The host check stops DNS rebinding. A page of `evil.example` whose name is changed to point to 127.0.0.1 could read the API, because the
 //! browser sees one origin. Its requests carry `Host: evil.example`, so they are rejected. A page of another origin that posts blindly
@@ -137,12 +137,13 @@ pub(super) fn try_acquire(
 /// Rejects requests that were sent under a foreign host name or by a page of a foreign origin.
 pub(super) async fn check_host_and_origin(
     State(api): State<Api>,
-    request: Request,
+    mut request: Request,
     next: Next,
 ) -> Response {
     let mut response = match check_headers(&api, &request) {
         Ok(Page::Own) => next.run(request).await,
         Ok(Page::OtherOrigin(origin)) => {
+            request.extensions_mut().insert(OtherOrigin);
             let mut response = match origins::preflight(&request) {
                 Some(response) => response,
                 None => next.run(request).await,
@@ -163,6 +164,10 @@ pub(super) async fn check_host_and_origin(
         .or_insert(HeaderValue::from_static("no-store"));
     response
 }
+
+/// Marks the request of a page of another origin.
+#[derive(Clone, Copy)]
+pub(super) struct OtherOrigin;
 
 /// Where a request comes from, as far as browsers tell.
 enum Page {
@@ -219,12 +224,6 @@ fn check_headers(api: &Api, request: &Request) -> Result<Page, ApiError> {
             "add the origin of the page, such as http://localhost:3000, to `allow_origins` under [http] in the node's tintype.toml; for the explorer of another node, run `tintype remote add` here",
         ));
     };
-    if request.headers().contains_key(header::AUTHORIZATION) {
-        return Err(ApiError::forbidden(
-            "pages of other origins cannot use the API token",
-            "send the request without the header Authorization, or from a program",
-        ));
-    }
     Ok(Page::OtherOrigin(value))
 }
 
@@ -305,34 +304,4 @@ async fn with_timeout(answer: impl Future<Output = Response>) -> Response {
             )
             .into_response()
         })
-}
-
-/// Checks that a request carries the API token, which it needs to change the node.
-pub(super) fn authorize(api: &Api, headers: &HeaderMap) -> Result<(), ApiError> {
-    let Some(token) = api.config.token.as_deref().filter(|t| !t.is_empty()) else {
-        return Err(ApiError::forbidden(
-            "this node has no API token, so it cannot be changed over HTTP",
-            "restart the node: it then writes a token to its folder; send it as a bearer token",
-        ));
-    };
-    let given = only_value(headers, &header::AUTHORIZATION)?.and_then(|value| {
-        let (scheme, token) = value.split_once(' ')?;
-        scheme.eq_ignore_ascii_case("bearer").then_some(token)
-    });
-    if given.is_some_and(|given| equal_in_constant_time(given.trim().as_bytes(), token.as_bytes()))
-    {
-        return Ok(());
-    }
-    Err(ApiError::new(
-        StatusCode::UNAUTHORIZED,
-        "unauthorized",
-        "this request needs the API token",
-        "send the header `Authorization: Bearer TOKEN`; the token is in the file api-token in the node's folder",
-    ))
-}
-
-/// Compares secrets without revealing through timing where they differ.
-fn equal_in_constant_time(left: &[u8], right: &[u8]) -> bool {
-    let differences = left.iter().zip(right).fold(0, |d, (l, r)| d | (l ^ r));
-    std::hint::black_box(differences) == 0 && left.len() == right.len()
 }

@@ -7,8 +7,8 @@
 //!
 //! # Trust
 //! Every request may be hostile. A web page in a browser on this machine can send requests to a loopback address, and with DNS rebinding it
-//! can look like a page of the node itself. So `guard` checks `Host` and `Origin` before anything else. Reading and submitting need no
-//! secret, because a transaction carries its own signature. Requests that change the node need the API token. A client need not trust the
+//! can look like a page of the node itself. So `guard` checks `Host` and `Origin` before anything else. Then `access` checks the
+//! token, which an open chain needs only for requests that change the node. A client need not trust the
 //! node either: with `?proof=true` an answer carries its proof and the certified header that the proof leads to.
 //!
 //! # Bounds
@@ -17,6 +17,7 @@
 //! client always gets a slot, and the address that has the most slots loses its oldest one.
 
 mod abandoned;
+mod access;
 mod blocks;
 mod body;
 
@@ -70,6 +71,10 @@ use tokio::sync::watch;
 pub struct ApiConfig {
     /// The secret that a request must carry (`Authorization: Bearer ...`) to change the node. If `None`, nobody can change it over HTTP.
     pub token: Option<String>,
+    /// The file with the hashes of further tokens. It is read again whenever it changes.
+    pub tokens_file: Option<std::path::PathBuf>,
+    /// Whether every request about the chain needs a token. A private chain may need one anyway.
+    pub require_token: bool,
     /// Host names that the node answers to besides `localhost` and IP addresses, without port.
     pub allowed_hosts: Vec<String>,
     /// Origins whose web pages can use the API, such as `http://localhost:3000`, or `*`.
@@ -82,6 +87,8 @@ impl fmt::Debug for ApiConfig {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("ApiConfig")
             .field("token", &self.token.as_ref().map(|_| "..."))
+            .field("tokens_file", &self.tokens_file)
+            .field("require_token", &self.require_token)
             .field("allowed_hosts", &self.allowed_hosts)
             .field("allow_origins", &self.allow_origins)
             .field("testnet", &self.testnet)
@@ -96,6 +103,7 @@ struct Api {
     config: Arc<ApiConfig>,
     loopback: bool,
     limits: Arc<guard::Limits>,
+    tokens: Arc<access::Tokens>,
     /// Becomes true when the node stops. Event streams and waiting clients then end.
     closing: watch::Receiver<bool>,
 }
@@ -112,6 +120,7 @@ impl Api {
             config: Arc::new(config),
             loopback,
             limits: Arc::default(),
+            tokens: Arc::default(),
             closing,
         }
     }

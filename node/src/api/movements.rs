@@ -94,10 +94,10 @@ fn placed(
     else {
         return Vec::new();
     };
-    let (sender, operations) = (signed.transaction.sender, &signed.transaction.operations);
+    let (sender, operations) = (signed.transaction.account(), &signed.transaction.operations);
     let all = match stored {
         Some(stored) => stored.of(index, signed, outcome.code),
-        None => transfers(sender.address(), operations, outcome.code).collect(),
+        None => transfers(sender, operations, outcome.code).collect(),
     };
     let id = transaction_id(header.protocol_version, signed);
     let its = all

@@ -110,6 +110,7 @@ pub(super) fn status(node: &dyn Backend, call: &Call) -> ApiResult<types::Status
     let clock = TimestampMs(u64::try_from(since.as_millis()).unwrap_or(u64::MAX));
     let mut document = types::StatusDocument::new(status, absence, clock);
     document.last_block_sent_transactions = node.sent_transactions(document.status.height);
+    (document.private, document.signer) = (node.is_private(), node.signer());
     Ok(Json(document))
 }
 
@@ -132,6 +133,24 @@ pub(super) fn network(node: &dyn Backend, call: &Call) -> ApiResult<types::Netwo
         other.connected = other.public_key.and_then(|key| node.is_connected(&key));
     }
     Ok(Json(types::Network { nodes }))
+}
+
+#[utoipa::path(get, path = types::paths::PEERS, tag = "node", summary = "List the connected peers", responses(
+    (status = 200, description = "Who is connected, from where, and as what", body = types::Peers),
+))]
+pub(super) fn peers(node: &dyn Backend, call: &Call) -> ApiResult<types::Peers> {
+    let NoQuery {} = call.query()?;
+    Ok(Json(node.peers()))
+}
+
+#[utoipa::path(get, path = types::paths::MEMBERS, tag = "state", summary = "List the members of the network", responses(
+    (status = 200, description = "Whether the chain is private, and who may connect besides validators", body = types::Members),
+    (status = 503, description = "The node has no state yet", body = types::ErrorDocument),
+))]
+pub(super) fn members(node: &dyn Backend, call: &Call) -> ApiResult<types::Members> {
+    let NoQuery {} = call.query()?;
+    let state = node.state(None)?;
+    Ok(Json(types::Members::new(state.height(), state.members()?)))
 }
 
 #[utoipa::path(get, path = types::paths::CHARTS, tag = "node", summary = "Show figures of the last hour", responses(

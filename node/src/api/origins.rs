@@ -1,7 +1,7 @@
 //! Opens the API to web pages of other origins (CORS), for apps in the browser.
 //!
 //! Only origins that the operator lists, or those of the listed nodes, are allowed. `*` allows all pages, except those without an origin
-//! (`null`), such as local files and sandboxed frames. Nothing that needs the API token is open to other origins.
+//! (`null`), such as local files and sandboxed frames. No token with the scope `admin` counts from another origin.
 
 use axum::{
     extract::Request,
@@ -32,7 +32,7 @@ pub(super) fn preflight(request: &Request) -> Option<Response> {
         (header::ACCESS_CONTROL_ALLOW_METHODS, "GET, POST"),
         (
             header::ACCESS_CONTROL_ALLOW_HEADERS,
-            "content-type, last-event-id",
+            "authorization, content-type, last-event-id, tintype-token",
         ),
         (header::ACCESS_CONTROL_MAX_AGE, "600"),
     ] {

@@ -117,7 +117,7 @@ fn read_picture(
     while at <= last && !pictures.contains(&picture) {
         let block = node.chain()?.block(&BlockName::Height(at))?.block;
         for signed in block.transactions {
-            let sender = signed.transaction.sender.address();
+            let sender = signed.transaction.account();
             let report = signed.transaction.report();
             let belongs =
                 report.is_some_and(|report| picture.add(sender, report, signed.id(), at).is_ok());

@@ -22,7 +22,7 @@ use axum::{
 use std::sync::Arc;
 use utoipa::{
     Modify, OpenApi,
-    openapi::security::{HttpAuthScheme, HttpBuilder, SecurityScheme},
+    openapi::security::{HttpAuthScheme, HttpBuilder, SecurityRequirement, SecurityScheme},
 };
 use utoipa_axum::router::OpenApiRouter;
 
@@ -55,11 +55,13 @@ impl Modify for ApiToken {
         let scheme = HttpBuilder::new()
             .scheme(HttpAuthScheme::Bearer)
             .description(Some(
-                "The content of the file `api-token` in the node's folder",
+                "A token from `tintype token add`, or the file `api-token` in the node's folder. A node may require one for all paths but the probes. It also takes it in the header `Tintype-Token`",
             ))
             .build();
         let components = document.components.get_or_insert_default();
         components.add_security_scheme(API_TOKEN, SecurityScheme::Http(scheme));
+        let with_token = SecurityRequirement::new(API_TOKEN, [""; 0]);
+        document.security = Some(vec![SecurityRequirement::default(), with_token]);
     }
 }
 
@@ -115,6 +117,8 @@ fn reading_routes() -> OpenApiRouter<Api> {
         paths::STATUS => read(node::status),
         paths::GENESIS => get(node::genesis),
         paths::NETWORK => read(node::network),
+        paths::PEERS => read(node::peers),
+        paths::MEMBERS => read(node::members),
         paths::CHARTS => read(node::charts),
         paths::OUTAGES => read(node::outages),
         paths::ACCOUNTS => read(lists::accounts),
@@ -191,6 +195,7 @@ pub(super) fn router(api: Api) -> Router {
         .layer(Extension(Arc::new(description)))
         .layer(from_fn(error_documents))
         .layer(from_fn_with_state(api.clone(), super::abandoned::refuse))
+        .layer(from_fn_with_state(api.clone(), super::access::check_token))
         .layer(from_fn_with_state(
             api.clone(),
             guard::check_host_and_origin,

@@ -10,7 +10,7 @@ use crate::{
     handle::{Backend, ReadError},
     tasks,
 };
-use axum::{extract::State, http::HeaderMap};
+use axum::extract::State;
 use ledger::hash::Hash;
 
 #[utoipa::path(get, path = types::paths::SNAPSHOTS, tag = "snapshots", summary = "List the snapshots on the node's disk", responses(
@@ -70,8 +70,7 @@ pub(super) fn chunk(node: &dyn Backend, call: &Call) -> Result<Vec<u8>, ApiError
     (status = 500, description = "The snapshot cannot be written", body = types::ErrorDocument),
     (status = 503, description = "Another snapshot is being taken", body = types::ErrorDocument),
 ))]
-pub(super) async fn take(State(api): State<Api>, headers: HeaderMap) -> ApiResult<types::Snapshot> {
-    guard::authorize(&api, &headers)?;
+pub(super) async fn take(State(api): State<Api>) -> ApiResult<types::Snapshot> {
     let permit = guard::try_acquire(&api.limits.snapshots, "snapshots")?;
     let node = api.node.clone();
     // Continues if the client disconnects. An async task, not a thread, so that a stopping node need not wait for it.

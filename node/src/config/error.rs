@@ -40,6 +40,9 @@ pub enum ConfigError {
     KeyMalformed { path: PathBuf, why: KeyFormatError },
     #[error("{path}: {source}")]
     Genesis { path: PathBuf, source: GenesisError },
+    /// The passphrase is missing or wrong, or the key's device fails.
+    #[error("cannot open the key {}: {why}", path.display())]
+    KeyLocked { path: PathBuf, why: String },
 }
 
 /// Why a file has no usable key.

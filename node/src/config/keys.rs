@@ -22,7 +22,7 @@ use std::{
 };
 
 /// Far more than any key with its comments.
-const KEY_BYTES_MAX: u64 = 64 << 10;
+pub(super) const KEY_BYTES_MAX: u64 = 64 << 10;
 
 /// Reads a key file, whoever else can read it.
 pub fn import_key(path: &Path) -> Result<SecretKey, ConfigError> {
@@ -44,8 +44,12 @@ pub fn import_key(path: &Path) -> Result<SecretKey, ConfigError> {
 /// file that was named by mistake.
 pub fn read_key(path: &Path) -> Result<SecretKey, ConfigError> {
     let key = import_key(path)?;
+    check_mode(path).map(|()| key)
+}
+
+pub(super) fn check_mode(path: &Path) -> Result<(), ConfigError> {
     if is_stdin(path) {
-        return Ok(key);
+        return Ok(());
     }
     let metadata = fs::metadata(path).map_err(|e| ConfigError::io(path, e))?;
     let mode = metadata.permissions().mode() & 0o777;
@@ -59,7 +63,7 @@ pub fn read_key(path: &Path) -> Result<SecretKey, ConfigError> {
             advice: advice(path, is_own && !is_read_only),
         });
     }
-    Ok(key)
+    Ok(())
 }
 
 /// How to close a key to other users. `chmod 600` would lock this user out of another's file.
@@ -110,7 +114,7 @@ pub(super) fn read_token(path: &Path) -> Option<String> {
     (!token.is_empty()).then(|| token.to_owned())
 }
 
-fn write_secret(path: &Path, secret: &str) -> Result<(), ConfigError> {
+pub(super) fn write_secret(path: &Path, secret: &str) -> Result<(), ConfigError> {
     let write = || {
         let mut file = fs::OpenOptions::new()
             .write(true)

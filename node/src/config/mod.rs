@@ -6,11 +6,13 @@
 mod dir;
 mod error;
 mod files;
+mod hsm;
 mod key_formats;
 mod keys;
 mod load_mark;
 mod origin;
 mod process_lock;
+mod protected_keys;
 mod remotes;
 mod retention;
 mod run;
@@ -18,6 +20,7 @@ mod signer;
 mod size;
 mod state;
 mod testnet_nodes;
+mod tokens;
 mod volumes;
 
 pub use dir::{NodeDir, read_genesis};
@@ -30,10 +33,14 @@ pub use load_mark::LoadMark;
 use origin::is_host;
 pub use origin::{is_origin, origin_of};
 pub use process_lock::{ProcessLock, is_same_file, wait_for_ending_processes};
+pub use protected_keys::{
+    AskPassphrase, KeyFile, encrypt_key, link_account, with_public_key, write_key_text,
+};
 pub use remotes::{REMOTES_MAX, Remote, check_remotes, read_remotes, remotes_file, write_remotes};
 pub use retention::Retention;
 pub use run::RunInfo;
 use serde::{Deserialize, Serialize};
+pub use signer::SignerSettings;
 pub use size::{format_bytes, parse_bytes};
 pub use state::StateSettings;
 use std::{
@@ -41,6 +48,7 @@ use std::{
     path::Path,
 };
 pub use testnet_nodes::{TestnetNodes, write_testnet_nodes};
+pub use tokens::{StoredToken, TOKEN_PREFIX, TOKENS_MAX, TokenScope, hash_token, read_tokens};
 
 pub const SPACES_MAX: usize = 1_000;
 /// Longest entry of `sync.spaces`, in bytes. No space has so long a name, but releases accept it.
@@ -77,6 +85,9 @@ pub struct Config {
     pub snapshots: Snapshots,
     #[serde(default)]
     pub sync: Sync,
+    /// If this is set, the file `key` is only the node's identity among its peers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub signer: Option<SignerSettings>,
     /// The program that runs the node. It is no part of the file.
     #[serde(skip)]
     pub software: p2p::Software,
@@ -115,6 +126,9 @@ pub struct P2p {
     /// Multiaddresses at which others reach this node, if these are not the ones it listens on.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub advertise: Vec<String>,
+    /// Whether the node exchanges addresses with its peers, and dials those that it learns.
+    #[serde(skip_serializing_if = "Clone::clone")]
+    pub discovery: bool,
 }
 
 impl Default for P2p {
@@ -123,6 +137,7 @@ impl Default for P2p {
             listen: vec!["/ip4/127.0.0.1/tcp/0".into()],
             peers: Vec::new(),
             advertise: Vec::new(),
+            discovery: true,
         }
     }
 }
@@ -158,6 +173,9 @@ pub struct Http {
     pub allowed_hosts: Vec<String>,
     /// Origins whose web pages can use the API, such as `http://localhost:3000`. `*` allows all.
     pub allow_origins: Vec<String>,
+    /// Whether reading and submitting need a token even on loopback or on an open chain.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub require_token: bool,
 }
 
 impl Default for Http {
@@ -166,6 +184,7 @@ impl Default for Http {
             address: SocketAddr::from((Ipv4Addr::LOCALHOST, 0)),
             allowed_hosts: Vec::new(),
             allow_origins: Vec::new(),
+            require_token: false,
         }
     }
 }
@@ -257,6 +276,7 @@ impl Config {
             state: StateSettings::default(),
             snapshots: Snapshots::default(),
             sync: Sync::default(),
+            signer: None,
             software: p2p::Software::default(),
         }
     }
@@ -368,7 +388,8 @@ impl Config {
             let wanted = "false on a node that follows only some spaces: it keeps no blocks";
             return wrong("sync.backfill", "true".into(), wanted);
         }
-        if let Some((field, value, wanted)) = self.p2p.wrong_value() {
+        let of_signer = || self.signer.as_ref()?.wrong_value();
+        if let Some((field, value, wanted)) = self.p2p.wrong_value().or_else(of_signer) {
             return wrong(field, value, wanted);
         }
         // Hosts are compared with the host in a request, which has no scheme or port here. An entry with them would never match.

@@ -1,13 +1,45 @@
-//! The file `signer`: the public key that a folder's write-ahead log was made for.
+//! Which key a node signs with: the section `[signer]`, and the file `signer`.
 //!
-//! A new folder has a log that says "never signed". That is true only of the key that was made with
+//! The file has the public key that a folder's write-ahead log was made for. A new folder has a log that says "never signed". That is true only of the key that was made with
 //! it, and not of an older key that is then copied or mounted in its place.
 
 use super::{ConfigError, NodeDir};
-use ledger::{keys::SecretKey, store::disk::write_atomic};
+use ledger::{
+    keys::{PublicKey, SecretKey},
+    store::disk::write_atomic,
+};
 use std::{fs, io::ErrorKind, path::PathBuf};
 
+/// The section `[signer]`: where the validator's key is, if the node does not have it.
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct SignerSettings {
+    /// The signer's `HOST:PORT`.
+    pub address: String,
+    /// The validator's key.
+    pub public_key: PublicKey,
+}
+
+impl SignerSettings {
+    pub(super) fn wrong_value(&self) -> Option<(&'static str, String, &'static str)> {
+        let is_valid = self.address.rsplit_once(':').is_some_and(|(host, port)| {
+            super::is_host(host) && port.parse::<u16>().is_ok_and(|port| port > 0)
+        });
+        let wanted = "a host and a port, such as 192.0.2.7:26002";
+        (!is_valid).then(|| ("signer.address", format!("{:?}", self.address), wanted))
+    }
+}
+
 impl NodeDir {
+    /// The key by which the chain knows this node: its signer's, or else its own.
+    pub fn validator_key(&self) -> Result<PublicKey, ConfigError> {
+        match self.config().ok().and_then(|config| config.signer) {
+            Some(signer) => Ok(signer.public_key),
+            None => Ok(self.key()?.public_key()),
+        }
+    }
+
     fn signer_file(&self) -> PathBuf {
         self.path().join("signer")
     }

@@ -6,7 +6,6 @@ use crate::replica::{
     consensus::{Action, ConsensusError},
     inputs::peer_blocks,
     io::{Committed, Effect, Now, StepContext, Timer},
-    mempool::Source,
     message::{Message, WalRecord},
     startup::{self, Startup},
     validation::AHEAD_MS_MAX,
@@ -15,11 +14,10 @@ use crate::replica::{
 use ledger::{
     block::{CertifiedHeader, CommittedBlock},
     certificate::{Certificate, Vote, VoteKind},
-    picture::{Pictures, ReportBudget, pages_max},
+    picture::Pictures,
     state::Outcome,
-    transaction::{Operation, Transaction},
-    units::{Height, Nonce, Round},
-    untrusted::Untrusted,
+    transaction::Operation,
+    units::Round,
 };
 use std::{sync::Arc, time::Duration};
 
@@ -241,7 +239,9 @@ impl Replica {
                 self.emit(Effect::SetTimer(Timer::Consensus(id), after));
             }
             Action::Propose(height, round)
-                if height == self.next_height() && self.phase == HeightPhase::UnderWay =>
+                if height == self.next_height()
+                    && self.phase == HeightPhase::UnderWay
+                    && self.can_sign() =>
             {
                 self.propose(round, step)?;
             }
@@ -335,50 +335,6 @@ impl Replica {
         })));
         self.report_mempool();
         Ok(())
-    }
-
-    /// Signs and publishes this node's part of the picture at the height that was just committed. Nodes that neither vote nor have an account
-    /// cannot report.
-    fn report_waiting_transactions(&mut self) {
-        let is_validator = self.state.next_validators().get(&self.address).is_some();
-        if !is_validator && !self.state.has_account(&self.address) {
-            return;
-        }
-        let height = self.state.height();
-        let validators = self.state.next_validators().len();
-        let page_bytes = ReportBudget::new(self.state.parameters(), validators).page_bytes;
-        let report = self.mempool.report(height);
-        // A report would make later pictures wait for a node that is about to be shut down.
-        let is_expected = |pictures: Pictures| {
-            pictures
-                .newest
-                .reports
-                .iter()
-                .any(|r| r.node == self.address)
-        };
-        if self.was_removed
-            && report.from_clients.is_empty()
-            && !self.state.pictures().is_some_and(is_expected)
-        {
-            return;
-        }
-        let pages = report.into_pages(usize::try_from(page_bytes).unwrap_or(usize::MAX));
-        let mut published = Vec::new();
-        for page in pages.into_iter().take(pages_max(is_validator)) {
-            let transaction = Transaction {
-                chain: self.config.chain,
-                sender: self.config.key.public_key(),
-                nonce: Nonce(0),
-                last_valid: Height(u64::MAX),
-                operations: vec![Operation::ReportWaiting(page)],
-            };
-            let signed = Untrusted::new(transaction.sign(&self.config.key));
-            if let Ok(page) = signed.verify(&self.config.chain) {
-                let _ = self.mempool.add(page.clone(), Source::Client, &self.state);
-                published.push(page);
-            }
-        }
-        self.gossip_now(published);
     }
 }
 

@@ -5,6 +5,7 @@ use super::{
     evidence::Equivocation,
     mempool,
     message::{Message, WalRecord},
+    remote::RemoteSigner,
     signature_cache::SignatureCache,
 };
 use crate::replica::{Alarm, Journal};
@@ -36,6 +37,8 @@ pub(crate) struct StepContext<'a> {
 #[derive(Clone, Debug)]
 pub struct Config {
     pub key: SecretKey,
+    /// If this is set, the replica is the validator of its key, and `key` signs nothing.
+    pub signer: Option<Arc<dyn RemoteSigner>>,
     pub chain: ChainId,
     /// The first height begins when this time has passed.
     pub genesis_time: TimestampMs,
@@ -73,6 +76,8 @@ pub enum Timer {
     Idle(Height),
     /// Checks whether other nodes are ahead.
     BlockSync(Height),
+    /// Asks the signer again for what it has not signed.
+    Signer,
     /// Requests the missing data of this block again.
     Refetch {
         block: BlockHash,

@@ -38,6 +38,8 @@ mod proposal;
 mod proposers;
 mod recent_votes;
 mod refusal;
+pub mod remote;
+mod reporting;
 pub mod router;
 pub mod signature_cache;
 pub mod signer;
@@ -86,6 +88,8 @@ pub struct Replica {
     head: Option<CertifiedHeader>,
     candidates: Candidates,
     mempool: Mempool,
+    /// The pages of the last report, until the signer has signed them.
+    unsigned_report: Vec<ledger::picture::WaitingReport>,
     /// Own transactions that arrived before this mark were already pending when they were last gossiped.
     gossiped_before: Mark,
     block_sync: BlockSync,
@@ -132,8 +136,10 @@ impl Replica {
             voting,
             restored,
         } = start;
-        let consensus = Consensus::new(
-            config.key.clone(),
+        let key = config.signer.as_ref().map(|signer| signer.public_key());
+        let address = key.unwrap_or_else(|| config.key.public_key()).address();
+        let consensus = Consensus::with_signer(
+            (config.key.clone(), config.signer.clone()),
             config.chain,
             state.height(),
             state.next_validators(),
@@ -141,12 +147,13 @@ impl Replica {
             config.signatures.clone(),
         );
         let mut replica = Self {
-            address: config.key.address(),
+            address,
             consensus,
             head,
             candidates: Candidates::default(),
             mempool: Mempool::new(config.mempool, state.last_snapshot_height())
-                .reported_by(config.key.address()),
+                .reported_by(address),
+            unsigned_report: Vec::new(),
             gossiped_before: Mark::default(),
             block_sync: BlockSync::default(),
             voting,
@@ -169,6 +176,7 @@ impl Replica {
         let step = &mut StepContext { now, journal };
         replica.voting.begin(replica.state.height());
         replica.emit(Effect::SetTimer(Timer::Regossip, REGOSSIP_EVERY));
+        replica.set_signer_timer();
         // Before any block: a report of waiting transactions must contain them.
         replica.restore_transactions(restored);
         replica.begin_first_height(wal, step)?;
@@ -206,7 +214,13 @@ impl Replica {
     /// Whether this node votes at the current height: it is a validator, knows what it has signed, and agrees with the chain.
     pub fn is_voting(&self) -> bool {
         let set = self.state.next_validators();
-        !self.halted && set.get(&self.address).is_some() && self.voting.may_vote(self.next_height())
+        let may_vote = self.voting.may_vote(self.next_height()) && self.can_sign();
+        !self.halted && set.get(&self.address).is_some() && may_vote
+    }
+
+    /// False for a spare node, and for one whose signer does not answer.
+    fn can_sign(&self) -> bool {
+        self.config.signer.as_ref().is_none_or(|s| s.is_active())
     }
 
     /// Why this validator does not vote yet. `None` if it votes, has diverged or is no validator.

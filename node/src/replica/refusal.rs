@@ -1,6 +1,11 @@
 //! Why a node does not accept a transaction.
 
-use ledger::{hash::TxId, state::Inadmissible, transaction::TransactionError, units::Nonce};
+use ledger::{
+    hash::TxId,
+    state::{Inadmissible, access::WRONG_KEY},
+    transaction::TransactionError,
+    units::Nonce,
+};
 
 /// For each transaction its id, or why it was refused.
 pub type Answers = Vec<Result<TxId, Refusal>>;
@@ -78,16 +83,19 @@ pub enum DropCause {
     OperationCount = 5,
     #[error("an operation exceeded a limit of the chain")]
     OutOfBounds = 6,
+    #[error("the key of its account had been replaced")]
+    WrongKey = 7,
 }
 
 impl DropCause {
-    pub const ALL: [Self; 6] = [
+    pub const ALL: [Self; 7] = [
         Self::Evicted,
         Self::Unpaid,
         Self::NonceTaken,
         Self::TooLarge,
         Self::OperationCount,
         Self::OutOfBounds,
+        Self::WrongKey,
     ];
 
     /// Whether every node drops such a transaction, so that it is of no use to wait for it.
@@ -106,6 +114,9 @@ impl From<&Refusal> for DropCause {
                 match error {
                     TransactionError::TooLarge { .. } => Self::TooLarge,
                     TransactionError::OperationCount { .. } => Self::OperationCount,
+                    TransactionError::Malformed(why) if why.starts_with(WRONG_KEY) => {
+                        Self::WrongKey
+                    }
                     _ => Self::OutOfBounds,
                 }
             }

@@ -60,6 +60,7 @@ pub fn folders(count: usize) -> (TempDir, Vec<NodeDir>, Vec<PublicKey>) {
         }],
         generated: None,
         continues: None,
+        members: None,
     };
     let ports = free_ports(count);
     let address = |port: &u16| format!("/ip4/127.0.0.1/tcp/{port}");

@@ -3,6 +3,7 @@
 
 use ledger::{
     codec,
+    envelope::NodeCertificate,
     hash::{BlockHash, ChainId, Hash, StateRoot, TxId},
     units::{Height, Round, TimestampMs},
 };
@@ -18,6 +19,8 @@ pub const BODIES_ASKED_MAX: usize = 4096;
 pub const BODIES_BYTES_MAX: usize = 1 << 20;
 /// The maximum number of approvals in one request: one of each validator.
 pub const APPROVALS_SENT_MAX: usize = ledger::validators::VALIDATORS_MAX;
+/// The maximum number of certificates in one request: one of each validator.
+pub const CERTIFICATES_SENT_MAX: usize = ledger::validators::VALIDATORS_MAX;
 /// The maximum number of snapshots in a status. A node keeps only a few.
 pub const SNAPSHOTS_OFFERED_MAX: usize = 64;
 /// The maximum number of addresses in the answer to [`WireRequest::Peers`].
@@ -80,6 +83,8 @@ pub enum Request {
     Absence,
     /// The time on the peer's clock.
     Clock,
+    /// Passes on which nodes stand for validators, up to [`CERTIFICATES_SENT_MAX`].
+    Certificates(Vec<NodeCertificate>),
 }
 
 /// The answer to the [`Request`] of the same name, or [`Response::Pruned`]. The maximum encoded size is
@@ -113,6 +118,8 @@ pub enum Response {
     /// The peer's report; `None` if it does not know from the votes who is absent.
     Absence(Option<Payload>),
     Clock(TimestampMs),
+    /// The peer has received the certificates.
+    Certificates,
 }
 
 /// A node's report about itself. Nothing in it is verified.
@@ -151,7 +158,7 @@ impl Request {
         match self {
             Self::Approvals(_) => Some(5),
             Self::Absence => Some(6),
-            Self::Clock => Some(7),
+            Self::Clock | Self::Certificates(_) => Some(7),
             _ => None,
         }
     }
@@ -159,7 +166,7 @@ impl Request {
     /// The maximum size of the answer in bytes, so that a peer cannot make the requester receive more.
     pub(crate) fn answer_bytes_max(&self) -> u32 {
         match self {
-            Self::Root { .. } | Self::Approvals(_) | Self::Clock => 1 << 10,
+            Self::Root { .. } | Self::Approvals(_) | Self::Clock | Self::Certificates(_) => 1 << 10,
             Self::Absence => 16 << 10,
             Self::Status => 64 << 10,
             Self::Light { .. } => 128 << 10,
@@ -173,6 +180,7 @@ impl Request {
         match self {
             Self::Blocks { max, .. } => *max <= BLOCKS_ASKED_MAX,
             Self::Approvals(approvals) => approvals.len() <= APPROVALS_SENT_MAX,
+            Self::Certificates(all) => all.len() <= CERTIFICATES_SENT_MAX,
             Self::Bodies { ids } => ids.len() <= BODIES_ASKED_MAX && ids.is_sorted_by(|a, b| a < b),
             Self::Status
             | Self::Absence
@@ -202,6 +210,7 @@ impl Request {
             | (Self::Light { .. }, Response::Light(_))
             | (Self::Absence, Response::Absence(_))
             | (Self::Clock, Response::Clock(_))
+            | (Self::Certificates(_), Response::Certificates)
             | (Self::Approvals(_), Response::Approvals) => true,
             (Self::Blocks { .. } | Self::Root { .. }, Response::Pruned { .. }) => true,
             _ => false,

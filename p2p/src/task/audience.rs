@@ -58,7 +58,7 @@ fn crowd_of(mut strangers: Vec<(Option<u64>, PeerId)>) -> HashSet<PeerId> {
 
 impl Task {
     pub(super) fn update_crowd(&self) {
-        let streams = self.swarm.behaviour().direct.as_ref();
+        let streams = self.swarm.behaviour().direct.inner.as_ref();
         let serial = |peer| Some(streams?.link(peer)?.serial);
         let peers = self.swarm.connected_peers();
         let strangers = peers.filter(|peer| !self.dialing.is_preferred(peer));

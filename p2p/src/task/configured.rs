@@ -166,7 +166,9 @@ impl Task {
             // A peer may be configured with several addresses. A second connection would look as if
             // the peer had lost the first.
             let is_taken = |peer| self.connections.contains(&peer) || dialled.contains(&peer);
-            if !target.schedule.is_due(now) || target.peers().any(is_taken) {
+            let is_shut_out = |peer: PeerId| !self.shared.admission.may_dial(&peer);
+            let is_removed = target.named.is_some() && target.peers().all(is_shut_out);
+            if !target.schedule.is_due(now) || target.peers().any(is_taken) || is_removed {
                 continue;
             }
             target.schedule.begin(now);

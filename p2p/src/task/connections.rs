@@ -196,7 +196,7 @@ impl Task {
     }
 
     pub(super) fn update_links(&self) {
-        let streams = self.swarm.behaviour().direct.as_ref();
+        let streams = self.swarm.behaviour().direct.inner.as_ref();
         let announced = self.connections.0.iter().filter(|(_, c)| c.announced);
         let links = announced.filter_map(|(id, connected)| {
             let direct = streams.and_then(|streams| streams.link(id));
@@ -392,8 +392,8 @@ impl Task {
     pub(super) fn gossipsub(&mut self, channel: Channel) -> &mut Gossipsub {
         let behaviour = self.swarm.behaviour_mut();
         match channel {
-            Channel::Consensus => &mut behaviour.consensus,
-            Channel::Transactions | Channel::Attestations => &mut behaviour.gossip,
+            Channel::Consensus => &mut behaviour.consensus.inner,
+            Channel::Transactions | Channel::Attestations => &mut behaviour.gossip.inner,
         }
     }
 }

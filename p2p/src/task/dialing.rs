@@ -36,6 +36,7 @@ pub(super) struct Dialing {
     pub(super) backoff: Backoff,
     dials: HashMap<ConnectionId, Purpose>,
     pub(super) lookups: FuturesUnordered<BoxFuture<'static, Resolved>>,
+    pub(super) discovers: bool,
     next_discovery: Instant,
 }
 
@@ -53,6 +54,7 @@ impl Dialing {
             backoff,
             dials: HashMap::new(),
             lookups: FuturesUnordered::new(),
+            discovers: config.discovers,
             next_discovery: now + backoff.max * PAUSES_PER_DISCOVERY,
         }
     }
@@ -96,6 +98,7 @@ impl Task {
             return;
         }
         let (connections, faults) = (&self.connections, &self.faults);
+        let admission = &self.shared.admission;
         let Dialing {
             book,
             dials,
@@ -109,6 +112,7 @@ impl Task {
             (missing > 0 || preferred.contains(peer))
                 && !connections.contains(peer)
                 && !faults.is_blocked(peer)
+                && admission.admits(peer)
                 && !dials.values().any(dialled)
                 // Configured peers have their own schedule.
                 && !configured.dials(peer)
@@ -146,7 +150,8 @@ impl Task {
         address: Multiaddr,
     ) {
         let is_new = peer != self.local && !self.connections.contains(&peer);
-        if is_new && is_dialable(&address) && can_know(from, &address) {
+        let is_wanted = self.dialing.discovers && self.shared.admission.admits(&peer);
+        if is_new && is_wanted && is_dialable(&address) && can_know(from, &address) {
             let now = Instant::now();
             self.dialing.book.add_hint(source, peer, address, now);
         }

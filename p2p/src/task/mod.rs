@@ -91,7 +91,10 @@ pub(crate) async fn start(
     shared: Arc<SharedState>,
     queues: CommandQueues,
 ) -> Result<mpsc::Receiver<Event>, Error> {
-    let flow = FlowControl::default();
+    let flow = FlowControl {
+        admission: shared.admission.clone(),
+        ..FlowControl::default()
+    };
     let mut swarm = behaviour::swarm(&config, &flow)?;
     let mut pending = HashMap::new();
     for address in &config.listen {
@@ -259,6 +262,9 @@ impl Task {
     fn on_tick(&mut self, now: Instant) {
         for peer in self.faults.expire(now) {
             self.swarm.behaviour_mut().blocked.unblock_peer(peer);
+        }
+        for connection in self.swarm.behaviour().gate.outdated() {
+            self.swarm.close_connection(connection);
         }
         self.update_preferred();
         self.check_new_peers(now);

@@ -163,7 +163,7 @@ impl Task {
     }
 
     pub(super) fn ask_for_peers(&mut self, peer: PeerId) {
-        if !self.requests.is_discovering(&peer) {
+        if self.dialing.discovers && !self.requests.is_discovering(&peer) {
             let request = EncodedRequest {
                 bytes: codec::encode(&WireRequest::Peers),
                 answer_bytes_max: PEERS_BYTES_MAX,
@@ -251,7 +251,7 @@ impl Task {
         let Some(from) = self.announce(id) else {
             return refused(self);
         };
-        if !self.requests.has_room_for(&id) {
+        if !self.requests.has_room_for(&id) || !self.shared.admission.admits(&id) {
             return refused(self);
         }
         let request = match codec::decode(bytes, bytes.len()) {
@@ -342,7 +342,8 @@ impl Task {
         let addresses = self
             .connections
             .listening()
-            .filter(|(peer, _)| peer != requester)
+            .filter(|(peer, _)| peer != requester && self.dialing.discovers)
+            .filter(|(peer, _)| self.shared.admission.admits(peer))
             .flat_map(|(peer, addresses)| addresses.iter().map(move |a| (peer, a)))
             .filter(|(_, address)| is_same_machine || !is_loopback(address))
             .map(|(peer, address)| address.clone().with(Protocol::P2p(peer)).to_vec().into());

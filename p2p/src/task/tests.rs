@@ -230,7 +230,7 @@ async fn gossip_that_is_too_short_is_dropped() {
         loop {
             // Until the subscription of the honest node has arrived, nothing can be published.
             while let Some(message) = messages.get(sent) {
-                let gossip = &mut hostile.behaviour_mut().consensus;
+                let gossip = &mut hostile.behaviour_mut().consensus.inner;
                 match gossip.publish(topic.hash(), message.to_vec()) {
                     Ok(_) => sent += 1,
                     Err(_) => break,
@@ -264,7 +264,11 @@ async fn a_flood_of_gossip_is_blocked() {
             for _ in 0..64 {
                 let data = [next.to_be_bytes(), [0; 8]].concat();
                 next += 1;
-                let _ = hostile.behaviour_mut().gossip.publish(topic.hash(), data);
+                let _ = hostile
+                    .behaviour_mut()
+                    .gossip
+                    .inner
+                    .publish(topic.hash(), data);
             }
             tokio::select! {
                 _ = hostile.select_next_some() => {}

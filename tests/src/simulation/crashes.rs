@@ -18,6 +18,7 @@ impl Simulation {
             key: self.nodes[node].key.clone(),
             chain: self.origin.chain,
             genesis_time: TimestampMs(EPOCH_MS),
+            signer: None,
             asks_peers_first: true,
             protocol_max: self.nodes[node].protocol_max,
             timeouts: Timeouts::default(),

@@ -23,7 +23,7 @@ const ORDERS: [(&str, &str); 7] = [
     ),
     (
         "node/src",
-        "runtime > {api, audit} > {handle, versions} > {past, replica, config}",
+        "runtime > {api, audit} > {handle, versions, signer} > {past, replica, config}",
     ),
     (
         "node/src/runtime",
@@ -33,7 +33,7 @@ const ORDERS: [(&str, &str); 7] = [
     (
         "node/src/replica",
         "heights > inputs > {filter, router, proposal, validation} > io > {mempool, proposers} > {consensus, recent_votes} > \
-         {candidates, early, evidence, signer, startup} > message",
+         {candidates, early, evidence, remote, signer, startup} > message",
     ),
     (
         "cli/src",

@@ -34,7 +34,7 @@ impl HistoryRows {
         let receipts = BlockReceipts::of(all);
         for (index, (signed, outcome)) in (0..).zip(all.iter().zip(&committed.outcomes)) {
             let (transaction, receipt) = (&signed.transaction, receipts.get(index));
-            let (sender, role) = (transaction.sender.address(), transaction.role());
+            let (sender, role) = (transaction.account(), transaction.role());
             let its: Vec<Movement> = match known {
                 Some(known) => known.of(index, signed, outcome.code),
                 None => transfers(sender, &transaction.operations, outcome.code).collect(),

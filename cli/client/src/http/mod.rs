@@ -2,6 +2,7 @@
 
 mod ca_file;
 mod connector;
+mod credentials;
 mod failures;
 mod forwarded;
 mod own_writes;
@@ -11,6 +12,7 @@ mod seen_block;
 mod tls;
 
 pub use ca_file::{BAD_CERTIFICATE_CODE, CaFile};
+pub use credentials::Credentials;
 pub use own_writes::CATCH_UP_TIMEOUT;
 pub use seen_block::{SeenBlock, WENT_BACK_CODE};
 
@@ -88,8 +90,7 @@ pub(crate) enum PostFailure {
 pub struct Client {
     name: String,
     url: String,
-    /// Authorises requests that change the node.
-    token: Option<String>,
+    credentials: Box<Credentials>,
     options: ConnectOptions,
     /// An error in the proxy variables is reported by each request.
     agent: Result<Agent>,
@@ -100,17 +101,22 @@ pub struct Client {
 }
 
 impl Client {
-    /// `url` may lack the scheme, as in `localhost:26001`, or be the address of the explorer.
+    /// `url` may lack the scheme, as in `localhost:26001`, or be the address of the explorer. It may
+    /// have the password of a proxy, as in `https://USER:PASSWORD@HOST`.
     pub fn new(name: impl Into<String>, url: &str) -> Self {
         Self::with_options(name.into(), base_url(url), ConnectOptions::default())
     }
 
-    fn with_options(name: String, url: String, options: ConnectOptions) -> Self {
+    fn with_options(mut name: String, mut url: String, options: ConnectOptions) -> Self {
+        let credentials = Box::new(Credentials::take_from(&mut url));
+        if name.contains('@') && credentials.login.is_some() {
+            name.clone_from(&url);
+        }
         Self {
             agent: options.agent(&url),
             name,
             url,
-            token: None,
+            credentials,
             options,
             deadline: None,
             min_height: None,
@@ -143,9 +149,14 @@ impl Client {
         self
     }
 
-    /// Sets the token that authorises requests that change the node.
-    pub fn with_token(self, token: Option<String>) -> Self {
-        Self { token, ..self }
+    /// Sets the token for this node. No other one gets it, not even after a redirect.
+    pub fn with_token(mut self, token: Option<String>) -> Self {
+        self.credentials.token = token;
+        self
+    }
+
+    pub fn credentials(&self) -> &Credentials {
+        &self.credentials
     }
 
     /// Ends all requests, and all calls of a [`Sender`](crate::Sender) made from this client, at
@@ -245,8 +256,11 @@ impl Client {
         let (mut agent, mut url) = (self.agent.clone()?, format!("{}{path}", self.url));
         let (started, mut redirects) = (Instant::now(), 0);
         loop {
-            let response = agent
-                .get(&url)
+            let request = match url.starts_with(&format!("{}/", self.url)) {
+                true => self.credentials.add_to(agent.get(&url)),
+                false => agent.get(&url),
+            };
+            let response = request
                 .config()
                 .timeout_global(limit.map(|limit| limit.saturating_sub(started.elapsed())))
                 .timeout_per_read(limit.is_none().then_some(STREAM_SILENCE_MAX))
@@ -301,10 +315,7 @@ impl Client {
     ) -> std::result::Result<(u16, Vec<u8>), PostFailure> {
         let agent = self.agent.clone().map_err(PostFailure::NotSent)?;
         let url = format!("{}{path}", self.url);
-        let mut request = agent.post(&url);
-        if let Some(token) = &self.token {
-            request = request.header("Authorization", format!("Bearer {token}"));
-        }
+        let request = self.credentials.add_to(agent.post(&url));
         let request = request.config().timeout_global(Some(self.timeout(limit)));
         let response = body
             .and_then(|body| request.build().send(body))

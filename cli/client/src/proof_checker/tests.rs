@@ -34,6 +34,7 @@ fn genesis() -> Genesis {
         }],
         generated: None,
         continues: None,
+        members: None,
     }
 }
 

@@ -9,11 +9,12 @@ use client::{Client, ErrorKind, Result, api, paths};
 use ledger::{
     block::Header,
     codec,
-    hash::TxId,
+    hash::{ChainId, TxId},
     outcome::{Code, Outcome},
-    state::legacy::transaction_id,
+    state::{State, access::LaterAccess, legacy::transaction_id},
     transaction::{SignedTransaction, VerifiedTransaction},
     units::Height,
+    validators::ValidatorSet,
 };
 use node::past::KnownValidators;
 use std::collections::BTreeMap;
@@ -103,6 +104,43 @@ impl Sources {
         undone.unread_blocks = undone.blocks - read;
         undone.complete = undone.unread_blocks == 0 && !self.left_out.has_unknown_end;
         Ok(undone)
+    }
+
+    /// The state, with the members and the keys that the later blocks have left.
+    ///
+    /// A block counts only if the sources show its validators, and these have certified it.
+    pub fn with_later_access(&mut self, state: State, chain: ChainId) -> Result<State> {
+        let (last, mut voters) = (state.height(), Some(state.next_validators().clone()));
+        let (mut access, mut heights) = (LaterAccess::after(state), Vec::new());
+        self.read_after(last, |height, _| heights.push(height))?;
+        for height in heights {
+            let stores = [&mut self.blocks, &mut self.left_out.blocks];
+            let found = (stores.into_iter()).find_map(|store| store.get(height).ok()?);
+            let Some((committed, _)) = found else {
+                continue;
+            };
+            let (header, certificate) = (&committed.block.header, &committed.certificate);
+            let known = |hash| {
+                let stores = [&self.blocks, &self.left_out.blocks].into_iter();
+                let sets = stores.filter_map(|store| store.validators.get(hash));
+                let mut sets = voters.iter().chain(sets);
+                sets.find(|set| set.hash() == *hash).cloned()
+            };
+            let certifies = |set: &ValidatorSet| {
+                let verified = certificate.verify_for(height, header.hash(), &chain, set);
+                verified.is_ok()
+            };
+            let Some(set) = known(&header.validators).filter(certifies) else {
+                continue;
+            };
+            voters = known(&header.next_validators);
+            let transactions = committed.block.clone().from_own_log().transactions;
+            let all = transactions.iter().zip(&committed.outcomes);
+            for (applied, _) in all.filter(|(_, outcome)| outcome.code == Code::Applied) {
+                access.add(applied, height, &set);
+            }
+        }
+        Ok(access.kept())
     }
 
     /// Passes each readable block after `last` to `visit`, in order.

@@ -7,10 +7,13 @@ mod state;
 pub use progress::{Progress, quorum_text};
 pub use state::{ChangeState, OpenChange, validator_names, validator_sets};
 
-use crate::{names::Names, text::operation::fees_text};
+use crate::{
+    names::Names,
+    text::operation::{fees_text, network_text},
+};
 use ledger::{
-    fees::Fees, genesis::Parameters, meaning::Meaning, transaction::Operation,
-    validator_change::ValidatorChange,
+    fees::Fees, genesis::Parameters, meaning::Meaning, members::NetworkChange,
+    transaction::Operation, validator_change::ValidatorChange,
 };
 use serde_json::{Map, Value, json};
 
@@ -20,6 +23,7 @@ pub enum Change {
     Validator(ValidatorChange),
     Parameters(Parameters),
     Fees(Fees),
+    Network(NetworkChange),
 }
 
 impl Change {
@@ -28,6 +32,7 @@ impl Change {
             Meaning::ApproveParameters(parameters) => Some(Self::Parameters(*parameters)),
             Meaning::ApproveValidator(change) => Some(Self::Validator(change)),
             Meaning::ApproveFees(fees) => Some(Self::Fees(fees)),
+            Meaning::ApproveNetwork(change) => Some(Self::Network(change)),
             _ => None,
         }
     }
@@ -36,6 +41,7 @@ impl Change {
         match self {
             Self::Validator(change) => change.operation(),
             Self::Fees(fees) => fees.operation(),
+            Self::Network(change) => Meaning::ApproveNetwork(*change).operation(),
             Self::Parameters(parameters) => Meaning::ApproveParameters(parameters).operation(),
         }
     }
@@ -45,6 +51,7 @@ impl Change {
         let change = match self {
             Self::Validator(change) => change,
             Self::Fees(fees) => return format!("set {}", fees_text(fees, names)),
+            Self::Network(change) => return network_text(*change, names),
             Self::Parameters(new) => {
                 let set = differences(in_force, new).into_iter();
                 let set: Vec<_> = set.map(|(name, n)| format!("{name} to {n}")).collect();
@@ -74,6 +81,7 @@ impl Change {
     pub fn command(&self, in_force: &Parameters) -> String {
         let change = match self {
             Self::Validator(change) => change,
+            Self::Network(change) => return format!("tintype tx {}", network_words(*change)),
             Self::Fees(fees) => {
                 let (bytes, fuel) = (fees.per_kib, fees.per_million_fuel);
                 let prices = format!("--per-kib {bytes} --per-million-fuel {fuel}");
@@ -96,6 +104,15 @@ impl Change {
             None if power.0 == 0 => format!("tintype tx validator remove {key}"),
             None => format!("tintype tx validator add {key}{options}"),
         }
+    }
+}
+
+fn network_words(change: NetworkChange) -> String {
+    match change {
+        NetworkChange::AddMember(key) => format!("member add {}", key.to_bech32()),
+        NetworkChange::RemoveMember(key) => format!("member remove {}", key.to_bech32()),
+        NetworkChange::Open => "network open".into(),
+        _ => "network private".into(),
     }
 }
 

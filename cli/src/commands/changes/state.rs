@@ -16,9 +16,11 @@ use ledger::{
     fees::Fees,
     genesis::Parameters,
     hash::Address,
+    members::NetworkChange,
     protocol::{NEWEST, Rules},
     state::{
         ValidatorNames,
+        access::{NEEDS_PROTOCOL_10, NetworkApprovals},
         entries::{Approval, Approvals, Entry, Key, Record, ValidatorSets},
         reserved::{self, ApprovedChanges, ApprovedFees, GivenNames, ReservedRecord},
         tree::Prefix,
@@ -38,6 +40,7 @@ pub struct ChangeState {
     pub sets: ValidatorSets,
     pub parameters: Parameters,
     pub fees: Fees,
+    pub members: ledger::members::Members,
     /// The names on the chain.
     pub validator_names: ValidatorNames,
     /// Those, and then the names in the folder.
@@ -81,6 +84,7 @@ impl ChangeState {
             sets: only_entry(checker, client, proof)?,
             parameters: only_entry(checker, client, proof)?,
             fees: records.get(checker, &())?,
+            members: records.get(checker, &())?,
             names: Names::of(&context.dir).with_validators(validator_names.clone()),
             validator_names,
             open: Vec::new(),
@@ -101,6 +105,9 @@ impl ChangeState {
             };
             if let ApprovedFees(Some((fees, last_valid))) = records.get(checker, &validator)? {
                 state.count(&Change::Fees(fees), until(last_valid));
+            }
+            for (change, last_valid) in records.get::<NetworkApprovals>(checker, &validator)?.0 {
+                state.count(&Change::Network(change), until(last_valid));
             }
             for (change, last_valid) in records.get::<ApprovedChanges>(checker, &validator)?.0 {
                 // The name becomes part of a command to paste.
@@ -152,6 +159,13 @@ impl ChangeState {
                 (*parameters == self.parameters).then(|| height.next())
             }
             Change::Fees(fees) => (*fees == self.fees).then(|| height.next()),
+            Change::Network(change) => {
+                let holds = match change {
+                    NetworkChange::AddMember(key) => self.members.keys.contains(key),
+                    change => self.members.after(*change).is_none(),
+                };
+                holds.then(|| height.next())
+            }
             Change::Validator(change) => {
                 let later_first = [(2, &sets.after_next), (1, &sets.next), (0, &sets.current)];
                 let with_it = later_first.into_iter();
@@ -175,6 +189,7 @@ impl ChangeState {
     pub fn is_possible(&self, change: &Change) -> bool {
         let fits = match change {
             Change::Validator(change) => change.apply(self.latest()).is_ok(),
+            Change::Network(change) => self.members.after(*change).is_some(),
             Change::Parameters(_) | Change::Fees(_) => true,
         };
         fits && self.applies_from(change).is_none()
@@ -187,10 +202,14 @@ impl ChangeState {
     /// # Errors
     /// `unsupported_protocol` if the chain's protocol cannot express the change.
     pub fn check_protocol(&self, change: &Change) -> Result {
-        if matches!(change, Change::Fees(_))
-            && !Rules::of(self.protocol).is_ok_and(|r| r.runs_programs)
-        {
-            let message = format!("fees need protocol 9, and the chain uses {}", self.protocol);
+        let rules = Rules::of(self.protocol).ok();
+        let needs = match change {
+            Change::Fees(_) if !rules.is_some_and(|r| r.runs_programs) => "fees need protocol 9",
+            Change::Network(_) if !rules.is_some_and(|r| r.controls_access) => NEEDS_PROTOCOL_10,
+            _ => "",
+        };
+        if !needs.is_empty() {
+            let message = format!("{needs}, and the chain uses {}", self.protocol);
             return Err(Failure::new(Exit::Refused, "unsupported_protocol", message)
                 .help("approve it with `tintype tx upgrade` first"));
         }

@@ -86,6 +86,15 @@ pub enum ProgramCommand {
         /// Name of the program
         name: String,
     },
+    /// Give a program, and the right to replace its code, to another account
+    Owner {
+        /// Name of the program
+        name: String,
+        /// Name or address of the new owner
+        account: String,
+        #[command(flatten)]
+        send: SendArgs,
+    },
     /// Give up the right to replace a program's code, for good
     Renounce {
         /// Name of the program
@@ -152,6 +161,14 @@ pub fn run(context: &Context, command: &ProgramCommand) -> Result {
         ProgramCommand::Show { name } => {
             check(name, Action::Renounce)?;
             context.read(|client| read::show(context, client, name))
+        }
+        ProgramCommand::Owner {
+            name,
+            account,
+            send,
+        } => {
+            check(name, Action::Renounce)?;
+            tx::give_program(context, send, name, account)
         }
         ProgramCommand::Renounce { name, send } => {
             let question = format!("Nobody can ever fix or replace {name} afterwards. Go on?");

@@ -36,6 +36,10 @@ enum ProposedChange {
     Parameters { parameters: Map<String, Value> },
     /// All fees, also those that stay.
     Fees { fees: Fees },
+    /// Makes the network private or open, or adds or removes a member.
+    Network {
+        change: ledger::members::NetworkChange,
+    },
 }
 
 /// Lists the open changes at one height.
@@ -65,6 +69,7 @@ fn listed(open: &OpenChange, state: &ChangeState) -> ListedChange {
             new_power: change.power.0,
             replaces: change.replaces,
         },
+        Change::Network(change) => ProposedChange::Network { change: *change },
         Change::Fees(fees) => ProposedChange::Fees { fees: *fees },
         Change::Parameters(new) => ProposedChange::Parameters {
             parameters: differences(&state.parameters, new),

@@ -5,6 +5,7 @@ mod changes;
 mod fees;
 mod history;
 mod lists;
+mod members;
 mod space;
 mod statement;
 mod typed;
@@ -180,7 +181,9 @@ pub enum QueryCommand {
     Validators,
     /// Show the fees for bytes and fuel
     Fees,
-    /// List changes of validators, parameters and fees that need more approvals
+    /// Show whether the network is private, and list its members
+    Members,
+    /// List changes of validators, members, parameters and fees that need more approvals
     Changes,
     /// Show the protocol version, what each validator runs, and who has approved an upgrade
     Upgrade,
@@ -197,6 +200,7 @@ pub fn run(context: &Context, args: &QueryArgs) -> Result {
         QueryCommand::Tx { .. }
             | QueryCommand::Block { .. }
             | QueryCommand::Fees
+            | QueryCommand::Members
             | QueryCommand::Changes
             | QueryCommand::Upgrade
             | QueryCommand::Accounts
@@ -244,6 +248,7 @@ fn show(context: &Context, args: &QueryArgs) -> Result {
         QueryCommand::Spaces => read(&lists::list_spaces),
         QueryCommand::Record { space, key } => read(&|query| show_record(query, space, key)),
         QueryCommand::Space(space) => space::run(context, space, args),
+        QueryCommand::Members => read(&members::list_members),
         QueryCommand::Fees => read(&fees::show_fees),
         QueryCommand::Tx { id } => {
             read(&|query| block::show_transaction(query, &typed::hash_digits(id)))

@@ -4,7 +4,7 @@ use super::{RestoreArgs, print};
 use crate::{
     commands::settings::{SettingsArgs, host_config},
     failure::{Failure, Result},
-    nodes::{context::Context, remotes},
+    nodes::{context::Context, credentials, remotes},
     testnet::create::create_host,
 };
 use clap::{Args, builder::NonEmptyStringValueParser};
@@ -16,7 +16,7 @@ use ledger::{
     text::{parse_number, parse_public_key},
     units::Power,
 };
-use node::config::{Config, NodeDir, Remote, read_key, write_remotes};
+use node::config::{Config, NodeDir, Remote, read_key, read_tokens, write_remotes};
 use recovery::{restore_report::RestoreReport, workspace::Workspace};
 use std::path::{Path, PathBuf};
 
@@ -99,8 +99,18 @@ pub fn run(context: &Context, args: &RestoreArgs, label: &str) -> Result {
     let mut report = create_host(&dir, &config, &key, |workspace| load(Some(workspace)))?;
     args.mark_replaced(context, &mut report, &[(&key_file, &key)])?;
     write_remotes(dir.path(), remotes)?;
+    for (url, stored) in credentials::read(beside_key.path())? {
+        credentials::store(dir.path(), &url, &stored)?;
+    }
+    if !dir.tokens_file().exists() && beside_key.tokens_file().exists() {
+        dir.write_tokens(read_tokens(&beside_key.tokens_file())?)?;
+    }
+    let signer = match config.signer {
+        Some(_) => " Give the signer the new genesis.json, and restart it.",
+        None => "",
+    };
     let next = format!(
-        "Check that all members have this chain id. Then run `tintype node --dir {}`.\nThe chain begins when a quorum is up.",
+        "Check that all members have this chain id.{signer} Then run `tintype node --dir {}`.\nThe chain begins when a quorum is up.",
         context.dir.display()
     );
     print(context, &report, Some(&next));
@@ -115,16 +125,16 @@ impl HostArgs {
             return Err(Failure::usage(format!("{} has a public key of the list, not a secret key", file.display()))
                 .help("give --key the file `key` in the validator's folder, and --validator only public keys"));
         }
-        match self
-            .validator
-            .iter()
-            .find(|v| v.public_key == key.public_key())
-        {
+        // The node of a signer has a key of its own.
+        let config = NodeDir::new(file.parent().unwrap_or(Path::new("."))).config();
+        let signer = config.ok().and_then(|config| config.signer);
+        let own = signer.map_or(key.public_key(), |signer| signer.public_key);
+        match self.validator.iter().find(|v| v.public_key == own) {
             Some(own) => Ok((key, &own.name)),
             None => Err(Failure::usage(format!(
                 "no --validator has the public key of {}, {}",
                 file.display(),
-                key.public_key().to_bech32()
+                own.to_bech32()
             ))
             .help("use the key of one of the new validators")),
         }

@@ -15,6 +15,7 @@ use ledger::{
     hash::{Address, ChainId, Hash},
     keys::{PublicKey, SecretKey},
     meaning::Meaning,
+    members::NetworkChange,
     transaction::{Operation, Transaction, TransactionError},
     units::{Height, Nonce, Power},
     untrusted::Untrusted,
@@ -111,6 +112,16 @@ impl Review<'_> {
                 {
                     findings.new_accounts.push(fees.collector);
                     findings.has_unchecked |= self.typed.is_unchecked(&fees.collector.0);
+                }
+                Meaning::SetSpaceOwner { owner, .. } | Meaning::SetProgramOwner { owner, .. }
+                    if self.is_new_address(&owner)? =>
+                {
+                    findings.new_accounts.push(owner);
+                    findings.has_unchecked |= self.typed.is_unchecked(&owner.0);
+                }
+                Meaning::ReplaceKey(key)
+                | Meaning::ApproveNetwork(NetworkChange::AddMember(key)) => {
+                    findings.has_unchecked |= self.is_unconfirmed_key(&key)?;
                 }
                 Meaning::ApproveValidator(change) => {
                     findings.has_unchecked |= self.is_unconfirmed_key(&change.public_key)?;

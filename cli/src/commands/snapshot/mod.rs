@@ -9,6 +9,8 @@ mod source;
 mod take;
 mod trust;
 
+pub(super) use take::read_token;
+
 use crate::{
     failure::{Exit, Failure, Result},
     names::{DEFAULT_SENDER, Names},
@@ -163,7 +165,7 @@ fn take_with_default_key(context: &Context) -> Option<Result> {
     let names = Names::of(&context.dir);
     [FAUCET, DEFAULT_SENDER]
         .into_iter()
-        .filter(|name| names.secret(name).is_ok())
+        .filter(|name| names.file_of(name).is_ok())
         .map(|name| take_on_all_nodes(context, name))
         .find(|taken| !taken.as_ref().is_err_and(|e| e.code == "unknown_account"))
 }

@@ -44,18 +44,17 @@ pub fn take_on_one_node(
 }
 
 /// A token looks like a secret key, and lies beside one.
-fn read_token(context: &Context, file: &Path) -> Result<String> {
+pub fn read_token(context: &Context, file: &Path) -> Result<String> {
     let bytes = input::bytes(file, TOKEN_BYTES_MAX)?;
     if let Ok(key) = parse_key(&bytes) {
         Names::of(&context.dir).refuse_secret(&key)?;
     }
     let text = decode_text(bytes).unwrap_or_default();
     let token = text.trim();
-    let is_word = !token.is_empty() && token.chars().all(|c| c.is_ascii_graphic());
-    if !is_word || file.ends_with("key") {
+    if !crate::nodes::credentials::is_token(token) || file.ends_with("key") {
         return Err(
             Failure::usage(format!("{} is not an API token", file.display()))
-                .help("give the file `api-token` of the node's folder"),
+                .help("give a file with the output of `tintype token add`, or `api-token` of the node's folder"),
         );
     }
     Ok(token.to_owned())

@@ -27,6 +27,7 @@ use client::{
 use indicatif::{HumanBytes, ProgressBar, ProgressStyle};
 use ledger::{
     light::Checkpoint,
+    members::NetworkChange,
     transaction::Operation,
     units::{Amount, Height, Power},
     validator_change::ValidatorChange,
@@ -39,6 +40,8 @@ use std::time::{Duration, Instant};
 const FOLLOW_TIMEOUT_S: u64 = 600;
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
+
+const APPROVAL_TIMEOUT: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Debug, Args)]
 pub struct AddArgs {
@@ -104,6 +107,7 @@ pub fn run(context: &Context, args: &AddArgs) -> Result {
         "node",
         unfinished_node(&member.name, "was created and may be starting"),
     );
+    admit(context, &member, &others)?;
     launch::start_one(context.out, &testnet, &member)?;
     interrupt::set_unfinished("node", unfinished_node(&member.name, "is running"));
     let limit = Duration::from_secs(args.timeout);
@@ -307,19 +311,28 @@ fn create_account(context: &Context, member: &Member, others: &[Client]) {
     }
 }
 
-/// Makes the new node a validator, and waits until it is one.
-fn make_validator(context: &Context, member: &Member, others: &[Client]) -> Result {
-    let public_key = member.dir.key()?.public_key();
-    let client = best_client(others.to_vec())
-        .ok_or_else(|| crate::testnet::not_running("every other node"))?;
-    let client = &client;
-    let state = &ChangeState::of(context, client, None)?;
-    let least = state.latest().iter().map(|v| v.power).min();
-    let options = Options::waiting(Some(Duration::from_secs(60)));
-    let change = &Change::Validator(ValidatorChange {
-        name: default_name(&member.name, &public_key, state),
-        ..ValidatorChange::of_power(public_key, least.unwrap_or(Power(1)))
-    });
+/// Makes the new node a member, if the network is private.
+fn admit(context: &Context, member: &Member, others: &[Client]) -> Result {
+    let is_private = |client: &Client| {
+        let status = client.get::<api::StatusDocument>(client::paths::STATUS);
+        status.is_ok_and(|status| status.private)
+    };
+    let Some(client) = best_client(others.to_vec()).filter(is_private) else {
+        return Ok(());
+    };
+    let change = NetworkChange::AddMember(member.dir.key()?.public_key());
+    let state = &ChangeState::of(context, &client, None)?;
+    approve(context, &client, state, &Change::Network(change)).map(drop)
+}
+
+/// Approves with the keys of the testnet's validators. Returns the height of the last approval.
+fn approve(
+    context: &Context,
+    client: &Client,
+    state: &ChangeState,
+    change: &Change,
+) -> Result<Height> {
+    let options = Options::waiting(Some(APPROVAL_TIMEOUT));
     let client = &client.clone().with_deadline(Some(deadline_of(options)));
     let approving = Approving {
         context,
@@ -328,14 +341,30 @@ fn make_validator(context: &Context, member: &Member, others: &[Client]) -> Resu
         change,
         options,
     };
-    let approved_at = approving.by_all()?.answer.height.unwrap_or_default();
+    Ok(approving.by_all()?.answer.height.unwrap_or_default())
+}
+
+/// Makes the new node a validator, and waits until it is one.
+fn make_validator(context: &Context, member: &Member, others: &[Client]) -> Result {
+    let public_key = member.dir.key()?.public_key();
+    let client = best_client(others.to_vec())
+        .ok_or_else(|| crate::testnet::not_running("every other node"))?;
+    let client = &client;
+    let state = &ChangeState::of(context, client, None)?;
+    let least = state.latest().iter().map(|v| v.power).min();
+    let change = &Change::Validator(ValidatorChange {
+        name: default_name(&member.name, &public_key, state),
+        ..ValidatorChange::of_power(public_key, least.unwrap_or(Power(1)))
+    });
+    let approved_at = approve(context, client, state, change)?;
     // The new node may be a block behind, and not know yet that it is a validator.
-    let new = member
-        .dir
-        .running()
-        .map(|info| Client::new(&member.name, &info.http));
+    let new = running_client(member);
     let nodes: Vec<&Client> = [client].into_iter().chain(&new).collect();
-    wait_for_height(&nodes, approved_at.after(2), deadline_of(options))
+    wait_for_height(
+        &nodes,
+        approved_at.after(2),
+        deadline_of(Options::waiting(Some(APPROVAL_TIMEOUT))),
+    )
 }
 
 #[cfg(test)]

@@ -57,6 +57,9 @@ pub struct UpArgs {
     /// Number of generated records in the initial state of a new testnet, to test large states [default: 0]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(..=Generated::COUNT_MAX))]
     pub entries: Option<u64>,
+    /// Make a new testnet private: only validators and members can connect
+    #[arg(long, conflicts_with = "fork")]
+    pub private: bool,
     /// Protocol version that a new testnet begins with; a fork keeps that of its source [default: the newest]
     #[arg(long, value_name = "N", conflicts_with = "fork", value_parser = crate::output::version::parse_protocol)]
     pub protocol: Option<u32>,
@@ -105,6 +108,7 @@ impl UpArgs {
             snapshot_interval: self.snapshot_interval,
             accounts: self.accounts.map(usize::from),
             entries: self.entries,
+            private: self.private,
             protocol: self.protocol,
             base_port: self.base_port,
             fresh: self.fresh,

@@ -1,4 +1,4 @@
-//! `tintype tx validator`, `parameter` and `fees`: checks a change against the chain, and
+//! `tintype tx validator`, `network`, `member`, `parameter` and `fees`: checks a change against the chain, and
 //! approves it, shows what that would do, or only signs.
 
 use super::{TxArgs, TxCommand, dry_run_status, signed};
@@ -8,6 +8,7 @@ use crate::{
             Approving, WithApproval, check_not_made, deadline_of, no_validator_key, not_a_validator,
         },
         changes::{Change, ChangeState, Progress},
+        peers::{Closing, check_closing},
         review::{Findings, Review},
     },
     failure::{Exit, Failure, Result},
@@ -19,7 +20,10 @@ use crate::{
     output::table::fields,
 };
 use client::Client;
-use ledger::{keys::SecretKey, state::entries::APPROVAL_BLOCKS, transaction::SignedTransaction};
+use ledger::{
+    keys::SecretKey, members::NetworkChange, state::entries::APPROVAL_BLOCKS,
+    transaction::SignedTransaction,
+};
 
 /// Approves with the key `named`, or else with that of the node's folder, or those of the testnet.
 pub fn run(context: &Context, args: &TxArgs, named: Option<SecretKey>) -> Result {
@@ -57,6 +61,7 @@ pub fn run(context: &Context, args: &TxArgs, named: Option<SecretKey>) -> Result
         typed: &typed,
         consent: args.consent(args.force),
     };
+    let closing = check_network((context, &client), state, change, args.force)?;
     let thinking = review.run(&[change.operation()])?.thinking;
     let approving = Approving {
         context,
@@ -76,8 +81,25 @@ pub fn run(context: &Context, args: &TxArgs, named: Option<SecretKey>) -> Result
         Some(key) => approving.by(&key)?,
         None => approving.by_all()?,
     };
-    context.out.result(&result, || result.text());
+    let document = client::api::Extended::new(&result, closing);
+    context.out.result(&document, || result.text());
     Ok(())
+}
+
+/// Checks a change that can cut nodes off.
+fn check_network(
+    asked: (&Context, &Client),
+    state: &ChangeState,
+    change: &Change,
+    force: bool,
+) -> Result<Option<Closing>> {
+    let after = match change {
+        Change::Network(NetworkChange::AddMember(_)) => None,
+        Change::Network(change) => state.members.after(*change),
+        _ => None,
+    };
+    let check = |after| check_closing(asked, (&after, &state.sets), state.members.private, force);
+    after.map_or(Ok(None), check)
 }
 
 /// The answers of another chain do not verify, and the sender says why.
@@ -106,6 +128,8 @@ fn change(
         (TxCommand::Fees(fees), state) => {
             Change::Fees(fees.change(state.map(|state| &state.fees), typed)?)
         }
+        (TxCommand::Network(command), _) => Change::Network(command.change()),
+        (TxCommand::Member(command), _) => Change::Network(command.change(typed)?),
         _ => return Err(Failure::usage("this command approves no change")),
     })
 }

@@ -145,6 +145,15 @@ pub enum TxCommand {
     /// key in a node's folder, with the validator keys in a testnet's folder, or with the key given by --from or --key.
     #[command(subcommand)]
     Validator(ValidatorCommand),
+    /// Approve that the network becomes private, or open
+    #[command(subcommand)]
+    Network(super::access::NetworkCommand),
+    /// Approve a change of the nodes that may connect to a private network
+    #[command(subcommand)]
+    Member(super::access::MemberCommand),
+    /// Replace the key of an account; its address, balance, records and rights stay
+    #[command(subcommand)]
+    Key(super::access::KeyCommand),
     /// Change a parameter of the chain
     ///
     /// The change takes effect when validators with more than 2/3 of the voting power have approved it. This command approves it with the
@@ -187,6 +196,13 @@ pub enum SpaceCommand {
         /// Account that can write besides the owner (repeatable)
         #[arg(long = "writer", value_name = "NAME")]
         writers: Vec<String>,
+    },
+    /// Give a space to another account
+    Owner {
+        /// Name of the space
+        space: String,
+        /// Name or address of the new owner
+        account: String,
     },
 }
 

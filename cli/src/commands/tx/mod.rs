@@ -1,5 +1,6 @@
 //! `tintype tx`: signs transactions locally and sends them through a node.
 
+mod access;
 mod approve;
 mod args;
 mod batch;
@@ -13,13 +14,13 @@ mod whole_balance;
 pub use args::{SendArgs, TxArgs, TxCommand};
 
 use super::changes::Change;
+use crate::names::passphrase::open_key;
 use crate::{
     failure::{Exit, Failure, Result},
     names::{DEFAULT_SENDER, Names, Signer, typed::TypedIdentities},
     nodes::{context::Context, sender::sender},
 };
 use ledger::{keys::SecretKey, text::secrets::concealed, transaction::Operation};
-use node::config::read_key;
 use recovery::input;
 use std::path::Path;
 use submit::{Submission, dry_run_status};
@@ -37,6 +38,9 @@ pub fn run(context: &Context, args: &TxArgs) -> Result {
         }
         TxCommand::Import(list) => {
             return bulk::import(context, args, (&names, &named_signer(args, &names)?), list);
+        }
+        TxCommand::Key(access::KeyCommand::Replace { new_key }) => {
+            return access::replace_key(context, args, &names, new_key);
         }
         _ => {}
     }
@@ -71,6 +75,15 @@ pub fn run(context: &Context, args: &TxArgs) -> Result {
 pub fn submit_one(context: &Context, args: &SendArgs, operation: Operation) -> Result {
     let names = Names::of(&context.dir);
     let typed = TypedIdentities::new(&names);
+    let submission = Submission::new(context, args, false, &typed);
+    submit(&submission, &named_signer(args, &names)?, vec![operation])
+}
+
+/// Gives a program to the account that the user has typed.
+pub fn give_program(context: &Context, args: &SendArgs, name: &str, account: &str) -> Result {
+    let names = Names::of(&context.dir);
+    let mut typed = TypedIdentities::new(&names);
+    let operation = operations::owned_by(name, typed.address(account)?, true)?;
     let submission = Submission::new(context, args, false, &typed);
     submit(&submission, &named_signer(args, &names)?, vec![operation])
 }
@@ -122,7 +135,7 @@ fn signer(context: &Context, args: &TxArgs, names: &Names) -> Result<Signer> {
     };
     match (&args.key, &args.from) {
         (Some(file), _) => {
-            let key = read_key(file)?;
+            let key = open_key(file)?;
             check_payer(context, from, &key, names)?;
             Ok(Signer::own(key))
         }
@@ -135,7 +148,7 @@ fn signer(context: &Context, args: &TxArgs, names: &Names) -> Result<Signer> {
 
 fn named_signer(args: &SendArgs, names: &Names) -> Result<Signer> {
     match (&args.key, &args.from) {
-        (Some(file), _) => Ok(Signer::own(read_key(file)?)),
+        (Some(file), _) => Ok(Signer::own(open_key(file)?)),
         (None, Some(from)) => names.signer(from),
         // Only a testnet has this key from the start.
         (None, None) => names.signer(DEFAULT_SENDER).map_err(|failure| {
@@ -148,7 +161,7 @@ fn named_signer(args: &SendArgs, names: &Names) -> Result<Signer> {
 /// Fails unless `from` is the account of the key. A key that is not kept here can have any label.
 fn check_payer(context: &Context, from: &str, key: &SecretKey, names: &Names) -> Result {
     let owner = names.show(&key.address());
-    let is_kept_here = || names.secret(&key.address().to_bech32()).is_ok();
+    let is_kept_here = || names.file_of(&key.address().to_bech32()).is_ok();
     let payer = match names.address(from) {
         Ok(payer) if payer == key.address() => return Ok(()),
         Ok(payer) => names.show(&payer),

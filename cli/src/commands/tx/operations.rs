@@ -14,6 +14,7 @@ use crate::{
 };
 use ledger::{
     keys::SecretKey,
+    meaning::Meaning,
     transaction::{Operation, TRANSACTION_BYTES_MAX},
     units::{Amount, Version},
 };
@@ -32,7 +33,7 @@ pub fn of(typed: &mut TypedIdentities<'_>, args: &TxArgs) -> Result<Option<Vec<O
 /// Refuses operations that would publish the signer's key, or another one of this folder.
 pub fn refuse_secrets(operations: &[Operation], signer: &SecretKey, names: &Names) -> Result {
     let candidates = operations.iter().flat_map(|operation| match operation {
-        Operation::Transfer { to, .. } if to.0 == signer.seed() => vec![signer.clone()],
+        Operation::Transfer { to, .. } if Some(to.0) == signer.try_seed() => vec![signer.clone()],
         Operation::Put { key, value, .. } => [key, value]
             .into_iter()
             .flat_map(|bytes| keys_in(bytes))
@@ -41,11 +42,27 @@ pub fn refuse_secrets(operations: &[Operation], signer: &SecretKey, names: &Name
     });
     for key in candidates {
         names.refuse_secret(&key)?;
-        if key.address() == signer.address() {
+        if key.public_key() == signer.public_key() {
             return Err(is_secret("the sender"));
         }
     }
     Ok(())
+}
+
+/// The operation that gives a space or a program to an account.
+pub fn owned_by(name: &str, owner: ledger::hash::Address, is_program: bool) -> Result<Operation> {
+    let meaning = match is_program {
+        true => Meaning::SetProgramOwner {
+            program: name,
+            owner,
+        },
+        false => Meaning::SetSpaceOwner { space: name, owner },
+    };
+    let operation = meaning.operation();
+    match operation.meaning() == meaning {
+        true => Ok(operation),
+        false => Err(crate::failure::Failure::usage("a name has 1 to 64 bytes")),
+    }
 }
 
 fn operation(typed: &mut TypedIdentities<'_>, command: &TxCommand) -> Result<Option<Operation>> {
@@ -95,7 +112,13 @@ fn operation(typed: &mut TypedIdentities<'_>, command: &TxCommand) -> Result<Opt
             space: space.clone(),
             writers: addresses(writers)?,
         },
+        TxCommand::Space(SpaceCommand::Owner { space, account }) => {
+            owned_by(space, typed.address(account)?, false)?
+        }
         TxCommand::Validator(_)
+        | TxCommand::Network(_)
+        | TxCommand::Member(_)
+        | TxCommand::Key(_)
         | TxCommand::Parameter(_)
         | TxCommand::Fees(_)
         | TxCommand::Upgrade { .. }

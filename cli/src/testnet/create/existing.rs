@@ -95,6 +95,8 @@ fn check_matches_plan(testnet: &Testnet, plan: &Plan) -> Result {
         format!("{accounts} accounts, not {asked}")
     } else if let Some(asked) = plan.protocol.filter(|n| *n != protocol) {
         format!("a genesis of protocol {protocol}, not {asked}")
+    } else if plan.private && genesis.members.is_none() {
+        "an open genesis; `tintype tx network private` closes it".to_owned()
     } else if let Some(asked) = plan.entries.filter(|n| *n != entries) {
         format!("{entries} generated records, not {asked}")
     } else {

@@ -120,6 +120,7 @@ fn create(
         accounts,
         generated: plan.generated(),
         continues,
+        members: plan.members(successor.map(|successor| &successor.recovery.state)),
     };
     genesis.check().map_err(|e| Failure::usage(e.to_string()))?;
     if let Some((SuccessorPlan { recovery, .. }, workspace)) = restored {

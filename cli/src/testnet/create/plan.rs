@@ -5,6 +5,7 @@ use crate::{
     testnet::ports::{self, Ports},
 };
 use ledger::genesis::{Generated, Parameters};
+use ledger::{keys::PublicKey, state::State};
 use std::collections::BTreeSet;
 
 pub const VALIDATORS: usize = 4;
@@ -20,6 +21,8 @@ pub struct Plan {
     pub accounts: Option<usize>,
     /// The number of generated records in the initial state.
     pub entries: Option<u64>,
+    /// Whether only validators and members may connect.
+    pub private: bool,
     /// The protocol version of the genesis.
     pub protocol: Option<u32>,
     /// The first port to use.
@@ -37,6 +40,14 @@ impl Plan {
         let message =
             format!("invalid number of validators {count}: it must be 1 to {VALIDATORS_MAX}");
         Err(Failure::usage(message))
+    }
+
+    /// The members of the genesis. A chain that continues a state has that one's.
+    pub(super) fn members(&self, continued: Option<&State>) -> Option<Vec<PublicKey>> {
+        match continued.map(State::members) {
+            Some(members) => members.private.then_some(members.keys),
+            None => self.private.then(Vec::new),
+        }
     }
 
     pub(super) fn parameters(&self) -> Result<Parameters> {

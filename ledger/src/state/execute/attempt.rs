@@ -16,6 +16,7 @@ use crate::{
         OpenChanges, Record, Space,
     },
     state::read::{UnreadableEntry, decoded},
+    state::tree::Place,
     transaction::{Operation, Proposal},
     units::{Amount, Power, Version},
     validators::ValidatorSet,
@@ -31,6 +32,8 @@ pub(super) struct Attempt<'e, 'a> {
     pub account: Address,
     pub changed: Overlay,
     pub proposals: Vec<ApprovedChange>,
+    /// The place of a space, for each record that it has gained or lost.
+    pub records_added: Vec<(Place, i64)>,
     pub requests_snapshot: bool,
     pub run: ProgramRun,
     /// What the sender has paid before the first operation.
@@ -82,6 +85,7 @@ impl<'e, 'a> Attempt<'e, 'a> {
             account: sender,
             changed: Overlay::new(),
             proposals: vec![],
+            records_added: vec![],
             requests_snapshot: false,
             run: ProgramRun::default(),
             prepaid: Amount(0),
@@ -158,8 +162,12 @@ impl<'e, 'a> Attempt<'e, 'a> {
             Meaning::ApproveValidator(change) => self.approve_validator_change(sender, change),
             Meaning::ApproveParameters(new) => self.approve(sender, &Proposal::Parameters(*new)),
             Meaning::ApproveFees(fees) => self.approve_fees(sender, fees),
-            // A report is the only operation of its transaction, and is applied without an attempt.
-            Meaning::ReportWaiting(_) => Ok(()),
+            Meaning::ApproveNetwork(change) => self.approve_network_change(change),
+            Meaning::ReplaceKey(key) => self.replace_key(key),
+            Meaning::SetSpaceOwner { space, owner } => self.set_space_owner(space, owner),
+            Meaning::SetProgramOwner { program, owner } => self.set_program_owner(program, owner),
+            // Both take effect before any attempt.
+            Meaning::ReportWaiting(_) | Meaning::SignFor { .. } => Ok(()),
             Meaning::TakeSnapshot => {
                 self.requests_snapshot = true;
                 Ok(())
@@ -248,6 +256,7 @@ impl<'e, 'a> Attempt<'e, 'a> {
         check_version(before.as_ref(), expected)?;
         if before.is_none() {
             self.count_entry(space.owner)?;
+            self.count_record(&name.0, 1);
         }
         let deposit = self.settle_deposit(sender, before.as_ref(), value)?;
         let record = Record {
@@ -305,6 +314,7 @@ impl<'e, 'a> Attempt<'e, 'a> {
         owner.entries = owner.entries.saturating_sub(1);
         self.write(&space.owner, &owner);
         self.remove::<Record>(name);
+        self.count_record(&name.0, -1);
         Ok(())
     }
 

@@ -47,6 +47,7 @@ impl Prepayment {
                 Meaning::ApproveValidator(_)
                     | Meaning::ApproveParameters(_)
                     | Meaning::ApproveFees(_)
+                    | Meaning::ApproveNetwork(_)
                     | Meaning::TakeSnapshot
             )
         };

@@ -11,6 +11,7 @@
 //!
 //! A host that has no memory for a program gets no result: see [`crate::program::vm::trial`].
 
+mod access;
 mod attempt;
 mod balances;
 mod block;
@@ -29,7 +30,9 @@ pub use preview::{EntryChange, Preview};
 pub use trial::Trial;
 
 use super::{
-    State, apply, check_limits,
+    State,
+    access::AccountKey,
+    apply, check_limits,
     entries::{Account, Entry, Key, ValidatorSets},
     read::{UnreadableEntry, assert_readable, decoded},
     tree::{Change, EntryRef, Op, Place},
@@ -106,6 +109,8 @@ pub struct Execution<'a> {
     /// The places of the last two accounts. A transfer needs them seven times.
     recent_places: Cell<[Option<(Address, Place)>; 2]>,
     places_read: PlacesRead,
+    /// How many records each space has gained, by the place of the space.
+    records_added: BTreeMap<Place, i64>,
     /// Whether a transaction has asked for a snapshot.
     requests_snapshot: bool,
     bytes: u64,
@@ -172,6 +177,7 @@ impl<'a> Execution<'a> {
             changed: HashMap::new(),
             recent_places: Cell::default(),
             places_read: PlacesRead::of(parent.tree().totals()),
+            records_added: BTreeMap::new(),
             requests_snapshot: false,
             bytes: 0,
             outcomes: Vec::new(),
@@ -235,6 +241,7 @@ impl<'a> Execution<'a> {
             .read(&sender)?
             .ok_or(Inadmissible::UnknownSender(sender))?;
         check_admissible(&account, transaction, self.height)?;
+        self.check_key(transaction)?;
         account.nonce = account.nonce.next();
         let paid = Prepayment::of(self.parent, transaction, &self.sets.current);
         account.balance = paid.taken_from(account.balance)?;
@@ -284,8 +291,12 @@ impl<'a> Execution<'a> {
             shortfall: attempt.shortfall,
         };
         let (changed, proposals) = (attempt.changed, attempt.proposals);
+        let records_added = attempt.records_added;
         let Err((position, why)) = result else {
             self.requests_snapshot |= attempt.requests_snapshot;
+            for (space, added) in records_added {
+                *self.records_added.entry(space).or_default() += added;
+            }
             self.changed.extend(changed);
             for proposal in proposals {
                 self.apply_approved(proposal);
@@ -297,7 +308,7 @@ impl<'a> Execution<'a> {
             Abort::Program(error) => (Reason::Program.code().into(), Some(error)),
             Abort::Unreadable(entry) => return Err(entry),
         };
-        let of = transaction.operations.len();
+        let of = transaction.own_operations().len();
         self.failed_operations
             .push((self.outcomes.len(), FailedOperation { position, of }));
         self.write(&sender, account);
@@ -434,8 +445,10 @@ impl<'a> Execution<'a> {
         !self.rules.requests_leave_room || may_close && until_regular >= blocks(validators.len())
     }
 
+    /// Whether a node with the key of this address can report without being a validator.
     fn has_account(&self, address: &Address) -> bool {
         !matches!(self.read::<Account>(address), Ok(None))
+            && !matches!(self.account_key(address), Ok(AccountKey(Some(_))))
     }
 
     fn read<E: Entry>(&self, name: &E::Name) -> Result<Option<E>, UnreadableEntry> {

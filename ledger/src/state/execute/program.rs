@@ -92,7 +92,7 @@ impl Attempt<'_, '_> {
         }
     }
 
-    fn program(&self, name: &str) -> Result<Option<Program>, UnreadableEntry> {
+    pub(super) fn program(&self, name: &str) -> Result<Option<Program>, UnreadableEntry> {
         let record_name = Program::record_name(name);
         let record: Option<Record> = self.read(&record_name)?;
         let program = record.map(|record| serde_json::from_slice(&record.value));
@@ -135,7 +135,7 @@ impl Attempt<'_, '_> {
         self.write_program(name, &program)
     }
 
-    fn write_program(&mut self, name: &str, program: &Program) -> Result<(), Abort> {
+    pub(super) fn write_program(&mut self, name: &str, program: &Program) -> Result<(), Abort> {
         #[expect(clippy::expect_used, reason = "own types encode")]
         let json = serde_json::to_vec(program).expect("own types encode");
         self.write_unlisted(&Program::record_name(name), &json)

@@ -43,6 +43,7 @@ impl Execution<'_> {
         let mut account: Account = self
             .read(&sender)?
             .ok_or(Inadmissible::UnknownSender(sender))?;
+        self.check_key(transaction)?;
         let paid = Prepayment::of(self.parent, transaction, &self.sets.current);
         account.balance = paid.taken_from(account.balance)?;
         Ok(account)

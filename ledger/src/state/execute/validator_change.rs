@@ -4,18 +4,43 @@
 
 use super::attempt::{Abort, ApprovedChange, Attempt};
 use crate::{
-    codec,
     hash::Address,
+    members::NetworkChange,
     outcome::Code,
     state::{
+        access::NetworkApprovals,
         entries::{APPROVAL_BLOCKS, OPEN_CHANGES_MAX, Record},
         read::UnreadableEntry,
-        reserved::{ApprovedChanges, GivenNames, ReservedRecord, ValidatorNames},
+        reserved::{ApprovedChanges, GivenNames, ReservedRecord, ValidatorNames, as_record},
     },
-    units::{Amount, Power, Version},
+    units::{Height, Power},
     validator_change::ValidatorChange,
     validators::ValidatorSet,
 };
+
+/// One validator's approvals of one kind of change.
+pub(super) trait OpenApprovals<C>: ReservedRecord<Name = Address> {
+    const OPEN_MAX: usize;
+
+    fn list(&mut self) -> &mut Vec<(C, Height)>;
+}
+
+impl OpenApprovals<ValidatorChange> for ApprovedChanges {
+    const OPEN_MAX: usize = OPEN_CHANGES_MAX;
+
+    fn list(&mut self) -> &mut Vec<(ValidatorChange, Height)> {
+        &mut self.0
+    }
+}
+
+impl OpenApprovals<NetworkChange> for NetworkApprovals {
+    /// One operator may approve all nodes of a consortium before the next one begins.
+    const OPEN_MAX: usize = 128;
+
+    fn list(&mut self) -> &mut Vec<(NetworkChange, Height)> {
+        &mut self.0
+    }
+}
 
 impl Attempt<'_, '_> {
     pub(super) fn approve_validator_change(
@@ -23,37 +48,12 @@ impl Attempt<'_, '_> {
         sender: Address,
         change: ValidatorChange,
     ) -> Result<(), Abort> {
-        let (voters, height) = (&self.execution.sets.current, self.execution.height);
-        let mut power = voters.get(&sender).ok_or(Code::NotAValidator)?.power.0;
+        let voters = &self.execution.sets.current;
+        voters.get(&sender).ok_or(Code::NotAValidator)?;
         let mut names: GivenNames = self.read_reserved(&())?;
         let set = self.validators_after(&change, &names)?;
-        let mut approvers = Vec::new();
-        for voter in voters.iter() {
-            let approved = self.valid_approvals(voter.address)?;
-            if approved.0.iter().any(|(other, _)| *other == change) {
-                if voter.address == sender {
-                    return Err(Code::AlreadyApproved.into());
-                }
-                power += voter.power.0;
-                approvers.push((voter.address, approved));
-            }
-        }
-        if !voters.is_quorum(Power(power)) {
-            let mut own = self.valid_approvals(sender)?;
-            // The oldest lapses, so that abandoned changes never keep a validator from approving.
-            if own.0.len() >= OPEN_CHANGES_MAX {
-                own.0.remove(0);
-            }
-            own.0.push((change, height.after(APPROVAL_BLOCKS)));
-            self.write_reserved(&sender, &own);
+        if !self.count_approval::<ApprovedChanges, _>(sender, change.clone())? {
             return Ok(());
-        }
-        for (approver, mut approved) in approvers {
-            approved.0.retain(|(other, _)| *other != change);
-            match approved.0.is_empty() {
-                true => self.remove::<Record>(&ApprovedChanges::record_name(&approver)),
-                false => self.write_reserved(&approver, &approved),
-            }
         }
         let address = change.public_key.address();
         if let Some(name) = change.name {
@@ -83,10 +83,49 @@ impl Attempt<'_, '_> {
         is_sound.then_some(after).ok_or(Code::UnsoundChange)
     }
 
-    fn valid_approvals(&self, validator: Address) -> Result<ApprovedChanges, UnreadableEntry> {
-        let mut approved: ApprovedChanges = self.read_reserved(&validator)?;
+    /// Records a validator's approval. Returns whether it completes a quorum, and then removes them all.
+    pub(super) fn count_approval<R: OpenApprovals<C>, C: PartialEq>(
+        &mut self,
+        sender: Address,
+        change: C,
+    ) -> Result<bool, Abort> {
+        let (voters, height) = (&self.execution.sets.current, self.execution.height);
+        let mut power = voters.get(&sender).ok_or(Code::NotAValidator)?.power.0;
+        let mut approvers = Vec::new();
+        for voter in voters.iter() {
+            let mut approved: R = self.valid_approvals(voter.address)?;
+            if approved.list().iter().any(|(other, _)| *other == change) {
+                if voter.address == sender {
+                    return Err(Code::AlreadyApproved.into());
+                }
+                power += voter.power.0;
+                approvers.push((voter.address, approved));
+            }
+        }
+        if !voters.is_quorum(Power(power)) {
+            let mut own: R = self.valid_approvals(sender)?;
+            // The oldest lapses, so that abandoned changes never keep a validator from approving.
+            if own.list().len() >= R::OPEN_MAX {
+                own.list().remove(0);
+            }
+            own.list().push((change, height.after(APPROVAL_BLOCKS)));
+            self.write_reserved(&sender, &own);
+            return Ok(false);
+        }
+        for (approver, mut approved) in approvers {
+            approved.list().retain(|(other, _)| *other != change);
+            match approved.list().is_empty() {
+                true => self.remove::<Record>(&R::record_name(&approver)),
+                false => self.write_reserved(&approver, &approved),
+            }
+        }
+        Ok(true)
+    }
+
+    fn valid_approvals<R: OpenApprovals<C>, C>(&self, of: Address) -> Result<R, UnreadableEntry> {
+        let mut approved: R = self.read_reserved(&of)?;
         let height = self.execution.height;
-        approved.0.retain(|(_, last_valid)| *last_valid >= height);
+        approved.list().retain(|(_, last)| *last >= height);
         Ok(approved)
     }
 
@@ -99,13 +138,7 @@ impl Attempt<'_, '_> {
     }
 
     pub(super) fn write_reserved<R: ReservedRecord>(&mut self, name: &R::Name, value: &R) {
-        let record = Record {
-            value: codec::encode(value),
-            version: Version(1),
-            writer: self.account,
-            written_at: self.execution.height,
-            deposit: Amount(0),
-        };
+        let record = as_record(value, self.account, self.execution.height);
         self.write(&R::record_name(name), &record);
     }
 }

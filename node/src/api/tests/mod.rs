@@ -12,6 +12,7 @@ mod pictures;
 mod reading;
 mod socket;
 mod submitting;
+mod tokens;
 
 use super::{
     Api, ApiConfig,
@@ -47,7 +48,7 @@ fn config() -> ApiConfig {
         token: Some(TOKEN.into()),
         allowed_hosts: vec!["node.example".into()],
         allow_origins: vec!["http://localhost:3000".into()],
-        testnet: Arc::default(),
+        ..ApiConfig::default()
     }
 }
 

@@ -94,6 +94,10 @@ fn from_document(text: &str) -> Parsed {
         (None, Some(_)) => return Err(KeyFormatError::Public),
         _ => return Err(KeyFormatError::Unknown),
     };
+    let key = match field("account").map(|account| account.as_str()?.parse().ok()) {
+        Some(account) => key.for_account(account.ok_or(KeyFormatError::Damaged)?),
+        None => key,
+    };
     let matches = is_absent_or(field("public_key"), &key.public_key())
         && is_absent_or(field("address"), &key.address());
     matches.then_some(key).ok_or(KeyFormatError::Damaged)
@@ -120,16 +124,26 @@ fn from_pem(text: &str) -> Parsed {
 }
 
 fn from_pem_block(label: &str, body: &str) -> Parsed {
-    // Tools wrap at 64, 70 or 76 columns or not at all, and pasting adds spaces.
-    let digits: String = body.split_whitespace().collect();
-    let bytes = BASE64.decode(digits.trim_end_matches('='));
-    let bytes = bytes.map_err(|_| KeyFormatError::Damaged);
+    let bytes = decode_body(body).ok_or(KeyFormatError::Damaged);
     match label {
         "PRIVATE KEY" => from_der(&bytes?).unwrap_or(Err(KeyFormatError::Damaged)),
         "OPENSSH PRIVATE KEY" => from_openssh(&bytes?),
         "ENCRYPTED PRIVATE KEY" => Err(KeyFormatError::Encrypted),
         _ => Err(KeyFormatError::Algorithm),
     }
+}
+
+/// Tools wrap at 64, 70 or 76 columns or not at all, and pasting adds spaces.
+fn decode_body(body: &str) -> Option<Vec<u8>> {
+    let digits: String = body.split_whitespace().collect();
+    BASE64.decode(digits.trim_end_matches('=')).ok()
+}
+
+/// The content of the first PEM block with this label.
+pub(super) fn decode_pem(bytes: &[u8], wanted: &str) -> Option<Vec<u8>> {
+    let text = text_of(bytes);
+    let (_, body) = pem_blocks(&text).find(|(label, _)| *label == wanted)?;
+    decode_body(body)
 }
 
 /// Reads PKCS #8 of version 1 or 2 (RFC 5958). `None` if the bytes are no key in DER.

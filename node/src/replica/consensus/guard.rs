@@ -16,8 +16,8 @@ use ledger::{
 };
 use std::collections::BTreeMap;
 
-/// An invalid signature, for messages that an honest node is never asked to sign.
-const INVALID_SIGNATURE: Signature = Signature([0; 64]);
+/// For messages that an honest node is never asked to sign, or that its signer has not signed.
+pub(super) const INVALID_SIGNATURE: Signature = Signature([0; 64]);
 
 /// A key, and what it has signed.
 pub(super) struct SignGuard {

@@ -7,6 +7,8 @@ use arc_malachitebft_core_types::SignedMessage;
 /// The state that the library leaves to its host.
 pub(super) struct Host {
     pub(super) guard: SignGuard,
+    /// Takes the place of the guard if a signer has the key.
+    pub(super) remote: Option<remote_votes::RemoteVotes>,
     pub(super) timers: Vec<(Timeout, TimerId)>,
     pub(super) next_timer: u64,
     /// Whether the write-ahead log is being replayed. Then nothing is appended to it.
@@ -56,9 +58,9 @@ impl Host {
             // Every published proposal includes its block, so there is nothing to send again.
             E::StartRound(..) | E::RestreamProposal(..) => {}
 
-            E::SignVote(vote, r) => return Ok(r.resume_with(self.sign_vote(vote))),
+            E::SignVote(vote, r) => return Ok(r.resume_with(self.sign_vote(vote, journal)?)),
             E::SignProposal(proposal, r) => {
-                return Ok(r.resume_with(self.sign_proposal(proposal)));
+                return Ok(r.resume_with(self.sign_proposal(proposal, journal)?));
             }
             E::VerifySignature(message, key, r) => {
                 return Ok(r.resume_with(self.is_signed(&message, &key)));
@@ -95,26 +97,63 @@ impl Host {
         input: &Input<Chain>,
         journal: &mut dyn Journal,
     ) -> Result<(), JournalError> {
+        let is_remote = |signer| {
+            let remote = self.remote.as_ref();
+            remote.is_some_and(|remote| remote.signer.public_key().address() == signer)
+        };
         match record_of(input) {
+            Some(WalRecord::Vote(signed)) if is_remote(signed.vote.validator) => Ok(()),
+            Some(WalRecord::Proposal(signed)) if is_remote(signed.proposal.proposer) => Ok(()),
             Some(record) if !self.replaying => journal.append(height.0, &codec::encode(&record)),
             _ => Ok(()),
         }
     }
 
-    fn sign_vote(&mut self, vote: Vote) -> SignedMessage<Chain, Vote> {
-        self.has_signed = true;
-        let signed = self.guard.vote(vote);
-        let (content, key) = (Content::Vote(signed.message), self.guard.public_key());
-        self.verified.insert_own(content, key, signed.signature);
-        signed
+    fn sign_vote(
+        &mut self,
+        vote: Vote,
+        journal: &mut dyn Journal,
+    ) -> Result<SignedMessage<Chain, Vote>, JournalError> {
+        let signed = match (&mut self.remote, vote.to_ledger()) {
+            (Some(remote), Some(vote)) => remote.vote(vote, journal)?.into(),
+            _ => self.guard.vote(vote),
+        };
+        self.note_own(Content::Vote(signed.message), signed.signature);
+        Ok(signed)
     }
 
-    fn sign_proposal(&mut self, proposal: Proposal) -> SignedMessage<Chain, Proposal> {
-        self.has_signed = true;
-        let signed = self.guard.proposal(proposal);
-        let (content, key) = (Content::Proposal(signed.message), self.guard.public_key());
-        self.verified.insert_own(content, key, signed.signature);
-        signed
+    fn sign_proposal(
+        &mut self,
+        proposal: Proposal,
+        journal: &mut dyn Journal,
+    ) -> Result<SignedMessage<Chain, Proposal>, JournalError> {
+        let signed = match (&self.remote, proposal.to_ledger()) {
+            (Some(remote), Some(proposal)) => remote.proposal(proposal, journal)?.into(),
+            _ => self.guard.proposal(proposal),
+        };
+        self.note_own(Content::Proposal(signed.message), signed.signature);
+        Ok(signed)
+    }
+
+    fn note_own(&mut self, content: Content, signature: Signature) {
+        let remote = self
+            .remote
+            .as_ref()
+            .map(|remote| remote.signer.public_key());
+        self.has_signed = remote.is_none();
+        if signature != guard::INVALID_SIGNATURE {
+            let key = remote.unwrap_or_else(|| self.guard.public_key());
+            self.verified.insert_own(content, key, signature);
+        }
+    }
+
+    /// Publishes a vote only with its signature, which may have come after Malachite derived it.
+    fn publish_vote(&mut self, vote: &SignedMessage<Chain, Vote>) {
+        let signed = from_core_vote(vote).and_then(|vote| match vote.signature {
+            guard::INVALID_SIGNATURE => self.remote.as_ref()?.signed(&vote.vote),
+            _ => Some(vote),
+        });
+        self.actions.extend(signed.map(Action::PublishVote));
     }
 
     fn is_signed(
@@ -164,24 +203,24 @@ impl Host {
     }
 
     fn publish(&mut self, message: &SignedConsensusMsg<Chain>) {
-        self.actions.extend(match message {
-            SignedConsensusMsg::Vote(v) => from_core_vote(v).map(Action::PublishVote),
-            SignedConsensusMsg::Proposal(p) => from_core_proposal(p).map(Action::PublishProposal),
-        });
+        match message {
+            SignedConsensusMsg::Vote(vote) => self.publish_vote(vote),
+            SignedConsensusMsg::Proposal(p) if p.signature == guard::INVALID_SIGNATURE => {}
+            SignedConsensusMsg::Proposal(p) => {
+                let proposal = from_core_proposal(p);
+                self.actions.extend(proposal.map(Action::PublishProposal));
+            }
+        }
     }
 
     fn publish_again(&mut self, vote: &SignedMessage<Chain, Vote>) {
         self.actions.push(Action::RepublishProposal);
-        self.actions
-            .extend(from_core_vote(vote).map(Action::PublishVote));
+        self.publish_vote(vote);
     }
 
     fn publish_liveness(&mut self, message: LivenessMsg<Chain>) {
         match message {
-            LivenessMsg::Vote(v) => {
-                self.actions
-                    .extend(from_core_vote(&v).map(Action::PublishVote));
-            }
+            LivenessMsg::Vote(vote) => self.publish_vote(&vote),
             LivenessMsg::PolkaCertificate(c) => {
                 let votes = c.votes(&Chain).filter_map(|v| from_core_vote(&v)).collect();
                 self.actions.push(Action::PublishPolka(VoteSet(votes)));

@@ -18,6 +18,7 @@ mod guard;
 mod host;
 mod queries;
 mod records;
+mod remote_votes;
 #[cfg(test)]
 mod tests;
 mod verify;
@@ -144,7 +145,23 @@ impl Consensus {
         timeouts: Timeouts,
         verified: SignatureCache,
     ) -> Self {
-        let address = Address(key.address());
+        Self::with_signer((key, None), chain, decided, set, timeouts, verified)
+    }
+
+    /// Like [`Self::new`]. With a signer, the validator is that of the signer's key.
+    pub fn with_signer(
+        (key, signer): (
+            SecretKey,
+            Option<std::sync::Arc<dyn super::remote::RemoteSigner>>,
+        ),
+        chain: ChainId,
+        decided: LedgerHeight,
+        set: &LedgerSet,
+        timeouts: Timeouts,
+        verified: SignatureCache,
+    ) -> Self {
+        let own = signer.as_ref().map_or(key.public_key(), |s| s.public_key());
+        let address = Address(own.address());
         let params = Params {
             address,
             threshold_params: core::ThresholdParams::default(),
@@ -161,6 +178,7 @@ impl Consensus {
         );
         let host = Host {
             guard: SignGuard::new(key, chain),
+            remote: signer.map(remote_votes::RemoteVotes::new),
             timers: Vec::new(),
             next_timer: 0,
             replaying: false,
@@ -198,6 +216,7 @@ impl Consensus {
         let host = &mut self.host;
         host.timers.clear();
         host.guard.forget_below(height);
+        host.remote.iter_mut().for_each(|r| r.begin_height());
         for record in wal {
             host.guard.remember(record);
         }
@@ -235,6 +254,16 @@ impl Consensus {
             true => journal.sync(),
             false => Ok(()),
         }
+    }
+
+    /// Counts and publishes the votes that the signer signs now, and did not before.
+    pub fn ask_signer_again(&mut self, journal: &mut dyn Journal) -> Result<(), ConsensusError> {
+        let signed = self.host.remote.as_mut().map(|votes| votes.retry(journal));
+        for vote in signed.transpose()?.into_iter().flatten() {
+            self.host.actions.push(Action::PublishVote(vote));
+            self.feed(Input::Vote(vote.into()), journal)?;
+        }
+        Ok(())
     }
 
     /// Removes and returns what consensus has asked for since the last call.

@@ -96,7 +96,7 @@ impl Replica {
         if let Message::Vote(vote) = &message {
             self.detect_double_vote(vote, &set);
         }
-        if signer == self.address && is_single {
+        if self.guards(&signer) && is_single {
             // Another machine with the same key has signed this message. Of this validator's own messages, the write-ahead log must contain
             // only those that this node has signed. Otherwise the consensus library refuses to start from it.
             return Ok(());
@@ -111,6 +111,11 @@ impl Replica {
         self.feed_message(message, step)?;
         self.fetch_what_others_vote_for(votes_for);
         Ok(())
+    }
+
+    /// Whether this node has the validator's key, and so logs what that signs.
+    fn guards(&self, validator: &Address) -> bool {
+        *validator == self.address && self.config.signer.is_none()
     }
 
     /// Passes a message with valid signatures to consensus.
@@ -163,9 +168,8 @@ impl Replica {
         step: &mut StepContext<'_>,
     ) -> Result<(), ConsensusError> {
         // The library writes these votes to the log one by one. So leave out this validator's votes that this node has not signed.
-        let is_allowed = |v: &&SignedVote| {
-            v.vote.validator != self.address || self.consensus.has_signed(&v.vote)
-        };
+        let is_allowed =
+            |v: &&SignedVote| !self.guards(&v.vote.validator) || self.consensus.has_signed(&v.vote);
         let votes = VoteSet(votes.0.iter().filter(is_allowed).copied().collect());
         if let Some(certificate) = round_of(skip, &votes) {
             let input = library::Input::RoundCertificate(certificate);
@@ -176,7 +180,8 @@ impl Replica {
             for vote in votes
                 .0
                 .into_iter()
-                .filter(|v| v.vote.validator != self.address)
+                .filter(|v| !self.guards(&v.vote.validator))
+                .collect::<Vec<_>>()
             {
                 self.consensus
                     .feed(library::Input::Vote(vote.into()), step.journal)?;

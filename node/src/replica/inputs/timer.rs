@@ -12,6 +12,7 @@ use std::time::Duration;
 /// How often pending transactions are gossiped again. Unlike requests for missing envelopes, this
 /// also reaches peers that were not connected the first time.
 pub const REGOSSIP_EVERY: Duration = Duration::from_secs(2);
+const ASK_SIGNER_EVERY: Duration = Duration::from_millis(200);
 /// Transactions that are gossiped again at once.
 const REGOSSIP_TRANSACTIONS_MAX: usize = 1024;
 
@@ -48,12 +49,25 @@ impl Replica {
                     }
                 }
             }
+            Timer::Signer => {
+                if self.phase == HeightPhase::UnderWay {
+                    self.consensus.ask_signer_again(step.journal)?;
+                }
+                self.publish_late_report();
+                self.set_signer_timer();
+            }
             Timer::Fuel => self.has_fuel_timer = false,
             Timer::Regossip => self.regossip(),
             Timer::BlockTimeReached(block) => self.candidates.stop_withholding(&block),
             Timer::Consensus(_) | Timer::Idle(_) | Timer::BlockSync(_) => {}
         }
         Ok(())
+    }
+
+    pub(crate) fn set_signer_timer(&mut self) {
+        if self.config.signer.is_some() {
+            self.emit(Effect::SetTimer(Timer::Signer, ASK_SIGNER_EVERY));
+        }
     }
 
     /// Gossips transactions again that were pending for a whole period.

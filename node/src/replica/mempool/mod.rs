@@ -212,6 +212,7 @@ impl Mempool {
         }
         head.check_limits(&transaction)?;
         let account = account.ok_or(Inadmissible::UnknownSender(sender))?;
+        head.check_key(&transaction)?;
         let height = head.height().next();
         let last_valid = transaction.last_valid;
         if last_valid < height {

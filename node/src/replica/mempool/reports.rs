@@ -123,7 +123,7 @@ impl Mempool {
             } => false,
             _ => {
                 self.listed_in_full + 1 >= WaitingReport::ids_per_page(budget.page_bytes)
-                    && head.has_account(&node)
+                    && head.has_account_with_own_key(&node)
             }
         }
     }

@@ -4,8 +4,9 @@ use super::Mempool;
 use crate::{digest_map::DigestMap, replica::Refusal};
 use ledger::{
     hash::Address,
+    meaning::Meaning,
     state::{Inadmissible, State},
-    transaction::VerifiedTransaction,
+    transaction::{Operation, TransactionError, VerifiedTransaction},
     units::{Height, Nonce},
 };
 
@@ -21,7 +22,10 @@ impl Mempool {
         self.reports.remove_settled(head);
         let (mut senders, mut next_nonces) = (Vec::new(), DigestMap::default());
         let committed = committed.into_iter().filter(|t| t.uses_nonce());
+        let mut has_new_key = false;
         for transaction in committed {
+            let mut meanings = transaction.operations.iter().map(Operation::meaning);
+            has_new_key |= meanings.any(|meaning| matches!(meaning, Meaning::ReplaceKey(_)));
             let (id, sender, nonce) = (transaction.id(), transaction.sender(), transaction.nonce);
             if next_nonces.insert(sender, nonce.next()).is_none() {
                 senders.push(sender);
@@ -60,9 +64,12 @@ impl Mempool {
             self.drop_unpaid(&sender, head);
         }
         self.expire(head.height().next());
+        if has_new_key {
+            self.drop_invalid(|transaction| head.check_key(transaction));
+        }
         if self.parameters != Some((*head.parameters(), *head.fees())) {
             self.parameters = Some((*head.parameters(), *head.fees()));
-            self.drop_beyond_limits(head);
+            self.drop_invalid(|transaction| head.check_limits(transaction));
             for sender in Vec::from_iter(self.queues().into_keys().copied()) {
                 self.drop_unpaid(&sender, head);
             }
@@ -83,11 +90,14 @@ impl Mempool {
         }
     }
 
-    /// Removes transactions that the chain's parameters no longer allow.
-    fn drop_beyond_limits(&mut self, head: &State) {
+    /// Removes transactions that the chain's parameters or keys no longer allow.
+    fn drop_invalid(
+        &mut self,
+        check: impl Fn(&VerifiedTransaction) -> Result<(), TransactionError>,
+    ) {
         let all = self.queues().into_values().flat_map(|q| q.pending.values());
         let beyond: Vec<_> = all
-            .filter_map(|w| Some((w.arrival, head.check_limits(&w.transaction).err()?)))
+            .filter_map(|w| Some((w.arrival, check(&w.transaction).err()?)))
             .collect();
         for (arrival, why) in beyond {
             if let Some(transaction) = self.remove(arrival) {

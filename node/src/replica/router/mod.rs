@@ -145,6 +145,13 @@ impl Router {
         }
     }
 
+    /// Sets the key by which peers know this node: with a signer, that changes at a takeover.
+    pub fn set_own(&mut self, own: &PublicKey) {
+        if std::mem::replace(&mut self.own, own.address()) != own.address() {
+            self.ask_peers();
+        }
+    }
+
     /// Replaces the list of connected peers.
     pub fn set_links(&mut self, links: Vec<PeerLink>, now: Duration) {
         self.due_repeats.extend(self.links.replace(links));

@@ -104,6 +104,7 @@ impl Node {
             key: key.clone(),
             chain: genesis(5).chain_id(),
             genesis_time: genesis(5).time,
+            signer: None,
             asks_peers_first: false,
             protocol_max: ledger::protocol::NEWEST,
             timeouts: Timeouts::default(),

@@ -53,7 +53,7 @@ impl StartFiles {
             let why = format!("its genesis.json defines chain {found:.12}, not its own, {own:.12}");
             return Err(why.into());
         }
-        match self.dir.key()?.public_key() == id.public_key {
+        match self.dir.key()?.public_key() == id.node_key {
             true => Ok(()),
             false => Err("its file `key` has another key than it runs with".into()),
         }
@@ -77,7 +77,7 @@ pub fn problems_of_stopped(dir: &NodeDir, genesis: &Genesis, last: Option<&Heade
     }
     let names = ValidatorNames::of_genesis(genesis);
     let name = |who: &Address| names.get(who).map_or_else(|| who.to_bech32(), Into::into);
-    let own = dir.key().ok().map(|key| key.address());
+    let own = dir.validator_key().ok().map(|key| key.address());
     let mut problems = EvidenceFolder::new(&dir.evidence(), &Jobs::default()).problems(own, name);
     problems.extend(last.and_then(|last| block_in_future(last.time, clock::now().unix)));
     problems

@@ -3,6 +3,7 @@
 mod figures;
 mod folder;
 mod obstacle;
+mod signer;
 mod stalled;
 #[cfg(test)]
 mod tests;
@@ -153,6 +154,13 @@ impl<'a> Health<'a> {
         if let Some(proof) = diagnostics.went_back() {
             return Some(proof.to_string());
         }
+        if network.is_refused() && network.peers().is_empty() {
+            let key = id.node_key.to_bech32();
+            return Some(format!(
+                "the network is private, and this node is no member: the validators admit it with \
+                 `tintype tx member add {key}`"
+            ));
+        }
         let own = id.public_key.address();
         if chain.next_validators().iter().all(|v| v.address == own) {
             let no_snapshot = diagnostics.no_snapshot();
@@ -208,6 +216,7 @@ impl<'a> Health<'a> {
             .chain(stalled);
         let not_voting = self.not_voting_alarm().map(|alarm| alarm.to_string());
         let problems = problems.chain(votes_missing).chain(not_voting);
+        let problems = problems.chain(self.signer_problem());
         let problems = problems.chain(self.double_signers());
         let problems = problems.chain(self.differing_roots());
         let problems = problems.chain(self.wrong_clocks().into_iter().map(|a| a.to_string()));
@@ -216,6 +225,12 @@ impl<'a> Health<'a> {
         problems
             .chain(absent.iter().map(Alarm::to_string))
             .collect()
+    }
+
+    fn signer_problem(&self) -> Option<String> {
+        let (link, replica) = (self.services.signer.as_ref()?, &self.services.replica);
+        let stalled_at = replica.waiting_for().map(|waiting| waiting.height);
+        signer::problem(link.address(), link.state(), stalled_at)
     }
 
     fn double_signers(&self) -> Vec<String> {

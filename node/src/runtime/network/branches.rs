@@ -42,7 +42,7 @@ pub(super) async fn can_follow(
 ) -> bool {
     let is_after = |time| is_proven && head.is_some_and(|head| head.time > time);
     let load = services.branches.outside_of(peer);
-    let has_weight = is_proven || services.chain.is_validator(&peer.public_key());
+    let has_weight = is_proven || services.chain.is_validator(&services.network.key_of(peer));
     let branch = match (head.filter(|_| has_weight), services.head()) {
         _ if load.is_some_and(|load| !is_after(load.time)) => Branch::Abandoned,
         (Some(theirs), Some(own)) => compare(services, peer, (theirs, is_proven), &own).await,
@@ -81,7 +81,11 @@ async fn compare(
     if branch == Branch::Newer {
         // If the validators have changed on this node's branch, it cannot verify the other one.
         let validators = services.chain.next_validators();
-        is_proven |= services.branches.record_claim(peer, block, &validators);
+        is_proven |= services
+            .branches
+            .record_claim(peer, block, &validators, |peer| {
+                services.network.key_of(peer)
+            });
         if is_proven {
             let height = own.header.height;
             diagnostics.set_went_back(WentBack { block, height });

@@ -8,6 +8,7 @@ mod gossip;
 mod pictured;
 mod request_limiter;
 mod requests;
+mod stand_ins;
 
 pub use gossip::GossipThreads;
 
@@ -49,8 +50,12 @@ pub async fn serve(
     let mut spreading = std::pin::pin!(approvals::spread(&services));
     let mut keeping = std::pin::pin!(pictured::keep(&services));
     let mut linking = std::pin::pin!(services.relay.follow_links());
+    let mut greeting = std::pin::pin!(stand_ins::greet_signer(&services));
+    let mut certifying = std::pin::pin!(stand_ins::spread(&services));
     loop {
         tokio::select! {
+            never = &mut greeting => match never {},
+            never = &mut certifying => match never {},
             never = &mut linking => match never {},
             never = &mut keeping => match never {},
             never = &mut spreading => match never {},
@@ -59,12 +64,14 @@ pub async fn serve(
                 None => return,
             },
             _ = interval.tick() => {
+                let head = services.chain.head();
+                services.membership.check_age(head.map(|head| head.header.time));
                 let peers = services.network.peers().into_iter();
                 let connected: BTreeSet<Peer> = sorting::collect(peers.map(|info| info.peer));
                 services.heads.retain(&connected);
                 services.branches.retain(&connected);
                 let addresses: Vec<_> =
-                    connected.iter().map(|peer| peer.public_key().address()).collect();
+                    connected.iter().map(|peer| services.network.key_of(*peer).address()).collect();
                 services.diagnostics.clocks.retain(|address| addresses.contains(address));
                 head_requests.ask_due(&services, connected);
             }
@@ -144,17 +151,18 @@ fn handle(
         Event::Connected { peer } => {
             tracing::info!(%peer, "connected");
             services.diagnostics.set_had_peer();
+            services.stand_ins.is_due.notify_one();
             head_requests.ask(services, peer);
         }
         Event::Disconnected { peer } => {
             tracing::info!(%peer, "disconnected");
             services.heads.remove(&peer);
             services.branches.remove(&peer);
-            let gone = peer.public_key().address();
+            let gone = services.network.key_of(peer).address();
             services.diagnostics.clocks.retain(|other| *other != gone);
             services
                 .replica
-                .input(Input::PeerDisconnected(peer.public_key()));
+                .input(Input::PeerDisconnected(services.network.key_of(peer)));
         }
         Event::WrongChain { peer, theirs } => {
             tracing::warn!(%peer, theirs, "a peer belongs to another chain");
@@ -228,7 +236,7 @@ async fn ask_head(services: Arc<Services>, peer: Peer) {
     }
     services.heads.record(peer, *status);
     services.replica.input(Input::PeerHead {
-        peer: peer.public_key(),
+        peer: services.network.key_of(peer),
         height,
         block,
         proven,
@@ -238,7 +246,7 @@ async fn ask_head(services: Arc<Services>, peer: Peer) {
 /// Asks a validator who is absent, if this node does not know it from the votes. An older program
 /// is not asked, and counts as one that does not know.
 async fn ask_absence(services: &Services, peer: Peer) {
-    let reporter = peer.public_key().address();
+    let reporter = services.network.key_of(peer).address();
     if services.absence.needs_report(&reporter)
         && let Ok(Response::Absence(report)) =
             services.network.request(peer, Request::Absence).await
@@ -252,7 +260,7 @@ async fn ask_absence(services: &Services, peer: Peer) {
 
 /// Asks a validator for the time. An older program is not asked.
 async fn ask_clock(services: &Services, peer: Peer) {
-    let (key, clocks) = (peer.public_key(), &services.diagnostics.clocks);
+    let (key, clocks) = (services.network.key_of(peer), &services.diagnostics.clocks);
     if !clocks.is_due(&key.address()) || !services.chain.is_validator(&key) {
         return;
     }

@@ -83,7 +83,9 @@ fn lacking(services: &Services, (page, own): &CommittedReport) -> Option<BTreeSe
 async fn fetch_page(services: &Arc<Services>, report: CommittedReport) -> Option<()> {
     let (height, reporter) = (
         report.0.report()?.height,
-        Peer::from_public_key(&report.0.signed().transaction.sender)?,
+        services
+            .network
+            .peer_of(&report.0.signed().transaction.sender)?,
     );
     let shared = Arc::clone(services);
     let mut wanted = spawn_blocking(move || lacking(&shared, &report))

@@ -54,6 +54,7 @@ fn cost(request: &Request) -> Duration {
         Request::Blocks { max, .. } => Duration::from_micros(500 + 50 * u64::from(*max)),
         Request::Bodies { ids } => Duration::from_micros(500 + ids.len() as u64),
         Request::Approvals(all) => Duration::from_micros(300 + 2 * all.len() as u64),
+        Request::Certificates(all) => Duration::from_micros(300 + all.len() as u64),
         Request::Chunk { .. } => Duration::from_micros(400),
         // Up to 2 MB of ids, copied on the replica's thread.
         Request::Proposal { .. } => Duration::from_millis(5),
@@ -83,7 +84,7 @@ impl RequestLimiter {
         request: &Request,
     ) -> Option<RequestPermit> {
         let cost = cost(request);
-        let permit = match chain.is_validator(&peer.public_key()) {
+        let permit = match chain.is_validator(&network.key_of(peer)) {
             true => self.validators.wait(peer, cost).await,
             false => self.others.wait(network.address_of(peer), cost).await,
         };

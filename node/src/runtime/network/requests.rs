@@ -1,6 +1,6 @@
 //! Answers peers' requests.
 
-use super::{approvals, request_limiter::RequestPermit};
+use super::{approvals, request_limiter::RequestPermit, stand_ins};
 use crate::{
     handle::{StateReader, light_block_or_later},
     runtime::{monitoring::jobs::Job, services::Services, threads::clock},
@@ -41,7 +41,7 @@ pub async fn answer(
             blocking(services, move |node| send_blocks(node, from, max, reply)).await;
         }
         Request::Bodies { ids } => {
-            let urgent = services.chain.is_validator(&peer.public_key());
+            let urgent = services.chain.is_validator(&services.network.key_of(peer));
             let waiting = services.replica.transactions(ids.clone(), urgent).await;
             let send = move |node: &_| reply.send(Response::Bodies(bodies(node, &ids, waiting)));
             blocking(services, send).await;
@@ -81,6 +81,10 @@ pub async fn answer(
             services.absence.own_report().map(Into::into),
         )),
         Request::Clock => reply.send(Response::Clock(clock::now().unix)),
+        Request::Certificates(all) => {
+            blocking(services, move |node| stand_ins::receive(node, peer, all)).await;
+            reply.send(Response::Certificates);
+        }
         Request::Approvals(all) => {
             blocking(services, move |node| approvals::receive(node, peer, &all)).await;
             reply.send(Response::Approvals);
@@ -110,7 +114,7 @@ async fn proposal(
     (height, round, block): (Height, Round, BlockHash),
 ) -> Option<Payload> {
     // Only validators need it.
-    if !services.chain.is_validator(&peer.public_key()) {
+    if !services.chain.is_validator(&services.network.key_of(peer)) {
         return None;
     }
     let message = services.replica.proposal(height, round, block).await?;

@@ -3,7 +3,11 @@
 use super::{envelopes::EnvelopeSender, fetch::BlockFetches};
 use crate::{
     handle::Event,
-    replica::{Alarm, Committed, Effect, Timer, message::Message},
+    replica::{
+        Alarm, Committed, Effect, Timer,
+        message::Message,
+        remote::{RemoteSigner, Signable},
+    },
     runtime::{monitoring::changes, services::Services},
 };
 use api_types::BlockEvent;
@@ -15,7 +19,7 @@ use ledger::{
     keys::SecretKey,
     units::Height,
 };
-use p2p::{Channel, Fault, Peer};
+use p2p::{Channel, Fault};
 use std::{
     cmp::Reverse,
     collections::BinaryHeap,
@@ -107,7 +111,7 @@ impl EffectHandler {
             }
             Effect::Fault { peer, what } => {
                 tracing::warn!(peer = %peer.to_bech32(), what, "a peer has broken the protocol");
-                if let Some(peer) = Peer::from_public_key(&peer) {
+                if let Some(peer) = services.network.peer_of(&peer) {
                     services.network.penalize(peer, Fault::Forged);
                 }
             }
@@ -130,6 +134,7 @@ impl EffectHandler {
             block, executed, ..
         } = &**committed;
         let (height, root) = (executed.state.height(), executed.state.root());
+        self.services.membership.follow(&executed.state);
         if let Some(validators) = chain.record_validators(&executed.state) {
             network.prefer(validators);
         }
@@ -229,7 +234,15 @@ impl EffectHandler {
     /// Publishes this node's state root at a height.
     fn attest(&self, height: Height, root: StateRoot) {
         let claim = AttestedRoot { height, root };
-        let attestation = Attestation::new(&self.key, &self.services.id.chain_id, claim);
+        let (id, signer) = (&self.services.id, self.services.signer.as_ref());
+        let attestation = match signer.and_then(|signer| signer.sign(&Signable::Root(claim))) {
+            Some((_, signature)) => Attestation {
+                claim,
+                node: id.public_key,
+                signature,
+            },
+            None => Attestation::new(&self.key, &id.chain_id, claim),
+        };
         let bytes = codec::encode(&attestation);
         if let Err(error) = self.services.network.publish(Channel::Attestations, bytes) {
             tracing::warn!(%error, "cannot publish this node's state root");

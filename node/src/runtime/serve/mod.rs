@@ -11,16 +11,16 @@ use super::{
     health::{self, Health, StartFiles},
     monitoring::jobs::Job,
     network::{self, GossipThreads},
-    services::{Services, banned_peers::BannedPeers, spaces::Spaces},
+    services::{Services, banned_peers::BannedPeers, membership::first_admitted, spaces::Spaces},
     storage::recovery::RecoveredNode,
     sync::{self, trust::wait_for_false_block},
 };
 use crate::{
     api::{self, ApiConfig},
-    config::{Config, NodeDir, RunInfo, TestnetNodes},
+    config::{NodeDir, RunInfo, TestnetNodes},
     tasks,
 };
-use ledger::{keys::SecretKey, light::Checkpoint, state::State, store::DirLock, units::Height};
+use ledger::{light::Checkpoint, state::State, store::DirLock, units::Height};
 use p2p::Network;
 use std::{
     convert::Infallible,
@@ -44,7 +44,7 @@ pub async fn serve(
     let address = config.http.address;
     let unbound = |source| NodeError::Http { address, source };
     let listener = within(api_runtime, || TcpListener::from_std(http)).map_err(unbound)?;
-    let (network, network_events) = start_network(config, key, genesis, spaces.is_some()).await?;
+    let (network, network_events) = start_network(&recovered, spaces.is_some()).await?;
 
     let (node, folder_state, lock, folder_threads) =
         OpenNode::open(recovered, &network, spaces, banned_peers)?;
@@ -174,6 +174,8 @@ fn announce(node: &OpenNode, http: SocketAddr, network: &Network) -> Result<(), 
 fn create_api_config(node: &OpenNode) -> Result<ApiConfig, NodeError> {
     Ok(ApiConfig {
         token: Some(node.dir.ensure_token()?),
+        tokens_file: Some(node.dir.tokens_file()),
+        require_token: node.config.http.require_token,
         allowed_hosts: node.config.http.allowed_hosts.clone(),
         allow_origins: node.config.http.allow_origins.clone(),
         testnet: Arc::new(TestnetNodes::new(&node.dir)),
@@ -181,12 +183,13 @@ fn create_api_config(node: &OpenNode) -> Result<ApiConfig, NodeError> {
 }
 
 async fn start_network(
-    config: &Config,
-    key: &SecretKey,
-    genesis: &ledger::genesis::Genesis,
+    node: &RecoveredNode,
     follows_spaces: bool,
 ) -> Result<(Network, tokio::sync::mpsc::Receiver<p2p::Event>), NodeError> {
-    let mut p2p_config = p2p::Config::new(key.clone(), genesis.chain_id());
+    let (config, genesis) = (&node.config, &node.genesis);
+    let mut p2p_config = p2p::Config::new(node.key.clone(), genesis.chain_id());
+    p2p_config.admitted = first_admitted(genesis, node.folder.state.as_ref());
+    p2p_config.discovers = config.p2p.discovery;
     p2p_config.listen = multiaddresses(&config.p2p.listen)?;
     p2p_config.peers = multiaddresses(&config.p2p.peers)?;
     p2p_config.advertise = multiaddresses(&config.p2p.advertise)?;

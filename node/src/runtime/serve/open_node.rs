@@ -23,11 +23,13 @@ use crate::{
             Services,
             banned_peers::BannedPeers,
             identity::Identity,
+            membership::{Membership, first_admitted},
             peer_branches::PeerBranches,
             peer_heads::PeerHeads,
             relay::Relay,
             replica_handle::{ReplicaHandle, ReplicaRequest},
             spaces::Spaces,
+            stand_ins::StandIns,
             sync_status::SyncStatus,
         },
         snapshots::SnapshotService,
@@ -45,6 +47,7 @@ use crate::{
         transactions::{TransactionTracker, pictured::PicturedBodies, verifier::Verifier},
         upgrades::Upgrades,
     },
+    signer::SignerLink,
     tasks,
 };
 use ::snapshot::{manifest::LoadedSnapshot, store::Store};
@@ -102,6 +105,7 @@ impl OpenNode {
         let (dir, mut config, jobs) = (recovered.dir, recovered.config, recovered.jobs);
         config.sync.backfill = backfills(&config, &recovered.genesis);
         let id = Identity::new(&config, &recovered.key, recovered.genesis);
+        let admitted = first_admitted(&id.genesis, recovered.folder.state.as_ref());
         let (replica, requests) = ReplicaHandle::new();
         let events = broadcast::Sender::new(EVENTS_MAX);
         let stored = (recovered.snapshots, recovered.last_snapshot);
@@ -125,6 +129,13 @@ impl OpenNode {
             backfills: config.sync.backfill,
             replica,
             network: network.clone(),
+            membership: Membership::new(
+                network.clone(),
+                admitted,
+                config.timing.idle_block_interval_ms,
+            ),
+            signer: link_signer(&config, &recovered.key, &id),
+            stand_ins: StandIns::new(network.clone()),
             relay: Relay::new(network.clone()),
             heads: PeerHeads::default(),
             branches: PeerBranches::open(&dir, id.chain_id)?,
@@ -279,6 +290,7 @@ impl OpenNode {
             network,
             ..
         } = &*self.services;
+        self.services.membership.follow(&start.state);
         if let Some(validators) = chain.record_validators(&start.state) {
             network.prefer(validators);
         }
@@ -304,6 +316,7 @@ impl OpenNode {
             key: self.key.clone(),
             chain: chain_id,
             genesis_time: self.services.id.genesis.time,
+            signer: self.services.signer.clone().map(|link| link as _),
             asks_peers_first: true,
             protocol_max: self.config.software.chain_protocol,
             timeouts: Timeouts {
@@ -337,6 +350,11 @@ fn start_snapshots(
     let written = dir.snapshots().join("written.json");
     SnapshotService::start(store, written, config.snapshots, last, events.clone(), jobs)
         .map_err(NodeError::os("cannot start the snapshots' thread"))
+}
+
+fn link_signer(config: &Config, key: &SecretKey, id: &Identity) -> Option<Arc<SignerLink>> {
+    let link = SignerLink::new(config.signer.clone()?, key.clone(), id.chain_id);
+    Some(Arc::new(link))
 }
 
 fn open_upgrades(

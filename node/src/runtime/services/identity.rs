@@ -9,7 +9,10 @@ use ledger::{
 
 pub struct Identity {
     pub name: String,
+    /// The key by which the chain knows this node: that of its signer, if it has one.
     pub public_key: PublicKey,
+    /// The key by which peers know it.
+    pub node_key: PublicKey,
     pub chain_id: ChainId,
     pub genesis: Genesis,
 }
@@ -18,7 +21,8 @@ impl Identity {
     pub fn new(config: &Config, key: &SecretKey, genesis: Genesis) -> Self {
         Self {
             name: config.name.clone(),
-            public_key: key.public_key(),
+            public_key: (config.signer.as_ref()).map_or(key.public_key(), |s| s.public_key),
+            node_key: key.public_key(),
             chain_id: genesis.chain_id(),
             genesis,
         }

@@ -3,11 +3,13 @@
 
 pub mod banned_peers;
 pub mod identity;
+pub mod membership;
 pub mod peer_branches;
 pub mod peer_heads;
 pub mod relay;
 pub mod replica_handle;
 pub mod spaces;
+pub mod stand_ins;
 pub mod sync_status;
 
 use super::{
@@ -54,6 +56,10 @@ pub struct Services {
     pub replica: ReplicaHandle,
 
     pub network: Network,
+    pub membership: membership::Membership,
+    /// `None` if this node has its key itself.
+    pub signer: Option<Arc<crate::signer::SignerLink>>,
+    pub stand_ins: stand_ins::StandIns,
     pub relay: Relay,
     pub heads: PeerHeads,
     pub branches: PeerBranches,

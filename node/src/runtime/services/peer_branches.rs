@@ -6,6 +6,7 @@ use crate::{
 };
 use ledger::{
     hash::{BlockHash, ChainId},
+    keys::PublicKey,
     units::{Height, Power},
     validators::ValidatorSet,
 };
@@ -58,11 +59,19 @@ impl PeerBranches {
 
     /// Records a peer's word that the chain has left `block`. Returns whether so many validators
     /// say this that one of them is correct.
-    pub fn record_claim(&self, peer: Peer, block: BlockHash, set: &ValidatorSet) -> bool {
+    pub fn record_claim(
+        &self,
+        peer: Peer,
+        block: BlockHash,
+        set: &ValidatorSet,
+        key_of: impl Fn(Peer) -> PublicKey,
+    ) -> bool {
         let mut claims = lock(&self.claims);
         claims.insert(peer, block);
         let same = claims.iter().filter(|(_, claimed)| **claimed == block);
-        let validators = same.filter_map(|(peer, _)| set.get(&peer.public_key().address()));
+        let validators = same.filter_map(|(peer, _)| set.get(&key_of(*peer).address()));
+        let validators = validators.map(|one| (one.address, one));
+        let validators = std::collections::BTreeMap::from_iter(validators).into_values();
         set.has_correct_validator(Power(validators.map(|validator| validator.power.0).sum()))
     }
 

@@ -120,7 +120,7 @@ impl Relay {
 
     fn set_links(&self, links: Vec<Link>) {
         let peers = links.iter().map(|link| self.describe(link)).collect();
-        let stream = |link: Link| Some((link.peer.public_key(), link.direct?));
+        let stream = |link: Link| Some((self.network.key_of(link.peer), link.direct?));
         let mut routing = lock(&self.routing);
         routing.streams = links.into_iter().filter_map(stream).collect();
         routing.router.set_links(peers, self.started.elapsed());
@@ -136,7 +136,7 @@ impl Relay {
                 Needs::decode(bytes).map_err(malformed).ok()
             });
         PeerLink {
-            key: link.peer.public_key(),
+            key: self.network.key_of(link.peer),
             is_configured: link.is_configured,
             is_flooding: link.is_flooding,
             stream: link.direct.as_ref().map(|direct| direct.serial),

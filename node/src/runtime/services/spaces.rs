@@ -141,11 +141,16 @@ impl Spaces {
         }
     }
 
-    pub fn add(&self, snapshot: LoadedSnapshot) -> Result<(), NodeError> {
+    pub fn add(
+        &self,
+        snapshot: LoadedSnapshot,
+        before: impl FnOnce(&StateView),
+    ) -> Result<(), NodeError> {
         let LoadedSnapshot { manifest, tree } = &snapshot;
         let parts = manifest.chunks().to_vec();
         let tree = PartialTree::new(parts, tree).map_err(|e| NodeError::Sync(e.to_string()))?;
         let view = StateView::new(manifest.height(), tree);
+        before(&view);
         let (mut recent, mut paged_reads, now) =
             (lock(&self.recent), lock(&self.paged_reads), Instant::now());
         recent.push_back(SpacesState { snapshot, view });

@@ -133,7 +133,9 @@ fn is_with_validators(services: &Services) -> bool {
         let (far, own) = (state.height().after(LAG_MIN), services.network.local());
         let heads = &services.heads;
         services.chain.highest_certified() < far
-            && heads.is_quorum_below(far, state.next_validators(), own)
+            && heads.is_quorum_below(far, state.next_validators(), own, |peer| {
+                services.network.key_of(peer)
+            })
     })
 }
 

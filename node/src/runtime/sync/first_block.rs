@@ -1,16 +1,21 @@
 //! Certifies the first block of a chain that was restored on separate hosts.
 //!
 //! The chain id fixes this block, so there is nothing to decide. `tintype restore` has signed it
-//! with this node's key. Nodes ask each other for the block, and collect signatures until they have a
+//! with this node's key, or its signer does so here. Nodes ask each other for the block, and collect signatures until they have a
 //! quorum. Then the restored state becomes an ordinary snapshot.
 
 use crate::{
     past::{Past, first_state},
+    replica::remote::{RemoteSigner, Signable},
     runtime::{NodeError, services::Services},
+    tasks,
 };
 use futures_util::future::join_all;
 use ledger::{
-    certificate::SignedContent, light::LightBlock, store::disk::remove_file, units::Power,
+    certificate::{CommitSignature, SignedContent},
+    light::LightBlock,
+    store::disk::remove_file,
+    units::Power,
 };
 use p2p::{Request, Response};
 use std::{path::Path, time::Duration};
@@ -32,6 +37,11 @@ pub async fn certify(
     let (height, mut logged) = (first.header.height, String::new());
     loop {
         let has_gone_on = services.chain.highest_certified() > height;
+        if let Some(own) = ask_signer(services, &first).await {
+            add_signatures(&mut first, &own);
+            past.set_first_block(&first)
+                .map_err(NodeError::os(FAILED))?;
+        }
         let ask = |peer| {
             timeout(
                 ANSWER_TIMEOUT,
@@ -67,6 +77,22 @@ pub async fn certify(
     remove_file(state_file)?;
     tracing::info!(%height, "a quorum has signed the first block of the restored chain");
     Ok(true)
+}
+
+/// The block with the signature of this node's signer, if it has one and the block lacks that.
+async fn ask_signer(services: &Services, first: &LightBlock) -> Option<LightBlock> {
+    let (signer, validator) = (services.signer.clone()?, services.id.public_key.address());
+    let mut signatures = first.certificate.signatures.iter();
+    (!signatures.any(|signed| signed.validator == validator)).then_some(())?;
+    let (vote, lock) = (first.certificate.vote(validator), None);
+    let signed = tasks::spawn_blocking(move || signer.sign(&Signable::Vote { vote, lock }));
+    let (_, signature) = signed.await.ok()??;
+    let mut own = first.clone();
+    own.certificate.signatures = vec![CommitSignature {
+        validator,
+        signature,
+    }];
+    Some(own)
 }
 
 /// Returns whether any was new. At most one signature is checked in vain.

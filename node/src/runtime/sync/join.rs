@@ -137,6 +137,7 @@ pub fn store_snapshot(
     let state = State::after(manifest.header(), tree.clone())
         .map_err(|e| NodeError::Sync(e.to_string()))?;
     let certified = manifest.certified();
+    services.membership.follow(&state);
     // It links the validators that this node knew to the present ones, also after it is deleted.
     if *manifest.validators() != services.chain.next_validators() {
         services.chain.kept_headers.keep(&manifest.light_block())?;

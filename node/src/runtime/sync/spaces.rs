@@ -142,7 +142,7 @@ fn load_from_disk(
     if let Some(tree) = tree {
         tracing::info!(height = %manifest.height(), entries = tree.totals().entries, "loaded the spaces from disk");
         let manifest = Arc::clone(&manifest);
-        spaces.add(LoadedSnapshot { manifest, tree })?;
+        show(services, spaces, LoadedSnapshot { manifest, tree })?;
         report_missing(services, spaces);
     }
     Ok(Some(manifest))
@@ -162,7 +162,7 @@ fn store_and_publish(
     let manifest = Arc::clone(&snapshot.manifest);
     services.snapshots.put_partial(&manifest, &spaces.scope)?;
     drop(pin);
-    spaces.add(snapshot)?;
+    show(services, spaces, snapshot)?;
     report_missing(services, spaces);
     let view = spaces.view(None).ok();
     let sets = view.and_then(|view| view.entry::<ValidatorSets>(&()).ok()?);
@@ -174,6 +174,11 @@ fn store_and_publish(
     let info = snapshot_info(&manifest, bytes);
     let _ = services.events.send(Event::Snapshot(info));
     Ok(())
+}
+
+/// Shows a snapshot to clients, after its members have taken effect.
+fn show(services: &Services, spaces: &Spaces, snapshot: LoadedSnapshot) -> Result<(), NodeError> {
+    spaces.add(snapshot, |view| services.membership.follow_view(view))
 }
 
 /// Reports a space that the newest snapshot lacks. With a misspelt name, the node would look fine.

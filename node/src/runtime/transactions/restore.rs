@@ -52,7 +52,7 @@ impl TransactionTracker {
         *since = accepted_at.min(*since);
         tracked.dropped.add(Dropped {
             id: signed.id(),
-            sender: Some(signed.transaction.sender.address()),
+            sender: Some(signed.transaction.account()),
             why,
             accepted: None,
             at: Instant::now(),
@@ -92,7 +92,7 @@ impl TransactionTracker {
 fn why_decided(signed: &SignedTransaction, state: &State) -> Option<Inadmissible> {
     let (found, last_valid) = (signed.transaction.nonce, signed.transaction.last_valid);
     // The mempool refuses a transaction of an unreadable account, and tells its client why.
-    let account = state.entry::<Account>(&signed.transaction.sender.address());
+    let account = state.entry::<Account>(&signed.transaction.account());
     let (expected, height) = (
         account.ok()?.unwrap_or_default().nonce,
         state.height().next(),

@@ -117,8 +117,8 @@ impl Upgrades {
             let public_key = validator.public_key;
             let peer = peers
                 .iter()
-                .find(|info| info.peer.public_key() == public_key);
-            let software = match network.local().public_key() == public_key {
+                .find(|info| network.key_of(info.peer) == public_key);
+            let software = match network.key_of(network.local()) == public_key {
                 true => Some(&self.software),
                 false => peer.and_then(|info| info.software.as_ref()),
             };
@@ -137,7 +137,7 @@ impl Upgrades {
         let validators = state.next_validators();
         let with_own = |others: &mut dyn Iterator<Item = Peer>| {
             let nodes = std::iter::once(network.local()).chain(others);
-            nodes.map(|peer| peer.public_key().address()).collect()
+            nodes.map(|peer| network.key_of(peer).address()).collect()
         };
         Upgrade {
             chain_id: self.chain,

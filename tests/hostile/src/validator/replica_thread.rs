@@ -72,6 +72,7 @@ impl ReplicaThread {
             key: validator.key.clone(),
             chain: validator.chain,
             genesis_time: genesis.time,
+            signer: None,
             asks_peers_first: false,
             protocol_max: ledger::protocol::NEWEST,
             timeouts: Timeouts::default(),

@@ -37,6 +37,18 @@ impl Backend for FakeNode {
         Ok(self)
     }
 
+    fn is_private(&self) -> bool {
+        self.genesis().members.is_some()
+    }
+
+    fn peers(&self) -> api_types::Peers {
+        api_types::Peers::default()
+    }
+
+    fn signer(&self) -> Option<api_types::SignerStatus> {
+        None
+    }
+
     fn genesis(&self) -> &Genesis {
         &self.genesis
     }

@@ -32,7 +32,7 @@ use ledger::{
     units::Height,
     untrusted::Untrusted,
 };
-use p2p::{Gossip, Peer, Verdict};
+use p2p::{Gossip, Verdict};
 use std::{
     collections::HashSet,
     net::IpAddr,
@@ -165,7 +165,7 @@ impl ValidatorEnvelope {
 
 /// Whether a transaction can be in a block after this state. Does not check the signature.
 fn is_admissible(transaction: &Transaction, state: &State) -> bool {
-    let sender = transaction.sender.address();
+    let sender = transaction.account();
     if let Some(report) = transaction.report() {
         return state.accepts_report(&sender, report);
     }
@@ -216,7 +216,7 @@ fn open(
     };
     let claimed = envelope.claim();
     // A false claim to be a validator is detected below, and no node forwards it.
-    let origin = claimed.id.origin;
+    let origin = services.network.validator_of(&claimed.id.origin);
     let from_validator = state.next_validators().get(&origin.address()).is_some();
     let contents_cost = contents_cost(claimed.transactions.len(), gossip.data.len());
     let forwarder = (!from_validator).then(|| services.network.address_of(gossip.from));
@@ -231,7 +231,7 @@ fn open(
             filter.remember(envelope.signature);
             let charged = ValidatorEnvelope {
                 filter,
-                validator: origin,
+                validator: envelope.id.origin,
                 transactions: envelope.transactions.len(),
                 contents_cost,
             };
@@ -263,18 +263,20 @@ fn pass_on(services: &Services, envelope: OpenedEnvelope, verdicts: Verdicts) {
         verdict(Verdict::Ignore);
         services.instruments.count_dropped(DropReason::Forged);
         settle(0);
-        if let Some(origin) = Peer::from_public_key(&origin) {
+        if let Some(origin) = services.network.peer_of(&origin) {
             services.network.penalize(origin, p2p::Fault::Forged);
         }
         return;
     };
     // The origin sends to all its peers but a crowd, which fetches what it lacks.
     let all_have_it = from_validator
-        && gossip.from.public_key() == origin
+        && services.network.key_of(gossip.from) == origin
         && !services
             .relay
             .route(|router, _| router.has_peer_without(&origin.address()));
-    verdict(if all_have_it {
+    // The chain may have shut out some peers of a node that is far behind.
+    let is_far_behind = services.membership.is_outdated() && services.progress().is_some();
+    verdict(if all_have_it || is_far_behind {
         Verdict::Keep
     } else {
         Verdict::Accept

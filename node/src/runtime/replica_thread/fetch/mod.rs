@@ -169,7 +169,10 @@ impl BlockFetch {
     /// has voted for the block since, even if silent peers use up all requests.
     fn new_task_count(&mut self, network: &Network, targets: &FetchTargets) -> usize {
         while self.tasks.try_join_next().is_some() {}
-        let new_holder = lock(&self.peers).update(targets, &connected(network));
+        let node_of = |key| Some(network.peer_of(key)?.public_key());
+        let mut nodes = targets.clone();
+        nodes.validators = targets.validators.iter().filter_map(node_of).collect();
+        let new_holder = lock(&self.peers).update(&nodes, &connected(network));
         let count = targets.requests_max.saturating_sub(self.tasks.len());
         count.max(usize::from(new_holder))
     }
@@ -277,7 +280,7 @@ async fn fetch_proposal_from(
     let Some(message) = message.filter(is_wanted) else {
         return false;
     };
-    let from = peer.public_key();
+    let from = fetcher.network.key_of(peer);
     fetcher.pass_on(Input::Message { from, message });
     true
 }
@@ -378,7 +381,7 @@ async fn verify_bodies(fetcher: Fetcher, bodies: Vec<Payload>) -> Vec<VerifiedTr
 
 /// Fetches committed blocks from a peer and passes them to the replica, even if there are none.
 async fn fetch_blocks_from(fetcher: Fetcher, from: PublicKey, height: Height, max: u32) {
-    let blocks = match Peer::from_public_key(&from) {
+    let blocks = match fetcher.network.peer_of(&from) {
         Some(peer) => request_blocks(&fetcher, peer, height, max).await,
         None => vec![],
     };

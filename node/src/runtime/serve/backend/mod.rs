@@ -2,6 +2,7 @@
 //! the answer.
 
 mod chain;
+mod peers;
 mod state;
 mod submission;
 
@@ -16,7 +17,6 @@ use crate::{
     },
 };
 use ledger::{block::Header, genesis::Genesis, keys::PublicKey, state::State, units::Height};
-use p2p::Peer;
 use tokio::sync::broadcast;
 
 /// The answer of a node that has no state yet.
@@ -49,8 +49,23 @@ impl Backend for Services {
     }
 
     fn is_connected(&self, node: &PublicKey) -> Option<bool> {
-        let peer = Peer::from_public_key(node).filter(|_| self.spaces.is_none())?;
+        let peer = self
+            .network
+            .peer_of(node)
+            .filter(|_| self.spaces.is_none())?;
         Some(self.network.reaches(peer))
+    }
+
+    fn is_private(&self) -> bool {
+        self.membership.is_private()
+    }
+
+    fn peers(&self) -> api_types::Peers {
+        self.connected_peers()
+    }
+
+    fn signer(&self) -> Option<api_types::SignerStatus> {
+        self.signer_status()
     }
 
     fn charts(&self) -> Vec<ChartSample> {

@@ -4,6 +4,7 @@ use crate::runtime::{chain_view::ChainView, lock};
 use ledger::{
     block::CertifiedHeader,
     hash::ChainId,
+    keys::PublicKey,
     units::{Height, Power},
     validators::ValidatorSet,
 };
@@ -73,11 +74,19 @@ impl PeerHeads {
 
     /// Whether a quorum of these validators is below `height`, by their own word. This node counts as
     /// one of them.
-    pub fn is_quorum_below(&self, height: Height, set: &ValidatorSet, own: Peer) -> bool {
+    pub fn is_quorum_below(
+        &self,
+        height: Height,
+        set: &ValidatorSet,
+        own: Peer,
+        key_of: impl Fn(Peer) -> PublicKey,
+    ) -> bool {
         let statuses = lock(&self.0);
         let below = statuses.iter().filter(|(_, status)| status.height < height);
         let peers = below.map(|(peer, _)| peer).chain([&own]);
-        let validators = peers.filter_map(|peer| set.get(&peer.public_key().address()));
+        let validators = peers.map(|peer| key_of(*peer).address());
+        let validators = BTreeSet::from_iter(validators);
+        let validators = validators.iter().filter_map(|address| set.get(address));
         set.is_quorum(Power(validators.map(|validator| validator.power.0).sum()))
     }
 

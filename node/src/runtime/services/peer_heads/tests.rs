@@ -67,7 +67,7 @@ fn only_validators_say_whether_the_chain_is_far_ahead() {
         };
         heads.record(peer(seed), status);
     }
-    assert!(heads.is_quorum_below(Height(1001), &set, peer(7)));
-    assert!(!heads.is_quorum_below(Height(1000), &set, peer(7)));
-    assert!(heads.is_quorum_below(Height(1000), &set, peer(4)));
+    assert!(heads.is_quorum_below(Height(1001), &set, peer(7), |peer| peer.public_key()));
+    assert!(!heads.is_quorum_below(Height(1000), &set, peer(7), |peer| peer.public_key()));
+    assert!(heads.is_quorum_below(Height(1000), &set, peer(4), |peer| peer.public_key()));
 }

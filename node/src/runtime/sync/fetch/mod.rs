@@ -123,7 +123,7 @@ impl SnapshotFetcher {
         let keeps_target = scope == Scope::Whole || previous.is_none();
         // There may be many unknown peers, but only a limited number of validators.
         let keys = trusted.iter().map(|validator| &validator.public_key);
-        let validators = sorting::collect(keys.filter_map(Peer::from_public_key));
+        let validators = sorting::collect(keys.filter_map(|key| services.network.peer_of(key)));
         let config = Config {
             scope,
             offer_window_ms: OFFER_WINDOW_MS,

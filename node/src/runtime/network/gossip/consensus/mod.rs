@@ -54,7 +54,7 @@ fn decode(services: &Services, gossip: Gossip) -> Option<(Gossip, Message)> {
     match packet {
         Ok(Packet::Message(message)) => return Some((gossip, message)),
         Ok(stuck) => {
-            let from = gossip.from.public_key();
+            let from = services.network.key_of(gossip.from);
             services
                 .relay
                 .route(|router, now| router.help(&from, &stuck, now));
@@ -69,7 +69,7 @@ fn pass_on(services: &Services, checker: &mut MessageChecker, gossip: Gossip, me
     let Some(state) = newest.filter(|_| services.replica.is_running()) else {
         return services.drop_gossip(&gossip, DropReason::NotReady);
     };
-    let from = gossip.from.public_key();
+    let from = services.network.key_of(gossip.from);
     let timing = match checker.check(&message, from, &ChainPosition::of(services, &state)) {
         Ok(timing) => timing,
         Err(reason) => return services.drop_gossip(&gossip, reason),

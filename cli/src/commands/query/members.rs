@@ -1,0 +1,40 @@
+//! `tintype query members`.
+
+use super::Query;
+use crate::{
+    commands::changes::ChangeState,
+    failure::Result,
+    output::table::{or_dash, table},
+};
+use ledger::keys::PublicKey;
+use serde_json::json;
+
+pub(super) fn list_members(query: &Query<'_>) -> Result {
+    let state = ChangeState::checked(
+        query.context,
+        query.client,
+        query.checker,
+        query.args.height,
+    )?;
+    let (private, keys) = (state.members.private, &state.members.keys);
+    let row = |key: &PublicKey| {
+        vec![
+            or_dash(state.names.name_of(&key.address())),
+            key.to_bech32(),
+        ]
+    };
+    let list = match keys.as_slice() {
+        [] => "no members".to_owned(),
+        keys => table(
+            &["NAME", "PUBLIC-KEY"],
+            &Vec::from_iter(keys.iter().map(row)),
+        ),
+    };
+    let network = match private {
+        true => "private: only validators and members can connect",
+        false => "open: anybody can connect",
+    };
+    let text = format!("the network is {network}\n{}\n", list.trim_end());
+    let document = json!({"private": private, "members": keys});
+    query.print_list((&state.proof, state.verified), document, &text)
+}

@@ -1,0 +1,71 @@
+//! `tintype signer`: holds a validator's key, and signs for its nodes.
+
+use crate::{
+    failure::{Failure, Result},
+    log,
+    names::passphrase::open_key,
+    nodes::context::Context,
+};
+use clap::Args;
+use ledger::{keys::PublicKey, units::Height};
+use node::{
+    config::NodeDir,
+    signer::{Signer, SignerOptions},
+};
+use std::net::{SocketAddr, TcpListener};
+
+#[derive(Debug, Args)]
+pub struct SignerArgs {
+    /// Address on which the nodes reach the signer
+    #[arg(long, value_name = "IP:PORT", env = "TINTYPE_SIGNER_LISTEN")]
+    pub listen: SocketAddr,
+    /// Public key of a node that may ask, as `tintype init` prints it (repeatable)
+    #[arg(
+        long,
+        value_name = "KEY",
+        required = true,
+        value_delimiter = ',',
+        env = "TINTYPE_SIGNER_ALLOW"
+    )]
+    pub allow: Vec<PublicKey>,
+    /// Sign from this height on. Give it once, and only if the key has signed nothing there elsewhere
+    #[arg(long, value_name = "HEIGHT")]
+    pub vote_from: Option<u64>,
+    /// Let another node go on in the middle of a height, because the active one is lost
+    #[arg(long)]
+    pub hand_over: bool,
+}
+
+pub fn run(context: &Context, args: &SignerArgs) -> Result {
+    let dir = NodeDir::new(&context.dir);
+    if !dir.key_file().exists() || !dir.genesis_file().exists() {
+        let message = format!("{} lacks `key` or genesis.json", dir.path().display());
+        return Err(Failure::usage(message)
+            .help("set --dir to a folder with the validator's key and the chain's genesis"));
+    }
+    log::start_at("info")?;
+    let (genesis, key) = (dir.genesis()?, open_key(&dir.key_file())?);
+    let public_key = key.public_key();
+    if args.allow.contains(&public_key) {
+        return Err(Failure::usage("--allow has the validator's key")
+            .help("give the node a key of its own with `tintype init`, and allow that one"));
+    }
+    let mut options = SignerOptions::default();
+    options.nodes.clone_from(&args.allow);
+    (options.vote_from, options.hand_over) = (args.vote_from.map(Height), args.hand_over);
+    let signer = Signer::open(dir.path(), key, &genesis, options)
+        .map_err(|error| Failure::io("cannot open the guard in", dir.path(), &error))?;
+    let bound =
+        TcpListener::bind(args.listen).and_then(|socket| Ok((socket.local_addr()?, socket)));
+    let (address, listener) = bound.map_err(|error| {
+        Failure::failed(
+            "signer_failed",
+            format!("cannot listen on {}: {error}", args.listen),
+        )
+    })?;
+    let (chain, validator) = (genesis.chain_id(), public_key.to_bech32());
+    tracing::info!(%address, %chain, validator, "signing");
+    let message = format!("the signer has stopped: {}", signer.serve(listener));
+    Err(Failure::failed("signer_failed", message)
+        .help("repair the disk or the HSM, and start it again"))
+}

@@ -1,0 +1,100 @@
+//! `credentials.json`: the tokens and the proxies' passwords of a folder's remotes, by URL.
+//!
+//! They are not in `remotes.json`, which all hosts may share and a node publishes.
+
+use crate::failure::{Failure, Result};
+use client::{Client, Credentials, is_node_address};
+use ledger::store::disk::remove_file;
+use node::config::{decode_text, read_bytes, read_remotes, write_key_text};
+use std::{
+    collections::BTreeMap,
+    io::ErrorKind,
+    path::{Path, PathBuf},
+};
+
+pub const TOKEN_VARIABLE: &str = "TINTYPE_TOKEN";
+const FILE_BYTES_MAX: u64 = 1 << 20;
+const TOKEN_BYTES_MAX: usize = 4 << 10;
+
+fn file(dir: &Path) -> PathBuf {
+    dir.join("credentials.json")
+}
+
+/// Empty if there is no file, or if it is another user's.
+pub fn read(dir: &Path) -> Result<BTreeMap<String, Credentials>> {
+    let path = file(dir);
+    let text = match read_bytes(&path, FILE_BYTES_MAX).and_then(decode_text) {
+        Err(e) if [ErrorKind::NotFound, ErrorKind::PermissionDenied].contains(&e.kind()) => {
+            return Ok(BTreeMap::new());
+        }
+        text => text.map_err(|error| Failure::io("cannot read", &path, &error))?,
+    };
+    // The message of serde could quote a secret.
+    serde_json::from_str(&text).map_err(|error| {
+        let message = format!("{} is invalid in line {}", path.display(), error.line());
+        Failure::failed("config_malformed", message)
+            .help("fix the file, or delete it and add the nodes again with `tintype remote add`")
+    })
+}
+
+/// Stores what a URL needs. Empty credentials remove it.
+pub fn store(dir: &Path, url: &str, credentials: &Credentials) -> Result {
+    let (path, mut all) = (file(dir), read(dir)?);
+    let before = all.clone();
+    all.insert(url.to_owned(), credentials.clone());
+    all.retain(|_, credentials| *credentials != Credentials::default());
+    if all == before {
+        return Ok(());
+    }
+    if path.exists() {
+        // Another user's file would be lost.
+        std::fs::File::open(&path).map_err(|error| Failure::io("cannot read", &path, &error))?;
+    }
+    match all.is_empty() {
+        true => Ok(remove_file(&path)?),
+        false => Ok(write_key_text(
+            &path,
+            &format!("{:#}", serde_json::json!(all)),
+            true,
+        )?),
+    }
+}
+
+/// Whether a header can carry this text.
+pub fn is_token(text: &str) -> bool {
+    (1..=TOKEN_BYTES_MAX).contains(&text.len()) && text.chars().all(|c| c.is_ascii_graphic())
+}
+
+pub fn token_of_environment() -> Result<Option<String>> {
+    let token = std::env::var(TOKEN_VARIABLE).unwrap_or_default();
+    match token.trim() {
+        "" => Ok(None),
+        token if is_token(token) => Ok(Some(token.to_owned())),
+        _ => Err(Failure::usage(format!("{TOKEN_VARIABLE} is not a token"))),
+    }
+}
+
+/// Gives each client of this process the credentials of its URL. The token of the environment goes
+/// only to a node that is the only one: the one in `given`, or else the folder's only remote.
+pub fn apply(dir: &Path, given: &[String]) -> Result {
+    for (url, credentials) in read(dir)? {
+        credentials.set_for_process(&url);
+    }
+    let Some(token) = token_of_environment()? else {
+        return Ok(());
+    };
+    let remotes = read_remotes(dir).unwrap_or_default();
+    let url = match (given, remotes.as_slice()) {
+        ([url], _) if is_node_address(url) => Some(url),
+        ([name], all) => all
+            .iter()
+            .find(|one| one.name == name.trim())
+            .map(|one| &one.url),
+        ([], [only]) => Some(&only.url),
+        _ => None,
+    };
+    if let Some(client) = url.map(|url| Client::new(url, url).with_token(Some(token))) {
+        client.credentials().clone().set_for_process(client.url());
+    }
+    Ok(())
+}

@@ -1,0 +1,92 @@
+//! Who may connect to a node, and who has.
+
+use ledger::{keys::PublicKey, units::Height};
+use serde::{Deserialize, Serialize};
+
+/// Who may connect to the nodes of the chain, besides its validators.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[non_exhaustive]
+pub struct Members {
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
+    pub height: Height,
+    /// Whether nodes refuse all other peers.
+    pub private: bool,
+    /// The public keys of the members' nodes.
+    #[cfg_attr(feature = "schema", schema(value_type = Vec<String>))]
+    pub members: Vec<PublicKey>,
+}
+
+impl Members {
+    pub fn new(height: Height, members: ledger::members::Members) -> Self {
+        Self {
+            height,
+            private: members.private,
+            members: members.keys,
+        }
+    }
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[non_exhaustive]
+pub struct Peers {
+    pub peers: Vec<ConnectedPeer>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[non_exhaustive]
+pub struct ConnectedPeer {
+    /// The key of the peer's node.
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
+    pub public_key: PublicKey,
+    /// The other end of the connection, as a multiaddress.
+    pub address: String,
+    /// Whether this node has dialled the peer.
+    pub outbound: bool,
+    /// `validator`, `member`, `stranger`, or `source`: a configured peer that an outdated list
+    /// lacks, and that gets no answers.
+    pub role: String,
+    /// The validator that the peer is, or stands for with a signer.
+    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
+    pub validator: Option<PublicKey>,
+    /// The version that the peer claims to run.
+    pub version: Option<String>,
+    /// The highest chain protocol that it claims to support.
+    pub supports: Option<u32>,
+}
+
+impl ConnectedPeer {
+    /// An inbound stranger of an unknown version.
+    pub fn new(public_key: PublicKey, address: String) -> Self {
+        Self {
+            public_key,
+            address,
+            outbound: false,
+            role: "stranger".into(),
+            validator: None,
+            version: None,
+            supports: None,
+        }
+    }
+}
+
+/// How a node is with the signer that has its validator's key.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[non_exhaustive]
+pub struct SignerStatus {
+    /// The node's own key, by which peers know it.
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
+    pub node_key: PublicKey,
+    /// `active`, `spare`, `refused` or `unreachable`.
+    pub state: String,
+}
+
+impl SignerStatus {
+    pub fn new(node_key: PublicKey, state: &str) -> Self {
+        let state = state.into();
+        Self { node_key, state }
+    }
+}

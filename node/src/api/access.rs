@@ -1,0 +1,186 @@
+//! Decides which requests need a token, and checks it before any handler runs.
+//!
+//! Changing the node always needs one. Everything else does if the operator says so, or if the
+//! chain is private and the request may come from another host. A path that is not listed here as
+//! open is closed, so a new route cannot be forgotten.
+
+use super::{Api, error::ApiError, guard::OtherOrigin, types::paths};
+use crate::config::{StoredToken, TokenScope, hash_token, read_tokens};
+use axum::{
+    Json,
+    body::Body,
+    extract::{Request, State},
+    http::{HeaderMap, Method, StatusCode, header},
+    middleware::Next,
+    response::{IntoResponse, Response},
+};
+use futures_util::StreamExt;
+use ledger::hash::Hash;
+use std::{
+    os::unix::fs::MetadataExt,
+    path::Path,
+    sync::{Mutex, PoisonError},
+    time::{Duration, Instant},
+};
+
+/// Carries the token if `Authorization` has the password of a proxy.
+const TOKEN_HEADER: &str = "tintype-token";
+/// Any of these shows that a proxy has passed the request on.
+const PROXY_HEADERS: [&str; 4] = ["x-forwarded-for", "forwarded", "x-real-ip", "via"];
+/// How soon a revoked token loses its open streams.
+const RECHECK_EVERY: Duration = Duration::from_millis(500);
+
+/// The inode, the size and the time of change.
+type FileStamp = (u64, u64, i64, i64);
+
+/// The tokens of the file, as it was when it was last read.
+#[derive(Default)]
+pub(super) struct Tokens(Mutex<(Option<FileStamp>, Vec<StoredToken>)>);
+
+impl Tokens {
+    /// A file that cannot be read admits nobody.
+    fn scope_of(&self, hash: Hash, path: &Path) -> Option<TokenScope> {
+        let file = std::fs::metadata(path).ok()?;
+        let stamp = Some((file.ino(), file.len(), file.ctime(), file.ctime_nsec()));
+        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if known.0 != stamp {
+            let warn = |error: &_| tracing::error!(%error, "no token of this file counts");
+            *known = (
+                stamp,
+                read_tokens(path).inspect_err(warn).unwrap_or_default(),
+            );
+        }
+        let found = known.1.iter().find(|stored| stored.sha256 == hash);
+        found.map(|stored| stored.scope)
+    }
+}
+
+/// What a request has shown. Comparing hashes reveals nothing through its time.
+#[derive(Clone, Copy)]
+struct Caller {
+    token: Option<Hash>,
+    is_proxied: bool,
+    is_other_origin: bool,
+}
+
+impl Caller {
+    fn of(request: &Request) -> Self {
+        let headers = request.headers();
+        Self {
+            token: token_in(headers).map(hash_token),
+            is_proxied: PROXY_HEADERS.iter().any(|name| headers.contains_key(*name)),
+            is_other_origin: request.extensions().get::<OtherOrigin>().is_some(),
+        }
+    }
+
+    fn scope(&self, api: &Api) -> Option<TokenScope> {
+        let (hash, config) = (self.token?, &api.config);
+        let own = config.token.as_deref().filter(|own| !own.is_empty());
+        match own.map(hash_token) == Some(hash) {
+            true => Some(TokenScope::Admin),
+            false => api.tokens.scope_of(hash, config.tokens_file.as_deref()?),
+        }
+    }
+
+    fn check(&self, api: &Api, needed: TokenScope) -> Result<(), ApiError> {
+        let scope = self.scope(api);
+        if self.is_other_origin && scope == Some(TokenScope::Admin) {
+            return Err(ApiError::forbidden(
+                "pages of other origins cannot use the API token, or one with the scope admin",
+                "give the page a token with the scope read or send",
+            ));
+        }
+        let is_remote = !api.loopback || self.is_proxied;
+        let is_closed = api.config.require_token || is_remote && api.node.is_private();
+        if scope >= Some(needed) || !is_closed && needed < TokenScope::Admin {
+            return Ok(());
+        }
+        let help = format!(
+            "on the node's host, run `tintype token add NAME --scope {needed}`; send the token in the header `Authorization: Bearer TOKEN`, or set TINTYPE_TOKEN"
+        );
+        let unauthorized =
+            |why| ApiError::new(StatusCode::UNAUTHORIZED, "unauthorized", why, &help);
+        Err(match (scope, self.token) {
+            (Some(scope), _) => {
+                let why =
+                    format!("this token has the scope {scope}, and the request needs {needed}");
+                ApiError::forbidden(why, &help)
+            }
+            _ if api.config.token.is_none() && api.config.tokens_file.is_none() => {
+                ApiError::forbidden(
+                    "this node has no API token, so it cannot be changed over HTTP",
+                    "restart the node: it then writes a token to its folder; send it as a bearer token",
+                )
+            }
+            (None, Some(_)) => unauthorized("this node does not know the token, or it was removed"),
+            (None, None) => unauthorized("this request needs a token"),
+        })
+    }
+}
+
+fn token_in(headers: &HeaderMap) -> Option<&str> {
+    let only = |name: &str| {
+        let mut values = headers.get_all(name).iter();
+        values
+            .next()
+            .filter(|_| values.next().is_none())?
+            .to_str()
+            .ok()
+    };
+    let bearer = || {
+        let (scheme, token) = only("authorization")?.split_once(' ')?;
+        scheme.eq_ignore_ascii_case("bearer").then_some(token)
+    };
+    only(TOKEN_HEADER).or_else(bearer).map(str::trim)
+}
+
+/// The page and the description of the API are the same on every node.
+fn is_open(path: &str) -> bool {
+    matches!(path, "/" | "/openapi.json" | "/health")
+        || path.starts_with("/explorer/")
+        || path.starts_with("/client/")
+}
+
+pub(super) async fn check_token(State(api): State<Api>, request: Request, next: Next) -> Response {
+    let (caller, path) = (Caller::of(&request), request.uri().path());
+    let needed = match *request.method() {
+        Method::POST if path == paths::SNAPSHOTS => TokenScope::Admin,
+        Method::GET | Method::HEAD => TokenScope::Read,
+        _ => TokenScope::Send,
+    };
+    let is_probe = matches!(path, "/ready" | "/caught-up");
+    if is_open(path) {
+        return next.run(request).await;
+    }
+    match caller.check(&api, needed) {
+        Ok(()) => {}
+        Err(_) if is_probe => return only_verdict(next.run(request).await.status()),
+        Err(error) => return error.into_response(),
+    }
+    let begun = Instant::now();
+    let response = next.run(request).await;
+    let kind = response.headers().get(header::CONTENT_TYPE);
+    if kind.is_some_and(|kind| kind == "text/event-stream") {
+        let revoked = async move {
+            while caller.check(&api, needed).is_ok() {
+                tokio::time::sleep(RECHECK_EVERY).await;
+            }
+        };
+        return response.map(|body| Body::from_stream(body.into_data_stream().take_until(revoked)));
+    }
+    let has_waited = needed == TokenScope::Read && begun.elapsed() > RECHECK_EVERY;
+    match has_waited.then(|| caller.check(&api, needed)) {
+        Some(Err(error)) => error.into_response(),
+        _ => response,
+    }
+}
+
+/// The answer of a probe without the height and the reasons.
+fn only_verdict(status: StatusCode) -> Response {
+    match status.is_success() {
+        true => Json(serde_json::json!({"ready": true, "status": "ok"})).into_response(),
+        false => {
+            ApiError::not_ready("this node is not ready; with a token it says why").into_response()
+        }
+    }
+}

@@ -1,0 +1,31 @@
+//! Says what an operator must do about a node's signer.
+
+use crate::signer::SignerState;
+use ledger::units::Height;
+
+/// `stalled_at` is the height that does not end, if there is one.
+pub fn problem(address: &str, state: SignerState, stalled_at: Option<Height>) -> Option<String> {
+    Some(match state {
+        SignerState::Unreachable(why) => {
+            format!(
+                "this node does not vote, because its signer at {address} does not answer: {why}"
+            )
+        }
+        SignerState::Refused(why) => {
+            format!("this node does not vote, because its signer at {address} refuses it: {why}")
+        }
+        SignerState::Spare { holder, height } if stalled_at == Some(height) => format!(
+            "the signer has given height {height} to the node {}. If that node is down or cut off, \
+             bring it back. If it is lost, restart the signer once with `--hand-over`",
+            holder.to_bech32()
+        ),
+        SignerState::Active { floor } => {
+            let height = stalled_at.filter(|height| *height < floor)?;
+            format!(
+                "the signer does not know what its key has signed below height {floor}. If no \
+                 other signer or node has the key, restart it once with `--vote-from {height}`"
+            )
+        }
+        SignerState::Spare { .. } => return None,
+    })
+}

@@ -1,0 +1,95 @@
+//! Tells the network who may connect, by the newest state that this node knows.
+
+use crate::runtime::{lock, threads::clock};
+use ledger::{
+    genesis::Genesis,
+    keys::PublicKey,
+    members::Members,
+    state::{State, StateView, entries::ValidatorSets},
+    units::TimestampMs,
+};
+use p2p::Network;
+use std::sync::{
+    Mutex,
+    atomic::{AtomicBool, Ordering::Relaxed},
+};
+
+/// A list is outdated if its block is older than this and two idle blocks.
+const OUTDATED_MS: u64 = 15_000;
+
+pub struct Membership {
+    network: Network,
+    idle_ms: u64,
+    /// `None` while the chain is open.
+    admitted: Mutex<Option<Vec<PublicKey>>>,
+    is_outdated: AtomicBool,
+}
+
+/// Who may connect before the node has started.
+pub fn first_admitted(genesis: &Genesis, state: Option<&State>) -> Option<Vec<PublicKey>> {
+    match state {
+        Some(state) => state.members().admitted(state.validators()),
+        None => genesis.members.as_ref().map(|members| {
+            let validators = genesis.validators.iter().map(|one| one.public_key);
+            validators.chain(members.iter().copied()).collect()
+        }),
+    }
+}
+
+impl Membership {
+    pub const fn new(network: Network, admitted: Option<Vec<PublicKey>>, idle_ms: u64) -> Self {
+        Self {
+            network,
+            idle_ms,
+            admitted: Mutex::new(admitted),
+            is_outdated: AtomicBool::new(true),
+        }
+    }
+
+    /// Call this before anybody can read the state, its block or its snapshot.
+    pub fn follow(&self, state: &State) {
+        self.set(&state.members(), state.validators());
+    }
+
+    /// The same for a node that follows only some spaces. What a release has stored may lack the list.
+    pub fn follow_view(&self, view: &StateView) {
+        if let (Ok(members), Ok(Some(sets))) = (view.members(), view.entry(&())) {
+            self.set(&members, &sets);
+        }
+    }
+
+    fn set(&self, members: &Members, validators: &ValidatorSets) {
+        let (new, mut admitted) = (members.admitted(validators), lock(&self.admitted));
+        if *admitted != new {
+            self.network.admit(new.as_deref());
+            let peers = new.as_ref().map(Vec::len);
+            tracing::info!(
+                private = members.private,
+                peers,
+                "the list of peers has changed"
+            );
+            *admitted = new;
+        }
+    }
+
+    pub fn is_private(&self) -> bool {
+        lock(&self.admitted).is_some()
+    }
+
+    /// Whether a private chain lists this key.
+    pub fn lists(&self, key: &PublicKey) -> bool {
+        lock(&self.admitted).iter().flatten().any(|one| one == key)
+    }
+
+    /// Notes the time of the block that the list is of.
+    pub fn check_age(&self, time: Option<TimestampMs>) {
+        let age_ms = time.map(|time| clock::now().unix.0.saturating_sub(time.0));
+        let is_outdated = age_ms.is_none_or(|age| age > OUTDATED_MS + 2 * self.idle_ms);
+        self.is_outdated.store(is_outdated, Relaxed);
+        self.network.ask_configured_peers(is_outdated);
+    }
+
+    pub fn is_outdated(&self) -> bool {
+        self.is_outdated.load(Relaxed)
+    }
+}
