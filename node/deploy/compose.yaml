@@ -1,5 +1,5 @@
-# One member's host: a node and its backup. docs/deploying.md has the steps. The file `.env` beside
-# this one has TINTYPE_BACKUP_PLACE and the AWS_ variables.
+# One operator's host: a node and its backup. docs/deploying.md has the steps. The file `.env` beside
+# this one has TINTYPE_BACKUP_PLACE and the AWS_ variables, and TINTYPE_TOKEN on a private chain.
 name: tintype
 
 x-tintype: &tintype

@@ -13,3 +13,11 @@ scrape_configs:
       # Each node's `[http] address`. A node accepts a host name only if `allowed_hosts` lists it.
       # Add the address of `tintype backup --http`, too.
       - targets: ["127.0.0.1:26001", "127.0.0.1:26003", "127.0.0.1:26005", "127.0.0.1:26007"]
+
+  # A node that requires tokens needs an entry of its own, with the output of
+  # `tintype token add prometheus --scope read`. The label keeps the nodes in one job.
+  # - job_name: tintype-paris
+  #   authorization: {credentials_file: /etc/prometheus/paris.token}
+  #   static_configs:
+  #     - targets: ["192.0.2.1:26001"]
+  #       labels: {job: tintype}
