@@ -14,8 +14,9 @@ scrape_configs:
       # Add the address of `tintype backup --http`, too.
       - targets: ["127.0.0.1:26001", "127.0.0.1:26003", "127.0.0.1:26005", "127.0.0.1:26007"]
 
-  # A node that requires tokens needs an entry of its own, with the output of
-  # `tintype token add prometheus --scope read`. The label keeps the nodes in one job.
+  # If the nodes require tokens, `authorization` names the output of
+  # `tintype token add prometheus --scope read`. A node with a token of its own needs an entry of
+  # its own, whose label keeps it in the job.
   # - job_name: tintype-paris
   #   authorization: {credentials_file: /etc/prometheus/paris.token}
   #   static_configs:
