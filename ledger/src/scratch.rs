@@ -8,6 +8,8 @@ pub trait Scratch: Send + Sync {
     fn write(&self, bytes: Vec<u8>) -> Extent;
     /// Returns exactly the bytes that were written.
     fn read(&self, extent: Extent) -> Vec<u8>;
+    /// Begins to fetch bytes that will be read soon. It does not wait for them.
+    fn read_ahead(&self, _: Extent) {}
     fn free(&self, extent: Extent);
 }
 

@@ -3,11 +3,12 @@
 Each run has a new chain, and `bench` of this program loads both sides.
 """
 
+import re
 import time
 from functools import partial
 from pathlib import Path
 
-from chains import LOW_RATE, NEVER, Load, testnet
+from chains import LOW_RATE, NEVER, Chain, Load, testnet
 from meter import SERIAL_THREAD, cpu_seconds
 from results import Figures, Result
 from settings import Settings
@@ -15,6 +16,7 @@ from settings import Settings
 RATE, P50, BLOCK_CPU = "transfers/s", "p50, ms", "CPU a block and node, ms"
 # Nodes connect and exchange their heads for a moment after the first block.
 SETTLE_SECONDS = 3
+SIGNER_PORT = 27_000
 # Threads below this share of a node's CPU time get no row of their own.
 THREAD_SHARE_MIN = 0.01
 
@@ -146,3 +148,34 @@ def large_snapshots(settings: Settings) -> Result:
     """the cost of a snapshot every 20 blocks, with 1 M entries (ten runs)"""
     state = f"--entries {settings.large_state(1_000_000)}"
     return cost(settings, f"{state} --snapshot-interval 20", f"{state} --snapshot-interval {NEVER}")
+
+
+def move_keys_to_signers(chain: Chain) -> None:
+    """Gives each validator of a running testnet a signer, and its node a key of its own."""
+    chain("testnet down")
+    for number, node in enumerate(sorted(chain.host.folder.glob("testnet/node?"))):
+        signer, address = chain.host.folder / f"signer{number}", f"127.0.0.1:{SIGNER_PORT + number}"
+        own, validator = chain(f"init --dir {signer}")["public_key"], chain(f"keys show {node.name}")["public_key"]
+        for old, new in ((node / "key", signer / "held"), (signer / "key", node / "key")):
+            old.rename(new)
+        (signer / "held").rename(signer / "key")
+        (signer / "genesis.json").write_bytes((node / "genesis.json").read_bytes())
+        # The addresses of the peers name their old keys.
+        config = re.sub(r"/p2p/\w+", "", (node / "tintype.toml").read_text())
+        (node / "tintype.toml").write_text(f'{config}\n[signer]\naddress = "{address}"\npublic_key = "{validator}"\n')
+        options = ["--dir", signer, "--listen", address, "--allow", own, "--vote-from", "1"]
+        chain.host.spawn([chain.program, "signer", *options], log=signer.name)
+    chain.start()
+
+
+def signers(settings: Settings) -> Result:
+    """four validators with and without signers on loopback"""
+
+    def measure(has_signers: bool) -> Figures:
+        with testnet(settings.program) as chain:
+            if has_signers:
+                move_keys_to_signers(chain)
+            p50 = chain.load(settings.program, settings.seconds, f"--rate {LOW_RATE}").p50
+            return {"transfers/s": chain.load(settings.program, settings.seconds, "").rate, P50: p50}
+
+    return settings.compare({"with signers": partial(measure, True), "without": partial(measure, False)})

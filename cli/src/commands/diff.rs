@@ -26,7 +26,7 @@ const STATUS_TIMEOUT: Duration = Duration::from_secs(5);
 pub struct DiffArgs {
     /// Names or URLs of two nodes, here or in --node. One is compared with the node in --dir
     #[arg(value_name = "NODE", num_args = 0..=2)]
-    nodes: Vec<String>,
+    pub nodes: Vec<String>,
     /// Height to compare [default: the latest height at which a node noticed a difference, or else the latest that both have]
     #[arg(long, value_name = "H")]
     height: Option<u64>,

@@ -320,7 +320,13 @@ impl Command {
     pub fn named_nodes(&self) -> &[String] {
         match self {
             Self::Status(args) => &args.nodes,
+            Self::Diff(args) => &args.nodes,
             Self::Restore(args) => &args.from,
+            Self::Mirror(args) => &args.source.from,
+            Self::Testnet(args) => match &args.command {
+                Some(testnet::TestnetCommand::Up(up)) => up.fork.as_slice(),
+                _ => args.up.fork.as_slice(),
+            },
             _ => &[],
         }
     }

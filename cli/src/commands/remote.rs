@@ -75,15 +75,20 @@ fn client_of(
         return Err(Failure::usage(format!("invalid URL {:?}", concealed(url)))
             .help("give a name and then a URL, as in `tintype remote add rome http://192.0.2.7:26001`"));
     }
-    for (url, stored) in credentials::read(&context.dir)? {
-        stored.set_for_process(&url);
+    let all = credentials::read(&context.dir)?;
+    for (url, stored) in &all {
+        stored.clone().set_for_process(url);
     }
-    let token = match token_file {
-        Some(file) => Some(read_token(context, file)?),
-        None => credentials::token_of_environment()?,
-    };
     let client = Client::new(name, url);
-    let token = token.or_else(|| client.credentials().token.clone());
+    let token = match (token_file, &client.credentials().token) {
+        (Some(file), _) => Some(read_token(context, file)?),
+        (None, Some(stored)) => Some(stored.clone()),
+        // The variable may still be set for the remote that was added before.
+        (None, None) => credentials::token_of_environment()?.filter(|token| {
+            all.values()
+                .all(|other| other.token.as_ref() != Some(token))
+        }),
+    };
     Ok(client.with_token(token))
 }
 

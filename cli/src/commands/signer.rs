@@ -1,7 +1,7 @@
 //! `tintype signer`: holds a validator's key, and signs for its nodes.
 
 use crate::{
-    failure::{Failure, Result},
+    failure::{Exit, Failure, Result},
     log,
     names::passphrase::open_key,
     nodes::context::Context,
@@ -44,7 +44,13 @@ pub fn run(context: &Context, args: &SignerArgs) -> Result {
             .help("set --dir to a folder with the validator's key and the chain's genesis"));
     }
     log::start_at("info")?;
-    let (genesis, key) = (dir.genesis()?, open_key(&dir.key_file())?);
+    // A service is not restarted after this exit code. An HSM locks after a few wrong PINs.
+    let for_good = |failure| Failure {
+        exit: Exit::Usage,
+        ..failure
+    };
+    let genesis = dir.genesis().map_err(|error| for_good(error.into()))?;
+    let key = open_key(&dir.key_file()).map_err(for_good)?;
     let public_key = key.public_key();
     if args.allow.contains(&public_key) {
         return Err(Failure::usage("--allow has the validator's key")

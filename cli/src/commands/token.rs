@@ -1,6 +1,7 @@
 //! `tintype token`: manages the tokens with which apps use a node's API.
 
 use crate::{
+    commands::snapshot::read_token,
     failure::{Failure, Result},
     nodes::context::Context,
     output::table::table,
@@ -8,7 +9,9 @@ use crate::{
 };
 use clap::{Subcommand, ValueEnum};
 use ledger::text::secrets::concealed;
-use node::config::{StoredToken, TOKEN_PREFIX, TOKENS_MAX, TokenScope, is_name, read_tokens};
+use node::config::{
+    StoredToken, TOKEN_PREFIX, TOKENS_MAX, TokenScope, hash_token, is_name, read_tokens,
+};
 use serde_json::json;
 
 #[derive(Debug, Subcommand)]
@@ -20,6 +23,9 @@ pub enum TokenCommand {
         /// What it allows
         #[arg(long)]
         scope: Scope,
+        /// Accept the token in this file, which another node has made, in place of a new one
+        #[arg(long, value_name = "FILE")]
+        token_file: Option<std::path::PathBuf>,
     },
     /// List the names and scopes of the tokens
     #[command(alias = "ls")]
@@ -51,7 +57,14 @@ pub fn run(context: &Context, command: &TokenCommand) -> Result {
     let read = |node: Member| Ok((read_tokens(&node.dir.tokens_file())?, node));
     let files = nodes.into_iter().map(read).collect::<Result<Vec<_>>>()?;
     match command {
-        TokenCommand::Add { name, scope } => add(context, files, name, *scope),
+        TokenCommand::Add {
+            name,
+            scope,
+            token_file,
+        } => {
+            let given = token_file.as_ref().map(|file| read_token(context, file));
+            add(context, files, (name, given.transpose()?), *scope)
+        }
         TokenCommand::List => {
             list(context, &files);
             Ok(())
@@ -83,7 +96,12 @@ fn nodes(context: &Context) -> Result<Vec<Member>> {
     }
 }
 
-fn add(context: &Context, files: Files, name: &str, scope: Scope) -> Result {
+fn add(
+    context: &Context,
+    files: Files,
+    (name, given): (&str, Option<String>),
+    scope: Scope,
+) -> Result {
     if !is_name(name) || name.starts_with(TOKEN_PREFIX) {
         return Err(Failure::usage("invalid name for a token")
             .help("use 1 to 64 letters, digits, '-', '_' and '.'"));
@@ -106,7 +124,19 @@ fn add(context: &Context, files: Files, name: &str, scope: Scope) -> Result {
         Scope::Send => TokenScope::Send,
         Scope::Admin => TokenScope::Admin,
     };
-    let (token, stored) = StoredToken::new(name, scope);
+    let (random, mut stored) = StoredToken::new(name, scope);
+    let token = given.unwrap_or_else(|| random.clone());
+    stored.sha256 = hash_token(&token);
+    // The hash of a weaker secret could be guessed, and one under two names would outlive its removal.
+    let mut known = files.iter().flat_map(|(tokens, _)| tokens);
+    if !token.starts_with(TOKEN_PREFIX)
+        || token.len() != random.len()
+        || known.any(|other| other.sha256 == stored.sha256)
+    {
+        return Err(Failure::usage(
+            "--token-file has no token of `tintype token add`, or one that is here already",
+        ));
+    }
     for (mut tokens, node) in files {
         tokens.push(stored.clone());
         node.dir.write_tokens(tokens)?;

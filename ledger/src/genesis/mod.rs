@@ -378,7 +378,13 @@ impl Genesis {
     }
 
     pub fn chain_id(&self) -> ChainId {
-        hash(Domain::Genesis, &codec::encode(self)).into()
+        let mut bytes = codec::encode(self);
+        // With the tag 1 of the other optional fields, three members would read as a predecessor.
+        if let Some(members) = &self.members {
+            let tag = bytes.len() - codec::encode(members).len() - 1;
+            bytes[tag] = 2;
+        }
+        hash(Domain::Genesis, &bytes).into()
     }
 }
 

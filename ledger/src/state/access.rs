@@ -155,6 +155,14 @@ impl LaterAccess {
         }
     }
 
+    /// Adds a member without any approval. `None` if the list is full or the key is invalid.
+    pub fn with_member(mut self, key: PublicKey) -> Option<Self> {
+        if !self.members.keys.contains(&key) {
+            self.members = self.members.after(NetworkChange::AddMember(key))?;
+        }
+        Some(self)
+    }
+
     /// The state with the newest members and keys. It has protocol 10 if it needs that for them.
     pub fn kept(self) -> State {
         let Self { mut state, .. } = self;

@@ -1,4 +1,4 @@
-//! Reads what transactions will need into the cache, so that executing them waits for no disk.
+//! Fetches what transactions will need, so that executing them waits for no disk.
 
 use super::{Outcome, State, entries::Key, subjects::subjects};
 use crate::transaction::Transaction;
@@ -14,10 +14,14 @@ impl State {
             // Anybody can sign, so a stranger must not cause more than one read.
             let sender = Key::Account(transaction.account());
             if self.tree.contains(&sender.place()) {
-                for key in subjects(transaction, &Outcome::APPLIED) {
-                    self.tree.contains(&key.place());
-                }
+                self.read_ahead(transaction);
             }
+        }
+    }
+
+    pub(super) fn read_ahead(&self, transaction: &Transaction) {
+        for key in subjects(transaction, &Outcome::APPLIED) {
+            self.tree.read_ahead(&key.place());
         }
     }
 }

@@ -103,6 +103,22 @@ impl Scratch for ScratchFile {
         self.or_fail(read.at("read the state's scratch file in", &self.dir))
     }
 
+    #[cfg(target_os = "linux")]
+    fn read_ahead(&self, extent: Extent) {
+        let (len, advice) = (
+            u64::from(extent.len).try_into(),
+            rustix::fs::Advice::WillNeed,
+        );
+        // The read itself reports a failing disk.
+        let _ = rustix::fs::fadvise(self.file(), extent.offset, len.ok(), advice);
+    }
+
+    /// Other systems take no such advice, so the caller waits.
+    #[cfg(not(target_os = "linux"))]
+    fn read_ahead(&self, extent: Extent) {
+        self.read(extent);
+    }
+
     fn free(&self, extent: Extent) {
         self.space().give_back(extent.offset, padded(extent.len));
     }

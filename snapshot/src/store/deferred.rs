@@ -25,6 +25,9 @@ pub type OnLostChunk = fn(&Store, &StoreError) -> !;
 /// How often a chunk is read again if the disk or the system refuses it, and after which time.
 const READS_MAX: u32 = 10;
 const READ_INTERVAL: Duration = Duration::from_millis(200);
+/// The most bytes that are checked before a start, which takes a few seconds. Damage in the rest of
+/// a larger snapshot shows when its chunk is loaded.
+const CHECKED_BYTES_MAX: u64 = 1 << 30;
 
 /// The chunks of a snapshot of which some may not be loaded yet. Their files are kept while this exists.
 #[must_use = "the chunks' files are kept only while this exists"]
@@ -76,15 +79,21 @@ impl PartSource for StoredChunks {
 }
 
 impl Store {
-    /// Checks the files of a snapshot, and returns its state before the entries are loaded. Reading an entry loads its chunk.
+    /// Checks the files of a snapshot's first GiB, and returns its state before the entries are
+    /// loaded. Reading an entry loads its chunk.
     pub fn load_deferred(
         &self,
         manifest: &Manifest,
         on_lost_chunk: OnLostChunk,
     ) -> Result<(Tree, DeferredChunks)> {
         let pin = self.pin(manifest.chunk_ids());
-        let chunks = manifest.chunks();
-        chunks.par_iter().try_for_each(|c| self.check_chunk(c))?;
+        let mut bytes = 0;
+        let first = manifest.chunks().iter().take_while(|chunk| {
+            bytes += chunk.totals.bytes;
+            bytes <= CHECKED_BYTES_MAX
+        });
+        let first: Vec<&Part> = first.collect();
+        first.par_iter().try_for_each(|c| self.check_chunk(c))?;
         let source = self.chunk_source(manifest, on_lost_chunk, None);
         let memory = StateMemory::needed_for(manifest.totals());
         let (tree, chunks) = self.join_deferred(&source, memory)?;

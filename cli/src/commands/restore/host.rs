@@ -12,7 +12,7 @@ use ledger::{
     genesis::GenesisValidator,
     hash::Address,
     keys::{PublicKey, SecretKey},
-    state::State,
+    state::{State, access::LaterAccess},
     text::{parse_number, parse_public_key},
     units::Power,
 };
@@ -26,6 +26,9 @@ pub struct HostArgs {
     /// A validator of the new chain (repeatable). All members give the same list
     #[arg(long, value_name = "NAME=PUBLIC_KEY[=POWER]", value_parser = parse_validator, requires = "label", conflicts_with_all = ["validators", "validator_key", "base_port"])]
     pub validator: Vec<GenesisValidator>,
+    /// Public key of a further node that may connect to a private chain, such as the new node of a signer (repeatable). All give the same
+    #[arg(long, value_name = "KEY", requires = "label")]
+    pub member: Vec<PublicKey>,
     /// Name of this attempt. All members give the same, and never one that was used before
     #[arg(long, value_name = "TEXT", requires = "validator", conflicts_with_all = ["validators", "validator_key", "base_port"], value_parser = NonEmptyStringValueParser::new())]
     pub label: Option<String>,
@@ -71,7 +74,11 @@ fn refuse_other_forms(validators: &[GenesisValidator], state: &State) -> Result 
 pub fn run(context: &Context, args: &RestoreArgs, label: &str) -> Result {
     let (host, dir) = (&args.host, NodeDir::new(&context.dir));
     let load = |workspace: Option<&mut Workspace>| -> Result<_> {
-        let recovery = args.recover(context, workspace)?;
+        let mut recovery = args.recover(context, workspace)?;
+        let (mut keys, access) = (host.member.iter(), LaterAccess::after(recovery.state));
+        let access = keys.try_fold(access, |access, key| access.with_member(*key));
+        let invalid = || Failure::usage("a --member is not a valid public key, or one too many");
+        recovery.state = access.ok_or_else(invalid)?.kept();
         refuse_other_forms(&host.validator, &recovery.state)?;
         let genesis = recovery.shared_genesis(label, host.validator.clone(), Vec::new())?;
         Ok((recovery, genesis))

@@ -26,6 +26,7 @@ use client::{
 };
 use indicatif::{HumanBytes, ProgressBar, ProgressStyle};
 use ledger::{
+    keys::PublicKey,
     light::Checkpoint,
     members::NetworkChange,
     transaction::Operation,
@@ -40,7 +41,6 @@ use std::time::{Duration, Instant};
 const FOLLOW_TIMEOUT_S: u64 = 600;
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
-
 const APPROVAL_TIMEOUT: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Debug, Args)]
@@ -311,18 +311,27 @@ fn create_account(context: &Context, member: &Member, others: &[Client]) {
     }
 }
 
-/// Makes the new node a member, if the network is private.
-fn admit(context: &Context, member: &Member, others: &[Client]) -> Result {
-    let is_private = |client: &Client| {
-        let status = client.get::<api::StatusDocument>(client::paths::STATUS);
-        status.is_ok_and(|status| status.private)
-    };
-    let Some(client) = best_client(others.to_vec()).filter(is_private) else {
+/// The members of the network, if it is private.
+pub(super) fn private_members(nodes: &[Client]) -> Option<Vec<PublicKey>> {
+    let answer: api::Members = best_client(nodes.to_vec())?.get(api::paths::MEMBERS).ok()?;
+    answer.private.then_some(answer.members)
+}
+
+/// Makes a node a member, if the network is private and it is none.
+pub(super) fn admit(context: &Context, member: &Member, others: &[Client]) -> Result {
+    let key = member.dir.key()?.public_key();
+    let lacks_it = |_: &Client| private_members(others).is_some_and(|all| !all.contains(&key));
+    let Some(client) = best_client(others.to_vec()).filter(lacks_it) else {
         return Ok(());
     };
-    let change = NetworkChange::AddMember(member.dir.key()?.public_key());
-    let state = &ChangeState::of(context, &client, None)?;
-    approve(context, &client, state, &Change::Network(change)).map(drop)
+    let change = Change::Network(NetworkChange::AddMember(key));
+    approve(
+        context,
+        &client,
+        &ChangeState::of(context, &client, None)?,
+        &change,
+    )
+    .map(drop)
 }
 
 /// Approves with the keys of the testnet's validators. Returns the height of the last approval.

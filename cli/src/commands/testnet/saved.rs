@@ -64,6 +64,16 @@ pub(super) fn load(context: &Context, args: &SavedArgs) -> Result {
     let saved = saved::prepare(&testnet, &args.name)?;
     let was_running = ensure_running(context, &testnet)?;
     let has_outside_peers = has_outside_peers(&testnet.members()?);
+    let clients = || {
+        Vec::from_iter(
+            testnet
+                .members()
+                .iter()
+                .flatten()
+                .filter_map(running_client),
+        )
+    };
+    let admitted = super::add::private_members(&clients());
     let mut stopped = StoppedNodes::stop(context, &testnet, was_running)?;
     if let Err(failure) = saved::mark_load(saved.chain_id, &stopped.members, now()) {
         // No data has changed, so the nodes go on.
@@ -78,7 +88,17 @@ pub(super) fn load(context: &Context, args: &SavedArgs) -> Result {
     report_if_interrupted(&args.name, "was loaded");
     note_in_logs(&stopped.members, &saved);
     stopped.add_running(&saved.running);
+    // A node that was added after the save is no member in the saved state.
+    let is_admitted = |member: &Member| {
+        let key = member.dir.key().map(|key| key.public_key());
+        key.is_ok_and(|key| admitted.iter().flatten().any(|other| *other == key))
+    };
+    let late: Vec<Member> = stopped.ready.extract_if(.., |m| is_admitted(m)).collect();
     stopped.start(context, &testnet)?;
+    for member in testnet.members()?.iter().filter(|m| is_admitted(m)) {
+        super::add::admit(context, member, &clients())?;
+    }
+    wait_until_ready(&Vec::from_iter(late.iter().filter_map(running_client)))?;
     print(context, "back at", &saved);
     if has_outside_peers {
         context.out.note(

@@ -1,6 +1,6 @@
 //! Reads trees of any size within their [budget](super::memory).
 
-use super::node::{PartSource, Storage, Subtree};
+use super::node::{InnerNode, PartSource, Storage, Subtree};
 use super::place::{Place, bit, first_difference};
 use super::{EntryRef, Part, Tree};
 use std::sync::Arc;
@@ -19,6 +19,18 @@ impl Tree {
 
     pub fn contains(&self, place: &Place) -> bool {
         self.read(place, |entry| entry.is_some())
+    }
+
+    /// Begins to fetch the piece of a place from disk, if it is there.
+    pub fn read_ahead(&self, place: &Place) {
+        let mut next = self.top.as_ref();
+        while let Some(node) = next.take().and_then(Subtree::inner_node) {
+            match node {
+                InnerNode::Loaded(inner) => next = Some(inner.child(bit(&place.0, inner.bit))),
+                InnerNode::Deferred(deferred) => next = Some(deferred.subtree()),
+                InnerNode::Piece(piece) => piece.memory.0.read_ahead(piece.id),
+            }
+        }
     }
 
     /// The same tree. What is read through it stays in memory only as long as the result.

@@ -205,7 +205,10 @@ impl Host {
     fn publish(&mut self, message: &SignedConsensusMsg<Chain>) {
         match message {
             SignedConsensusMsg::Vote(vote) => self.publish_vote(vote),
-            SignedConsensusMsg::Proposal(p) if p.signature == guard::INVALID_SIGNATURE => {}
+            // Malachite has ended its wait for a proposal, and would never prevote.
+            SignedConsensusMsg::Proposal(p) if p.signature == guard::INVALID_SIGNATURE => {
+                self.schedule(Timeout::propose(p.message.round));
+            }
             SignedConsensusMsg::Proposal(p) => {
                 let proposal = from_core_proposal(p);
                 self.actions.extend(proposal.map(Action::PublishProposal));

@@ -123,6 +123,18 @@ impl Cache {
         subtree.unwrap_or_else(|| unreachable!("a piece is in the cache, or was written"))
     }
 
+    /// Has the system fetch a piece from disk. In the cache, the pieces of a long queue of
+    /// transactions would displace those of the next block.
+    pub fn read_ahead(&self, id: u64) {
+        let shard = self.shard(id);
+        let extent = shard.extents.get(&id).copied();
+        let extent = extent.filter(|_| !shard.cached.contains_key(&id));
+        drop(shard);
+        if let Some(extent) = extent {
+            self.scratch.read_ahead(extent);
+        }
+    }
+
     /// Like [`Self::peek`], for a caller that keeps the result as long as the piece.
     pub fn borrow(&self, id: u64) -> Subtree {
         self.borrowed.fetch_add(1, Relaxed);
