@@ -13,6 +13,7 @@ import { Samples } from './network/samples.js';
 import { failure, notFound, otherChain, wentBack } from './views/messages.js';
 import { now } from './views/now.js';
 import { heading } from './views/parts.js';
+import { needsToken } from './views/token.js';
 
 /** A view that shows the newest state is loaded again at most this often. */
 const RELOAD_MS = 1000;
@@ -103,6 +104,7 @@ export class Page {
   /** Shows the news of the network. @type {(summary: Summary) => void} */
   update(summary) {
     const hasGoneBack = this.#network !== null && this.#network.reset?.count !== summary.reset?.count;
+    const isUnlocked = this.#network?.locked && !summary.locked;
     const before = hasGoneBack ? null : this.#network;
     // Lists do not move while somebody points at them. After a tap, a phone would point at them for ever.
     const canPoint = matchMedia('(hover: hover)').matches;
@@ -115,6 +117,7 @@ export class Page {
     }
     this.#samples.observe(summary);
     this.#openChain();
+    if (isUnlocked) this.#reload();
     // A page that loads its content shows little of the news, and drawing a long list again and again would keep the browser busy.
     if (!this.#loaded.data || Date.now() > this.#drawnAt + REDRAW_MS) this.#draw();
     // While the chain stands still, more can be waiting.
@@ -189,6 +192,7 @@ export class Page {
   }
 
   #draw() {
+    if (this.#network?.locked) return render(this.#main, needsToken(this.#network.locked));
     // Until there is news, the page keeps what the node has written into it.
     if (!this.#network?.isKnown) return;
     this.#drawnAt = Date.now();

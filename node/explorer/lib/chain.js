@@ -4,12 +4,12 @@
 // The id of the chain is its hash. If the address of the page named this id (`/#chain=ID`), a lying node cannot deceive the checks. It can
 // still deceive the person, because the page itself comes from a node.
 
-import { Client } from '../../clients/javascript/src/client.js';
 import { hasCryptography } from '../../clients/javascript/src/hash.js';
 import { invalid } from '../../clients/javascript/src/error.js';
 import * as forms from '../../clients/javascript/src/identity.js';
 import { LightClient, trustBlock, trustGenesis } from '../../clients/javascript/src/light.js';
 import { open, parseJson, request } from '../../clients/javascript/src/http.js';
+import { PageClient, withToken } from '../network/page-client.js';
 import { Names } from './names.js';
 
 /**
@@ -50,9 +50,9 @@ export class Chain {
    * @type {(nodes: string[], named?: string) => Promise<Chain>}
    */
   static async open(nodes, named) {
-    const reader = new Client(nodes);
+    const reader = new PageClient(nodes);
     // The client needs the text, because numbers in it can be larger than those of JavaScript.
-    const text = await reader.ask(async (node) => (await open(node, '/v1/genesis', { signal: AbortSignal.timeout(ANSWER_MAX_MS) })).text());
+    const text = await reader.ask(async (node) => (await open(withToken(node), '/v1/genesis', { signal: AbortSignal.timeout(ANSWER_MAX_MS) })).text());
     const genesis = parseJson(text);
     if (!hasCryptography()) {
       const { chain_id } = await reader.get('/v1/status');
@@ -62,7 +62,7 @@ export class Chain {
     const id = start.header.chain;
     const trust = named ? (named === id ? 'verified' : 'other') : remembered().includes(id) ? 'verified' : 'trusting';
     if (named && trust === 'verified') remember(id);
-    const chain = new Chain(new Client(nodes, { trust: text }), trust, id, genesis, new LightClient(start));
+    const chain = new Chain(new PageClient(nodes, { trust: text }), trust, id, genesis, new LightClient(start));
     // The genesis has only the keys of the validators, and not their addresses.
     chain.names.add(start.validators.map((one) => ({ ...one, name: chain.names.ofKey(one.public_key) })));
     return chain;
@@ -79,7 +79,7 @@ export class Chain {
   /** The header of a height, verified where this is possible. @type {(height: number) => Promise<any>} */
   header(height) {
     return this.client.ask(async (node) => {
-      const { header, certificate } = await request(node, `/v1/light/${height}`);
+      const { header, certificate } = await request(withToken(node), `/v1/light/${height}`);
       const verified = (await this.#light?.verifyWithPast(header, certificate, this.#fetchBlock)) ?? header;
       if (verified.height !== height) throw invalid('it is for another height than requested');
       return verified;
@@ -92,7 +92,7 @@ export class Chain {
    */
   certificate({ height, hash, verified }) {
     return this.client.ask(async (node) => {
-      const block = await request(node, `/v1/light/${height}`);
+      const block = await request(withToken(node), `/v1/light/${height}`);
       if (verified) await trustBlock(hash, block);
       return block.certificate;
     });

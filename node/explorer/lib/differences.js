@@ -7,6 +7,7 @@ import { bytes, decode, hash as place, list, option, struct, u16, u32, u64 } fro
 import { account, record, space, stateKey } from '../../clients/javascript/src/formats.js';
 import { toText } from '../../clients/javascript/src/hex.js';
 import { request } from '../../clients/javascript/src/http.js';
+import { withToken } from '../network/page-client.js';
 
 /** @typedef {{ node: string, height: number }} State the URL of a node, and a height */
 /** @typedef {{ kind: string, name: any, before: any, after: any }} Difference `before` and `after` are null if there is no such entry */
@@ -48,7 +49,7 @@ export async function differences(a, b, max) {
 
 /** @type {(state: State, below: Prefix) => Promise<import('../../clients/javascript/src/codec.js').Value<typeof parts>>} */
 async function partsBelow({ node, height }, { bits, length }) {
-  return decode(parts, (await request(node, `/v1/states/${height}/parts?prefix=${bits}&bits=${length}`)).parts_hex);
+  return decode(parts, (await request(withToken(node), `/v1/states/${height}/parts?prefix=${bits}&bits=${length}`)).parts_hex);
 }
 
 /**
@@ -94,7 +95,7 @@ export async function entriesBelow({ node, height }, prefix) {
   /** @type {string | null} */
   let from = prefix.bits;
   while (from) {
-    const { entries, after } = decode(range, (await request(node, `/v1/states/${height}/entries?from=${from}&to=${to}`)).proof);
+    const { entries, after } = decode(range, (await request(withToken(node), `/v1/states/${height}/entries?from=${from}&to=${to}`)).proof);
     for (const entry of entries) all.set(entry.place, entry);
     // Without an entry, a false answer would never end this.
     from = after && entries.length > 0 && after.place > from && after.place <= to ? after.place : null;

@@ -1,6 +1,6 @@
 // Transactions as sentences: "alice sent 250 to bob", or "alice wants to send 250 to bob" while it waits for a block.
 
-import { actionOf, failureOf, roleOf } from '../../clients/javascript/src/meaning.js';
+import { actionOf, failureOf, isOnProgram, roleOf, signsFor } from '../../clients/javascript/src/meaning.js';
 import { h } from './element.js';
 import { atHeight, link } from './routes.js';
 import { count, counted, firstOf, listed, short, shortened, size } from './text.js';
@@ -44,6 +44,9 @@ export const foreign = (text) => h('bdi', null, text);
 /** An account. With `at`, the link leads to its state at this height. @type {(address: string, names: Names, at?: number) => Content} */
 export const account = (address, names, at) =>
   h('a', { href: atHeight(link('account', address), at), title: names.forms.formatAddress(address) }, foreign(names.of(address)));
+
+/** @type {(key: string, names: Names) => Content} */
+const publicKey = (key, names) => h('span', { title: names.forms.formatPublicKey(key) }, foreign(names.ofKey(key)));
 
 /** @type {(name: string, at?: number) => Content} */
 export const space = (name, at) => h('a', { href: atHeight(link('space', name), at) }, foreign(shortened(name, 40)));
@@ -103,6 +106,12 @@ const OPERATIONS = {
     account(collector, names),
   ],
   approve_protocol: ({ version }) => ['approves', 'approve', ` protocol ${version}`],
+  approve_network: (change) => ['approved', 'approve', change.private ? ': make the network private' : ': open the network'],
+  approve_member: ({ public_key, member }, names) => ['approved', 'approve', `: ${member ? 'add' : 'remove'} the member `, publicKey(public_key, names)],
+  replace_key: ({ public_key }, names) => ['replaced', 'replace', " the account's key by ", publicKey(public_key, names)],
+  sign_for: ({ account: own }, names) => ['signed', 'sign', ' for ', account(own, names)],
+  set_space_owner: ({ space: name, owner }, names) => ['gave', 'give', ' space ', space(name), ' to ', account(owner, names)],
+  set_program_owner: ({ program: name, owner }, names) => ['gave', 'give', ' program ', program(name), ' to ', account(owner, names)],
   receipts: () => ['listed', 'list', ' the receipts of this block'],
   report_waiting: ({ height, transactions }) => [
     'reported',
@@ -131,13 +140,15 @@ function wordsForProgram({ kind, program: name, method, amount }, { value: given
 /** @type {(operation: any, names: Names) => [string, string, ...Content[]]} */
 function wordsFor(operation, names) {
   const action = actionOf(operation);
-  if (action && 'program' in action) return wordsForProgram(action, operation);
+  if (isOnProgram(action)) return wordsForProgram(action, operation);
   const meant = action ?? operation;
   return OPERATIONS[meant.kind]?.(meant, names) ?? ['did', 'do', ' something that this page does not know'];
 }
 
 /** @type {(transaction: Transaction, names: Names) => Content} */
-export function sentence({ sender, operations, outcome, status }, names) {
+export function sentence({ sender, operations: all, outcome, status }, names) {
+  // The sentence begins with the account that the last operation names.
+  const operations = all.length > 1 && signsFor(all) ? all.slice(0, -1) : all;
   const who = roleOf({ operations }) === 'receipts' ? 'the proposer' : account(sender, names);
   const isWaiting = status === 'pending';
   if (outcome && outcome !== 'applied') {

@@ -8,7 +8,8 @@
  * - `refused`: something answers, but does not allow this page's origin (CORS)
  * - `local`: the address is one of the node's own host, and the browser is elsewhere
  * - `foreign`: the node has another chain
- * @typedef {'insecure' | 'policy' | 'refused' | 'local' | 'foreign'} Barrier
+ * - `locked`: the node wants a token, or another one
+ * @typedef {'insecure' | 'policy' | 'refused' | 'local' | 'foreign' | 'locked'} Barrier
  */
 
 /** The URL of the node that serves the page, with the path prefix of a proxy. */

@@ -2,11 +2,11 @@
 //
 // Under load there are more blocks and transactions than anybody can read. Then this is a sample.
 
-import { Client } from '../../clients/javascript/src/client.js';
 import { hasCryptography } from '../../clients/javascript/src/hash.js';
 import { LightClient, trustGenesis } from '../../clients/javascript/src/light.js';
 import { actionOf, isSent } from '../../clients/javascript/src/meaning.js';
 import { shortened } from '../lib/text.js';
+import { PageClient } from './page-client.js';
 
 /** Blocks before the newest one that are read at the start. Under load they are large. */
 const HISTORY = 200;
@@ -31,7 +31,7 @@ export class BlockReader {
   #repeater;
   #changed;
   /** It has connections of its own, so that one knows which node sends the events. */
-  #stream = new Client([]);
+  #stream = new PageClient([]);
   #connection = new AbortController();
   /** The next block. 0 if this is not known yet. */
   #from = 0;

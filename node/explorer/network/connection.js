@@ -1,9 +1,12 @@
 // Connects a page to the watcher that all tabs share. Where browsers have no shared workers, the page has a watcher of its own.
 
+import { allTokens, setTokens } from './tokens.js';
+
 // `index.html` also names this module, so that the worker starts while the browser still loads the rest of the page.
 const worker = startWorker();
 let hasFailed = false;
 worker?.addEventListener('error', () => (hasFailed = true));
+worker?.port.postMessage({ stored: allTokens() });
 
 function startWorker() {
   try {
@@ -11,6 +14,12 @@ function startWorker() {
   } catch {
     return null;
   }
+}
+
+/** Uses a token for the node at a URL, in all tabs. @type {(url: string, token: string) => void} */
+export function enterToken(url, token) {
+  setTokens([[url, token]]);
+  worker?.port.postMessage({ entered: [[url, token]] });
 }
 
 const isVisible = () => document.visibilityState === 'visible';
@@ -30,7 +39,7 @@ export function watch(show) {
 
 /** @type {(port: MessagePort, show: (summary: Summary) => void) => void} */
 function share(port, show) {
-  port.onmessage = ({ data }) => show(data);
+  port.onmessage = ({ data }) => (data.tokens ? setTokens(data.tokens) : show(data));
   const report = () => port.postMessage(isVisible());
   report();
   document.addEventListener('visibilitychange', report);

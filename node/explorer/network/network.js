@@ -13,7 +13,7 @@ import { Roots } from './roots.js';
  * what another node says, and `null` if none has said it.
  * @typedef {{ name: string, url: string, public_key: string | null, address: string | null, isConnected: boolean | null }} Listed
  * @typedef {Listed & { isNew: boolean, status: any, failed: number | null, behind: number,
- *   barrier: import('./access.js').Barrier | null }} Endpoint
+ *   barrier: import('./access.js').Barrier | null, refusal?: string }} Endpoint `refusal` is why a `locked` node refuses the page
  * @typedef {{ address: string, public_key: string, power: number }} Validator
  * @typedef {{ count: number, from: number, isNewChain: boolean }} Reset the last of `count` times
  *   that the chain went back from a height
@@ -155,10 +155,16 @@ export class Network {
     this.verified = null;
   }
 
-  /** @type {(url: string, now: number, barrier?: Endpoint['barrier']) => void} */
-  failed(url, now, barrier = null) {
+  /** @type {(url: string, now: number, barrier?: Endpoint['barrier'], refusal?: string) => void} */
+  failed(url, now, barrier = null, refusal = '') {
     const endpoint = this.find(url);
-    if (endpoint) Object.assign(endpoint, { failed: endpoint.failed ?? now, barrier });
+    if (endpoint) Object.assign(endpoint, { failed: endpoint.failed ?? now, barrier, refusal });
+  }
+
+  /** The node whose token the page needs, because no other one answers. */
+  get locked() {
+    const found = this.answering.length === 0 && this.endpoints.find(({ barrier }) => barrier === 'locked');
+    return found ? { url: found.url, refusal: found.refusal ?? '' } : null;
   }
 
   /** A block became final. @type {(block: import('../../clients/javascript/src/events.js').BlockEvent, now: number) => void} */
@@ -209,6 +215,7 @@ export class Network {
       now,
       // Otherwise the page would say less than the node has written into it.
       isKnown: (this.blocks.last && this.validators.length > 0 && this.roots.hasHistory) || now > this.#start + START_MAX_MS || this.reset !== null,
+      locked: this.locked,
       chain: this.chain,
       height: this.height,
       nodes,

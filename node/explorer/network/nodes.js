@@ -23,7 +23,7 @@ import { short } from '../lib/text.js';
  * @typedef {{ number: number, name: string, address: string | null, public_key: string | null, url: string | null, power: number,
  *   isValidator: boolean, isVoting: boolean | null, absence: any, standsStill: boolean, condition: Condition, since: number | null,
  *   isSeen: boolean, barrier: Endpoint['barrier'], height: number, behind: number, waiting: number, peers: number, sync: any,
- *   fetched: any, problems: string[], version: string | null, round: number | null }} NetworkNode
+ *   fetched: any, problems: string[], version: string | null, round: number | null, signer: string | null, refusal: string }} NetworkNode
  */
 /**
  * The `fault_tolerance` that the node at `url` serves.
@@ -88,6 +88,8 @@ export function describeNodes(network, absent, blocksPerSecond, now) {
       problems: answers ? status.problems : [],
       version: status?.version ?? null,
       round: status?.round ?? null,
+      signer: status?.signer?.state ?? null,
+      refusal: endpoint?.refusal ?? '',
     };
   });
 }
@@ -126,6 +128,7 @@ function troubleOf(endpoint, isVoting, blocksPerSecond, now) {
   const { isNew, status, failed, barrier, isConnected } = endpoint;
   if (failed !== null) {
     // That a node has never answered may be due to a firewall, unless its peer has lost it, too.
+    if (barrier === 'locked') return undefined;
     if (!status && (barrier || isConnected !== false)) return undefined;
     if (!status && isNew && now < failed + NEW_MS) return 'starting';
     return isVoting === false && !isConnected ? 'down' : 'lost';

@@ -8,8 +8,13 @@ export class Repeater {
 
   /** Whether a page is visible. Once one is again, all pauses end. @param {boolean} isWatched */
   set isWatched(isWatched) {
-    if (isWatched && !this.#isWatched) this.#events.dispatchEvent(new Event('watched'));
+    if (isWatched && !this.#isWatched) this.wake();
     this.#isWatched = isWatched;
+  }
+
+  /** Ends all pauses. */
+  wake() {
+    this.#events.dispatchEvent(new Event('watched'));
   }
 
   /**

@@ -1,6 +1,7 @@
 // Asks the nodes for their state roots at snapshot heights, so that the pages can compare them.
 
 import { unless } from '../lib/errors.js';
+import { withToken } from './page-client.js';
 
 const ANSWER_MAX_MS = 3000;
 
@@ -38,7 +39,13 @@ export async function readSnapshots(client, earliest) {
 /** @type {(url: string, latest: number, roots: import('./roots.js').Roots) => Promise<void>} */
 async function readRootsOf(url, latest, roots) {
   for (let height = roots.unasked(url, latest); height; height = roots.unasked(url, latest)) {
-    const response = await fetch(`${url}/v1/roots/${height}`, { signal: AbortSignal.timeout(ANSWER_MAX_MS) });
+    // A redirect would take the token along.
+    const headers = withToken(url).headers();
+    /** @type {RequestInit} */
+    const options = { headers, redirect: 'error', signal: AbortSignal.timeout(ANSWER_MAX_MS) };
+    const response = await fetch(`${url}/v1/roots/${height}`, options);
+    // With a token, it will tell.
+    if (response.status === 401) return;
     // A node that started from a snapshot has no older roots.
     roots.add(url, height, response.ok ? (await response.json()).root : null);
   }

@@ -3,13 +3,14 @@
 // It must cost the nodes little, whatever the load. It asks for the status of each node some times a second, follows the blocks of one of
 // them, and opens a few blocks in a second at most.
 
-import { Client } from '../../clients/javascript/src/client.js';
 import { open, parseJson, request } from '../../clients/javascript/src/http.js';
 import { findBarrier, HOME, isLoopback } from './access.js';
 import { BlockReader } from './block-reader.js';
 import { Network } from './network.js';
+import { PageClient, withToken } from './page-client.js';
 import { Repeater } from './repeater.js';
 import { readRoots } from './root-reader.js';
+import { onTokens, tokenOf } from './tokens.js';
 
 const STATUS_MS = 400;
 /** A node that takes longer does not answer. */
@@ -27,7 +28,7 @@ const PUBLISH_MAX_MS = 1000;
 
 export class Watcher {
   #network = new Network();
-  #client = new Client([]);
+  #client = new PageClient([]);
   #repeater = new Repeater();
   #blocks;
   #publish;
@@ -44,6 +45,7 @@ export class Watcher {
     this.#repeater.repeat(ROOTS_MS, () => readRoots(this.#network, this.#client));
     this.#repeater.repeat(PUBLISH_MAX_MS, async () => this.#changed());
     this.#blocks.follow();
+    onTokens(() => this.#repeater.wake());
   }
 
   /** Whether a page is visible. Otherwise the nodes are asked rarely. @param {boolean} isWatched */
@@ -72,7 +74,7 @@ export class Watcher {
     const [source] = this.#network.urls;
     // Another host has its own names and addresses for the nodes. Those of a testnet have one list.
     if (source === HOME || isLoopback(source)) {
-      const { nodes } = await request(source, '/v1/network');
+      const { nodes } = await request(withToken(source), '/v1/network');
       const listed = nodes.map(({ name, http, public_key = null, address = null, connected = null }) => {
         return { name: `${name}`, url: http, public_key, address, isConnected: connected };
       });
@@ -98,14 +100,18 @@ export class Watcher {
 
   /** Returns false once the node is removed, or known by another URL. @type {(url: string) => Promise<boolean>} */
   async #readStatus(url) {
-    const [before, chain] = [this.#network.urls.join(), this.#network.chain?.id];
+    const [before, chain, token] = [this.#network.urls.join(), this.#network.chain?.id, tokenOf(url)];
     try {
-      const response = await open(url, '/v1/status', { signal: AbortSignal.timeout(ANSWER_MAX_MS) });
+      const response = await open(withToken(url), '/v1/status', { signal: AbortSignal.timeout(ANSWER_MAX_MS) });
       this.#network.answered(url, parseJson(await response.text()), Date.now());
     } catch (/** @type {any} */ error) {
+      if (token !== tokenOf(url)) return this.#readStatus(url);
+      // A page of another origin may not use an admin token.
+      const isLocked = (error.code === 'unauthorized' && !error.details.proxy) || (error.code === 'forbidden' && token);
       // An error with a status of HTTP has reached the page, so nothing is in the way.
       const isBarred = error.code === 'unreachable' && !this.#network.find(url)?.status;
-      this.#network.failed(url, Date.now(), isBarred ? await findBarrier(url) : null);
+      if (isLocked) this.#network.failed(url, Date.now(), 'locked', token && error.message);
+      else this.#network.failed(url, Date.now(), isBarred ? await findBarrier(url) : null);
     }
     if (chain && chain !== this.#network.chain?.id) this.#blocks.startAgain();
     if (!chain) this.#changed();

@@ -1,5 +1,6 @@
 // Serves all tabs of a browser with one watcher. So they share one event stream: browsers allow six connections to a node.
 
+import { allTokens, onTokens, setTokens, tokenOf } from './tokens.js';
 import { Watcher } from './watcher.js';
 
 /** @type {Set<MessagePort>} */
@@ -9,12 +10,21 @@ const watcher = new Watcher((summary) => {
   for (const port of visibleTabs) port.postMessage(summary);
 });
 
-/** A tab says whether it is visible. One that is closed says that it is not. */
+onTokens(() => {
+  for (const port of visibleTabs) port.postMessage({ tokens: allTokens() });
+});
+
+/** A tab says which tokens it has, and whether it is visible. One that is closed says that it is not. */
 /** @type {any} */ (globalThis).onconnect = ({ ports: [port] }) => {
-  port.onmessage = ({ data: isVisible }) => {
+  port.onmessage = ({ data }) => {
+    // What a tab has stored may be older than what another one has entered.
+    if (typeof data === 'object') return setTokens(data.entered ?? data.stored.filter(([url]) => !tokenOf(url)));
+    const isVisible = data;
     if (isVisible) visibleTabs.add(port);
     else visibleTabs.delete(port);
     watcher.isWatched = visibleTabs.size > 0;
-    if (isVisible) port.postMessage(watcher.summary);
+    if (!isVisible) return;
+    port.postMessage({ tokens: allTokens() });
+    port.postMessage(watcher.summary);
   };
 };

@@ -19,6 +19,20 @@ names.add([
 /** @type {(operations: any[], outcome?: string) => string} */
 const say = (operations, outcome = 'applied') => textOf(sentence({ sender: ALICE, operations, outcome }, names));
 
+test('members, keys and owners are sentences', () => {
+  const put = (key, value = '') => ({ kind: 'put', space: '', key, value });
+  const pay = { kind: 'transfer', to: BOB, amount: 5n };
+  assert.equal(say([put('network', '"private"')]), 'alice approved: make the network private');
+  assert.equal(say([put('network', '"open"')]), 'alice approved: open the network');
+  assert.match(say([put('network', `{"add_member":"${NODE}"}`)]), /^alice approved: add the member cccc/);
+  assert.match(say([put('network', `{"remove_member":"${NODE}"}`)]), /^alice approved: remove the member cccc/);
+  assert.match(say([put(`key/${NODE}`)]), /^alice replaced the account's key by cccc/);
+  assert.equal(say([put(`space-owner/${BOB}/notes`)]), 'alice gave space notes to bob');
+  assert.equal(say([put(`program-owner/${BOB}/counter`)], 'not_the_owner'), 'alice could not give program counter to bob: only the owner may do this');
+  assert.equal(say([pay, put(`for/${ALICE}`)]), 'alice sent 5 to bob');
+  assert.equal(say([put(`for/${ALICE}`)]), 'alice signed for alice');
+});
+
 test('transactions are sentences', () => {
   const pay = { kind: 'transfer', to: BOB, amount: 9000n };
   const put = { kind: 'put', space: 'notes', key: 'hello', key_hex: '68656c6c6f', value: 'world', value_hex: '' };

@@ -1,4 +1,4 @@
-// The nodes in detail: how they are, which of them this page cannot ask, and their outages.
+// The nodes in detail: how they are, which of them this page cannot ask, their outages, and who may connect.
 
 import { colorOf } from '../drawings/drawing.js';
 import { activity, isFailing } from '../drawings/network-graph.js';
@@ -8,16 +8,21 @@ import { foreign } from '../lib/sentences.js';
 import { asSentence, count, counted } from '../lib/text.js';
 import { HOME } from '../network/access.js';
 import { agreement } from './agreement.js';
+import { members } from './members.js';
 import { outages } from './outages.js';
 import { card, columns, command, heading } from './parts.js';
+import { tokenForm } from './token.js';
 
 /** @type {View} */
 export const nodes = {
   isLive: () => true,
 
-  load: ({ network }) => outages.load(network),
+  async load({ network }) {
+    const [past, connected] = await Promise.all([outages.load(network), members.load(network)]);
+    return { ...past, connected };
+  },
 
-  show(context, past) {
+  show(context, { connected, ...past }) {
     const { network } = context;
     const { nodes: all, validatorsNeeded } = network;
     const validators = all.filter(({ isValidator }) => isValidator);
@@ -30,6 +35,7 @@ export const nodes = {
       card('list', 'Nodes', null, table(network)),
       unseen(all),
       outages.show(context, past),
+      connected && members.show(context, connected),
       agreement(network),
     ];
   },
@@ -49,13 +55,14 @@ function describeTolerance({ tolerance, nodes }) {
  * Why the page cannot ask a node, and what helps.
  * @type {(node: NetworkNode) => Content}
  */
-function barrierOf({ name, url, barrier }) {
+function barrierOf({ name, url, barrier, refusal }) {
   if (!url) return ["has no known address. To watch it, run this in the folder of the page's node: ", command(`tintype remote add ${name} URL`)];
   const why = {
     insecure: 'uses HTTP, which browsers forbid to a page over HTTPS. Add it with an https:// address.',
     policy: 'was added after this page was loaded. Close all tabs of the page, and open it again.',
     local: "is known by an address on the host of the page's node. Add it with one that this browser can reach.",
     foreign: 'has another chain.',
+    locked: `needs a token. ${asSentence(refusal)}`,
     refused: [
       `answers, but does not allow this page. If the node runs, add ${new URL(HOME).origin} to allow_origins in its tintype.toml, or run in its folder: `,
       command(`tintype remote add NAME ${HOME}`),
@@ -69,7 +76,7 @@ function barrierOf({ name, url, barrier }) {
 function unseen(nodes) {
   const lines = nodes
     .filter(({ url, since, isSeen, barrier }) => url === null || barrier || (since !== null && !isSeen))
-    .map((node) => h('p', null, foreign(node.name), ' ', barrierOf(node)));
+    .map((node) => [h('p', null, foreign(node.name), ' ', barrierOf(node)), node.barrier === 'locked' && tokenForm(`${node.url}`)]);
   return lines.length > 0 && card('text', 'Nodes that this page cannot ask', 'they may run and vote all the same', lines);
 }
 
@@ -90,14 +97,17 @@ function table(network) {
   const repeats = (/** @type {string} */ problem) =>
     network.nodes.some(({ name, absence }) => absence && problem.startsWith(`validator ${name} is absent`));
   const rows = network.nodes.map((node) => {
-    const { name, address, isValidator, power, height, waiting, peers, version } = node;
+    const { name, address, isValidator, power, height, waiting, peers, version, signer } = node;
     const problems = node.problems.filter((problem) => !repeats(problem));
     const isKnown = height > 0;
     return {
       key: name,
       cells: [
         [h('span', { class: `dot ${colorOf(node.number)}` }), address ? h('a', { href: link('account', address) }, foreign(name)) : foreign(name)],
-        h('span', { class: isFailing(node) ? 'bad' : null }, activity(node, network)),
+        [
+          h('span', { class: isFailing(node) ? 'bad' : null }, activity(node, network)),
+          signer && h('span', { class: ['active', 'spare'].includes(signer) ? 'soft' : 'bad' }, ` · signer: ${signer}`),
+        ],
         isValidator && votes(node),
         isValidator ? count(power) : 'none',
         isKnown && count(height),

@@ -5,6 +5,7 @@ import { h } from '../lib/element.js';
 import { link } from '../lib/routes.js';
 import { foreign } from '../lib/sentences.js';
 import { count, duration } from '../lib/text.js';
+import { withToken } from '../network/page-client.js';
 import { card, columns, empty, time } from './parts.js';
 
 /** More outages are shown on demand. */
@@ -20,7 +21,7 @@ export const outages = {
    */
   async load({ tolerance, urls }) {
     const url = tolerance?.url ?? urls[0];
-    return { ...(await request(url, '/v1/outages').catch((error) => ({ error }))), url };
+    return { ...(await request(withToken(url), '/v1/outages').catch((error) => ({ error }))), url };
   },
 
   /** @type {(context: Context, past: Outages) => Content} */

@@ -3,6 +3,8 @@
 import { TintypeError } from './error.js';
 import { request } from './http.js';
 
+/** @typedef {import('./endpoint.js').Endpoint} Endpoint */
+
 /** A node may be paused, and then does not refuse the connection. */
 const PROBE_MS = 1500;
 /**
@@ -11,9 +13,9 @@ const PROBE_MS = 1500;
  */
 export const CURRENT_MS = 5000;
 /** The errors that say nothing about the chain. The last one tells the caller least. */
-const OF_ONE_NODE = ['behind', 'not_followed', 'unreachable'];
+const OF_ONE_NODE = ['behind', 'not_followed', 'forbidden', 'unauthorized', 'unreachable'];
 
-/** @type {(node: string) => Promise<{ node: string, isWhole: boolean, height: number, isCurrent: boolean }>} */
+/** @type {(node: Endpoint) => Promise<{ node: Endpoint, isWhole: boolean, height: number, isCurrent: boolean }>} */
 async function standing(node) {
   const status = await request(node, '/v1/status', undefined, AbortSignal.timeout(PROBE_MS)).catch(() => null);
   if (!Number.isInteger(status?.height)) return { node, isWhole: false, height: -1, isCurrent: false };
@@ -23,7 +25,7 @@ async function standing(node) {
 
 /**
  * The first node if it follows the whole chain and gets new blocks, or else the one with the newest block.
- * @type {(nodes: string[]) => Promise<string>}
+ * @type {(nodes: Endpoint[]) => Promise<Endpoint>}
  */
 export async function newestNode([first, ...others]) {
   const own = await standing(first);

@@ -2,6 +2,7 @@
 
 import { checkedBlock } from './block.js';
 import { mostTelling } from './choice.js';
+import { Endpoint, endpointsOf } from './endpoint.js';
 import { readEntry, readPage, source } from './entries.js';
 import { invalid, TintypeError } from './error.js';
 import { follow } from './events.js';
@@ -11,7 +12,7 @@ import { toHex } from './hex.js';
 import { joinPages } from './history.js';
 import { escape, genesisIn, query, request } from './http.js';
 import { readIdentity } from './identity.js';
-import { asRequest, checkOptions, isMapped, nodeUrl, unicode } from './input.js';
+import { asRequest, checkOptions, hasAll, isMapped, unicode } from './input.js';
 import { rangeQuery, readRange } from './key-range.js';
 import { headerHash, LightClient, trustBlock, trustGenesis } from './light.js';
 import { usesPrograms, withFacts } from './meaning.js';
@@ -22,6 +23,7 @@ import { checkKey, Sender } from './sender.js';
 import { momentText, readStatement } from './statement.js';
 import { asExecuted, concerns, isInBlock, readContent } from './transaction.js';
 
+/** @typedef {import('./endpoint.js').Target} Target */
 /** @typedef {{ height: number, state_root: string, verified: boolean }} Source the state that an answer comes from */
 /** @typedef {{ address: string, name: string | null, balance: bigint, nonce: number, entries: number, deposit: number }} Account */
 /** @typedef {{ space: string, owner: string, writers: string[], changes: number, deposit: number, records: number }} Space */
@@ -59,7 +61,7 @@ import { asExecuted, concerns, isInBlock, readContent } from './transaction.js';
 /** Blocks that stay in memory, because somebody may ask for more of their transactions. */
 const BLOCKS_MAX = 4;
 /** The paths that answer from the newest state, unless they name a height. */
-const STATE_PATH = /^\/v1\/(accounts|spaces|validators|parameters)\b(?!.*[?&]height=)/;
+const STATE_PATH = /^\/v1\/(accounts|spaces|validators|parameters|members)\b(?!.*[?&]height=)/;
 
 /** Reads one chain. If a node does not answer, lacks the data, or answers wrongly, the next one is asked. */
 export class Client {
@@ -71,21 +73,33 @@ export class Client {
   /** The last blocks that were read for their transactions. @type {Map<string, Promise<Block>>} */
   #blocks = new Map();
   #minHeight;
+  #endpoints;
   #freshness = new Freshness(this, (node, head, written) => this.#hasGoneBack(node, head, written));
 
   /**
    * @param {string | URL | (string | URL)[]} [nodes] URLs of nodes. By default the one that the
-   *   page comes from
-   * @param {Fresh & { trust?: string }} [options] `trust` is the text of the genesis file, or a
-   *   block as `HEIGHT:HASH`. Answers are verified from
-   *   there on. Without it, nothing is verified
+   *   page comes from. A `USER:PASSWORD@` in one is for its proxy
+   * @param {Fresh & { trust?: string, token?: import('./endpoint.js').Tokens | null }} [options] `trust` is the text of the genesis
+   *   file, or a block as `HEIGHT:HASH`. Answers are verified from there on. Without it, nothing is verified. `token` is
+   *   that of the only node, or an object with one for each URL
    */
   constructor(nodes = '', options = {}) {
-    checkOptions(options, ['trust', 'minHeight']);
-    const { trust, minHeight } = options;
-    this.nodes = asRequest(() => [nodes].flat().map(nodeUrl));
+    checkOptions(options, hasAll(options, ['trust']) ? ['trust', 'minHeight'] : ['trust', 'token', 'minHeight']);
+    const { trust, token, minHeight } = options;
+    this.#endpoints = asRequest(() => endpointsOf([nodes].flat(), token));
+    this.nodes = this.#endpoints.map(({ url }) => url);
     this.#trust = trust == null ? undefined : asRequest(() => unicode('trust', trust).trim());
     this.#minHeight = Number(minHeight ?? 0);
+  }
+
+  /** One of `nodes` with its token and password. A URL that was added later has none. @type {(url: string) => Endpoint} */
+  endpoint(url) {
+    return this.#endpoints.find((one) => one.url === url) ?? new Endpoint(url);
+  }
+
+  /** @type {(node: Target) => Endpoint[]} */
+  #others(node) {
+    return this.nodes.filter((url) => url !== `${node}`).map((url) => this.endpoint(url));
   }
 
   /**
@@ -113,7 +127,7 @@ export class Client {
 
   /**
    * Like `ask`, but takes no answer from before `minHeight` or this client's last write.
-   * @type {<T>(options: AtHeight, attempt: (node: string) => Promise<T>, heightOf?: (answer: any)
+   * @type {<T>(options: AtHeight, attempt: (node: Target) => Promise<T>, heightOf?: (answer: any)
    *   => number | null) => Promise<T>}
    */
   #askFresh({ height, minHeight }, attempt, heightOf = (/** @type {any} */ answer) => answer.to_height ?? answer.height) {
@@ -122,17 +136,14 @@ export class Client {
     return this.#freshness.ask(height == null ? { minHeight: least, heightOf } : { minHeight: least, heightOf: () => Infinity, isPast: true }, attempt);
   }
 
-  /**
-   * Later reads answer from this block or a newer one. Senders call this.
-   * @type {(block: import('./position.js').Position) => void}
-   */
+  /** Later reads answer from this block or a newer one. Senders call this. @type {(block: import('./position.js').Position) => void} */
   noteWrite(block) {
     this.#freshness.wrote(block);
   }
 
   /**
    * Checks a node's claim that the chain went back, as far as this client verifies anything.
-   * @type {(node: string, head: import('./position.js').Position, written:
+   * @type {(node: Target, head: import('./position.js').Position, written:
    *   import('./position.js').Position) => Promise<boolean>}
    */
   async #hasGoneBack(node, { height }, written) {
@@ -145,8 +156,17 @@ export class Client {
 
   /** Requests a path of the API. Nothing is verified. @type {(path: string) => Promise<any>} */
   get(path) {
-    const attempt = (/** @type {string} */ node) => request(node, path);
-    return STATE_PATH.test(path) ? this.#askFresh({}, attempt) : this.ask(attempt);
+    const attempt = (/** @type {Target} */ node) => request(node, path);
+    return STATE_PATH.test(path) ? this.#askFresh({}, attempt) : this.ask((url) => attempt(this.endpoint(url)));
+  }
+
+  /**
+   * Whether the network is private, and the public keys of its members' nodes. This is the word of a node.
+   * @type {(options?: Fresh) => Promise<{ height: number, private: boolean, members: string[], verified: boolean }>}
+   */
+  async members(options = {}) {
+    checkOptions(options, ['minHeight']);
+    return { ...(await this.#askFresh({ minHeight: options.minHeight }, (node) => request(node, '/v1/members'))), verified: false };
   }
 
   /**
@@ -290,7 +310,8 @@ export class Client {
       throw new TintypeError('not_found', `the transaction has no receipt: ${height ? 'it uses no program' : 'it is in no block'}`);
     }
     const { transactions } = await this.#blockAt(height, block_hash);
-    return this.ask(async (node) => {
+    return this.ask(async (url) => {
+      const node = this.endpoint(url);
       const { receipt } = await request(node, `/v1/transactions/${full}`);
       const page = await readContent(await request(node, `/v1/transactions/${escape(receipt.page)}`));
       return { ...receiptIn(page, transactions, full), height, verified };
@@ -308,7 +329,7 @@ export class Client {
     checkOptions(options, ['details', 'minHeight']);
     const { details, minHeight } = options;
     name = digitsOf('a block', `${name}`, /^(latest|\d{1,20}|[0-9a-f]{8,64})$/);
-    const read = async (/** @type {string} */ node) => {
+    const read = async (/** @type {Target} */ node) => {
       const answer = await request(node, `/v1/blocks/${name}${query({ details })}`);
       const header = await this.#verifyHeader(node, answer, { past: name !== 'latest' });
       return checkedBlock(answer, header, name, details);
@@ -321,7 +342,7 @@ export class Client {
     if (isMapped(arguments)) options = {};
     checkOptions(options, ['minHeight']);
     id = digitsOf('the id of a transaction', id, /^[0-9a-f]{8,64}$/);
-    const read = async (/** @type {string} */ node) => {
+    const read = async (/** @type {Target} */ node) => {
       const { receipt: _, outcome: _outcome, ...answer } = await readContent(await request(node, `/v1/transactions/${id}`));
       if (!answer.height || !this.#canVerify()) return { ...answer, verified: false };
       const block = await this.#blockAt(answer.height, answer.block_hash);
@@ -388,7 +409,7 @@ export class Client {
     return this.#askFresh({ minHeight }, async (node) => {
       // The index of a history can lag behind the node's blocks.
       const head = before ? 0 : (await headOf(node)).height;
-      return joinPages(await readFrom(node, before), { before, limit, head }, this.nodes.filter((other) => other !== node), readFrom);
+      return joinPages(await readFrom(node, before), { before, limit, head }, this.#others(node), readFrom);
     });
   }
 
@@ -411,29 +432,27 @@ export class Client {
     const address = asRequest(() => readIdentity('tt', account, 'the account'));
     const start = this.#canVerify() ? (await this.#startLight()).start.header.height : 0;
     const genesis = this.#canVerify() && start === 0 ? genesisIn(`${this.#trust}`) : undefined;
-    const read = async (/** @type {string} */ node) => {
+    const read = async (/** @type {Target} */ node) => {
       // A period that ends at a time does not show whether the node is behind.
       const { height } = await headOf(node);
-      const others = this.nodes.filter((other) => other !== node).map((other) => this.#checked(other));
+      const others = this.#others(node).map((other) => this.#checked(other));
       const least = Math.max(Number(minHeight ?? 0), this.#minHeight, this.#freshness.written?.height ?? 0);
       return { height, statement: await readStatement(this.#checked(node), others, { address, ...period, genesis, start }, least) };
     };
     return (await this.#askFresh({ minHeight }, read)).statement;
   }
 
-  /**
-   * Follows the events of the chain.
-   * @param {import('./events.js').EventOptions} [options]
-   */
+  /** Follows the events of the chain. @param {import('./events.js').EventOptions} [options] */
   events(options = {}) {
     return follow(this, options);
   }
 
-  /** The sender of an account, always the same one. @type {(key: import('./keys.js').Key) => Sender} */
+  /** The sender of a key and its account, always the same one. @type {(key: import('./keys.js').Key) => Sender} */
   sender(key) {
     checkKey(key);
-    const sender = this.#senders.get(key.address) ?? new Sender(this, key);
-    this.#senders.set(key.address, sender);
+    const name = `${key.address} ${key.publicKey}`;
+    const sender = this.#senders.get(name) ?? new Sender(this, key);
+    this.#senders.set(name, sender);
     return sender;
   }
 
@@ -451,7 +470,7 @@ export class Client {
     const start = async (trust = '') => {
       const [, height, hash] = /^(\d+):(?:0x)?([0-9a-f]{64})$/.exec(trust.toLowerCase()) ?? [];
       if (!hash) return trustGenesis(genesisIn(trust));
-      return this.ask(async (node) => trustBlock(hash, await request(node, `/v1/light/${height}`)));
+      return this.ask(async (node) => trustBlock(hash, await request(this.endpoint(node), `/v1/light/${height}`)));
     };
     this.#light ??= start(this.#trust).then((trusted) => new LightClient(trusted));
     // A node that does not answer now may answer later.
@@ -461,7 +480,7 @@ export class Client {
 
   /**
    * The verified header of an answer, or null if there is nothing to verify it with.
-   * @type {(node: string, answer: any, wanted: { height?: number, past?: boolean }) => Promise<import('./light.js').Header | null>}
+   * @type {(node: Target, answer: any, wanted: { height?: number, past?: boolean }) => Promise<import('./light.js').Header | null>}
    */
   async #verifyHeader(node, { header, certificate }, { height, past }) {
     if (!this.#canVerify()) return null;
@@ -472,7 +491,7 @@ export class Client {
     return verified;
   }
 
-  /** @type {(node: string) => import('./entries.js').CheckedNode} */
+  /** @type {(node: Target) => import('./entries.js').CheckedNode} */
   #checked(node) {
     return { node, verifyHeader: (answer, height) => this.#verifyHeader(node, answer, { height }) };
   }

@@ -5,11 +5,12 @@ import { query, request } from './http.js';
 import { entryByPlace, recordsByPlace } from './places.js';
 import { provenEntry, provenPage } from './state.js';
 
+/** @typedef {import('./endpoint.js').Target} Target */
 /** @typedef {import('./client.js').Source} Source */
 /** @typedef {import('./light.js').Header} Header */
 /**
  * A node, and the check of its answers. `verifyHeader` returns null if there is nothing to verify with.
- * @typedef {{ node: string, verifyHeader: (answer: any, height?: number) => Promise<Header | null> }} CheckedNode
+ * @typedef {{ node: Target, verifyHeader: (answer: any, height?: number) => Promise<Header | null> }} CheckedNode
  */
 
 /**

@@ -1,5 +1,6 @@
 // Follows the events of the chain. When a node fails, the next one continues after the last block that arrived.
 
+import { isDenied } from './endpoint.js';
 import { escape, open, parseJson, query } from './http.js';
 import { readIdentity } from './identity.js';
 import { asRequest, checkOptions, malformed, spaceName } from './input.js';
@@ -7,6 +8,7 @@ import { headAfter, headOf, positionAt } from './position.js';
 import { withExactJson } from './programs.js';
 import { readContent } from './transaction.js';
 
+/** @typedef {import('./endpoint.js').Target} Target */
 /**
  * @typedef {object} EventOptions
  * @property {number} [from] the height of the first block. By default the one after the newest block
@@ -38,12 +40,12 @@ const ANSWER_MAX_MS = 5_000;
 /** Nodes send at least a comment every 15 seconds. */
 const SILENCE_MAX_MS = 20_000;
 const RETRY_MS = 500;
-/** Attempts until nodes that do not answer no longer count, if all others have deleted the blocks. */
-const PRUNED_MAX = 60;
+/** Attempts until nodes that do not answer no longer count, if all others have deleted the blocks or refuse the caller. */
+const REFUSALS_MAX = 60;
 
 /**
  * Each block comes once, in order, and none is left out. The stream ends with `signal`, or with an error if no node has the blocks any
- * more, or if the chain went back.
+ * more or accepts its token, or if the chain went back.
  * @param {import('./client.js').Client} client
  * @param {EventOptions} [options]
  * @returns {AsyncGenerator<BlockEvent | NodeEvent, void>}
@@ -57,9 +59,9 @@ export async function* follow(client, options = {}) {
    * @type {Position | undefined}
    */
   let seen = after;
-  if (from == null) seen ??= await client.ask((node) => headOf(node));
+  if (from == null) seen ??= await client.ask((node) => headOf(client.endpoint(node)));
   let next = Number(from ?? (seen?.height ?? 0) + 1);
-  let pruned = 0;
+  let refusals = 0;
   let hasOnlyHeight = from != null && after?.height !== next - 1;
   while (!signal?.aborted) {
     const before = next;
@@ -67,7 +69,7 @@ export async function* follow(client, options = {}) {
     try {
       const path = `/v1/events?from=${next}${filter}`;
       const { node, head, events } = await client.ask((node) =>
-        resume(node, path, seen, signal).catch((error) => {
+        resume(client.endpoint(node), path, seen, signal).catch((error) => {
           if (error.code === 'chain_went_back') wentBack = error;
           throw error;
         }),
@@ -76,7 +78,7 @@ export async function* follow(client, options = {}) {
       wentBack = undefined;
       seen = head;
       for await (const event of events) {
-        pruned = 0;
+        refusals = 0;
         if (event.alarm === 'blocks_undone') {
           if (!hasOnlyHeight) continue;
           // Most programs pass over the events that are no blocks.
@@ -104,7 +106,8 @@ export async function* follow(client, options = {}) {
       if (wentBack) throw wentBack;
       if (error.code === 'bad_request') throw error;
       // A node with another error may still have the blocks.
-      if (error.code === 'pruned' && (new Set(error.details.codes).size === 1 || ++pruned >= PRUNED_MAX)) throw error;
+      const isLasting = (/** @type {string} */ code) => code === 'pruned' || isDenied(code);
+      if (isLasting(error.code) && (error.details.codes?.every(isLasting) || ++refusals >= REFUSALS_MAX)) throw error;
     }
     if (next === before && !signal?.aborted) await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
   }
@@ -137,7 +140,7 @@ function inTime(signal, step) {
 
 /**
  * Opens the stream of a node whose chain has the block `seen`.
- * @param {string} node
+ * @param {Target} node
  * @param {string} path
  * @param {Position | undefined} seen
  * @param {AbortSignal} [signal]
@@ -147,7 +150,7 @@ async function resume(node, path, seen, signal) {
   return { node, head, events: await connect(node, path, signal) };
 }
 
-/** Opens the stream of a node. @type {(node: string, path: string, signal?: AbortSignal) => Promise<AsyncGenerator<any, void>>} */
+/** Opens the stream of a node. @type {(node: Target, path: string, signal?: AbortSignal) => Promise<AsyncGenerator<any, void>>} */
 async function connect(node, path, signal) {
   const connection = new AbortController();
   /** Waits for the node, but not for ever. @type {<T>(step: Promise<T>, limit_ms: number) => Promise<T>} */

@@ -5,6 +5,7 @@
 import { CURRENT_MS, newestNode } from './choice.js';
 import { behind, contradicts, headOf } from './position.js';
 
+/** @typedef {import('./endpoint.js').Target} Target */
 /** @typedef {import('./position.js').Position} Position */
 /**
  * `heightOf` is the height of an answer's state: `Infinity` if it holds at any later one, and null
@@ -28,8 +29,8 @@ export class Freshness {
   #choosing;
 
   /**
-   * @param {Pick<import('./client.js').Client, 'ask' | 'nodes'>} client
-   * @param {(node: string, head: Position, written: Position) => Promise<boolean>} confirm whether
+   * @param {Pick<import('./client.js').Client, 'ask' | 'nodes' | 'endpoint'>} client
+   * @param {(node: Target, head: Position, written: Position) => Promise<boolean>} confirm whether
    *   to believe that the chain went back
    */
   constructor(client, confirm) {
@@ -44,7 +45,7 @@ export class Freshness {
 
   /** Puts a node first that is not behind the others. */
   async #choose() {
-    const node = await newestNode(this.client.nodes);
+    const { url: node } = await newestNode(this.client.nodes.map((url) => this.client.endpoint(url)));
     // The list may have been replaced meanwhile.
     this.client.nodes = [...this.client.nodes].sort((a, b) => Number(b === node) - Number(a === node));
     this.#current = { node, until: Date.now() + CURRENT_MS };
@@ -53,7 +54,7 @@ export class Freshness {
 
   /**
    * Like `ask` of the client, but only a node that is new enough counts.
-   * @type {<T>(wanted: Wanted, attempt: (node: string) => Promise<T>) => Promise<T>}
+   * @type {<T>(wanted: Wanted, attempt: (node: Target) => Promise<T>) => Promise<T>}
    */
   async ask(wanted, attempt) {
     const written = this.written;
@@ -64,7 +65,7 @@ export class Freshness {
       try {
         // Writes that end during a read do not count for it, or a busy client might never get an
         // answer.
-        return await this.client.ask((node) => this.read(node, this.written && written, wanted, attempt));
+        return await this.client.ask((node) => this.read(this.client.endpoint(node), this.written && written, wanted, attempt));
       } catch (/** @type {any} */ error) {
         if (ABSENT.test(error.code) || !error.details.codes?.includes('behind') || Date.now() > deadline) throw error;
       }
@@ -73,7 +74,7 @@ export class Freshness {
   }
 
   /**
-   * @type {<T>(node: string, written: Position | undefined, wanted: Wanted, attempt: (node: string)
+   * @type {<T>(node: Target, written: Position | undefined, wanted: Wanted, attempt: (node: Target)
    *   => Promise<T>) => Promise<T>}
    */
   async read(node, written, wanted, attempt) {

@@ -3,6 +3,7 @@
 // A node's page has the newest transactions of the heights that it has searched. So the pages of
 // several nodes together are whole down to the highest position at which one of them was cut.
 
+/** @typedef {import('./endpoint.js').Target} Target */
 /** @typedef {{ from: number, to: number }} Heights both belong to them */
 /**
  * `missing` are the blocks that no node has searched, also for the following pages. `complete`
@@ -42,8 +43,8 @@ function missingFrom(pages, top) {
  * to the height `head`.
  * @param {any} first
  * @param {{ before?: string | null, limit?: number, head: number }} wanted
- * @param {string[]} others
- * @param {(node: string, before?: string | null, signal?: AbortSignal) => Promise<any>} read
+ * @param {Target[]} others
+ * @param {(node: Target, before?: string | null, signal?: AbortSignal) => Promise<any>} read
  * @returns {Promise<HistoryPage>}
  */
 export async function joinPages(first, { before, limit, head }, others, read) {

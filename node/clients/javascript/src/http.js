@@ -4,6 +4,8 @@ import { exact } from './codec.js';
 import { TintypeError } from './error.js';
 import { toHex } from './hex.js';
 
+/** @typedef {import('./endpoint.js').Target} Target */
+
 const TIMEOUT_MS = 10_000;
 
 /** A text or a number in JSON. */
@@ -48,24 +50,26 @@ export function genesisIn(text) {
   throw new TintypeError('bad_request', 'trust is neither a genesis nor HEIGHT:HASH', 'give the text of genesis.json, not its path');
 }
 
-/** The error for a node that does not answer. @type {(node: string, cause: any) => TintypeError} */
+/** The error for a node that does not answer. @type {(node: Target, cause: any) => TintypeError} */
 export function unreachable(node, cause) {
   const why = cause?.cause?.message || cause?.message || cause;
   // Browsers do not tell a page whether the node is down or refuses the page.
   const { origin } = globalThis.location ?? {};
-  const allows = origin && node && !node.startsWith(origin) ? `, and that it allows pages of ${origin}` : '';
-  return new TintypeError('unreachable', `cannot reach ${node || 'the node'}: ${why}`, `check that the node is running and reachable${allows}`);
+  const allows = origin && `${node}` && !`${node}`.startsWith(origin) ? `, and that it allows pages of ${origin}` : '';
+  return new TintypeError('unreachable', `cannot reach ${`${node}` || 'the node'}: ${why}`, `check that the node is running and reachable${allows}`);
 }
 
 const REDIRECTS_MAX = 5;
 
 /**
  * Fetches a URL, and follows only redirects that keep the host, TLS and the method. Browsers do not
- * show where a redirect leads, so there it follows none.
- * @type {(node: string, url: string, options?: RequestInit, redirects?: number) => Promise<Response>}
+ * show where a redirect leads, so there it follows none. With secrets it stays below the node's URL:
+ * another port or path may be another node.
+ * @type {(node: Target, url: string, options?: RequestInit, redirects?: number) => Promise<Response>}
  */
 async function fetchOnHost(node, url, options, redirects = 0) {
-  const response = await fetch(url, { ...options, redirect: 'manual' }).catch((cause) => {
+  const secrets = typeof node === 'string' ? {} : node.headers();
+  const response = await fetch(url, { ...options, headers: { ...options?.headers, ...secrets }, redirect: 'manual' }).catch((cause) => {
     const error = unreachable(node, cause);
     if (/certificate/.test(error.message)) error.help = 'check its certificate; set NODE_EXTRA_CA_CERTS for a private authority';
     throw error;
@@ -78,14 +82,15 @@ async function fetchOnHost(node, url, options, redirects = 0) {
   if (location && URL.canParse(location, url) && redirects < REDIRECTS_MAX && (!options?.body || response.status >= 307)) {
     const [from, to] = [new URL(url), new URL(location, url)];
     const isSafe = to.hostname === from.hostname && ['https:', from.protocol].includes(to.protocol);
-    if (isSafe) return fetchOnHost(node, to.href, options, redirects + 1);
+    const isOwn = Object.keys(secrets).length === 0 || to.href.startsWith(new URL(`${node}/`).href);
+    if (isSafe && isOwn) return fetchOnHost(node, to.href, options, redirects + 1);
   }
   throw new TintypeError('bad_answer', `${node} redirects to ${location || 'another URL'}`, "if you trust that address, use it as the node's URL");
 }
 
-/** Requests a path. The response is successful. @type {(node: string, path: string, options?: RequestInit) => Promise<Response>} */
+/** Requests a path. The response is successful. @type {(node: Target, path: string, options?: RequestInit) => Promise<Response>} */
 export async function open(node, path, options) {
-  const response = await fetchOnHost(node, node + path, options);
+  const response = await fetchOnHost(node, `${node}${path}`, options);
   if (response.ok) return response;
   const text = await response.text().catch(() => '');
   let document;
@@ -95,15 +100,21 @@ export async function open(node, path, options) {
     // Not a node's answer.
     if (response.status === 413) throw new TintypeError('too_large', `the request is too large for the proxy at ${node}`, 'raise its limit');
   }
+  // Whoever redirected the request may also have passed it on.
+  const passedOn = response.redirected ? { redirected: true } : undefined;
+  if (response.status === 401 && document?.error?.code !== 'unauthorized') {
+    const help = "put the right one into the node's URL, as https://USER:PASSWORD@HOST";
+    throw new TintypeError('unauthorized', `the proxy at ${node} asks for a password`, help, { proxy: true, ...passedOn });
+  }
   const { code = 'bad_answer', message = `${node} answered with HTTP status ${response.status}`, help } = document?.error ?? {};
   const { first_height_searched } = document?.error ?? {};
   const searched = first_height_searched > 1 ? { first_height_searched, complete: false } : { first_height_searched };
   const details = document?.absence ? { absence: document.absence } : first_height_searched && searched;
-  throw new TintypeError(code, message, help, details || undefined);
+  throw new TintypeError(code, message, help, details || passedOn);
 }
 
 /**
- * @type {(node: string, path: string, body: unknown, signal?: AbortSignal) => Promise<{ answer:
+ * @type {(node: Target, path: string, body: unknown, signal?: AbortSignal) => Promise<{ answer:
  *   any, redirected: boolean }>}
  */
 export async function exchange(node, path, body, signal) {
@@ -118,7 +129,7 @@ export async function exchange(node, path, body, signal) {
 /**
  * Requests a path, and returns the parsed answer. With a `body`, it is a POST. A `signal` replaces
  * the time limit.
- * @type {(node: string, path: string, body?: unknown, signal?: AbortSignal) => Promise<any>}
+ * @type {(node: Target, path: string, body?: unknown, signal?: AbortSignal) => Promise<any>}
  */
 export const request = async (node, path, body, signal) => (await exchange(node, path, body, signal)).answer;
 

@@ -117,15 +117,24 @@ export const spaceName = (what, value) => unicode(what, Number.isSafeInteger(val
  * The URL below which a node has its API. It may lack the scheme, or be that of the explorer.
  * @type {(node: string | URL) => string}
  */
-export function nodeUrl(node) {
+export const nodeUrl = (node) => splitLogin(node).url;
+
+/**
+ * Like `nodeUrl`, and also returns the `USER:PASSWORD` that it takes out, with a character for each byte.
+ * @type {(node: string | URL) => { url: string, login?: string }}
+ */
+export function splitLogin(node) {
   const text = unicode('the address of a node', node instanceof URL ? node.href : node).trim();
   const base = text.replace(/[#?].*/s, '').replace(/(\/explorer)?\/index\.html$|\/+$/, '');
   // A page may name a path of its own server.
-  if (/^($|[./])/.test(base) || (globalThis.location && !base.includes(':'))) return base;
+  if (/^($|[./])/.test(base) || (globalThis.location && !base.includes(':'))) return { url: base };
   const url = /^[a-z]+:\//i.test(base) ? base : `http://${base}`;
   if (/^https?:\/\//i.test(url) && URL.canParse(url)) {
     const { username, password, hostname } = new URL(url);
-    if (!username && !password && hostname.split('.').every(({ length }) => length <= LABEL_LENGTH_MAX)) return url;
+    const login = `${username}:${password}`.replace(/%([0-9a-f]{2})/gi, (_, byte) => String.fromCharCode(parseInt(byte, 16)));
+    if (hostname.split('.').every(({ length }) => length <= LABEL_LENGTH_MAX)) {
+      return login === ':' ? { url } : { url: url.replace(/\/\/+[^/\\]*@/, '//'), login };
+    }
   }
-  throw malformed('the address of a node is not an HTTP URL without a password', 'write it as http://127.0.0.1:26001');
+  throw malformed('the address of a node is not an HTTP URL', "write it as http://127.0.0.1:26001; in a proxy's password, escape / ? # as %2F %3F %23");
 }

@@ -1,13 +1,14 @@
 // Finds the seed in the content of a key file. No error repeats any of it.
 // `docs/vectors/forms.json` has the verdicts that all readers share.
 
-import { fromBase64, fromBytes, fromText, plainHex } from './hex.js';
+import { subtle } from './hash.js';
+import { fromBase64, fromBytes, fromText, plainHex, toBytes } from './hex.js';
 import { kindOf } from './identity.js';
-import { malformed, typeOf } from './input.js';
+import { malformed, typeOf, unicode } from './input.js';
 
 /**
  * The seed in hex, and what the file says that it belongs to.
- * @typedef {{ seed: string, address?: string, public_key?: string }} KeyFile
+ * @typedef {{ seed: string, address?: string, account?: string, public_key?: string }} KeyFile
  */
 
 /** What precedes the seed of a key in PKCS #8 (RFC 8410). */
@@ -15,12 +16,13 @@ export const PKCS8_HEAD = '302e020100300506032b657004220420';
 
 /** Large enough for any RSA key, so that its error can name the cause. */
 const KEY_FILE_BYTES_MAX = 64 << 10;
-const HELP = 'give 64 hex digits, the output of `tintype keys export`, or an Ed25519 key of OpenSSL or ssh-keygen without a passphrase';
+const HELP = 'give 64 hex digits, the output of `tintype keys export`, or an Ed25519 key of OpenSSL or ssh-keygen';
 
 const unknown = () => malformed('this is not a secret key', HELP);
 const onlyPublic = () => malformed('this is a public key, not a secret key', HELP);
 const otherAlgorithm = () => malformed('this is not an Ed25519 key', 'create one: `openssl genpkey -algorithm ed25519`');
-const encrypted = () => malformed('this key is encrypted', 'remove the passphrase from a copy, with `openssl pkey` or `ssh-keygen -p`');
+const encrypted = () =>
+  malformed('this key is encrypted', 'for PKCS #8 in PEM, give the option `passphrase`; else remove it from a copy, with `openssl pkey` or `ssh-keygen -p`');
 export const damaged = () => malformed('this key is damaged, or its secret does not belong to its public key', 'copy it again');
 
 /** @type {(content: unknown) => KeyFile} */
@@ -30,6 +32,28 @@ export function readKeyFile(content) {
   if (content.byteLength > KEY_FILE_BYTES_MAX) throw unknown();
   const bytes = new Uint8Array(content.buffer, content.byteOffset, content.byteLength);
   return fromDer(fromBytes(bytes)) ?? fromFileText(textOf(bytes));
+}
+
+/** PBES2 with PBKDF2, SHA-256 and AES-256-CBC (RFC 8018) in DER: the salt, the iterations and the initial vector. */
+const PBES2 = /^06092a864886f70d01050d30..30..06092a864886f70d01050c30..04(?:08(\w{16})|10(\w{32}))020[1-3](\w{2,6})300c06082a864886f70d02090500301d060960864801650304012a0410(\w{32})$/;
+
+/** Like `readKeyFile`, but also opens encrypted PKCS #8 in PEM. @type {(content: unknown, passphrase?: string) => Promise<KeyFile>} */
+export async function openKeyFile(content, passphrase) {
+  if (passphrase == null) return readKeyFile(content);
+  const text = ArrayBuffer.isView(content) ? textOf(new Uint8Array(content.buffer, content.byteOffset, content.byteLength)) : content;
+  const [, body] = (typeof text === 'string' && /-----BEGIN ENCRYPTED PRIVATE KEY-----([^-]*)/.exec(text)) || [];
+  if (body === undefined) return readKeyFile(content);
+  const [scheme, secret] = derValues(derValues(fromPemBody(body))[0]?.[1] ?? '');
+  if (!secret) throw damaged();
+  const [, shortSalt, salt = shortSalt, iterations, iv] = PBES2.exec(scheme[1]) ?? [];
+  if (!iv) throw malformed('this key is encrypted with another method than PBKDF2 and AES-256-CBC', 'convert it: `openssl pkcs8 -topk8 -v2 aes-256-cbc`');
+  const words = await subtle().importKey('raw', toBytes(fromText(unicode('the passphrase', passphrase))), 'PBKDF2', false, ['deriveKey']);
+  const derivation = { name: 'PBKDF2', hash: 'SHA-256', salt: toBytes(salt), iterations: parseInt(iterations, 16) };
+  const key = await subtle().deriveKey(derivation, words, { name: 'AES-CBC', length: 256 }, false, ['decrypt']);
+  const plain = await subtle().decrypt({ name: 'AES-CBC', iv: toBytes(iv) }, key, toBytes(secret[1])).catch(() => null);
+  const file = plain && fromDer(fromBytes(new Uint8Array(plain)));
+  if (!file) throw malformed('the passphrase of this key is wrong', 'give it without a line break at its end');
+  return { ...file, public_key: /^\s*Public key: (\S+)/m.exec(`${text}`)?.[1] ?? file.public_key };
 }
 
 /** PowerShell saves UTF-16. The words around a key may be in any encoding. @type {(bytes: Uint8Array) => string} */
@@ -66,10 +90,10 @@ function fromDocument(text) {
     // The error of the parser quotes its input.
     throw damaged();
   }
-  const { seed, address, public_key } = document;
+  const { seed, address, account, public_key } = document;
   if (seed == null) throw public_key == null ? unknown() : onlyPublic();
   if (typeof seed !== 'string') throw unknown();
-  return { seed: fromHex(seed), address, public_key };
+  return { seed: fromHex(seed), address, account, public_key };
 }
 
 /** Reads the one secret key among the blocks, however their lines are wrapped. @type {(text: string) => KeyFile} */
@@ -81,11 +105,16 @@ function fromPem(text) {
   const [[, label, body]] = secret;
   if (label === 'ENCRYPTED PRIVATE KEY') throw encrypted();
   if (label !== 'PRIVATE KEY' && label !== 'OPENSSH PRIVATE KEY') throw otherAlgorithm();
-  const base64 = /^([A-Za-z0-9+/]*)=*$/.exec(body.replace(/\s/g, ''))?.[1];
-  if (base64 === undefined || base64.length % 4 === 1) throw damaged();
-  const key = (label === 'PRIVATE KEY' ? fromDer : fromOpenSsh)(fromBase64(base64));
+  const key = (label === 'PRIVATE KEY' ? fromDer : fromOpenSsh)(fromPemBody(body));
   if (!key) throw damaged();
   return key;
+}
+
+/** @type {(body: string) => string} */
+function fromPemBody(body) {
+  const base64 = /^([A-Za-z0-9+/]*)=*$/.exec(body.replace(/\s/g, ''))?.[1];
+  if (base64 === undefined || base64.length % 4 === 1) throw damaged();
+  return fromBase64(base64);
 }
 
 /** The tags and contents of the DER values in hex. None if it is not DER. @type {(hex: string) => string[][]} */

@@ -3,7 +3,7 @@
 import { hash, signedBytes, subtle, Tag } from './hash.js';
 import { fromBase64, fromBytes, fromText, toBytes } from './hex.js';
 import { readIdentity, remember } from './identity.js';
-import { damaged, PKCS8_HEAD, readKeyFile } from './key-file.js';
+import { damaged, openKeyFile, PKCS8_HEAD } from './key-file.js';
 import { ORDER, toNumber, verify } from './zip215.js';
 
 /** @type {(prefix: 'tt' | 'ttpub', named: unknown, wanted: string) => boolean} */
@@ -15,25 +15,48 @@ function isAbsentOr(prefix, named, wanted) {
   }
 }
 
+/** @type {(named: unknown) => string} */
+function accountIn(named) {
+  try {
+    return readIdentity('tt', named, 'it');
+  } catch {
+    throw damaged();
+  }
+}
+
 /** A key that signs transactions. `Key.create` and `Key.import` return one. */
 export class Key {
   #key;
   #seed;
+  #ownAddress;
 
   /**
    * @param {CryptoKey} key
    * @param {string} seed
    * @param {string} publicKey
-   * @param {string} address the account that the key controls
+   * @param {string} address the address of the public key
+   * @param {string} [account] the account that the key controls
    */
-  constructor(key, seed, publicKey, address) {
+  constructor(key, seed, publicKey, address, account = address) {
     this.#key = key;
     this.#seed = seed;
     this.publicKey = publicKey;
-    this.address = address;
+    this.#ownAddress = address;
+    this.address = account;
+    /** The account, if this key has replaced its first one. @type {string | null | undefined} */
+    this.signsFor = account === address ? null : account;
     remember(this, seed, 'a secret key');
     remember(this, publicKey, 'a public key');
     remember(this, address, 'an address');
+    if (this.signsFor) remember(this, account, 'an address');
+  }
+
+  /**
+   * The same key, for an account whose key it has replaced. Its transactions and its `address` are then that account's.
+   * @type {(account: string) => Key}
+   */
+  forAccount(account) {
+    return new Key(this.#key, this.#seed, this.publicKey, this.#ownAddress, readIdentity('tt', account, 'the account'));
   }
 
   /** The secret, to be saved. `Key.import` takes it again. */
@@ -47,17 +70,19 @@ export class Key {
 
   /**
    * @param {string | Uint8Array} text the content of a key file: the seed as 64 hex digits, the
-   *   JSON
-   *   of `tintype keys export`, or an unencrypted Ed25519 key of OpenSSL or OpenSSH
+   *   JSON of `tintype keys export`, or an Ed25519 key of OpenSSL or OpenSSH
+   * @param {{ passphrase?: string } | number} [options] `passphrase` opens a file of `tintype keys protect` or OpenSSL.
+   *   A number is the index of `Array.map`
    */
-  static async import(text) {
-    const { seed, ...named } = readKeyFile(text);
+  static async import(text, options) {
+    const { seed, ...named } = await openKeyFile(text, typeof options === 'object' ? options?.passphrase : undefined);
     const key = await subtle().importKey('pkcs8', toBytes(PKCS8_HEAD + seed), 'Ed25519', true, ['sign']);
     const { x = '' } = await subtle().exportKey('jwk', key);
     const publicKey = fromBase64(x.replace(/-/g, '+').replace(/_/g, '/'));
     const address = await hash(Tag.address, publicKey);
-    if (!isAbsentOr('tt', named.address, address) || !isAbsentOr('ttpub', named.public_key, publicKey)) throw damaged();
-    return new Key(key, seed, publicKey, address);
+    const account = named.account == null ? address : accountIn(named.account);
+    if (!isAbsentOr('tt', named.address, account) || !isAbsentOr('ttpub', named.public_key, publicKey)) throw damaged();
+    return new Key(key, seed, publicKey, address, account);
   }
 
   /** @type {(tag: string, content: string) => Promise<string>} */

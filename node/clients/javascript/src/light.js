@@ -5,7 +5,7 @@ import { amount, hash as id, list, normalize, option, struct, text, u32, u64 } f
 import { invalid, TintypeError } from './error.js';
 import { certificate, header, lightBlock, MIGRATED_PROTOCOL, parameters, validators } from './formats.js';
 import { hash, signedBytes, Tag } from './hash.js';
-import { readIdentity } from './identity.js';
+import { parsePublicKey, readIdentity } from './identity.js';
 import { whole } from './input.js';
 import { isValidSignature } from './keys.js';
 
@@ -87,6 +87,8 @@ export async function trustGenesis(file) {
   if (genesis.generated) parts.push(generated.write(genesis.generated));
   if (genesis.continues) parts.push(continues.write(genesis.continues));
   if (genesis.continues?.impersonator) parts.push(option(id).write(genesis.continues.impersonator));
+  // With the tag 1, three members would read as a predecessor.
+  if (genesis.members) parts.push('02', list(id).write(genesis.members.map(parsePublicKey)));
   /** @type {Validators} */
   const set = [];
   for (const { public_key, power } of genesis.validators) set.push({ address: await hash(Tag.address, public_key), public_key, power });

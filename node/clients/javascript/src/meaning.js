@@ -1,20 +1,27 @@
 // What an operation means, which role a transaction has, and why one has failed.
 //
-// In a block, operations on programs and newer approvals are puts without a space, and a failed
-// program has the outcome of an unsound change (docs/formats-programs.md). Only this file knows that.
+// In a block, operations on programs, keys and owners and newer approvals are puts without a space, and a
+// failed program has the outcome of an unsound change (docs/formats-programs.md). Only this file knows that.
 
 import { hash } from './hash.js';
+import { toHex } from './hex.js';
 import { parseExactly } from './http.js';
 
 /**
- * An operation on a program, or an approval. `arguments` is null if there are none, or if they are
- * not JSON.
+ * An operation on a program, a key or an owner, or an approval. `arguments` is null if there are
+ * none, or if they are not JSON.
  * @typedef {{ kind: 'deploy', program: string, code_bytes: number, code_hash?: string }
  *   | { kind: 'call', program: string, method: string, amount: bigint, arguments: any }
  *   | { kind: 'renounce', program: string }
  *   | { kind: 'approve_validator', public_key: string, power: number, name: string | null, replaces: string | null }
  *   | { kind: 'approve_fees', per_kib: number, per_million_fuel: number, collector: string }
  *   | { kind: 'approve_protocol', version: number }
+ *   | { kind: 'approve_network', private: boolean }
+ *   | { kind: 'approve_member', public_key: string, member: boolean }
+ *   | { kind: 'replace_key', public_key: string }
+ *   | { kind: 'sign_for', account: string }
+ *   | { kind: 'set_space_owner', space: string, owner: string }
+ *   | { kind: 'set_program_owner', program: string, owner: string }
  *   | { kind: 'receipts' }} Action
  */
 /** @typedef {'user' | 'report' | 'receipts' | 'upgrade'} Role */
@@ -27,6 +34,9 @@ import { parseExactly } from './http.js';
 export const PROGRAM_FAILED = 'program_failed';
 
 const PROGRAM_KEY = /^(?:(deploy|renounce)\/([\w.-]+)|call\/([\w.-]+)\/(\w+)\/(\d+))$/;
+const ACCESS_KEY = /^(?:(key|for)\/([0-9a-f]{64})|(space|program)-owner\/([0-9a-f]{64})\/(.+))$/s;
+const NETWORK_CHANGE = /^(?:"(private|open)"|\{"(add|remove)_member":"([0-9a-f]{64})"\})$/;
+const NAME_BYTES_MAX = 64;
 
 /** @type {(text: string | null, otherwise?: unknown) => any} */
 function jsonOr(text, otherwise = null) {
@@ -59,8 +69,46 @@ export function actionOf(operation) {
   const [, verb, program, called, method, amount] = PROGRAM_KEY.exec(key) ?? [];
   if (called) return { kind: 'call', program: called, method, amount: BigInt(amount), arguments: jsonOr(value) };
   if (verb === 'deploy') return { kind: verb, program, code_bytes: value_hex.length / 2 };
-  return verb === 'renounce' ? { kind: verb, program } : null;
+  return verb === 'renounce' ? { kind: verb, program } : accessOf(operation);
 }
+
+/** These have only one spelling. Another one must not name a sender. @type {(put: any) => Action | null} */
+function accessOf({ key, value, if_version }) {
+  if (if_version != null) return null;
+  if (key === 'network') {
+    const [, state, change, public_key] = NETWORK_CHANGE.exec(value) ?? [];
+    if (state) return { kind: 'approve_network', private: state === 'private' };
+    return change ? { kind: 'approve_member', public_key, member: change === 'add' } : null;
+  }
+  const [, verb, digits, owned, owner, name] = (value === '' && ACCESS_KEY.exec(key)) || [];
+  if (verb) return verb === 'key' ? { kind: 'replace_key', public_key: digits } : { kind: 'sign_for', account: digits };
+  if (!owned || toHex(name).length > 2 * NAME_BYTES_MAX) return null;
+  return owned === 'space' ? { kind: 'set_space_owner', space: name, owner } : { kind: 'set_program_owner', program: name, owner };
+}
+
+/** @type {Record<string, (action: any) => string>} */
+const ACCESS_KEYS = {
+  replace_key: ({ public_key }) => `key/${public_key}`,
+  sign_for: ({ account }) => `for/${account}`,
+  set_space_owner: ({ space, owner }) => `space-owner/${owner}/${space}`,
+  set_program_owner: ({ program, owner }) => `program-owner/${owner}/${program}`,
+};
+
+/** The put for a checked action on a key or an owner. Null for other kinds. @type {(action: any) => any} */
+export function accessPut(action) {
+  const key = ACCESS_KEYS[action.kind]?.(action);
+  return key ? { kind: 'put', space: '', key_hex: toHex(key), value_hex: '', if_version: null } : null;
+}
+
+/** The account that the last operation names, if a replacing key has signed. @type {(operations: any[]) => string | null} */
+export function signsFor(operations) {
+  const last = operations.at(-1);
+  const action = last?.kind === 'put' ? actionOf(last) : null;
+  return action?.kind === 'sign_for' ? action.account : null;
+}
+
+/** Whether an action deploys, calls or renounces a program. @type {(action: Action | null) => boolean} */
+export const isOnProgram = (action) => ['deploy', 'call', 'renounce'].includes(action?.kind ?? '');
 
 /** The put for an action on a program, whose names are checked. @type {(action: any, value: string | Uint8Array) => any} */
 export const programPut = ({ kind, program, method, amount }, value) => ({
@@ -81,7 +129,7 @@ export function callOf(operation) {
 }
 
 /** The deployments, calls and renunciations among operations. @type {(operations: any[]) => any[]} */
-export const programActions = (operations) => operations.map(actionOf).filter((action) => action && 'program' in action);
+export const programActions = (operations) => operations.map(actionOf).filter(isOnProgram);
 
 /** Whether a transaction with these operations has a receipt. @type {(operations: any[]) => boolean} */
 export const usesPrograms = (operations) => programActions(operations).length > 0;

@@ -52,7 +52,7 @@ export class MixUps {
   exists(address) {
     return this.client.ask(async (node) => {
       try {
-        return (await request(node, `/v1/accounts/${address}`)).address === address;
+        return (await request(this.client.endpoint(node), `/v1/accounts/${address}`)).address === address;
       } catch (/** @type {any} */ error) {
         if (error.code === 'not_found') return false;
         throw error;

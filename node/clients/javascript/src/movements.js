@@ -3,6 +3,8 @@
 import { invalid } from './error.js';
 import { query, request } from './http.js';
 
+/** @typedef {import('./endpoint.js').Target} Target */
+
 /**
  * `kind` is `transfer`, `fee`, `deposit`, `refund` or `payout`, and later nodes may add kinds. `from` is null for a refund, and `to` for a
  * deposit, which its entry keeps.
@@ -54,7 +56,7 @@ const printable = (movements) =>
 export const changeOf = ({ from, to, amount }, address) => (to === address ? amount : 0n) - (from === address ? amount : 0n);
 
 /**
- * @type {(node: string, address: string, wanted: { since?: number | string, until?: number | string, before?: string },
+ * @type {(node: Target, address: string, wanted: { since?: number | string, until?: number | string, before?: string },
  *   signal?: AbortSignal) => Promise<MovementsPage>}
  */
 export async function readMovements(node, address, wanted, signal) {

@@ -4,7 +4,8 @@ import { TintypeError } from './error.js';
 import { fromText, hex, plainHex, toBytes, toHex } from './hex.js';
 import { kindOf, readIdentity } from './identity.js';
 import { checkFields, malformed, quoted, spaceName, typeOf, unicode, whole } from './input.js';
-import { asPut, PROGRAM_FIELDS } from './programs.js';
+import { accessPut } from './meaning.js';
+import { asPut, PROGRAM_FIELDS, programName } from './programs.js';
 
 /** @typedef {import('./formats.js').Operation} Operation */
 /**
@@ -70,6 +71,9 @@ const KINDS = {
   approve_parameters: { fields: { parameters } },
   take_snapshot: { fields: {} },
   act_as: { fields: { account: address } },
+  replace_key: { fields: { public_key: identity('ttpub') } },
+  set_space_owner: { fields: { space: spaceName, owner: address } },
+  set_program_owner: { fields: { program: (_, name) => programName(name), owner: address } },
 };
 
 /**
@@ -97,11 +101,12 @@ function checkOperation(operation, note) {
   if (!Object.hasOwn(KINDS, kind)) throw malformed(`there is no kind ${quoted(kind)} to send`, help);
   const { fields, bytes = [], unused = [] } = KINDS[kind];
   checkFields(kind, operation, ['kind', ...Object.keys(fields), ...[...bytes, ...unused].flatMap((name) => [name, `${name}_hex`])]);
-  return Object.fromEntries([
+  const checked = Object.fromEntries([
     ['kind', kind],
     ...Object.entries(fields).map(([name, check]) => [name, check(name, operation[name], note)]),
     ...bytes.map((name) => [`${name}_hex`, bytesOf(operation, name)]),
   ]);
+  return accessPut(checked) ?? checked;
 }
 
 /**

@@ -8,6 +8,7 @@ import { readIdentity } from './identity.js';
 import { asRequest, checkOptions, malformed, unicode } from './input.js';
 import { concerns } from './transaction.js';
 
+/** @typedef {import('./endpoint.js').Target} Target */
 /** @typedef {{ before?: string | null, limit?: number, past?: boolean | null, failed?: boolean | null }} HistoryQuery */
 
 /** As in the nodes: the most transactions on a page. */
@@ -42,7 +43,7 @@ export const pathOf = (space, key) =>
 
 /**
  * Checks the subject of a history, and says how to read a page of it.
- * @type {(of: any) => { subject: object, read: (node: string, page: HistoryQuery,
+ * @type {(of: any) => { subject: object, read: (node: Target, page: HistoryQuery,
  *   signal?: AbortSignal) => Promise<any> }}
  */
 export function historyOf(of) {
@@ -62,7 +63,7 @@ export function historyOf(of) {
 
 /**
  * Finds the history of a record in that of its space. A page may be short although `next` is set.
- * @type {(node: string, path: string, subject: object, page: HistoryQuery, signal?: AbortSignal) => Promise<any>}
+ * @type {(node: Target, path: string, subject: object, page: HistoryQuery, signal?: AbortSignal) => Promise<any>}
  */
 async function searchHistory(node, path, subject, { before, limit, past }, signal) {
   const wanted = Number(limit ?? TRANSACTIONS);

@@ -5,13 +5,14 @@ import { TintypeError } from './error.js';
 import { query, request } from './http.js';
 import { beside, placeOfName, provenRange, rangeOfPage } from './state.js';
 
+/** @typedef {import('./endpoint.js').Target} Target */
 /** @typedef {import('./client.js').Source} Source */
 
 /** As in the nodes. */
 const RECORDS_DEFAULT = 100;
 
 /**
- * @type {(node: string, state: Source, range: [string, string], limit?: number) =>
+ * @type {(node: Target, state: Source, range: [string, string], limit?: number) =>
  *   ReturnType<typeof provenRange>}
  */
 async function readRange(node, { height, state_root }, [from, to], limit) {
@@ -19,7 +20,7 @@ async function readRange(node, { height, state_root }, [from, to], limit) {
   return provenRange(state_root, [from, to], proof, limit);
 }
 
-/** A space or a record. @type {(node: string, state: Source, name: any) => Promise<any>} */
+/** A space or a record. @type {(node: Target, state: Source, name: any) => Promise<any>} */
 export async function entryByPlace(node, state, name) {
   const { height, verified } = state;
   const place = await placeOfName(name);
@@ -35,7 +36,7 @@ export async function entryByPlace(node, state, name) {
 
 /**
  * A page of a space.
- * @type {(node: string, state: Source, space: string, page: import('./client.js').PageOptions) =>
+ * @type {(node: Target, state: Source, space: string, page: import('./client.js').PageOptions) =>
  *   Promise<any>}
  */
 export async function recordsByPlace(node, state, space, { after, limit }) {

@@ -3,6 +3,7 @@
 import { TintypeError } from './error.js';
 import { request } from './http.js';
 
+/** @typedef {import('./endpoint.js').Target} Target */
 /**
  * @typedef {{ height: number, hash: string, time: number, chain?: string }} Position a block that
  *   was seen, and the id of its chain
@@ -11,7 +12,7 @@ import { request } from './http.js';
 /** The codes of a node that does not keep a block, which says nothing about its hash. */
 const NOT_KEPT = /^(pruned|not_found|not_followed)$/;
 
-/** The newest block of a node. @type {(node: string, signal?: AbortSignal) => Promise<Position>} */
+/** The newest block of a node. @type {(node: Target, signal?: AbortSignal) => Promise<Position>} */
 export async function headOf(node, signal) {
   const { chain_id, height, block_hash, block_time } = await request(node, '/v1/status', undefined, signal);
   if (!Number.isInteger(height)) throw new TintypeError('bad_answer', `the status of ${node} has no height`, 'ask another node');
@@ -20,16 +21,16 @@ export async function headOf(node, signal) {
 
 /**
  * The block of a node at a height.
- * @type {(node: string, height: number, signal?: AbortSignal) => Promise<Position>}
+ * @type {(node: Target, height: number, signal?: AbortSignal) => Promise<Position>}
  */
 export async function positionAt(node, height, signal) {
   const { header, certificate } = await request(node, `/v1/light/${height}`, undefined, signal);
   return { chain: header.chain, height, hash: certificate.block, time: header.time };
 }
 
-/** @type {(node: string, height: number, needed: number) => TintypeError} */
+/** @type {(node: Target, height: number, needed: number) => TintypeError} */
 export function behind(node, height, needed) {
-  const message = `${node || 'the node'} answers for height ${height}, and height ${needed} is needed`;
+  const message = `${`${node}` || 'the node'} answers for height ${height}, and height ${needed} is needed`;
   return new TintypeError('behind', message, 'try again soon, or ask another node', { height, min_height: needed });
 }
 
@@ -47,7 +48,7 @@ export function contradicts(seen, head) {
 /**
  * Returns the newest block of a node whose chain has `seen`. Otherwise it throws `chain_went_back`,
  * or `behind` if this is not known yet. A restored chain has the blocks that it continues.
- * @type {(node: string, seen: Position | undefined, signal?: AbortSignal) => Promise<Position>}
+ * @type {(node: Target, seen: Position | undefined, signal?: AbortSignal) => Promise<Position>}
  */
 export async function headAfter(node, seen, signal) {
   const head = await headOf(node, signal);
@@ -66,7 +67,7 @@ export async function headAfter(node, seen, signal) {
 
 /**
  * Whether a node has a block that follows `seen`. A restored chain answers only when it has begun.
- * @type {(node: string, seen: Position, signal?: AbortSignal) => Promise<boolean>}
+ * @type {(node: Target, seen: Position, signal?: AbortSignal) => Promise<boolean>}
  */
 async function continues(node, seen, signal) {
   const next = await request(node, `/v1/light/${seen.height + 1}`, undefined, signal).catch((error) => {

@@ -13,6 +13,7 @@
 //   same nonce.
 // - Only a block shows what became of a transaction. If the client has a genesis or a block to trust, it verifies that block.
 
+import { isDenied } from './endpoint.js';
 import { invalid, TintypeError } from './error.js';
 import { operation, withText } from './formats.js';
 import { exchange, request } from './http.js';
@@ -24,6 +25,7 @@ import { checkOperations, inOperation } from './operations.js';
 import { programFailure } from './programs.js';
 import { signTransaction } from './transaction.js';
 
+/** @typedef {import('./endpoint.js').Endpoint} Endpoint */
 /** @typedef {import('./formats.js').Operation} Operation */
 /** @typedef {import('./formats.js').GivenOperation} GivenOperation */
 /** @typedef {{ id: string, height: number, index: number, block_hash: string, verified: boolean }} Committed where it is in the chain */
@@ -31,7 +33,7 @@ import { signTransaction } from './transaction.js';
  * A transaction without an outcome. `sent` says whether any node may have it, and `node` is the one that has accepted it. `isLate` says
  * that the caller waits no longer, and knows its id. `failure` is the error of one that has failed
  * in a block. `lacking` are the nodes without the block that used its nonce. `unpaid` counts the
- * refusals for its fee. `isFiller` says that it only uses a nonce for which later ones wait,
+ * refusals for its fee or its key. `isFiller` says that it only uses a nonce for which later ones wait,
  * or its caller if `isAwaited`.
  * @typedef {{ operations: Operation[], bare: import('./operations.js').Bare[], resolve: (committed:
  *   Committed) => void, reject: (error:
@@ -44,12 +46,15 @@ import { signTransaction } from './transaction.js';
 const INVALID = /^(too_large|operation_count|out_of_bounds|report_not_alone|report_refused|invalid_signature|malformed)$/;
 /** The codes of limits that validators can change. A node may have accepted the transaction before. */
 const OVER_LIMIT = /^(too_large|operation_count|out_of_bounds)$/;
-const UNPAID = 'insufficient_for_fee';
+/** The codes that count once each node has had a turn: one that is behind may not know of the money or the new key. */
+const OF_ACCOUNT = /^(insufficient_for_fee|wrong_key)$/;
 /** The codes of transactions that the node did not keep, but that may be accepted later. After other codes it may have kept them. */
-const NOT_KEPT = /^(nonce_taken|stale_nonce|future_nonce|expired|unknown_account|wrong_chain|pool_full|sender_full|not_followed|insufficient_for_fee)$/;
+const NOT_KEPT = /^(nonce_taken|stale_nonce|future_nonce|expired|unknown_account|wrong_chain|pool_full|sender_full|not_followed|insufficient_for_fee|wrong_key)$/;
 /** The codes of errors that rarely pass. If all nodes have one, the sender tries only for some seconds. */
-const LASTING = /^(unknown_account|wrong_chain|verification_failed|forbidden)$/;
+const LASTING = /^(unknown_account|wrong_chain|verification_failed|forbidden|unauthorized)$/;
 const LASTING_FAILURES_MAX = 8;
+/** Attempts until nodes that do not answer no longer count, if all others refuse the caller. They take half a minute. */
+const DENIALS_MAX = 35;
 
 /** Transactions on their way at the same time. Nodes accept 4096 of one account. */
 const WINDOW = 2000;
@@ -150,11 +155,18 @@ export class Sender {
         if (isLasting && failures >= LASTING_FAILURES_MAX) {
           for (const item of this.#pending.filter(({ sent }) => !sent)) this.#giveUp(item, error);
         }
+        if (isDenied(error.code) && (error.details.codes?.every(isDenied) || failures >= DENIALS_MAX)) this.#endAll(error);
+        if (this.#pending.length === 0) break;
         const pause_ms = Math.min(1000, 10 * 2 ** failures) * (0.5 + Math.random());
         await new Promise((resolve) => setTimeout(resolve, pause_ms));
       }
     }
     this.#running = false;
+  }
+
+  /** Ends all transactions, because no node will take them or say what became of them. @type {(error: TintypeError) => void} */
+  #endAll(error) {
+    for (const item of this.#pending.splice(0)) item.reject(item.sent ? undecided(item, error.message, error.code) : error);
   }
 
   /** Gives a node what it does not have yet, and waits for the next block with a transaction. @type {(node: string) => Promise<void>} */
@@ -166,7 +178,7 @@ export class Sender {
     if (!oldest || this.#pending.some((item) => item.isFiller && !item.signed)) return;
     // If it does not get into a block now, the node gets it again, and then says why.
     oldest.node = undefined;
-    const answer = await request(node, `/v1/transactions/${oldest.signed?.id}?wait=5`);
+    const answer = await request(this.#client.endpoint(node), `/v1/transactions/${oldest.signed?.id}?wait=5`);
     if (!isVerdict(answer, oldest.signed?.id)) throw unclear(node);
     const { height, status } = answer;
     if (height) await this.#settle(node, height);
@@ -194,7 +206,7 @@ export class Sender {
     let { nonce } = account;
     const key = this.#key;
     // A program may have its own way to sign, such as a device.
-    const signer = key.sign === Key.prototype.sign ? { publicKey: key.publicKey, sign: key.signSalted.bind(key) } : key;
+    const signer = key.sign === Key.prototype.sign ? { publicKey: key.publicKey, signsFor: key.signsFor, sign: key.signSalted.bind(key) } : key;
     const sign = (/** @type {Pending} */ item) => {
       while (taken.has(nonce)) nonce++;
       item.nonce = nonce++;
@@ -234,7 +246,11 @@ export class Sender {
     if (batch.length === 0) return;
     const isNew = batch.map((item) => !item.sent);
     for (const item of batch) item.sent = true;
-    const { answers, redirected } = await post(node, batch);
+    const { answers, redirected } = await post(this.#client.endpoint(node), batch).catch((error) => {
+      // A node checks the token before it reads the request.
+      if (isDenied(error.code) && !error.details.redirected) batch.forEach((item, index) => (item.sent = !isNew[index]));
+      throw error;
+    });
     // Whoever redirected the request may also have passed it on.
     if (redirected) isNew.fill(false);
     const heights = new Set();
@@ -258,9 +274,8 @@ export class Sender {
   #refused(item, node, answer, isFirst) {
     const { code } = answer;
     if (code === 'not_found') return this.#endIfPruned(item, node);
-    // A node that is behind may not know of the money yet, so each one gets a turn.
-    item.unpaid = code === UNPAID ? (item.unpaid ?? 0) + 1 : item.unpaid;
-    const isUnpaid = code === UNPAID && Number(item.unpaid) >= this.#client.nodes.length;
+    item.unpaid = OF_ACCOUNT.test(code) ? (item.unpaid ?? 0) + 1 : item.unpaid;
+    const isUnpaid = OF_ACCOUNT.test(code) && Number(item.unpaid) >= this.#client.nodes.length;
     if (isUnpaid || INVALID.test(code)) {
       const mayBeHeld = !isFirst && (isUnpaid || OVER_LIMIT.test(code));
       const why = String(answer.message).split('; it may still be')[0];
@@ -273,7 +288,7 @@ export class Sender {
       // If not even a transfer of nothing can be paid, the nonce stays unused.
       const stuck = item.isFiller ? this.#sentAfter(item) : [];
       for (const other of stuck) {
-        other.reject(undecided(other, `it waits for a nonce that the sender cannot pay for: ${why}`, code));
+        other.reject(undecided(other, `it waits for a nonce that the sender cannot ${code === 'wrong_key' ? 'sign' : 'pay'} for: ${why}`, code));
         this.#remove(other);
       }
       this.#drop(item, !!item.isFiller);
@@ -326,7 +341,7 @@ export class Sender {
     const failed = settled.filter(({ failure }) => failure);
     if (failed.length === 0) return;
     // Sent again, they are answered with the reasons.
-    const { answers } = await post(node, failed).catch(() => ({ answers: [] }));
+    const { answers } = await post(this.#client.endpoint(node), failed).catch(() => ({ answers: [] }));
     failed.forEach(({ failure, reject, operations }, index) => {
       const { code, details } = /** @type {TintypeError} */ (failure);
       const error = errorOf(answers[index]?.code === code ? answers[index] : {}, code, details);
@@ -415,7 +430,7 @@ function timeoutOf(options, count) {
 
 /**
  * Submits transactions, and returns a verdict for each.
- * @type {(node: string, items: Pending[]) => Promise<{ answers: any[], redirected: boolean }>}
+ * @type {(node: Endpoint, items: Pending[]) => Promise<{ answers: any[], redirected: boolean }>}
  */
 async function post(node, items) {
   const body = items.map(({ signed }) => signed?.transaction);
@@ -440,7 +455,7 @@ function isVerdict(answer, id) {
   return status === 'pending' || ((status === 'failed' || status === 'unknown') && typeof code === 'string');
 }
 
-/** @type {(node: string) => TintypeError} */
+/** @type {(node: string | Endpoint) => TintypeError} */
 const unclear = (node) => new TintypeError('bad_answer', `the answer of ${node} is not about the transaction`, 'ask another node');
 
 /**

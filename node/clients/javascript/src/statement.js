@@ -125,7 +125,7 @@ async function balanceAt(from, address, height) {
   return { height: found.height, balance: found.balance, isProven: found.verified };
 }
 
-/** @type {(node: string, address: string, heights: { since: number, until: number, top: number }) => Promise<Listed>} */
+/** @type {(node: import('./endpoint.js').Target, address: string, heights: { since: number, until: number, top: number }) => Promise<Listed>} */
 async function list(node, address, { since, until, top }) {
   /** @param {string} [before] */
   const read = (before) => readMovements(node, address, { since, until: top, before });

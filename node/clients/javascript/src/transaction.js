@@ -2,22 +2,26 @@
 
 import { decode, hash as id, u16, u64 } from './codec.js';
 import { invalid } from './error.js';
-import { MIGRATED_PROTOCOL, signedTransaction, transaction } from './formats.js';
+import { MIGRATED_PROTOCOL, signedTransaction, transaction, withText } from './formats.js';
 import { hasCryptography, hash, Tag } from './hash.js';
 import { toHex } from './hex.js';
-import { withFacts } from './meaning.js';
+import { accessPut, actionOf, signsFor, withFacts } from './meaning.js';
 import { withMovements } from './movements.js';
 
 /** @typedef {import('./formats.js').Operation} Operation */
 /** @typedef {{ id: string, transaction: string }} Signed a signed transaction in hex, and its id */
 
 /**
- * Signs a transaction that can be in a block up to the height `last_valid`.
- * @type {(key: Pick<import('./keys.js').Key, 'publicKey' | 'sign'>, content: { chain: string, nonce: number, last_valid: number,
- *   operations: Operation[] }) => Promise<Signed>}
+ * Signs a transaction that can be in a block up to the height `last_valid`. A key that signs for another account adds the
+ * operation that names it.
+ * @type {(key: Pick<import('./keys.js').Key, 'publicKey' | 'sign'> & { signsFor?: string | null },
+ *   content: { chain: string, nonce: number, last_valid: number, operations: Operation[] }) => Promise<Signed>}
  */
 export async function signTransaction(key, content) {
-  const payload = transaction.write({ ...content, public_key: key.publicKey });
+  const { operations: own } = content;
+  const lacksName = key.signsFor && !signsFor(own.slice(-1).map((last) => withText({ ...last })));
+  const operations = lacksName ? [...own, accessPut({ kind: 'sign_for', account: key.signsFor })] : own;
+  const payload = transaction.write({ ...content, operations, public_key: key.publicKey });
   const signed = payload + (await key.sign(Tag.signedTransaction, payload));
   return { id: await hash(Tag.transactionId, signed), transaction: signed };
 }
@@ -33,7 +37,7 @@ export async function readContent(given) {
   if (!answer.transaction) return withFacts({ ...answer, sender: undefined, nonce: undefined, operations: undefined });
   if ((await hash(Tag.transactionId, answer.transaction)) !== answer.id) throw invalid('it has the content of another transaction');
   const { public_key, nonce, operations } = decodeAny(answer.transaction);
-  return withFacts({ ...answer, sender: await hash(Tag.address, public_key), nonce, operations });
+  return withFacts({ ...answer, sender: signsFor(operations) ?? (await hash(Tag.address, public_key)), nonce, operations });
 }
 
 /** Decodes a transaction whose block, and so its protocol, is not known yet. @param {string} signed */
@@ -95,5 +99,7 @@ export function concerns({ sender, outcome, operations }, { account, space, key 
   const address = account?.toLowerCase();
   const isAbout = (/** @type {any} */ { to, account: actor, space: changed, key_hex }) =>
     address ? to === address || actor === address : changed === space && (key === undefined || key_hex === toHex(key));
-  return sender === address || (outcome === 'applied' && operations.some(isAbout));
+  const isHandedOver = (/** @type {any} */ action) =>
+    action?.owner !== undefined && (address ? action.owner === address : key === undefined && (action.space ?? action.program) === space);
+  return sender === address || (outcome === 'applied' && (operations.some(isAbout) || operations.map(actionOf).some(isHandedOver)));
 }

@@ -152,7 +152,7 @@ test('nodes are named as people copy them', async () => {
   ]) {
     assert.deepEqual(new Client(given).nodes, [url]);
   }
-  for (const given of ['ftp://localhost', `http://alice:${alice.seed}@localhost`, alice.seed, 26001]) {
+  for (const given of ['ftp://localhost', `ftp://alice:${alice.seed}@localhost`, alice.seed, 26001]) {
     await refuses(() => new Client(given), /address of a node/);
   }
 });

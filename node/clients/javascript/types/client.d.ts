@@ -1,5 +1,7 @@
+import { Endpoint } from './endpoint.js';
 import { readRange } from './key-range.js';
 import { Sender } from './sender.js';
+export type Target = import('./endpoint.js').Target;
 export type Source = {
     height: number;
     state_root: string;
@@ -93,14 +95,17 @@ export declare class Client {
     nodes: string[];
     /**
      * @param {string | URL | (string | URL)[]} [nodes] URLs of nodes. By default the one that the
-     *   page comes from
-     * @param {Fresh & { trust?: string }} [options] `trust` is the text of the genesis file, or a
-     *   block as `HEIGHT:HASH`. Answers are verified from
-     *   there on. Without it, nothing is verified
+     *   page comes from. A `USER:PASSWORD@` in one is for its proxy
+     * @param {Fresh & { trust?: string, token?: import('./endpoint.js').Tokens | null }} [options] `trust` is the text of the genesis
+     *   file, or a block as `HEIGHT:HASH`. Answers are verified from there on. Without it, nothing is verified. `token` is
+     *   that of the only node, or an object with one for each URL
      */
     constructor(nodes?: string | URL | (string | URL)[], options?: Fresh & {
         trust?: string;
+        token?: import('./endpoint.js').Tokens | null;
     });
+    /** One of `nodes` with its token and password. A URL that was added later has none. @type {(url: string) => Endpoint} */
+    endpoint(url: string): Endpoint;
     /**
      * Calls `attempt` for one node after the other, until it succeeds. Nodes that fail are asked last from then on. If all fail, the error
      * has the codes of all in `details.codes`.
@@ -108,13 +113,20 @@ export declare class Client {
      * @param {(node: string) => Promise<T>} attempt
      */
     ask<T>(attempt: (node: string) => Promise<T>): Promise<T>;
-    /**
-     * Later reads answer from this block or a newer one. Senders call this.
-     * @type {(block: import('./position.js').Position) => void}
-     */
+    /** Later reads answer from this block or a newer one. Senders call this. @type {(block: import('./position.js').Position) => void} */
     noteWrite(block: import("./position.js").Position): void;
     /** Requests a path of the API. Nothing is verified. @type {(path: string) => Promise<any>} */
     get(path: string): Promise<any>;
+    /**
+     * Whether the network is private, and the public keys of its members' nodes. This is the word of a node.
+     * @type {(options?: Fresh) => Promise<{ height: number, private: boolean, members: string[], verified: boolean }>}
+     */
+    members(options?: {}): Promise<{
+        height: number;
+        private: boolean;
+        members: string[];
+        verified: boolean;
+    }>;
     /**
      * No proof covers `name` and `next_nonce`.
      * @param {string} address
@@ -262,12 +274,9 @@ export declare class Client {
      * @returns {Promise<Statement>}
      */
     statement(account: string, since?: import('./statement.js').Moment | null, until?: import('./statement.js').Moment | null, options?: Fresh): Promise<Statement>;
-    /**
-     * Follows the events of the chain.
-     * @param {import('./events.js').EventOptions} [options]
-     */
+    /** Follows the events of the chain. @param {import('./events.js').EventOptions} [options] */
     events(options?: import('./events.js').EventOptions): AsyncGenerator<import("./events.js").BlockEvent | import("./events.js").NodeEvent, void, any>;
-    /** The sender of an account, always the same one. @type {(key: import('./keys.js').Key) => Sender} */
+    /** The sender of a key and its account, always the same one. @type {(key: import('./keys.js').Key) => Sender} */
     sender(key: import("./keys.js").Key): Sender;
     /** The id of the chain: that of the trusted genesis or block, or else the one that a node names. @type {() => Promise<string>} */
     chain(): Promise<string>;

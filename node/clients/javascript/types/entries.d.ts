@@ -1,14 +1,16 @@
+export type Target = import('./endpoint.js').Target;
 export type Source = import('./client.js').Source;
 export type Header = import('./light.js').Header;
 export type CheckedNode = {
-    node: string;
+    node: Target;
     verifyHeader: (answer: any, height?: number) => Promise<Header | null>;
 };
+/** @typedef {import('./endpoint.js').Target} Target */
 /** @typedef {import('./client.js').Source} Source */
 /** @typedef {import('./light.js').Header} Header */
 /**
  * A node, and the check of its answers. `verifyHeader` returns null if there is nothing to verify with.
- * @typedef {{ node: string, verifyHeader: (answer: any, height?: number) => Promise<Header | null> }} CheckedNode
+ * @typedef {{ node: Target, verifyHeader: (answer: any, height?: number) => Promise<Header | null> }} CheckedNode
  */
 /**
  * `path` is null if no URL can name the entry.

@@ -1,3 +1,4 @@
+export type Target = import('./endpoint.js').Target;
 export type EventOptions = {
     /**
      * the height of the first block. By default the one after the newest block
@@ -55,7 +56,7 @@ export type NodeEvent = {
 export type Position = import('./position.js').Position;
 /**
  * Each block comes once, in order, and none is left out. The stream ends with `signal`, or with an error if no node has the blocks any
- * more, or if the chain went back.
+ * more or accepts its token, or if the chain went back.
  * @param {import('./client.js').Client} client
  * @param {EventOptions} [options]
  * @returns {AsyncGenerator<BlockEvent | NodeEvent, void>}

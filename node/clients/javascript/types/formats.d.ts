@@ -61,6 +61,17 @@ export type GivenOperation = Operation | {
 } | {
     kind: 'renounce';
     program: string;
+} | {
+    kind: 'replace_key';
+    public_key: string;
+} | {
+    kind: 'set_space_owner';
+    space: string;
+    owner: string;
+} | {
+    kind: 'set_program_owner';
+    program: string;
+    owner: string;
 } | (Omit<Extract<Operation, {
     kind: 'put';
 }>, 'if_version'> & {
@@ -93,6 +104,9 @@ export type GivenOperation = Operation | {
  *   | { kind: 'deploy', program: string, code: Uint8Array }
  *   | { kind: 'call', program: string, method: string, arguments?: unknown, amount?: Whole }
  *   | { kind: 'renounce', program: string }
+ *   | { kind: 'replace_key', public_key: string }
+ *   | { kind: 'set_space_owner', space: string, owner: string }
+ *   | { kind: 'set_program_owner', program: string, owner: string }
  *   | (Omit<Extract<Operation, { kind: 'put' }>, 'if_version'> & { if_version: Whole })
  *   | (Omit<Extract<Operation, { kind: 'delete' }>, 'if_version'> & { if_version: Whole })}
  *   GivenOperation

@@ -1,3 +1,4 @@
+export type Target = import('./endpoint.js').Target;
 export type Position = import('./position.js').Position;
 export type Wanted = {
     minHeight?: number | null;
@@ -6,26 +7,26 @@ export type Wanted = {
 };
 export declare class Freshness {
     #private;
-    client: Pick<import("./client.js").Client, "ask" | "nodes">;
-    confirm: (node: string, head: Position, written: Position) => Promise<boolean>;
+    client: Pick<import("./client.js").Client, "ask" | "endpoint" | "nodes">;
+    confirm: (node: Target, head: Position, written: Position) => Promise<boolean>;
     /** The newest block with a transaction of this client. @type {Position | undefined} */
     written: Position | undefined;
     /**
-     * @param {Pick<import('./client.js').Client, 'ask' | 'nodes'>} client
-     * @param {(node: string, head: Position, written: Position) => Promise<boolean>} confirm whether
+     * @param {Pick<import('./client.js').Client, 'ask' | 'nodes' | 'endpoint'>} client
+     * @param {(node: Target, head: Position, written: Position) => Promise<boolean>} confirm whether
      *   to believe that the chain went back
      */
-    constructor(client: Pick<import('./client.js').Client, 'ask' | 'nodes'>, confirm: (node: string, head: Position, written: Position) => Promise<boolean>);
+    constructor(client: Pick<import('./client.js').Client, 'ask' | 'nodes' | 'endpoint'>, confirm: (node: Target, head: Position, written: Position) => Promise<boolean>);
     /** @type {(block: Position) => void} */
     wrote(block: import("./position.js").Position): void;
     /**
      * Like `ask` of the client, but only a node that is new enough counts.
-     * @type {<T>(wanted: Wanted, attempt: (node: string) => Promise<T>) => Promise<T>}
+     * @type {<T>(wanted: Wanted, attempt: (node: Target) => Promise<T>) => Promise<T>}
      */
-    ask(wanted: Wanted, attempt: (node: string) => Promise<T>): Promise<T>;
+    ask(wanted: Wanted, attempt: (node: Target) => Promise<T>): Promise<T>;
     /**
-     * @type {<T>(node: string, written: Position | undefined, wanted: Wanted, attempt: (node: string)
+     * @type {<T>(node: Target, written: Position | undefined, wanted: Wanted, attempt: (node: Target)
      *   => Promise<T>) => Promise<T>}
      */
-    read(node: string, written: import("./position.js").Position | undefined, wanted: Wanted, attempt: (node: string) => Promise<T>): Promise<T>;
+    read(node: import("./endpoint.js").Target, written: import("./position.js").Position | undefined, wanted: Wanted, attempt: (node: Target) => Promise<T>): Promise<T>;
 }

@@ -1,3 +1,4 @@
+export type Target = import('./endpoint.js').Target;
 export type Heights = {
     from: number;
     to: number;
@@ -12,6 +13,7 @@ export type HistoryPage = {
     complete: boolean;
     missing: Heights[];
 };
+/** @typedef {import('./endpoint.js').Target} Target */
 /** @typedef {{ from: number, to: number }} Heights both belong to them */
 /**
  * `missing` are the blocks that no node has searched, also for the following pages. `complete`
@@ -28,12 +30,12 @@ export declare const FURTHER_NODE_MS = 3000;
  * to the height `head`.
  * @param {any} first
  * @param {{ before?: string | null, limit?: number, head: number }} wanted
- * @param {string[]} others
- * @param {(node: string, before?: string | null, signal?: AbortSignal) => Promise<any>} read
+ * @param {Target[]} others
+ * @param {(node: Target, before?: string | null, signal?: AbortSignal) => Promise<any>} read
  * @returns {Promise<HistoryPage>}
  */
 export declare function joinPages(first: any, { before, limit, head }: {
     before?: string | null;
     limit?: number;
     head: number;
-}, others: string[], read: (node: string, before?: string | null, signal?: AbortSignal) => Promise<any>): Promise<HistoryPage>;
+}, others: Target[], read: (node: Target, before?: string | null, signal?: AbortSignal) => Promise<any>): Promise<HistoryPage>;

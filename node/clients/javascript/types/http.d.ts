@@ -1,4 +1,5 @@
 import { TintypeError } from './error.js';
+export type Target = import('./endpoint.js').Target;
 /**
  * Parses the JSON of a node, or a genesis file. Amounts become bigints, because they can be larger than the numbers of JavaScript.
  * Other integers become bigints only if they are that large.
@@ -14,24 +15,24 @@ export declare function parseExactly(text: string, amounts: RegExp | undefined):
 export declare const stringifyExactly: (value: unknown) => string;
 /** @type {(text: string) => any} */
 export declare function genesisIn(text: string): any;
-/** The error for a node that does not answer. @type {(node: string, cause: any) => TintypeError} */
-export declare function unreachable(node: string, cause: any): TintypeError;
-/** Requests a path. The response is successful. @type {(node: string, path: string, options?: RequestInit) => Promise<Response>} */
-export declare function open(node: string, path: string, options: RequestInit | undefined): Promise<Response>;
+/** The error for a node that does not answer. @type {(node: Target, cause: any) => TintypeError} */
+export declare function unreachable(node: import("./endpoint.js").Target, cause: any): TintypeError;
+/** Requests a path. The response is successful. @type {(node: Target, path: string, options?: RequestInit) => Promise<Response>} */
+export declare function open(node: import("./endpoint.js").Target, path: string, options: RequestInit | undefined): Promise<Response>;
 /**
- * @type {(node: string, path: string, body: unknown, signal?: AbortSignal) => Promise<{ answer:
+ * @type {(node: Target, path: string, body: unknown, signal?: AbortSignal) => Promise<{ answer:
  *   any, redirected: boolean }>}
  */
-export declare function exchange(node: string, path: string, body: unknown, signal: AbortSignal | undefined): Promise<{
+export declare function exchange(node: import("./endpoint.js").Target, path: string, body: unknown, signal: AbortSignal | undefined): Promise<{
     answer: any;
     redirected: boolean;
 }>;
 /**
  * Requests a path, and returns the parsed answer. With a `body`, it is a POST. A `signal` replaces
  * the time limit.
- * @type {(node: string, path: string, body?: unknown, signal?: AbortSignal) => Promise<any>}
+ * @type {(node: Target, path: string, body?: unknown, signal?: AbortSignal) => Promise<any>}
  */
-export declare const request: (node: string, path: string, body?: unknown, signal?: AbortSignal) => Promise<any>;
+export declare const request: (node: Target, path: string, body?: unknown, signal?: AbortSignal) => Promise<any>;
 /** The query string with the options that are given. @type {(options: Record<string, any>) => string} */
 export declare function query(options: Record<string, any>): string;
 /** Writes a name as a part of a path or query, also if it is no text. @type {(name: string | Uint8Array) => string} */

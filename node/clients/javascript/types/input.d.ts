@@ -51,4 +51,12 @@ export declare const spaceName: (what: string, value: unknown) => string;
  * The URL below which a node has its API. It may lack the scheme, or be that of the explorer.
  * @type {(node: string | URL) => string}
  */
-export declare function nodeUrl(node: string | URL): string;
+export declare const nodeUrl: (node: string | URL) => string;
+/**
+ * Like `nodeUrl`, and also returns the `USER:PASSWORD` that it takes out, with a character for each byte.
+ * @type {(node: string | URL) => { url: string, login?: string }}
+ */
+export declare function splitLogin(node: string | URL): {
+    url: string;
+    login?: string;
+};

@@ -3,22 +3,33 @@ export declare class Key {
     #private;
     publicKey: string;
     address: string;
+    /** The account, if this key has replaced its first one. @type {string | null | undefined} */
+    signsFor: string | null | undefined;
     /**
      * @param {CryptoKey} key
      * @param {string} seed
      * @param {string} publicKey
-     * @param {string} address the account that the key controls
+     * @param {string} address the address of the public key
+     * @param {string} [account] the account that the key controls
      */
-    constructor(key: CryptoKey, seed: string, publicKey: string, address: string);
+    constructor(key: CryptoKey, seed: string, publicKey: string, address: string, account?: string);
+    /**
+     * The same key, for an account whose key it has replaced. Its transactions and its `address` are then that account's.
+     * @type {(account: string) => Key}
+     */
+    forAccount(account: string): Key;
     /** The secret, to be saved. `Key.import` takes it again. */
     get seed(): string;
     static create(): Promise<Key>;
     /**
      * @param {string | Uint8Array} text the content of a key file: the seed as 64 hex digits, the
-     *   JSON
-     *   of `tintype keys export`, or an unencrypted Ed25519 key of OpenSSL or OpenSSH
+     *   JSON of `tintype keys export`, or an Ed25519 key of OpenSSL or OpenSSH
+     * @param {{ passphrase?: string } | number} [options] `passphrase` opens a file of `tintype keys protect` or OpenSSL.
+     *   A number is the index of `Array.map`
      */
-    static import(text: string | Uint8Array): Promise<Key>;
+    static import(text: string | Uint8Array, options?: {
+        passphrase?: string;
+    } | number): Promise<Key>;
     /** @type {(tag: string, content: string) => Promise<string>} */
     sign(tag: string, content: string): Promise<string>;
     /**

@@ -27,6 +27,27 @@ export type Action = {
     kind: 'approve_protocol';
     version: number;
 } | {
+    kind: 'approve_network';
+    private: boolean;
+} | {
+    kind: 'approve_member';
+    public_key: string;
+    member: boolean;
+} | {
+    kind: 'replace_key';
+    public_key: string;
+} | {
+    kind: 'sign_for';
+    account: string;
+} | {
+    kind: 'set_space_owner';
+    space: string;
+    owner: string;
+} | {
+    kind: 'set_program_owner';
+    program: string;
+    owner: string;
+} | {
     kind: 'receipts';
 };
 export type Role = 'user' | 'report' | 'receipts' | 'upgrade';
@@ -38,14 +59,20 @@ export type Facts = {
     failure?: string;
 };
 /**
- * An operation on a program, or an approval. `arguments` is null if there are none, or if they are
- * not JSON.
+ * An operation on a program, a key or an owner, or an approval. `arguments` is null if there are
+ * none, or if they are not JSON.
  * @typedef {{ kind: 'deploy', program: string, code_bytes: number, code_hash?: string }
  *   | { kind: 'call', program: string, method: string, amount: bigint, arguments: any }
  *   | { kind: 'renounce', program: string }
  *   | { kind: 'approve_validator', public_key: string, power: number, name: string | null, replaces: string | null }
  *   | { kind: 'approve_fees', per_kib: number, per_million_fuel: number, collector: string }
  *   | { kind: 'approve_protocol', version: number }
+ *   | { kind: 'approve_network', private: boolean }
+ *   | { kind: 'approve_member', public_key: string, member: boolean }
+ *   | { kind: 'replace_key', public_key: string }
+ *   | { kind: 'sign_for', account: string }
+ *   | { kind: 'set_space_owner', space: string, owner: string }
+ *   | { kind: 'set_program_owner', program: string, owner: string }
  *   | { kind: 'receipts' }} Action
  */
 /** @typedef {'user' | 'report' | 'receipts' | 'upgrade'} Role */
@@ -57,6 +84,12 @@ export type Facts = {
 export declare const PROGRAM_FAILED = "program_failed";
 /** The action of an operation from the chain. Null for transfers, records and the like. @type {(operation: any) => Action | null} */
 export declare function actionOf(operation: any): Action | null;
+/** The put for a checked action on a key or an owner. Null for other kinds. @type {(action: any) => any} */
+export declare function accessPut(action: any): any;
+/** The account that the last operation names, if a replacing key has signed. @type {(operations: any[]) => string | null} */
+export declare function signsFor(operations: any[]): string | null;
+/** Whether an action deploys, calls or renounces a program. @type {(action: Action | null) => boolean} */
+export declare const isOnProgram: (action: Action | null) => boolean;
 /** The put for an action on a program, whose names are checked. @type {(action: any, value: string | Uint8Array) => any} */
 export declare const programPut: (action: any, value: string | Uint8Array) => any;
 /**

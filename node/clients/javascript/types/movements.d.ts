@@ -1,3 +1,4 @@
+export type Target = import('./endpoint.js').Target;
 export type Movement = {
     kind: string;
     from: string | null;
@@ -21,6 +22,7 @@ export type MovementsPage = {
     until: number;
     missing: import('./history.js').Heights[];
 };
+/** @typedef {import('./endpoint.js').Target} Target */
 /**
  * `kind` is `transfer`, `fee`, `deposit`, `refund` or `payout`, and later nodes may add kinds. `from` is null for a refund, and `to` for a
  * deposit, which its entry keeps.
@@ -44,10 +46,10 @@ export declare const withMovements: (one: any) => any;
 /** What a movement adds to the balance of an account. @type {(movement: Movement, address: string) => bigint} */
 export declare const changeOf: (movement: Movement, address: string) => bigint;
 /**
- * @type {(node: string, address: string, wanted: { since?: number | string, until?: number | string, before?: string },
+ * @type {(node: Target, address: string, wanted: { since?: number | string, until?: number | string, before?: string },
  *   signal?: AbortSignal) => Promise<MovementsPage>}
  */
-export declare function readMovements(node: string, address: string, wanted: {
+export declare function readMovements(node: import("./endpoint.js").Target, address: string, wanted: {
     since?: number | string;
     until?: number | string;
     before?: string;

@@ -1,3 +1,4 @@
+export type Target = import('./endpoint.js').Target;
 export type HistoryQuery = {
     before?: string | null;
     limit?: number;
@@ -17,10 +18,10 @@ export declare const digitsOf: (what: string, text: string, pattern: RegExp) => 
 export declare const pathOf: (space: string, key?: string | Uint8Array) => string | null;
 /**
  * Checks the subject of a history, and says how to read a page of it.
- * @type {(of: any) => { subject: object, read: (node: string, page: HistoryQuery,
+ * @type {(of: any) => { subject: object, read: (node: Target, page: HistoryQuery,
  *   signal?: AbortSignal) => Promise<any> }}
  */
 export declare function historyOf(of: any): {
     subject: object;
-    read: (node: string, page: HistoryQuery, signal?: AbortSignal) => Promise<any>;
+    read: (node: Target, page: HistoryQuery, signal?: AbortSignal) => Promise<any>;
 };

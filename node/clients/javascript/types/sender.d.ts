@@ -1,4 +1,5 @@
 import { TintypeError } from './error.js';
+export type Endpoint = import('./endpoint.js').Endpoint;
 export type Operation = import('./formats.js').Operation;
 export type GivenOperation = import('./formats.js').GivenOperation;
 export type Committed = {

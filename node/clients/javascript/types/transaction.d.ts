@@ -6,11 +6,14 @@ export type Signed = {
 /** @typedef {import('./formats.js').Operation} Operation */
 /** @typedef {{ id: string, transaction: string }} Signed a signed transaction in hex, and its id */
 /**
- * Signs a transaction that can be in a block up to the height `last_valid`.
- * @type {(key: Pick<import('./keys.js').Key, 'publicKey' | 'sign'>, content: { chain: string, nonce: number, last_valid: number,
- *   operations: Operation[] }) => Promise<Signed>}
+ * Signs a transaction that can be in a block up to the height `last_valid`. A key that signs for another account adds the
+ * operation that names it.
+ * @type {(key: Pick<import('./keys.js').Key, 'publicKey' | 'sign'> & { signsFor?: string | null },
+ *   content: { chain: string, nonce: number, last_valid: number, operations: Operation[] }) => Promise<Signed>}
  */
-export declare function signTransaction(key: Pick<import("./keys.js").Key, "publicKey" | "sign">, content: {
+export declare function signTransaction(key: Pick<import("./keys.js").Key, "publicKey" | "sign"> & {
+    signsFor?: string | null;
+}, content: {
     chain: string;
     nonce: number;
     last_valid: number;

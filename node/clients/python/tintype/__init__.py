@@ -1,7 +1,8 @@
 """A client for Tintype: send transactions, read the ledger, follow its blocks, and verify every answer without trusting
 a node."""
 
-from .answers import Account, Block, BlockEvent, Record, Space, Status, TransactionDetail, TransactionStatus
+from .access import replace_key, set_program_owner, set_space_owner
+from .answers import Account, Block, BlockEvent, Members, Record, Space, Status, TransactionDetail, TransactionStatus
 from .client import Client
 from .errors import (
     BlocksUndoneWarning,
@@ -20,12 +21,18 @@ from .keys import SecretKey, address_of
 from .light import Checkpoint
 from .meaning import (
     ApproveFees,
+    ApproveMember,
+    ApproveNetwork,
     ApproveProtocol,
     ApproveValidator,
     Call,
     Deploy,
     ReceiptsPage,
     Renounce,
+    ReplaceKey,
+    SetProgramOwner,
+    SetSpaceOwner,
+    SignFor,
     action_of,
     call_of,
 )
@@ -56,6 +63,8 @@ __all__ = [
     "ActAs",
     "Approve",
     "ApproveFees",
+    "ApproveMember",
+    "ApproveNetwork",
     "ApproveProtocol",
     "ApproveValidator",
     "Block",
@@ -74,6 +83,7 @@ __all__ = [
     "Genesis",
     "History",
     "InputError",
+    "Members",
     "Movement",
     "NotVerifiedError",
     "Operation",
@@ -91,9 +101,13 @@ __all__ = [
     "RecordRange",
     "RefusedError",
     "Renounce",
+    "ReplaceKey",
     "SecretKey",
     "Sender",
+    "SetProgramOwner",
+    "SetSpaceOwner",
     "SetWriters",
+    "SignFor",
     "Space",
     "Statement",
     "StatementLine",
@@ -116,4 +130,7 @@ __all__ = [
     "parse_public_key",
     "program_address",
     "renounce",
+    "replace_key",
+    "set_program_owner",
+    "set_space_owner",
 ]

@@ -10,7 +10,17 @@ from dataclasses import dataclass, field
 
 from .blocks import Certificate, Header
 from .codec import U32, U64, Bytes32, Hash
-from .meaning import Action, Call, ProgramAction, action_of, actions_of, failure_of, role_of
+from .meaning import (
+    Action,
+    Call,
+    ProgramAction,
+    SetProgramOwner,
+    SetSpaceOwner,
+    action_of,
+    actions_of,
+    failure_of,
+    role_of,
+)
 from .movements import Movement
 from .programs import program_address
 from .receipts import Receipt
@@ -32,6 +42,18 @@ class Status:
     ready: bool
     """Whether the node follows the chain."""
     problems: tuple[str, ...]
+
+
+@dataclass(frozen=True)
+class Members:
+    """Who may connect to the nodes, besides the validators. Nothing of it is proven."""
+
+    private: bool
+    """Whether nodes refuse all other peers."""
+    members: tuple[Hash, ...]
+    """The public keys of the members' nodes."""
+    height: U64
+    verified: bool
 
 
 @dataclass(frozen=True)
@@ -112,7 +134,7 @@ class TransactionDetail:
 
     @property
     def actions(self) -> tuple[Action, ...]:
-        """Its operations on programs and its approvals, decoded and in order."""
+        """Its operations on programs, keys and owners and its approvals, decoded and in order."""
         return actions_of(self.transaction.operations)
 
     @property
@@ -133,6 +155,10 @@ class TransactionDetail:
                 is_paid = not is_free and program_address(action.program) == account
                 if is_paid or (action.program == space and key is None):
                     return True
+            match action:
+                case SetSpaceOwner(name, owner) | SetProgramOwner(name, owner):
+                    if owner == account or (name == space and key is None):
+                        return True
             match operation:
                 case Transfer(to=subject) | ActAs(account=subject):
                     if subject == account:

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import NamedTuple
 
+from .credentials import DENIED
 from .errors import Error, UnreachableError
 from .marks import BehindError
 from .node import Node, api_path
@@ -55,4 +56,4 @@ def weight(error: Error) -> tuple[int, int]:
     searched = error.details.get("first_height_searched")
     if isinstance(searched, int):
         return (3, -searched)
-    return (1 if error.code == "not_followed" else 3, 0)
+    return (1 if error.code in ("not_followed", *DENIED) else 3, 0)

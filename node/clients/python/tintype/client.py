@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import re
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 from functools import lru_cache, partial
 from typing import TypeVar
@@ -15,6 +15,7 @@ from .answers import (
     Block,
     BlockEvent,
     HistoryPage,
+    Members,
     Record,
     Space,
     Status,
@@ -34,7 +35,7 @@ from .key_range import KeyRange, RecordRange
 from .light import Checkpoint
 from .marks import BehindError, BlockMark, read_head, read_light_block
 from .meaning import programs_of, uses_programs
-from .node import REQUEST_SECONDS, Node, api_path
+from .node import REQUEST_SECONDS, Node, api_path, nodes_at
 from .programs import checked_method, checked_name, is_program, program_address, query_arguments
 from .proof_checker import HASH_DIGITS_MIN, Document, Page, ProofChecker, read_unproven
 from .receipts import Program, QueryResult, Receipt, query_result, reading, receipt_in
@@ -65,11 +66,18 @@ class Client:
     not exist raises `RefusedError` with the code `not_found`, which is proven, too.
     """
 
-    def __init__(self, *urls: str, trust: Genesis | Checkpoint | None = None, min_height: int | None = None) -> None:
-        """`urls` are those of nodes of one chain, such as `localhost:26001`."""
+    def __init__(
+        self,
+        *urls: str,
+        trust: Genesis | Checkpoint | None = None,
+        min_height: int | None = None,
+        token: str | Mapping[str, str | None] | None = None,
+    ) -> None:
+        """`urls` are those of nodes of one chain, such as `localhost:26001`. A `USER:PASSWORD@` in one is for its
+        proxy. `token` is that of the only node, or has one for each URL."""
         if not urls:
             raise InputError("malformed", "give the URL of at least one node")
-        self.nodes = [Node(url) for url in urls]
+        self.nodes = nodes_at(urls, token)
         self.checker = ProofChecker(trust, self._light_block, self._light_block_or_later)
         self._min_height = checked_height(min_height, "min_height") or 0
         self._floor = HeightFloor(self.checker)
@@ -201,6 +209,17 @@ class Client:
 
     def parameters(self, *, height: int | None = None, min_height: int | None = None) -> Parameters:
         return self._read(self.checker.parameters, ("parameters",), height, min_height)
+
+    def members(self, *, min_height: int | None = None) -> Members:
+        """Whether the network is private, and its members. This is the word of a node."""
+
+        def read(node: Node, floor: int) -> Members:
+            answer = read_unproven(Members, node.get(api_path("members")))
+            if answer.height < floor:
+                raise BehindError.at(node, answer.height, floor)
+            return answer
+
+        return self._ask_current(read, min_height)
 
     def block(self, name: int | str = "latest", *, details: bool = False, min_height: int | None = None) -> Block:
         """The block with this height, or with this hash or first digits of a hash. With `details`, also has the

@@ -12,6 +12,7 @@ from dataclasses import replace
 from typing import Any
 
 from .answers import BlockEvent
+from .credentials import DENIED
 from .errors import BlocksUndoneWarning, Error, InputError, NotVerifiedError, UnreachableError
 from .marks import BehindError, BlockMark, is_continued, read_head, read_mark
 from .node import Node, api_path
@@ -42,7 +43,7 @@ def follow_blocks(
     """The blocks from `height` on, each one once and in order. With a filter in `query`, only those with a matching
     transaction. `last` is the block before them, if it is known.
 
-    Raises an error if no node can continue the stream, or if the chain went back.
+    Raises an error if no node can continue the stream or accepts its token, or if the chain went back.
     """
     follower = _Follower(height, query, last)
     for turn, node in enumerate(itertools.cycle(nodes), start=1):
@@ -54,9 +55,9 @@ def follow_blocks(
             follower.errors[node] = error
         if turn % len(nodes) == 0:
             errors = follower.errors.values()
-            # A node that does not answer now may have the blocks that others have deleted.
-            is_pruned = all(error.code == "pruned" for error in errors)
-            if len(errors) == len(nodes) and (is_pruned or time.monotonic() > follower.alive_at + RECONNECT_SECONDS):
+            # A node that does not answer now may have the blocks that others have deleted or refuse.
+            is_final = all(error.code in ("pruned", *DENIED) for error in errors)
+            if len(errors) == len(nodes) and (is_final or time.monotonic() > follower.alive_at + RECONNECT_SECONDS):
                 raise min(errors, key=lambda error: isinstance(error, UnreachableError))
             time.sleep(RECONNECT_PAUSE_SECONDS)
 

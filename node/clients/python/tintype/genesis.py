@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from .blocks import Validator, check_validators, explain_unsupported
-from .codec import U32, U64, Address, Hash, PublicKey, encode, from_json, tagged_hash
+from .codec import U32, U64, Address, Hash, PublicKey, encode, encode_as, from_json, tagged_hash
 from .entries import (
     PARAMETERS,
     VALIDATORS,
@@ -96,6 +96,13 @@ class _Additions:
 
     generated: Generated | None
     continues: Predecessor | None
+    members: tuple[PublicKey, ...] | None
+
+
+@dataclass(frozen=True)
+class _MembersRecord:
+    private: bool
+    keys: tuple[PublicKey, ...]
 
 
 @dataclass(frozen=True)
@@ -142,6 +149,7 @@ class Genesis:
         self._content = from_json(_Content, document)
         additions = from_json(_Additions, document)
         self._generated, self.continues = additions.generated, additions.continues
+        self._members = additions.members
         self.validators = self._validators()
 
     @classmethod
@@ -177,6 +185,9 @@ class Genesis:
             encoded += b"\x01" + encode(self.continues)
             if self.continues.impersonator is None:
                 encoded = encoded[:-1]  # It is left out, and not encoded as 0.
+        if self._members is not None:
+            # With the tag 1, three members would read as a predecessor.
+            encoded += b"\x02" + encode_as(tuple[PublicKey, ...], self._members)
         return tagged_hash(GENESIS_TAG, encoded).hex()
 
     def _validators(self) -> tuple[Validator, ...]:
@@ -201,6 +212,9 @@ class Genesis:
             owned[owner] = self._generated.count + 1
             entries.append((space_key(GENERATED_SPACE), SpaceEntry(owner, (), self._generated.count, 0)))
             entries += self._generated.records(owner)
+        if self._members is not None:
+            members = encode(_MembersRecord(True, tuple(sorted(set(self._members)))))
+            entries.append((record_key("", b"members"), RecordEntry(members, 1, "00" * 32, 0, 0)))
         entries += [
             (account_key(address), AccountEntry(balance, 0, owned[address], 0)) for address, balance in balances.items()
         ]

@@ -2,6 +2,7 @@
 
 `docs/vectors/forms.json` has the verdicts that all readers share. The loaders of `cryptography`
 cannot give them: what they accept differs between versions, and they ignore a wrong public key.
+They only decrypt.
 No error has a part of the content, or is chained to an error that has one.
 """
 
@@ -13,6 +14,10 @@ import json
 import re
 from contextlib import suppress
 from typing import NamedTuple
+
+from cryptography.exceptions import UnsupportedAlgorithm
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+from cryptography.hazmat.primitives.serialization import load_der_private_key
 
 from .errors import InputError
 from .forms import hex_of_32_bytes
@@ -40,9 +45,10 @@ class KeyFile(NamedTuple):
     seed: bytes
     public_key: object = None
     address: object = None
+    account: object = None
 
 
-def read_key_file(content: str | bytes, name: str) -> KeyFile:
+def read_key_file(content: str | bytes, name: str, passphrase: str | bytes | None = None) -> KeyFile:
     """Raises `InputError` that names the cause. `name` says there where the content is from."""
     if len(content) > KEY_FILE_BYTES_MAX:
         raise _refused(name, "is too long for a key")
@@ -52,7 +58,7 @@ def read_key_file(content: str | bytes, name: str) -> KeyFile:
     if text.startswith("{"):
         return _from_export(text, name)
     if "-----BEGIN " in text:
-        return _from_pem(text, name)
+        return _from_pem(text, name, passphrase)
     return KeyFile(_from_hex(text, name))
 
 
@@ -96,10 +102,10 @@ def _from_export(text: str, name: str) -> KeyFile:
         raise _refused(name, "is JSON without a `seed`") if public_key is None else _only_public(name)
     if not isinstance(seed, str) or not (digits := hex_of_32_bytes(seed)):
         raise _refused(name, "has a `seed` that is not 64 hex digits")
-    return KeyFile(bytes.fromhex(digits), public_key, document.get("address"))
+    return KeyFile(bytes.fromhex(digits), public_key, document.get("address"), document.get("account"))
 
 
-def _from_pem(text: str, name: str) -> KeyFile:
+def _from_pem(text: str, name: str, passphrase: str | bytes | None) -> KeyFile:
     """Reads the one secret key among the blocks, however their lines are wrapped."""
     blocks = _PEM_BLOCK.findall(text)
     secret = [(label, body) for label, body in blocks if label.endswith("PRIVATE KEY")]
@@ -110,14 +116,34 @@ def _from_pem(text: str, name: str) -> KeyFile:
         raise _refused(name, "has several secret keys", "keep one of them in the file")
     label, body = secret[0]
     if label == "ENCRYPTED PRIVATE KEY":
-        raise _encrypted(name)
+        if passphrase is None:
+            raise _encrypted(name)
+        listed = re.search(r"^\s*Public key: (\S+)", text, re.MULTILINE)
+        return KeyFile(_decrypted(_pem_content(body, name), name, passphrase), listed[1] if listed else None)
     if not (read := {"PRIVATE KEY": _from_der, "OPENSSH PRIVATE KEY": _from_openssh}.get(label)):
         raise _other_algorithm(name)
-    digits = "".join(body.split()).rstrip("=")
-    is_base64 = re.fullmatch("[A-Za-z0-9+/]*", digits) and len(digits) % 4 != 1
-    if is_base64 and (key := read(base64.b64decode(digits + "=" * (-len(digits) % 4)), name)):
+    if key := read(_pem_content(body, name), name):
         return key
     raise damaged(name)
+
+
+def _pem_content(body: str, name: str) -> bytes:
+    digits = "".join(body.split()).rstrip("=")
+    if not re.fullmatch("[A-Za-z0-9+/]*", digits) or len(digits) % 4 == 1:
+        raise damaged(name)
+    return base64.b64decode(digits + "=" * (-len(digits) % 4))
+
+
+def _decrypted(data: bytes, name: str, passphrase: str | bytes) -> bytes:
+    """The seed in encrypted PKCS #8."""
+    key = None
+    with suppress(ValueError, TypeError, UnsupportedAlgorithm):
+        key = load_der_private_key(data, passphrase.encode() if isinstance(passphrase, str) else passphrase)
+    if key is None:
+        raise _refused(name, "has another passphrase, or is damaged", "give it without a line break at its end")
+    if not isinstance(key, Ed25519PrivateKey):
+        raise _other_algorithm(name)
+    return key.private_bytes_raw()
 
 
 def _der_values(data: bytes) -> list[tuple[int, bytes]]:
@@ -183,7 +209,8 @@ def _from_openssh(data: bytes, name: str) -> KeyFile | None:
 
 
 def _encrypted(name: str) -> InputError:
-    return _refused(name, "is encrypted", "remove the passphrase from a copy, with `openssl pkey` or `ssh-keygen -p`")
+    help = "for PKCS #8 in PEM, give `passphrase=`; else remove it from a copy, with `openssl pkey` or `ssh-keygen -p`"
+    return _refused(name, "is encrypted", help)
 
 
 def _other_algorithm(name: str) -> InputError:

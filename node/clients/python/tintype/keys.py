@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import copy
 import hashlib
 import os
 from contextlib import suppress
+from pathlib import Path
 from weakref import WeakValueDictionary
 
 from cryptography.exceptions import InvalidSignature
@@ -13,7 +15,7 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey,
 from . import zip215
 from .codec import tagged_hash
 from .errors import InputError
-from .files import read_file
+from .files import decode_text, read_file
 from .forms import format_address, format_public_key, parse_address, parse_public_key
 from .key_formats import KEY_ERROR, KEY_FILE_BYTES_MAX, damaged, read_key_file
 
@@ -30,16 +32,36 @@ _held: WeakValueDictionary[str, SecretKey] = WeakValueDictionary()
 class SecretKey:
     """A key that signs transactions. Whoever has it controls the account at its address."""
 
-    def __init__(self, seed: str) -> None:
+    signs_for: str | None = None
+    """The account, if this key has replaced its first one."""
+    # `_held` knows the seed only as long as the key exists of which this one is a copy.
+    _original: SecretKey | None = None
+
+    def __init__(self, seed: str, *, passphrase: str | bytes | None = None) -> None:
         """Imports a key from its seed, which is 64 hex digits, or from the text of a key file."""
         if not isinstance(seed, str):
             message = f"the seed must be str, not {type(seed).__name__}"
             raise InputError(KEY_ERROR, message, "give 64 hex digits, or use `SecretKey.load` for a file")
-        self._key = _read(seed, "the text")
+        self._key, account = _read(seed, "the text", passphrase)
         self.public_key: str = self._key.public_key().public_bytes_raw().hex()
-        self.address: str = address_of(self.public_key)
-        for digits in (self.address, self.public_key, self.seed):
+        self._set_account(account)
+
+    def _set_account(self, account: str) -> None:
+        self.address: str = account
+        self.signs_for = None if account == address_of(self.public_key) else account
+        for digits in self._parts():
             _held.setdefault(digits, self)
+
+    def for_account(self, account: str) -> SecretKey:
+        """The same key, for an account whose key it has replaced. Its transactions and its `address` are then that
+        account's."""
+        digits = parse_address(account)
+        if (role := role_in_this_program(digits)) not in (None, ADDRESS):
+            raise InputError("malformed", f"the account is {role}, not {ADDRESS}", "give its address, best as tt1...")
+        key = copy.copy(self)
+        key._original = self
+        key._set_account(digits)
+        return key
 
     @classmethod
     def create(cls) -> SecretKey:
@@ -47,10 +69,13 @@ class SecretKey:
         return cls(os.urandom(32).hex())
 
     @classmethod
-    def load(cls, path: str | os.PathLike[str]) -> SecretKey:
+    def load(cls, path: str | os.PathLike[str], *, passphrase: str | bytes | None = None) -> SecretKey:
         """Reads a key file, such as `testnet/keys/alice`, the document of `tintype keys export
-        --json`, or an Ed25519 key of OpenSSL or ssh-keygen. Raises `OSError` or `InputError`."""
-        return cls(_read(read_file(path, KEY_FILE_BYTES_MAX, KEY_ERROR), str(path)).private_bytes_raw().hex())
+        --json`, or an Ed25519 key of OpenSSL or ssh-keygen. `passphrase` opens a file of `tintype keys protect` or
+        OpenSSL. Raises `OSError` or `InputError`."""
+        secret, account = _read(read_file(path, KEY_FILE_BYTES_MAX, KEY_ERROR), str(path), passphrase)
+        key, account = cls(secret.private_bytes_raw().hex()), _linked_account(path) or account
+        return key if account == key.address else key.for_account(account)
 
     @property
     def address_bech32(self) -> str:
@@ -87,23 +112,37 @@ class SecretKey:
         return (first[:32] + s.to_bytes(32, "little")).hex()
 
     def _parts(self) -> dict[str, str]:
-        return {self.address: ADDRESS, self.public_key: PUBLIC_KEY, self.seed: SEED}
+        own = address_of(self.public_key)
+        return {own: ADDRESS, self.address: ADDRESS, self.public_key: PUBLIC_KEY, self.seed: SEED}
 
     def __repr__(self) -> str:
         return f"SecretKey(of {self.address})"
 
 
-def _read(content: str | bytes, name: str) -> Ed25519PrivateKey:
-    file = read_key_file(content, name)
+def _linked_account(path: str | os.PathLike[str]) -> str | None:
+    """The account that `tintype tx key replace` or `tintype keys account` has noted beside a key file."""
+    file = Path(os.fsdecode(path))
+    link = file.with_name(f".{file.name}.account")
+    if not os.path.isfile(link):
+        return None
+    with suppress(InputError):
+        return parse_address((decode_text(read_file(link, KEY_FILE_BYTES_MAX, KEY_ERROR)) or "").strip())
+    raise InputError(KEY_ERROR, f"{link} has no address", "write it again with `tintype keys account`")
+
+
+def _read(content: str | bytes, name: str, passphrase: str | bytes | None) -> tuple[Ed25519PrivateKey, str]:
+    """The key, and the account that it signs for."""
+    file = read_key_file(content, name, passphrase)
     # Either looks like a seed, and anybody could sign with it.
     if (role := role_in_this_program(file.seed.hex())) in (ADDRESS, PUBLIC_KEY):
         raise InputError(KEY_ERROR, f"{name} is {role}, not a secret key", "give the secret key that belongs to it")
     key = Ed25519PrivateKey.from_private_bytes(file.seed)
     public_key = key.public_key().public_bytes_raw().hex()
-    parts = ((file.public_key, parse_public_key, public_key), (file.address, parse_address, address_of(public_key)))
     with suppress(InputError):
+        account = address_of(public_key) if file.account is None else parse_address(str(file.account))
+        parts = ((file.public_key, parse_public_key, public_key), (file.address, parse_address, account))
         if all(named is None or (isinstance(named, str) and parse(named) == own) for named, parse, own in parts):
-            return key
+            return key, account
     raise damaged(name)
 
 

@@ -1,7 +1,8 @@
 """What an operation means, which role a transaction has, and why one has failed.
 
-In a block, operations on programs and newer approvals are a `Put` without a space, and a failed
-program has the outcome of an unsound change (`docs/formats-programs.md`). Only this module knows that.
+In a block, operations on programs, keys and owners and newer approvals are a `Put` without a space, and a
+failed program has the outcome of an unsound change (`docs/formats-programs.md`). Only this module knows
+that, and `transactions` knows the one operation that names a sender.
 """
 
 from __future__ import annotations
@@ -13,13 +14,15 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any, ClassVar, NamedTuple
 
-from .transactions import Approve, ChangeValidator, Operation, Put, ReportWaiting, Transaction
+from .transactions import Approve, ChangeValidator, Operation, Put, ReportWaiting, Transaction, account_named_by
 
 PROGRAM_FAILED = "program_failed"
 FAILED_OUTCOME = "unsound_change"
 NAME = "[A-Za-z0-9][A-Za-z0-9._-]{0,63}"
 METHOD = "[A-Za-z0-9_]{1,64}"
 _PROGRAM_KEY = re.compile(f"(deploy|renounce)/({NAME})|call/({NAME})/({METHOD})/([0-9]{{1,20}})")
+_ACCESS_KEY = re.compile(b"key/([0-9a-f]{64})|(space|program)-owner/([0-9a-f]{64})/(.{1,64})", re.DOTALL)
+_NETWORK_CHANGE = re.compile(b'"(private|open)"|{"(add|remove)_member":"([0-9a-f]{64})"}')
 
 
 @dataclass(frozen=True)
@@ -80,18 +83,61 @@ class ReceiptsPage:
     json: bytes
 
 
+@dataclass(frozen=True)
+class ApproveNetwork:
+    kind: ClassVar[str] = "approve_network"
+    private: bool
+
+
+@dataclass(frozen=True)
+class ApproveMember:
+    kind: ClassVar[str] = "approve_member"
+    public_key: str
+    member: bool
+    """False removes the member."""
+
+
+@dataclass(frozen=True)
+class ReplaceKey:
+    kind: ClassVar[str] = "replace_key"
+    public_key: str
+
+
+@dataclass(frozen=True)
+class SignFor:
+    """Names the sender, because the key that has signed is not its first one."""
+
+    kind: ClassVar[str] = "sign_for"
+    account: str
+
+
+@dataclass(frozen=True)
+class SetSpaceOwner:
+    kind: ClassVar[str] = "set_space_owner"
+    space: str
+    owner: str
+
+
+@dataclass(frozen=True)
+class SetProgramOwner:
+    kind: ClassVar[str] = "set_program_owner"
+    program: str
+    owner: str
+
+
 ProgramAction = Deploy | Call | Renounce
-Action = ProgramAction | ApproveValidator | ApproveFees | ApproveProtocol | ReceiptsPage
+AccessAction = ApproveNetwork | ApproveMember | ReplaceKey | SignFor | SetSpaceOwner | SetProgramOwner
+Action = ProgramAction | AccessAction | ApproveValidator | ApproveFees | ApproveProtocol | ReceiptsPage
 
 
 def action_of(operation: Operation) -> Action | None:
-    """An operation on a program or an approval, decoded. `None` for transfers, records and the like."""
+    """An operation on a program, a key or an owner, or an approval. `None` for transfers, records and the like."""
     match operation:
         case Approve(ChangeValidator(public_key, power)):
             return ApproveValidator(public_key, power)
         case Put("", key, value):
             try:
-                return _decode(key.decode(), value)
+                return _decode(key.decode(), value) or _decode_access(operation)
             except (TypeError, ValueError, RecursionError):
                 return None
     return None
@@ -121,8 +167,26 @@ def _decode(key: str, value: bytes) -> Action | None:
     return Call(found[3], found[4], arguments, int(found[5]))
 
 
+def _decode_access(put: Put) -> AccessAction | None:
+    """Each of these has only one spelling."""
+    if put.if_version is not None:
+        return None
+    if account := account_named_by(put):
+        return SignFor(account)
+    if put.key == b"network" and (found := _NETWORK_CHANGE.fullmatch(put.value)):
+        if found[1]:
+            return ApproveNetwork(found[1] == b"private")
+        return ApproveMember(found[3].decode(), found[2] == b"add")
+    if put.value or not (found := _ACCESS_KEY.fullmatch(put.key)):
+        return None
+    if found[1]:
+        return ReplaceKey(found[1].decode())
+    name, owner = found[4].decode(), found[3].decode()
+    return SetSpaceOwner(name, owner) if found[2] == b"space" else SetProgramOwner(name, owner)
+
+
 def program_put(value: bytes, *words: object) -> Put:
-    """The put for a verb, a program and what else the verb takes. The caller checks these words."""
+    """The put for a verb and what it takes, such as a program. The caller checks these words."""
     return Put("", "/".join(map(str, words)).encode(), value)
 
 

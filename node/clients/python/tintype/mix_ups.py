@@ -12,11 +12,13 @@ from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 
+from .access import given_identity
 from .client import PAGE_ITEMS, Client
 from .errors import Error, InputError, RefusedError, bad_answer
 from .forms import hex_of_32_bytes
 from .inputs import Roles
 from .keys import address_of
+from .meaning import ReplaceKey, action_of
 from .node import Node, api_path
 from .transactions import (
     ActAs,
@@ -24,6 +26,7 @@ from .transactions import (
     ChangeValidator,
     CreateSpace,
     Operation,
+    Put,
     SetWriters,
     Transfer,
     operation_name,
@@ -64,7 +67,7 @@ def bare_in(operations: Sequence[Operation], roles: Roles) -> dict[Bare, str]:
     for at, operation in enumerate(operations, start=1):
         for name, text in _identities(operation):
             if (digits := hex_of_32_bytes(text)) and roles(digits) is None:
-                bare = Bare(digits, is_address=not isinstance(operation, Approve))
+                bare = Bare(digits, is_address=name != "`public_key`")
                 found.setdefault(bare, f"{name} of {operation_name(at, len(operations))}")
     return found
 
@@ -77,6 +80,8 @@ def _identities(operation: Operation) -> Iterator[tuple[str, str]]:
             yield "`account`", operation.account
         case CreateSpace() | SetWriters():
             yield from ((f"item {at} of `writers`", text) for at, text in enumerate(operation.writers, start=1))
+        case Put() if given := given_identity(operation):
+            yield "`public_key`" if isinstance(action_of(operation), ReplaceKey) else "`owner`", given
         # A validator that was added by mistake must be removable.
         case Approve(ChangeValidator(public_key, power)) if power != 0:
             yield "`public_key`", public_key

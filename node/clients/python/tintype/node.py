@@ -8,12 +8,13 @@ import os
 import re
 import ssl
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import lru_cache
 from typing import Any
 from urllib.parse import SplitResult, quote, urlencode, urlsplit
 
+from .credentials import headers_for
 from .errors import InputError, RefusedError, UnreachableError, bad_answer, error_from
 
 CONNECT_SECONDS = 2.0
@@ -40,6 +41,11 @@ def _escaped(segment: str | bytes | int) -> str:
 
 def parse_url(text: str) -> SplitResult:
     """The base of a node's API, from its URL, that of its explorer, or `HOST:PORT`."""
+    return _split_login(text)[0]
+
+
+def _split_login(text: str) -> tuple[SplitResult, str]:
+    """Also returns the `USER:PASSWORD`, which the URL lacks so that no error has it."""
     with suppress(ValueError):
         if isinstance(text, str):
             has_scheme = "://" in re.split("[?#]", text)[0]
@@ -48,10 +54,24 @@ def parse_url(text: str) -> SplitResult:
             port, host = parts.port, (parts.hostname or "").encode("idna")
             if parts.scheme in ("http", "https") and re.fullmatch(rb"[!-~]+", host) and (has_scheme or port):
                 path = quote(_PAGE.sub("", parts.path.rstrip("/")), safe="/%:@!$&'()*+,;=")
-                # A user and a password are never sent, and must not appear in errors.
-                return SplitResult(parts.scheme, parts.netloc.rpartition("@")[2], path, "", "")
+                login, _, place = parts.netloc.rpartition("@")
+                return SplitResult(parts.scheme, place, path, "", ""), login
     help = "give each node as one str, such as http://127.0.0.1:26001 or localhost:26001"
+    if isinstance(text, str) and "@" in text:
+        help += "; in a proxy's password, escape / ? # [ ] as %2F %3F %23 %5B %5D"
     raise InputError("malformed", "this is not the address of a node", help)
+
+
+def nodes_at(urls: Sequence[str], token: str | Mapping[str, str | None] | None) -> list[Node]:
+    """`token` is that of the only node, or has one for each URL."""
+    if not isinstance(token, Mapping):
+        if token is not None and len(set(map(parse_url, urls))) > 1:
+            raise InputError("malformed", "each of several nodes needs a token of its own", "give {url: token}")
+        return [Node(url, token=token) for url in urls]
+    tokens = {parse_url(url): own for url, own in token.items()}
+    if tokens.keys() - set(map(parse_url, urls)):
+        raise InputError("malformed", "a token is for a URL that is not among the nodes", "give {url: token}")
+    return [Node(url, token=tokens.get(parse_url(url))) for url in urls]
 
 
 @lru_cache(maxsize=1)
@@ -70,9 +90,10 @@ class Node:
     """Sends requests to one node. Many threads can share it, and it uses connections again. It
     follows no redirect."""
 
-    def __init__(self, url: str) -> None:
+    def __init__(self, url: str, *, token: str | None = None) -> None:
         self._idle: list[http.client.HTTPConnection] = []
-        self._parts = parse_url(url)
+        self._parts, login = _split_login(url)
+        self._secrets = headers_for(login, token)
         self.url = self._parts.geturl()
         ca_file = os.environ.get("TINTYPE_CA_FILE")
         self._tls = _trusting(ca_file) if ca_file and self._parts.scheme == "https" else None
@@ -156,7 +177,7 @@ class Node:
         connection.sock.settimeout(seconds)
         headers = {"Content-Type": "application/octet-stream"} if body is not None else {}
         method = "GET" if body is None else "POST"
-        connection.request(method, self._parts.path.rstrip("/") + path, body, headers)
+        connection.request(method, self._parts.path.rstrip("/") + path, body, headers | self._secrets)
         return connection.getresponse()
 
     def _decoded(self, content: bytes | bytearray, response: http.client.HTTPResponse) -> Any:
@@ -164,6 +185,9 @@ class Node:
         if 300 <= status < 400 and location:
             help = "if you trust that address, use it as the node's URL"
             raise bad_answer(status, f"{self.url} redirects to {location}", help)
+        if status == 401 and not re.search(rb'"code": ?"unauthorized"', content):
+            help = "put the right one into the node's URL, as https://USER:PASSWORD@HOST"
+            raise RefusedError("unauthorized", f"the proxy at {self.url} asks for a password", help, {"proxy": True})
         try:
             return json.loads(content)
         except (ValueError, RecursionError):

@@ -27,8 +27,9 @@ example, the transaction may be committed.
 - Signatures are salted. So equal operations of two programs are two transactions, even with the same nonce.
 
 # Why nothing is lost
-Undecided transactions are sent again until a block decides them. The thread ends only then, and a Python program waits
-for it before it exits. `on_signed` and `resume` extend this to programs that crash.
+Undecided transactions are sent again until a block decides them, or all nodes refuse the token or the key. The thread
+ends only then, and a Python program waits for it before it exits. `on_signed` and `resume` extend this to programs that
+crash.
 
 # Trust
 If the client has `trust`, each transaction's block is verified. That a nonce was used by another program is the word of
@@ -50,6 +51,7 @@ from itertools import islice, zip_longest
 from .answers import TransactionStatus
 from .client import Client
 from .codec import encode_as
+from .credentials import DENIED
 from .errors import Error, InputError, RefusedError, UndecidedError, UnreachableError, error_from
 from .genesis import Genesis
 from .inputs import checked_secret_key, role_for, wrong_type
@@ -60,8 +62,8 @@ from .node import Node, api_path
 from .programs import call
 from .proof_checker import Document, read_unproven
 from .receipts import Receipt
-from .submission import Future, Submission, given_up_error
-from .transactions import Operation, Transaction, Transfer, checked_operations
+from .submission import BARRED, WRONG_KEY, Future, Submission, given_up_error
+from .transactions import Operation, Transaction, Transfer, checked_operations, naming_account
 
 # A transaction stays valid for this many blocks, and for a random number of further ones. If a key
 # has its own way to sign, and so no salt, only that number tells two equal payments apart.
@@ -79,6 +81,8 @@ PAUSE_SECONDS = 0.05
 WAITING_MAX = 4096
 # How long the nonces before the sender's own may be missing before it uses them itself.
 GAP_SECONDS = 10.0
+# How long nodes that do not answer are waited for, if all others refuse the token or the key.
+BARRED_SECONDS = 30.0
 
 # A transaction with one of these errors can be in no block, whatever the state is.
 INVALID = {"malformed", "invalid_signature", "operation_count", "out_of_bounds", "too_large", "report_not_alone"}
@@ -113,6 +117,8 @@ class Sender:
         self._turn = 0
         self._gap_since: float | None = None
         self._unpaid_turns = 0
+        # When each node first refused the token or the key, since one last did anything else.
+        self._barred: dict[int, float] = {}
         # Why the last node did not help. Shown as the cause of a timeout.
         self._problem: Error | None = None
 
@@ -160,7 +166,8 @@ class Sender:
         """Sends a transaction that an earlier run of the program has signed, unless it is already in a block."""
         if not isinstance(transaction, Transaction):
             raise wrong_type("the transaction", "Transaction", transaction, "use `Transaction.decode(stored)`")
-        if transaction.public_key != self._key.public_key:
+        signs_for = getattr(self._key, "signs_for", None)
+        if (transaction.public_key, transaction.signs_for) != (self._key.public_key, signs_for):
             # If it expired, this sender would sign its operations with the wrong key.
             raise InputError("malformed", "another key has signed this transaction", "use a sender with that key")
         return self._enqueue(Submission(transaction.operations, versions=[transaction], may_be_held=True)).future
@@ -178,7 +185,8 @@ class Sender:
         def role_of(digits: str) -> str | None:
             return role_for(self._key, digits) or (trust.role_of(digits) if isinstance(trust, Genesis) else None)
 
-        return Submission(checked_operations(operations, role_of, self._key), bare=bare_in(operations, role_of))
+        copies = naming_account(self._key, checked_operations(operations, role_of, self._key))
+        return Submission(copies, bare=bare_in(operations, role_of))
 
     def _enqueue(self, submission: Submission) -> Submission:
         if len(encode_as(tuple[Operation, ...], submission.operations)) > TRANSACTION_BYTES_MAX:
@@ -196,6 +204,7 @@ class Sender:
         is_started = False
         # Nothing is undecided, and the chain may have gone back since the last transaction.
         self._next_nonce = self._height = 0
+        self._barred.clear()
         try:
             while self._has_work():
                 try:
@@ -204,9 +213,12 @@ class Sender:
                         is_started = True
                     self._send_undecided()
                     self._problem = None
+                    self._barred.clear()
                 except Error as error:
                     if not is_started and not isinstance(error, UnreachableError):
                         raise  # For example, there is no such account. Nothing was sent.
+                    if self._is_barred(error):
+                        raise
                     self._problem = error
                     self._turn += 1
                     time.sleep(PAUSE_SECONDS)
@@ -223,6 +235,16 @@ class Sender:
                 future = submission.future
                 if not future.done() and (future.running() or future.set_running_or_notify_cancel()):
                     future.set_exception(given_up_error(submission, error))
+
+    def _is_barred(self, error: Error) -> bool:
+        """Whether no node takes the token or the key. One that is behind may not know the key, so each gets a turn."""
+        if error.code not in BARRED:
+            if not isinstance(error, UnreachableError):
+                self._barred.clear()
+            return False
+        count, now = len(self._client.nodes), time.monotonic()
+        since = self._barred.setdefault(self._turn % count, now)
+        return len(self._barred) == count or now > since + BARRED_SECONDS
 
     def _has_work(self) -> bool:
         with self._lock:
@@ -284,6 +306,8 @@ class Sender:
             return  # All were cancelled.
         node = self._client.nodes[self._turn % len(self._client.nodes)]
         statuses = self._submit_undecided(node)
+        if statuses[0].code == WRONG_KEY:
+            raise RefusedError(WRONG_KEY, statuses[0].message, statuses[0].help or "")
         self._unpaid_turns = self._unpaid_turns + 1 if statuses[0].code == UNPAID else 0
         if self._unpaid_turns >= len(self._client.nodes):
             self._unpaid_turns = 0
@@ -310,7 +334,14 @@ class Sender:
         held_before = [submission.may_be_held for submission in self._undecided]
         for submission in self._undecided:
             submission.may_be_held = True
-        statuses = submit(node, [submission.versions[-1] for submission in self._undecided])
+        try:
+            statuses = submit(node, [submission.versions[-1] for submission in self._undecided])
+        except Error as error:
+            # A node checks the token before it reads the request.
+            if error.code in DENIED:
+                for submission, was_held in zip(self._undecided, held_before, strict=True):
+                    submission.may_be_held = was_held
+            raise
         for submission, was_held, status in zip_longest(self._undecided, held_before, statuses):
             if status is None or (status.status == "failed" and status.height is None):
                 submission.may_be_held = was_held

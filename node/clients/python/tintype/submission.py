@@ -6,11 +6,16 @@ import concurrent.futures
 from dataclasses import dataclass, field
 
 from .answers import TransactionStatus
+from .credentials import DENIED
 from .errors import Error, UndecidedError
 from .mix_ups import Bare
 from .transactions import Operation, Transaction
 
 Future = concurrent.futures.Future[TransactionStatus]
+
+WRONG_KEY = "wrong_key"
+# The codes with which a node refuses all that a sender may send.
+BARRED = (*DENIED, WRONG_KEY)
 
 
 @dataclass(eq=False)
@@ -45,7 +50,8 @@ class Submission:
 
 def given_up_error(submission: Submission, cause: Exception) -> Exception:
     """The error for a submission whose sender has ended. What is signed may be in a block."""
-    if not submission.versions:
+    is_barred = isinstance(cause, Error) and cause.code in BARRED
+    if not submission.versions or (is_barred and not submission.may_be_held):
         return cause
     code, reason = (cause.code, cause.message) if isinstance(cause, Error) else ("stopped", "the sender has failed")
     error = submission.undecided(code, reason, "do not send a new one: look this one up, or resume it")

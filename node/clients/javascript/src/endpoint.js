@@ -1,0 +1,64 @@
+// A node's URL with the secrets that only this node and its proxy get. No error or log shows them.
+
+import { malformed, nodeUrl, splitLogin, typeOf } from './input.js';
+
+/** @typedef {string | Endpoint} Target a node to ask. A plain URL gets no secrets */
+/** @typedef {string | Record<string, string | null | undefined>} Tokens that of the only node, or one for each URL */
+
+export class Endpoint {
+  #headers;
+
+  /**
+   * @param {string} url
+   * @param {Record<string, string>} [headers]
+   */
+  constructor(url, headers = {}) {
+    this.url = url;
+    this.#headers = headers;
+  }
+
+  /** A method, so that no logger prints them. */
+  headers() {
+    return { ...this.#headers };
+  }
+
+  toString() {
+    return this.url;
+  }
+}
+
+/** Whether a node or its proxy has refused the caller. Asking again does not help. @type {(code: string) => boolean} */
+export const isDenied = (code) => code === 'unauthorized' || code === 'forbidden';
+
+/** `fetch` would refuse other characters with an error that has the token. @type {(token: unknown) => string} */
+function checkToken(token) {
+  if (typeof token === 'string' && /^[!-~]+$/.test(token.trim())) return token.trim();
+  throw malformed('the token is not a text of visible ASCII characters', 'give what `tintype token add` has printed');
+}
+
+/** @type {(nodes: (string | URL)[], token?: Tokens | null) => Endpoint[]} */
+export function endpointsOf(nodes, token) {
+  const given = nodes.map(splitLogin);
+  const tokens = tokensByUrl(given.map(({ url }) => url), token);
+  return given.map(({ url, login }) => {
+    const own = tokens.get(url);
+    if (login === undefined) return new Endpoint(url, own ? { Authorization: `Bearer ${own}` } : {});
+    return new Endpoint(url, { Authorization: `Basic ${btoa(login)}`, ...(own && { 'Tintype-Token': own }) });
+  });
+}
+
+/** @type {(urls: string[], token?: Tokens | null) => Map<string, string>} */
+function tokensByUrl(urls, token) {
+  if (token == null) return new Map();
+  if (typeOf(token) !== 'an object' || ArrayBuffer.isView(token)) {
+    if (new Set(urls).size > 1) throw malformed('each of several nodes needs a token of its own', 'give { [url]: token }');
+    return new Map([[urls[0], checkToken(token)]]);
+  }
+  const tokens = new Map();
+  for (const [node, own] of token instanceof Map ? token : Object.entries(token)) {
+    const url = nodeUrl(node);
+    if (!urls.includes(url)) throw malformed('a token is for a URL that is not among the nodes', 'give { [url]: token }');
+    if (own != null) tokens.set(url, checkToken(own));
+  }
+  return tokens;
+}

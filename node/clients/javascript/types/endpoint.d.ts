@@ -1,0 +1,22 @@
+export type Target = string | Endpoint;
+export type Tokens = string | Record<string, string | null | undefined>;
+/** @typedef {string | Endpoint} Target a node to ask. A plain URL gets no secrets */
+/** @typedef {string | Record<string, string | null | undefined>} Tokens that of the only node, or one for each URL */
+export declare class Endpoint {
+    #private;
+    url: string;
+    /**
+     * @param {string} url
+     * @param {Record<string, string>} [headers]
+     */
+    constructor(url: string, headers?: Record<string, string>);
+    /** A method, so that no logger prints them. */
+    headers(): {
+        [x: string]: string;
+    };
+    toString(): string;
+}
+/** Whether a node or its proxy has refused the caller. Asking again does not help. @type {(code: string) => boolean} */
+export declare const isDenied: (code: string) => boolean;
+/** @type {(nodes: (string | URL)[], token?: Tokens | null) => Endpoint[]} */
+export declare function endpointsOf(nodes: (string | URL)[], token: Tokens | null | undefined): Endpoint[];

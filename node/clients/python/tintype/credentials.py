@@ -1,0 +1,30 @@
+"""The secrets that only one node and its proxy get. No error repeats them."""
+
+from __future__ import annotations
+
+import base64
+import re
+from urllib.parse import unquote_to_bytes
+
+from .errors import InputError
+
+# The codes with which a node or its proxy refuses the caller. Asking again does not help.
+DENIED = ("unauthorized", "forbidden")
+
+
+def headers_for(login: str, token: str | None) -> dict[str, str]:
+    """`login` is the `USER:PASSWORD` of a URL, or empty. A proxy needs `Authorization` for itself."""
+    token = None if token is None else _checked_token(token)
+    if not login:
+        return {"Authorization": f"Bearer {token}"} if token else {}
+    plain = unquote_to_bytes((login if ":" in login else f"{login}:").encode(errors="surrogateescape"))
+    basic = {"Authorization": f"Basic {base64.b64encode(plain).decode()}"}
+    return basic | {"Tintype-Token": token} if token else basic
+
+
+def _checked_token(token: object) -> str:
+    """`http.client` would refuse other characters with an error that has the token."""
+    if isinstance(token, str) and (found := re.fullmatch(r"\ufeff?\s*([!-~]+)\s*", token)):
+        return found[1]
+    message = "the token is not a str of visible ASCII characters"
+    raise InputError("malformed", message, "give what `tintype token add` has printed")

@@ -1,0 +1,29 @@
+// Asks for the token of a node that has refused this page.
+
+import { h } from '../lib/element.js';
+import { asSentence } from '../lib/text.js';
+import { enterToken } from '../network/connection.js';
+import { command, heading } from './parts.js';
+
+/** Only a node takes a token, and not the page's address: the field has no name. @type {(url: string) => Content} */
+export function tokenForm(url) {
+  const onsubmit = (/** @type {any} */ event) => {
+    event.preventDefault();
+    enterToken(url, event.target.querySelector('input').value.trim());
+    event.target.reset();
+  };
+  const field = { type: 'password', required: true, pattern: '\\s*[!-~]+\\s*', autocomplete: 'off', placeholder: 'Token', 'aria-label': `Token for ${url}` };
+  return h('form', { key: url, class: 'token', onsubmit }, h('input', field), h('button', null, 'Use this token'));
+}
+
+/** @type {(locked: { url: string, refusal: string }) => Content} */
+export const needsToken = ({ url, refusal }) => [
+  heading('This node needs a token', asSentence(refusal), [
+    'Its operator creates one with ',
+    command('tintype token add NAME --scope read'),
+    '. This browser sends it only to ',
+    h('code', null, url),
+    ', and forgets it with the last tab of this page.',
+  ]),
+  tokenForm(url),
+];
