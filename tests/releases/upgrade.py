@@ -1,4 +1,4 @@
-"""Upgrades four validators of a release to today's program under load, and checks that nothing is lost."""
+"""Upgrades four validators of a release under load, closes their network, and checks that nothing is lost."""
 
 import argparse
 import shutil
@@ -17,6 +17,8 @@ NEW_PROTOCOL = 10
 # The protocol with which each release begins a chain.
 PROTOCOLS = {"1807688": 5, "d95cb58": 9}
 VALIDATORS = ("paris", "rome", "oslo", "bern")
+# Commands in the sandbox's folder ask all nodes that are directly in it.
+STRANGER = "outside/quito"
 
 
 def step(text: str) -> None:
@@ -115,6 +117,35 @@ class Network:
         origin = new.status(name)["origin"]
         assert origin["from"] != "genesis" and origin["height"] >= switch, origin
 
+    def key(self, name: str) -> SecretKey:
+        return SecretKey.load(self.new.folder / name / "key")
+
+    def change_network(self, change: str) -> list[Any]:
+        step(f"approve `{change:.30}` on three validators")
+        answers = []
+        for name in VALIDATORS[:3]:
+            answers.append(self.new(f"tx {change} --dir {name}"))
+            self.load.advance()
+        return answers
+
+    def close(self, cut_off: list[str], too_old: list[str]) -> int:
+        """Each approval must name these nodes. Returns the height of the last one."""
+        answers = self.change_network("network private")
+        for answer in answers:
+            for field, names in (("cut_off", cut_off), ("too_old", too_old)):
+                assert answer[field] == [self.key(name).public_key for name in names], answer
+        assert self.new(f"query members --dir paris --min-height {answers[-1]['height']}")["private"]
+        return int(answers[-1]["height"])
+
+    def assert_shut_out(self, name: str, last_height: int) -> None:
+        step(f"{name} gets no block after {last_height}")
+        advice, peers = f"tintype tx member add {self.key(name).public_key_bech32}", "status --peers --dir ."
+        eventually(f"{name} says why", lambda: any(advice in one for one in self.new.status(name)["problems"]))
+        self.load.advance()
+        assert self.new.status(name)["height"] <= last_height < self.height(), self.new.status(name)
+        connected = {peer["public_key"] for node in self.new(peers)["nodes"] for peer in node["peers"]}
+        assert connected == {self.key(member).public_key for member in self.processes}, connected
+
     def verify(self) -> None:
         step("verify the roots, the ledgers, and everything that was acknowledged")
         new, load = self.new, self.load
@@ -181,13 +212,15 @@ def left_behind(network: Network) -> None:
     switch = network.approve("oslo", "committed", "--force")
     network.new.reach("paris", switch + 60)
     assert network.old.status("bern")["height"] < switch, "the old binary accepted a block of the new protocol"
+    if network.old_protocol == PROTOCOLS["d95cb58"]:
+        network.close(cut_off=[], too_old=["bern"])
     network.restart("bern", network.new)
     # While rome is down, every block needs the vote of bern.
     network.restart("rome", network.new)
 
 
 def switch_last(network: Network) -> None:
-    """Replace the validators one by one, take one back, and join a node before the switch"""
+    """Replace the validators one by one, take one back, join a node before the switch, and close the network"""
     for name in VALIDATORS:
         network.restart(name, network.new)
     network.restart("rome", network.old)
@@ -198,7 +231,28 @@ def switch_last(network: Network) -> None:
     network.approve("paris", "pending")
     network.approve("rome", "pending")
     network.wait_until_reported("oslo", old=set(), approved={"paris", "rome"})
-    network.approve("oslo", "committed")
+    close_network(network, network.approve("oslo", "committed"))
+
+
+def close_network(network: Network, switch: int) -> None:
+    """`lima` becomes a member. Another node that has followed the chain does not."""
+    network.join(STRANGER, switch)
+    stranger = network.processes.pop(STRANGER)
+    network.change_network(f"member add {network.key('lima').public_key_bech32}")
+    eventually("all nodes are its peers", lambda: network.new.status(STRANGER)["peers"] == len(network.processes))
+    # The next block can be on its way when the connections end.
+    last_height = network.close(cut_off=[STRANGER], too_old=[]) + 1
+    network.assert_shut_out(STRANGER, last_height)
+    # The genesis still says that the chain is open.
+    network.restart("rome", network.new)
+    network.assert_shut_out(STRANGER, last_height)
+    stop(stranger)
+    step(f"start {STRANGER} again, with only the genesis")
+    shutil.rmtree(network.new.folder / STRANGER)
+    network.init(network.new, STRANGER, len(network.processes))
+    network.new.write(f"{STRANGER}/genesis.json", network.new.read("genesis.json"))
+    network.new.start_node(STRANGER)
+    network.assert_shut_out(STRANGER, 0)
 
 
 def main() -> None:
