@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from model import Effect, Model
+from model import Access, Effect, Model
 from promises import Promise, expect
 
 from tintype import Put, Transaction
@@ -158,8 +158,10 @@ class Chain:
         self.restores = {at: genesis for at, genesis in self.restores.items() if at <= height}
         self.logs.forget()
 
-    def append(self, block: Block) -> None:
+    def append(self, block: Block, kept: Access | None = None) -> None:
+        """`kept` is what a restore has taken from the blocks that it undoes."""
         height, state = block.header.height, self.state.next_block(block.header.protocol_version)
+        state.access = kept or state.access
         is_child = height == 1 or block.header.parent == self.blocks[height - 1].hash
         expect(is_child, self.at_stake, f"block {height} has another parent")
         pages = (op for tx in block.transactions for op in tx.operations if isinstance(op, Put))
@@ -167,6 +169,7 @@ class Chain:
         fuel = {receipt["index"]: receipt["fuel"] for page in receipts for receipt in page}
         for index, (tx, outcome) in enumerate(zip(block.transactions, block.outcomes, strict=True)):
             if is_of_a_user(tx):
+                expect(state.has_right_key(tx), Promise.KEY, f"block {height} has {tx.id}, with another key")
                 expect(state.admits(tx), Promise.RULES, f"block {height} has {tx.id}, which is not admissible")
                 effect, code = state.execute(tx, fuel.get(index, 0)), OUTCOMES[outcome.code]
                 expect(effect.outcome == code, Promise.RULES, f"{tx.id} has {code}, and not {effect.outcome}")

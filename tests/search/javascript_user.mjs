@@ -1,6 +1,8 @@
 // An app on the JavaScript client. It answers the requests of `users.py`, one on each line.
 
+import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { Client, Key, TintypeError } from '../../node/clients/javascript/src/index.js';
 
@@ -20,8 +22,15 @@ function failure(error) {
   return { ...error.details, error: { code: error.code, message: error.message } };
 }
 
+// The client reads no files, so its app looks for the account that `tintype keys account` has noted.
+async function load(file) {
+  const key = await Key.import(await readFile(file, 'utf8'));
+  const link = join(dirname(file), `.${basename(file)}.account`);
+  return existsSync(link) ? key.forAccount((await readFile(link, 'utf8')).trim()) : key;
+}
+
 async function send({ key, orders, seconds }) {
-  if (!senders.has(key)) senders.set(key, client.sender(await Key.import(await readFile(key, 'utf8'))));
+  if (!senders.has(key)) senders.set(key, client.sender(await load(key)));
   const withBytes = (operation) => (operation.code ? { ...operation, code: Buffer.from(operation.code, 'hex') } : operation);
   const sendOne = ({ operations }) =>
     senders

@@ -39,7 +39,8 @@ def new_list(world: World) -> RowList:
     sender, count = world.address(somebody(world)), random.choice(ROW_COUNTS)
     rows: list[Operation] = []
     if (space := random.choice(SPACES)) in spaces and random.random() < 0.7:
-        sender = random.choice((spaces[space].owner, *spaces[space].writers))
+        writers = [one for one in (spaces[space].owner, *spaces[space].writers) if one in map(world.address, PEOPLE)]
+        sender = random.choice(writers or [sender])
         for key in (f"row{number}" for number in range(min(count, 70))):
             text = json.dumps({"id": key, "text": random.choice(TEXTS)}, ensure_ascii=False, separators=(",", ":"))
             rows.append(Put(space, key.encode(), text.encode()))

@@ -58,6 +58,24 @@ class Settings:
     collector: str = ""
 
 
+@dataclass(frozen=True)
+class Access:
+    """Who may connect, and who signs. A restore that goes back keeps the newest that its sources have."""
+
+    is_private: bool = False
+    members: frozenset[str] = frozenset()
+    # The public key of each account whose first key has been replaced.
+    keys: dict[str, str] = field(default_factory=dict)
+
+    def after(self, change: Any) -> "Access":
+        match change:
+            case {"add_member": key}:
+                return replace(self, members=self.members | {key})
+            case {"remove_member": key}:
+                return replace(self, members=self.members - {key})
+        return replace(self, is_private=change == "private")
+
+
 class Movement(NamedTuple):
     kind: str
     sender: str | None
@@ -80,9 +98,22 @@ class Effect:
     failed_at: set[str] = field(default_factory=set)
 
 
+def reserved(*words: str) -> Put:
+    return Put("", "/".join(words).encode(), b"")
+
+
+def words_of(operation: Operation) -> list[str]:
+    """The parts of a reserved key. Other operations have none."""
+    return operation.key.decode().split("/") if isinstance(operation, Put) and not operation.space else []
+
+
+def own_operations(transaction: Transaction) -> tuple[Operation, ...]:
+    """Without the one with which a new key names its account."""
+    return transaction.operations[:-1] if transaction.signs_for else transaction.operations
+
+
 def programs_of(operations: tuple[Operation, ...]) -> set[str]:
-    keys = (op.key for op in operations if isinstance(op, Put) and not op.space and b"/" in op.key)
-    return {key.decode().split("/")[1] for key in keys}
+    return {words[1] for words in map(words_of, operations) if words and words[0] in ("deploy", "call", "renounce")}
 
 
 def uses_programs(operations: tuple[Operation, ...]) -> bool:
@@ -90,7 +121,7 @@ def uses_programs(operations: tuple[Operation, ...]) -> bool:
 
 
 def is_approval(operation: Operation) -> bool:
-    is_reserved = isinstance(operation, Put) and not operation.space and operation.key in (b"fees", b"validator")
+    is_reserved = words_of(operation) in (["fees"], ["validator"], ["network"])
     return is_reserved or isinstance(operation, Approve | TakeSnapshot)
 
 
@@ -104,18 +135,20 @@ class Model:
     nonces: dict[str, int] = field(default_factory=dict)
     spaces: dict[str, Space] = field(default_factory=dict)
     records: dict[tuple[str, bytes], Record] = field(default_factory=dict)
-    # The owner of each program, and the deposit for each part of its code.
-    programs: dict[str, tuple[str | None, tuple[int, ...]]] = field(default_factory=dict)
+    # The owner of each program, and who has paid which deposit for each part of its code.
+    programs: dict[str, tuple[str | None, tuple[tuple[str, int], ...]]] = field(default_factory=dict)
     # The powers at this height, the next, and the one after.
     validators: tuple[dict[str, int], ...] = ()
     approvals: dict[Operation, frozenset[str]] = field(default_factory=dict)
+    access: Access = field(default_factory=Access)
     # Those of the last transaction.
     movements: tuple[Movement, ...] = ()
 
     @classmethod
     def first(cls, genesis: Any) -> "Model":
         settings = Settings(genesis["parameters"]["entry_deposit"])
-        return cls(genesis["protocol_version"], settings, settings).continued_by(genesis)
+        access = Access("members" in genesis, frozenset(genesis.get("members", ())))
+        return cls(genesis["protocol_version"], settings, settings, access=access).continued_by(genesis)
 
     def continued_by(self, genesis: Any) -> "Model":
         """The state with the validators and the further balances of a genesis."""
@@ -146,9 +179,21 @@ class Model:
     def can_pay(self, transaction: Transaction) -> bool:
         return self.balances.get(transaction.sender, -1) >= self.fee(transaction)
 
+    def signs_for(self, public_key: str, account: str) -> bool:
+        replaced = self.access.keys.get(account)
+        return public_key == replaced if replaced else address_of(public_key) == account
+
+    def has_right_key(self, transaction: Transaction) -> bool:
+        return self.signs_for(transaction.public_key, transaction.sender)
+
+    def is_peer(self, public_key: str) -> bool:
+        """Whether a node with this key may connect once the chain is private."""
+        return public_key in self.access.members or any(address_of(public_key) in one for one in self.validators[1:])
+
     def is_dead(self, transaction: Transaction) -> bool:
-        """Whether neither this block nor a later one can have the transaction."""
-        return transaction.nonce < self.nonces.get(transaction.sender, 0) or transaction.last_valid < self.height
+        """Whether neither this block nor a later one can have the transaction. The search brings no key back."""
+        is_used = transaction.nonce < self.nonces.get(transaction.sender, 0)
+        return is_used or transaction.last_valid < self.height or not self.has_right_key(transaction)
 
     def admits(self, transaction: Transaction) -> bool:
         is_next = transaction.nonce == self.nonces.get(transaction.sender, 0)
@@ -161,7 +206,7 @@ class Model:
         self.balances[sender] -= prepaid
         draft, effect = self.copy(), Effect(subjects={sender})
         try:
-            for operation in transaction.operations:
+            for operation in own_operations(transaction):
                 draft._apply(sender, operation, effect)
             vars(self).update(vars(draft))
         except Failure as failure:
@@ -192,8 +237,10 @@ class Model:
                 require(self.spaces[name].owner == sender, "not_the_owner")
                 self.spaces[name] = replace(self.spaces[name], writers=tuple(sorted(set(writers))))
                 effect.subjects.add(name)
-            case Put("", key, value):
-                self._use_program(sender, key.decode().split("/"), value, effect)
+            case Put("", _, value) if uses_programs((operation,)):
+                self._use_program(sender, words_of(operation), value, effect)
+            case Put(""):
+                self._hand_over(sender, words_of(operation), effect)
             case Put(name, key) | Delete(name, key):
                 require(name in self.spaces, "space_not_found")
                 require(sender in (self.spaces[name].owner, *self.spaces[name].writers), "not_a_writer")
@@ -269,17 +316,40 @@ class Model:
         owner, held = self.programs[name]
         require(owner == sender, PROGRAM_FAILED)
         if action == "deploy":
-            for deposit in held:
-                self._move("refund", None, sender, deposit)
+            for payer, deposit in held:
+                self._move("refund", None, payer, deposit)
             starts = range(0, len(value), CODE_PART_BYTES)
-            held = tuple(self._deposit_for(value[at : at + CODE_PART_BYTES]) for at in starts)
-            for deposit in held:
-                self._take_deposit(sender, deposit)
-        # One more record has the owner and the hash of the code.
-        key, deposit = (f"program/{address}", b"program"), self._deposit_for(b"")
+            held = tuple((sender, self._deposit_for(value[at : at + CODE_PART_BYTES])) for at in starts)
+            for payer, deposit in held:
+                self._take_deposit(payer, deposit)
+        self._write_program(sender, name)
+        self.programs[name] = (sender if action == "deploy" else None, held)
+
+    def _write_program(self, sender: str, name: str) -> None:
+        """One more record has the owner and the hash of the code."""
+        key, deposit = (f"program/{program_address(name)}", b"program"), self._deposit_for(b"")
         self._replace_deposit(sender, deposit, self.records.get(key))
         self.records[key] = Record(b"", 1, sender, self.height, deposit)
-        self.programs[name] = (sender if action == "deploy" else None, held)
+
+    def _hand_over(self, sender: str, words: list[str], effect: Effect) -> None:
+        match words:
+            case ["key", public_key]:
+                self.access = replace(self.access, keys=self.access.keys | {sender: public_key})
+                return
+            case ["space-owner", owner, name]:
+                require(name in self.spaces, "space_not_found")
+                require(self.spaces[name].owner == sender, "not_the_owner")
+                self._transfer(sender, owner, 0)
+                self.spaces[name] = replace(self.spaces[name], owner=owner)
+            case ["program-owner", owner, name]:
+                require(name in self.programs, "space_not_found")
+                require(self.programs[name][0] == sender, "not_the_owner")
+                self._transfer(sender, owner, 0)
+                self._write_program(sender, name)
+                self.programs[name] = (owner, self.programs[name][1])
+            case _:
+                raise AssertionError(f"the model lacks {words}")
+        effect.subjects |= {name, owner}
 
     def _run(self, caller: str, name: str, method: str, arguments: Any, effect: Effect) -> int:
         address = program_address(name)
@@ -301,7 +371,7 @@ class Model:
     def _approve(self, sender: str, operation: Operation) -> None:
         voters = self.validators[0]
         require(sender in voters, "not_a_validator")
-        settings, powers = self.approved, dict(self.validators[2])
+        settings, powers, access = self.approved, dict(self.validators[2]), self.access
         match operation:
             case Approve(ChangeParameters(parameters)):
                 settings = replace(settings, entry_deposit=parameters.entry_deposit)
@@ -309,16 +379,18 @@ class Model:
                 powers[address_of(public_key)] = power
             case Put(key=b"fees", value=value):
                 settings = replace(settings, **json.loads(value))
+            case Put(key=b"network", value=value):
+                access = access.after(json.loads(value))
             case Put(value=value):
                 change = json.loads(value)
                 powers[address_of(change["public_key"])] = change["power"]
         powers = {address: power for address, power in powers.items() if power}
-        require((settings, powers) != (self.approved, self.validators[2]), "unsound_change")
+        require((settings, powers, access) != (self.approved, self.validators[2], self.access), "unsound_change")
         require(sender not in self.approvals.get(operation, ()), "already_approved")
         signers = self.approvals[operation] = self.approvals.get(operation, frozenset()) | {sender}
         if 3 * sum(voters.get(signer, 0) for signer in signers) > 2 * sum(voters.values()):
             del self.approvals[operation]
-            self.approved, self.validators = settings, (*self.validators[:2], powers)
+            self.approved, self.validators, self.access = settings, (*self.validators[:2], powers), access
             for address in (*powers, *([settings.collector] if settings.per_kib or settings.per_million_fuel else [])):
                 self._credit(address, 0)
 

@@ -86,6 +86,8 @@ class Node:
     # Seconds by which its clock is wrong.
     clock: int = 0
     process: "subprocess.Popen[str] | None" = None
+    # The scope of each token that it should know, by name.
+    tokens: dict[str, str] = field(default_factory=dict)
     name: str = field(init=False)
 
     def __post_init__(self) -> None:

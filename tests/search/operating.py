@@ -3,10 +3,12 @@
 import json
 import re
 import shutil
+from pathlib import Path
 
 from nodes import Node, addresses, command, succeed, wait
 from orders import Verdict
 from promises import Broken, Promise, expect
+from sending import admit
 from world import SOME_NODE, World, step
 
 NODES_MAX = 6
@@ -140,13 +142,19 @@ def join(world: World) -> None:
     world.close_libraries()
 
 
-@step(1, may_join)
+def outside_node(world: World, folder: Path) -> Node:
+    options = addresses(world.program.reserve_ports(), [node.port for node in world.net.nodes])
+    succeed(world.program, "init", "--genesis", world.net.genesis_file, *options, "--dir", folder)
+    return Node(folder, False)
+
+
+@step(1, lambda world: may_join(world) and (world.is_calm() or not world.chain.state.access.is_private))
 def join_from_outside(world: World) -> None:
-    folder, net = world.new_folder("outside"), world.net
-    world.note(f"{folder.name} joins with a folder of its own")
-    options = addresses(world.program.reserve_ports(), [node.port for node in net.nodes])
-    succeed(world.program, "init", "--genesis", net.genesis_file, *options, "--dir", folder)
-    net.add(Node(folder, False))
+    node = outside_node(world, world.new_folder("outside"))
+    world.note(f"{node.name} joins with a folder of its own")
+    if world.chain.state.access.is_private:
+        admit(world, node)
+    world.net.add(node)
     world.close_libraries()
 
 

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from certified import Chain
-from model import PROGRAM_FAILED, is_approval
+from model import PROGRAM_FAILED, is_approval, own_operations
 from promises import Promise, expect
 
 from tintype import CreateSpace, Operation, Put, Transaction, Transfer
@@ -37,6 +37,10 @@ class Verdict:
         return self.status in ("pending", "unknown")
 
 
+def content_of(transaction: Transaction) -> tuple[str, tuple[Operation, ...]]:
+    return transaction.sender, own_operations(transaction)
+
+
 @dataclass(eq=False)
 class Order:
     """One thing that a user wanted done once."""
@@ -53,7 +57,7 @@ class Order:
 
     @property
     def content(self) -> tuple[str, tuple[Operation, ...]]:
-        return self.draft.sender, self.draft.operations
+        return content_of(self.draft)
 
     def __str__(self) -> str:
         return f"{self.draft.operations!s:.160} of {self.draft.sender:.8}, told {self.verdict}"
@@ -124,13 +128,13 @@ class Orders:
                 rival = owners.setdefault(found.transaction.id, order)
                 expect(rival is order, Promise.TWO, f"two orders have one transaction: {order}")
                 expect(verdict.is_open or verdict.height, Promise.FINAL, f"block {found.height} has {order}")
-                is_same = (found.transaction.sender, found.transaction.operations) == order.content
+                is_same = content_of(found.transaction) == order.content
                 expect(is_same, Promise.ONCE, f"block {found.height} has other operations than {order}")
             elif verdict.is_open:
                 undecided[order.content] += 1
             expect(verdict.height is None or found, Promise.ONCE, f"the chain has lost {order}")
         for id, found in executed.items():
-            sender, operations = content = found.transaction.sender, found.transaction.operations
+            sender, operations = content = content_of(found.transaction)
             # A sender fills a nonce with an empty payment to itself. Commands sign approvals, and
             # `testnet add` opens the account of its node.
             if id in owners or operations == (Transfer(sender, 0),) or any(map(is_approval, operations)):
@@ -160,7 +164,7 @@ class Orders:
             is_before = not other.signed or not order.signed or tx.nonce <= order.signed.nonce
             if tx.sender == order.draft.sender and is_before and (other.accepted or other.verdict.is_open):
                 waited = (s for s in states if s.height > other.sent_at and not (found and found.height < s.height))
-                if any(not state.can_pay(tx) or tx.last_valid < state.height for state in waited):
+                if any(not (s.can_pay(tx) and s.has_right_key(tx)) or tx.last_valid < s.height for s in waited):
                     return True
         return False
 

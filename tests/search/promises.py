@@ -22,6 +22,9 @@ class Promise(Enum):
     ROW = "A row of a list is applied once"
     MIRROR = "A mirror equals the chain, or stops"
     MEMORY = "A state stays within its budget"
+    CLOSED = "A private chain serves only validators and members"
+    TOKEN = "A token allows its scope, until it is removed"
+    KEY = "A replaced key signs nothing"
     HEALTH = "`status` and `doctor` fail when an operator is needed"
 
 

@@ -9,7 +9,7 @@ from orders import Verdict
 from promises import Promise, expect
 from sending import KEYS, can_send, has_programs
 from users import CommandLine, User
-from world import PEOPLE, World, step
+from world import EVERYBODY, World, step
 
 FOLLOW_SECONDS = 60
 FOLLOWED_BLOCKS_MAX = 60
@@ -73,7 +73,7 @@ def a_text_key(world: World) -> bytes:
 
 @step(2, can_send)
 def read_account(world: World) -> None:
-    address = world.address(world.random.choice(PEOPLE))
+    address = world.address(world.random.choice(EVERYBODY))
 
     def check(state: Model, answer: Any) -> tuple[Any, Any]:
         truth = (state.balances.get(address), state.nonces.get(address, 0))
@@ -121,7 +121,7 @@ def read_records(world: World) -> None:
 @step(3, can_send)
 def read_history(world: World) -> None:
     """It has what any node has, and is complete only if it has everything."""
-    subject: str | tuple[str, bytes] = world.address(world.random.choice(PEOPLE))
+    subject: str | tuple[str, bytes] = world.address(world.random.choice(EVERYBODY))
     request: dict[str, Any] = {"account": subject}
     if has_spaces(world) and world.random.random() < 0.4:
         space, key = a_space(world), world.random.choice((b"", a_text_key(world)))

@@ -8,10 +8,12 @@ from pathlib import Path
 from typing import Any
 
 from certified import Block, Outcome, is_of_a_user
+from members import judge_members
 from nodes import Network, Node, addresses, command, succeed, wait
 from orders import Order
 from program import stop
 from promises import Promise, expect
+from rekeying import judge_keys
 from sending import send_a_burst
 from world import LAST_VALID, SOME_NODE, World, step
 
@@ -192,12 +194,19 @@ def restore_hosts(world: World, arguments: list[object], heirs: list[Node]) -> t
             succeed(world.program, "restore", *arguments, *options, "--label", home.name, "--key", file, "--dir", host)
         )
     expect(len({report["chain_id"] for report in reports}) == 1, Promise.LIVE, "the members have different chain ids")
-    return reports[0], Network(world.program, home, [Node(host, False) for host in hosts])
+    nodes = [Node(host, False) for host in hosts]
+    for node, heir in zip(nodes, heirs, strict=False):
+        node.tokens = heir.tokens
+    return reports[0], Network(world.program, home, nodes)
 
 
-def take_over(world: World, net: Network, last: int) -> None:
-    """Continues the model with the restored chain, whose first block has what waited."""
+def take_over(world: World, net: Network, last: int, newest: int) -> None:
+    """Continues the model with the restored chain, whose first block has what waited.
+
+    It has the members and keys of `newest`, the last block in the sources.
+    """
     chain = world.chain
+    kept = chain.states[min(newest, chain.height)].access if newest > last else None
     wait(Promise.LIVE, "the restored chain begins", lambda: net.nodes[0].ready_height() > last)
     with world.logs.lock:
         world.net = net
@@ -210,7 +219,7 @@ def take_over(world: World, net: Network, last: int) -> None:
         block = client.block(height, details=True)
         transactions = tuple(detail.transaction for detail in block.transactions_detail or ())
         outcomes = tuple(Outcome(OUTCOMES.index(outcome), 0) for outcome in block.outcomes)
-        chain.append(Block(block.hash, block.header, transactions, None, block.certificate, outcomes))
+        chain.append(Block(block.hash, block.header, transactions, None, block.certificate, outcomes), kept)
     world.first_block = last + 1
 
 
@@ -250,11 +259,19 @@ def check_replaced(world: World, old: Node) -> None:
         expect(b'"replaced"' in process.communicate()[0], Promise.REPLACED, f"{old.name} starts again")
 
 
+def a_height(world: World, source: Source) -> int | None:
+    """One for `--to-height`. Where it can, it mostly undoes a change of members or keys."""
+    random, states = world.random, world.chain.states
+    heights = range(max(source.oldest, source.last - 20), source.last + 1)
+    before = [at for at in heights if at < len(states) and states[at].access != states[-1].access]
+    return random.choice(before or heights) if random.random() < (0.7 if before else 0.3) else None
+
+
 def restore(world: World, to_hosts: bool) -> None:
     random, chain, old = world.random, world.chain, world.net
     destroy(world)
     source = choose_source(world)
-    to_height = random.randint(max(source.oldest, source.last - 20), source.last) if random.random() < 0.3 else None
+    to_height = a_height(world, source)
     in_flight = random.choice(("keep", "keep", "keep", "drop"))
     options = ["--in-flight", in_flight, *(["--to-height", to_height] if to_height else [])]
     heirs = random.sample(old.nodes, random.choice((0, 1)))
@@ -274,7 +291,8 @@ def restore(world: World, to_hosts: bool) -> None:
     changed = {file.name for file, _ in digests(source) ^ before}
     expect(changed <= {"replaced"}, Promise.REPLACED, f"a restore has changed {changed} in its source")
     expect(report["continues"] == rehearsal["continues"], Promise.ONCE, "the dry run has continued another block")
-    take_over(world, net, last)
+    undone = report.get("undone") or {"blocks": 0, "unread_blocks": 0}
+    take_over(world, net, last, max(source.last, last + undone["blocks"] - undone["unread_blocks"]))
     carried = [id for id, one in chain.executed.items() if one.height > last]
     expect(in_flight == "keep" or not carried, Promise.ONCE, f"it has carried {carried} unasked")
     for order in owed:
@@ -288,6 +306,8 @@ def restore(world: World, to_hosts: bool) -> None:
         succeed(world.program, "restore", *arguments, "--dry-run", "--dir", world.new_folder("unused"))
     world.kept = {name: value for name, value in world.kept.items() if name in ("position", "mirror")}
     world.settle()
+    judge_members(world)
+    judge_keys(world)
 
 
 @step(1.2, lambda world: True)

@@ -19,12 +19,15 @@ import going_back  # noqa: F401
 import lists  # noqa: F401
 import restoring  # noqa: F401
 import statements  # noqa: F401
+import tokens  # noqa: F401
+from members import judge_members
 from mirroring import judge_mirror
 from nodes import CommandOptions, succeed
 from operating import heal_all
 from program import binary, example, sandbox
 from promises import Broken, Findings, Promise, expect
 from reading import balances
+from rekeying import judge_keys
 from world import KINDS, World
 
 # Two kinds meet if at most so many steps lie between them.
@@ -70,6 +73,8 @@ def draw(world: World, seed: int, steps: int, deadline: float) -> Iterator[Step]
 def finish(world: World) -> None:
     """After the faults, all nodes have the model's state."""
     heal_all(world)
+    judge_members(world)
+    judge_keys(world)
     world.orders.judge()
     # Nodes replace damaged files from their peers, which would hide a broken format.
     signs = [file for name in ("*.damaged*", "damaged/*", "evidence/*") for file in world.program.folder.rglob(name)]

@@ -4,11 +4,11 @@ import json
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from nodes import succeed
+from nodes import Node, succeed
 from orders import Verdict
 from promises import Promise, expect
 from users import order_for
-from world import LAST_VALID, PATIENT_SECONDS, PEOPLE, SOME_NODE, World, step
+from world import EVERYBODY, LAST_VALID, PATIENT_SECONDS, PEOPLE, SOME_NODE, World, step
 
 from tintype import (
     CreateSpace,
@@ -96,7 +96,7 @@ def transfer(world: World) -> None:
 @step(3, can_send)
 def fund(world: World) -> None:
     """The faucet pays the poorest, or anybody."""
-    poorest = min(map(world.address, PEOPLE), key=lambda address: world.chain.state.balances.get(address, 0))
+    poorest = min(map(world.address, EVERYBODY), key=lambda address: world.chain.state.balances.get(address, 0))
     receiver = world.random.choice((poorest, poorest, world.address(world.random.choice(PEOPLE))))
     world.send(world.user(), "faucet", [[Transfer(receiver, world.random.choice((1000, 10**6, 10**6)))]])
 
@@ -236,6 +236,12 @@ def govern(world: World, *words: object) -> None:
     world.settle()
 
 
+def admit(world: World, node: Node) -> None:
+    if node.key.public_key not in world.chain.state.access.members:
+        govern(world, "member", "add", node.key.public_key_bech32)
+        expect(node.key.public_key in world.chain.state.access.members, Promise.ONCE, f"{node.name} is no member")
+
+
 @step(2.5, lambda world: can_govern(world) and world.chain.state.protocol >= 9)
 def set_fees(world: World) -> None:
     random, now = world.random, world.chain.state.approved
@@ -260,6 +266,8 @@ def change_validator(world: World) -> None:
     now = powers.get(node.key.address, 0)
     power = world.random.choice([one for one in (0, 1, 1, 2, 7) if one != now and (one or len(powers) > 1)])
     change = ["add", node.key.public_key_bech32, "--power", power] if power else ["remove", node.key.public_key_bech32]
+    if not power and world.chain.state.access.is_private:
+        admit(world, node)
     govern(world, "validator", *change)
     expect(world.chain.state.validators[0].get(node.key.address, 0) == power, Promise.ONCE, "the power is another")
 

@@ -9,7 +9,7 @@ from model import Movement
 from promises import Promise, expect
 from reading import read
 from sending import can_send
-from world import PEOPLE, TICKER, World, step
+from world import EVERYBODY, TICKER, World, step
 
 from tintype import program_address
 
@@ -74,7 +74,7 @@ def an_end(world: World, height: int | None) -> str | None:
 @step(4, can_send)
 def read_statement(world: World) -> None:
     random, chain = world.random, world.chain
-    people = map(world.address, (*PEOPLE, *PEOPLE, TICKER, "faucet"))
+    people = map(world.address, (*EVERYBODY, *EVERYBODY, TICKER, "faucet"))
     account = random.choice((*people, *world.holders, *map(program_address, sorted(chain.state.programs))))
     since, until = (random.choice((None, at)) for at in sorted(random.randint(1, chain.height) for _ in range(2)))
     period, height = [an_end(world, since), an_end(world, until)], chain.height

@@ -15,11 +15,12 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, Protocol
 
+from model import own_operations, words_of
 from nodes import Network, Node, command
 from program import TIMEOUT_SECONDS, Program, binary
 from promises import Promise, expect
 
-from tintype import CreateSpace, Delete, Operation, Put, SetWriters, Transaction, Transfer, call_of
+from tintype import CreateSpace, Delete, Operation, Put, SetWriters, Transaction, Transfer, call_of, format_public_key
 
 HERE = Path(__file__).resolve().parent
 LIBRARIES = ("python", "javascript", "rust")
@@ -45,6 +46,9 @@ def as_json(operation: Operation) -> dict[str, Any]:
         case CreateSpace(space, writers) | SetWriters(space, writers):
             kind = "create_space" if isinstance(operation, CreateSpace) else "set_writers"
             return {"kind": kind, "space": space, "writers": writers}
+        case Put("") if words_of(operation)[0] not in ("deploy", "renounce"):
+            # Only the command line sends these, each by itself.
+            return {}
         case Put("", key, code):
             kind, program = key.decode().split("/")
             return {"kind": kind, "program": program} | ({"code": code.hex()} if code else {})
@@ -56,7 +60,18 @@ def as_json(operation: Operation) -> dict[str, Any]:
 
 
 def order_for(draft: Transaction) -> dict[str, Any]:
-    return {"draft": draft.encoded.hex(), "operations": [as_json(operation) for operation in draft.operations]}
+    return {"draft": draft.encoded.hex(), "operations": [as_json(operation) for operation in own_operations(draft)]}
+
+
+def command_for(reserved: list[str]) -> list[str]:
+    match reserved:
+        case ["key", public_key]:
+            return ["tx", "key", "replace", format_public_key(public_key)]
+        case ["space-owner", owner, name]:
+            return ["tx", "space", "owner", name, owner]
+        case ["program-owner", owner, name]:
+            return ["program", "owner", name, owner]
+    return ["program", *reserved]
 
 
 def without_null_error(answer: Any) -> Any:
@@ -130,7 +145,7 @@ class CommandLine:
         """The command that a user would type for these operations."""
         draft, operations = Transaction.decode(bytes.fromhex(order["draft"])), order["operations"]
         words: list[object]
-        match draft.operations:
+        match own_operations(draft):
             case (Transfer(to, amount),):
                 words = ["tx", "transfer", draft.sender, to, amount]
             case (CreateSpace(space, writers) | SetWriters(space, writers) as operation,):
@@ -138,8 +153,8 @@ class CommandLine:
                 words = ["tx", "space", verb, space, *(word for one in writers for word in ("--writer", one))]
             case (Put("", _, value) as operation,) if call := call_of(operation):
                 words = ["program", "call", call.program, call.method, value.decode(), "--amount", call.amount]
-            case (Put("", name, code),):
-                words = ["program", *name.decode().split("/"), *([self._file(code)] if code else [])]
+            case (Put("", _, code) as operation,):
+                words = [*command_for(words_of(operation)), *([self._file(code)] if code else [])]
             case (Put(space, name, value, None),) if name.isalnum():
                 words = ["tx", "put", space, name.decode(), "--value-file", self._file(value)]
             case (Delete(space, name, None),) if name.isalnum():

@@ -19,6 +19,9 @@ from tintype import Operation, SecretKey, Transaction, Transfer
 
 # The last two begin without an account.
 PEOPLE = ("alice", "bob", "carol", "erin", "frank")
+# Their keys get replaced, so they send only in the steps of `rekeying.py`.
+REKEYED = ("grace", "heidi")
+EVERYBODY = (*PEOPLE, *REKEYED)
 # Only the search's own blocks come from this account, so they never wait behind a user.
 TICKER = "dave"
 # Those of the accounts file. A float cannot hold the third, and an integer of SQLite not the fourth.
@@ -57,13 +60,22 @@ class World:
         # Nobody has the keys of these accounts.
         self.holders = {random.randbytes(32).hex(): balance for balance in HOLDER_BALANCES}
         rows = [{"address": address, "balance": balance} for address, balance in self.holders.items()]
+        # The folder with the keys of `REKEYED`.
+        self.ring = program.folder / "ring"
+        for key in (succeed(program, "keys", "add", name, "--dir", self.ring) for name in REKEYED):
+            rows.append({"address": key["address"], "balance": 10**7})
         options += ["--accounts-file", write_sheet(self.new_folder("accounts"), rows, random).name]
+        options += ["--private"] if protocol >= 10 and random.random() < 0.6 else []
         succeed(program, "testnet", "--detach", *options, "--base-port", program.reserve_ports(), "--dir", home)
         self.note(" ".join(map(str, ("testnet", *options))))
         for name in PEOPLE[3:]:
             succeed(program, "keys", "add", name, "--dir", home)
-        self.key_files = {file.name: file for file in (home / "keys").iterdir()}
+        self.key_files = {file.name: file for folder in (home, self.ring) for file in (folder / "keys").iterdir()}
         self.keys = {name: SecretKey.load(file) for name, file in self.key_files.items()}
+        # Each token that was ever made, by name.
+        self.tokens: dict[str, str] = {}
+        # The key of a node that only visits.
+        self.guest_seed = random.randbytes(32).hex()
         self.net = Network.of_testnet(program, home)
         self.logs = Logs(lambda: [node.folder for node in self.net.nodes])
         program.cleanup.callback(self.logs.closed.set)
@@ -131,6 +143,11 @@ class World:
     ) -> Transaction:
         return Transaction.sign(self.keys[sender], self.net.chain_id, nonce, last, tuple(operations))
 
+    def key_of(self, account: str) -> str | None:
+        """The name of the key that signs for an account now, if the search has it."""
+        state = self.chain.state
+        return next((name for name, key in self.keys.items() if state.signs_for(key.public_key, account)), None)
+
     def send(self, user: User, sender: str, group: Sequence[Sequence[Operation]], valid_for: int | None = None) -> None:
         """Sends each list of operations as a transaction, all at once through one sender."""
         orders = [self.orders.add(self.draft(sender, operations)) for operations in group]
@@ -140,7 +157,8 @@ class World:
         for order in orders if is_calm and waits and valid_for is None else ():
             states = [self.chain.upcoming(height) for height in range(order.sent_at, self.chain.height + 1)]
             is_late = not order.verdict.is_open or order.verdict.code != "timeout" or len(states) > HELD_UP_BLOCKS
-            if order.verdict.height is None and is_late and all(state.can_pay(order.draft) for state in states):
+            is_possible = all(state.can_pay(order.draft) and state.has_right_key(order.draft) for state in states)
+            if order.verdict.height is None and is_late and is_possible:
                 expect(False, Promise.REFUSAL, f"nothing was wrong with {order}")
 
     def ask_to_send(self, user: User, sender: str, orders: list[Order], waits: bool, valid_for: int | None) -> Any:
