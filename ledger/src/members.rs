@@ -1,7 +1,7 @@
 //! Who may connect to the nodes of a chain. From protocol 10 on, a chain can be *private*: its
 //! nodes then accept only validators and *members* as peers.
 
-use crate::{keys::PublicKey, state::entries::ValidatorSets};
+use crate::keys::PublicKey;
 use serde::{Deserialize, Serialize};
 
 /// The most members of a chain. Their keys fit into one record.
@@ -51,15 +51,5 @@ impl Members {
             NetworkChange::RemoveMember(key) => after.keys.retain(|other| *other != key),
         }
         (after != *self).then_some(after)
-    }
-
-    /// The keys of all peers, or `None` if the chain is open. A validator is one from the block
-    /// that approves it to the last block that it votes on.
-    pub fn admitted(&self, validators: &ValidatorSets) -> Option<Vec<PublicKey>> {
-        let sets = [&validators.next, &validators.after_next];
-        let validators = sets.into_iter().flat_map(|set| set.iter());
-        let keys = validators.map(|validator| validator.public_key);
-        self.private
-            .then(|| keys.chain(self.keys.iter().copied()).collect())
     }
 }

@@ -9,7 +9,6 @@ use crate::{
     genesis::Parameters,
     hash::{Address, ChainId, Domain, TxId, hash},
     keys::{Batch, PublicKey, SecretKey, Signature},
-    meaning::Meaning,
     outcome::{Code, Outcome},
     picture::WaitingReport,
     units::{Amount, Height, Nonce, Power, Version},
@@ -118,13 +117,6 @@ impl Transaction {
         SignedTransaction {
             transaction: self,
             signature,
-        }
-    }
-
-    fn name_account(&mut self, key: &SecretKey) {
-        if let Some(account) = key.signs_for().filter(|_| self.signs_for().is_none()) {
-            self.operations
-                .push(Meaning::SignFor { account }.operation());
         }
     }
 }

@@ -103,14 +103,7 @@ pub fn recover(
     let (state, carried, outcomes) =
         undecided.carry((&state, TimestampMs(tip.time.0 + 1)), options.drops_waiting);
     let undone = sources.undone_after(tip.last.height, &carried)?;
-    if !undone.complete && state.members().private {
-        let why = "the sources lack later blocks, which may have removed members or replaced \
-                   keys: check `tintype query members` on the new chain";
-        sources.warnings.push(why.into());
-    }
-    sources
-        .warnings
-        .extend(std::mem::take(&mut sources.blocks.faults).into_values());
+    warn_of_losses(&mut sources, &undone, &state);
     Ok(Recovery {
         last: tip.last,
         time: tip.time,
@@ -129,6 +122,16 @@ pub fn recover(
         picture_damaged: sources.picture_damaged,
         warnings: sources.warnings,
     })
+}
+
+fn warn_of_losses(sources: &mut Sources, undone: &Undone, state: &State) {
+    if !undone.complete && state.members().private {
+        let why = "the sources lack later blocks, which may have removed members or replaced \
+                   keys: check `tintype query members` on the new chain";
+        sources.warnings.push(why.into());
+    }
+    let faults = std::mem::take(&mut sources.blocks.faults);
+    sources.warnings.extend(faults.into_values());
 }
 
 /// The executed blocks follow from the snapshot, so it is enough to trust that, or any of them.

@@ -226,8 +226,11 @@ pub fn not_a_validator(key: &SecretKey) -> Failure {
 
 pub fn no_validator_key(context: &Context) -> Failure {
     let message = format!("{} has no key of a validator", context.dir.display());
-    Failure::failed("no_validator_key", message)
-        .help("run this command with the --dir or the --key of a validator")
+    let config = node::config::NodeDir::new(&context.dir).config();
+    Failure::failed("no_validator_key", message).help(match config.is_ok_and(|c| c.signer.is_some()) {
+        true => "its signer has the key: run this command on the signer's host, with --key and --node",
+        false => "run this command with the --dir or the --key of a validator",
+    })
 }
 
 /// Waits until each of these nodes has the height from which a change applies.

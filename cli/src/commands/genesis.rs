@@ -163,7 +163,7 @@ fn validator(text: &str, typed: &mut TypedIdentities<'_>) -> Result<GenesisValid
     let path = Path::new(text);
     let (name, public_key) = if path.is_dir() {
         let dir = NodeDir::new(path);
-        (dir.config()?.name, dir.key()?.public_key())
+        (dir.config()?.name, dir.validator_key()?)
     } else if path.exists() || is_stdin(path) {
         let identity = read_identity(path)?;
         (identity.name, identity.public_key)

@@ -98,6 +98,9 @@ pub struct NodeStatus {
     pub validator: bool,
     /// Whether it votes. A validator that lost its data does not vote until it knows what it has signed.
     pub voting: bool,
+    /// `active`, `spare`, `refused` or `unreachable`, if a signer has its key.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub signer: Option<String>,
     /// Whether it is synced.
     pub ready: bool,
     /// The URL of its HTTP API.
@@ -186,6 +189,7 @@ impl NodeStatus {
                 let measure = |clock| ClockOffset::measure(clock, asked, now());
                 let offset = answer.clock.and_then(measure).filter(|o| o.is_too_large());
                 self.sent_transactions = answer.last_block_sent_transactions;
+                self.signer = answer.signer.map(|signer| signer.state);
                 self.fill(answer.status, answer.absence);
                 let own = "that of the machine that runs this command";
                 self.problems

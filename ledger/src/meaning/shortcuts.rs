@@ -4,6 +4,7 @@ use super::{Meaning, Reason, Role, use_programs};
 use crate::{
     fees::Fees,
     hash::Address,
+    keys::SecretKey,
     outcome::Outcome,
     program::Action,
     transaction::{Operation, Transaction},
@@ -39,6 +40,13 @@ impl Transaction {
     /// The account that sends it: the address of its key, unless that has replaced another one.
     pub fn account(&self) -> Address {
         self.signs_for().unwrap_or_else(|| self.sender.address())
+    }
+
+    pub(crate) fn name_account(&mut self, key: &SecretKey) {
+        if let Some(account) = key.signs_for().filter(|_| self.signs_for().is_none()) {
+            self.operations
+                .push(Meaning::SignFor { account }.operation());
+        }
     }
 
     /// The operations without the one that [names the account](Self::signs_for).

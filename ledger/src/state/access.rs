@@ -3,7 +3,7 @@
 
 use super::{
     State, StateView, UnreadableEntry, ViewError, apply, encoded,
-    entries::{APPROVAL_BLOCKS, Record},
+    entries::{APPROVAL_BLOCKS, Record, ValidatorSets},
     read::assert_readable,
     reserved::{ReservedRecord, as_record},
     tree::{Change, Op},
@@ -24,6 +24,18 @@ use std::collections::BTreeMap;
 pub const WRONG_KEY: &str = "its key does not sign for the account";
 /// How it begins for an operation of protocol 10 under an older one.
 pub const NEEDS_PROTOCOL_10: &str = "members, new keys and new owners need protocol 10";
+
+impl Members {
+    /// The keys of all peers, or `None` if the chain is open. A validator is one from the block
+    /// that approves it to the last block that it votes on.
+    pub fn admitted(&self, validators: &ValidatorSets) -> Option<Vec<PublicKey>> {
+        let sets = [&validators.next, &validators.after_next];
+        let validators = sets.into_iter().flat_map(|set| set.iter());
+        let keys = validators.map(|validator| validator.public_key);
+        self.private
+            .then(|| keys.chain(self.keys.iter().copied()).collect())
+    }
+}
 
 impl ReservedRecord for Members {
     type Name = ();

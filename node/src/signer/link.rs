@@ -1,4 +1,4 @@
-//! The node's side: one connection, which greetings keep open and signatures share.
+//! The node's side: one connection, which heartbeats keep open and signatures share.
 
 use super::{Answer, Question, Request, receive};
 use crate::{
@@ -70,14 +70,14 @@ impl SignerLink {
 
     /// Says which height the node decides next, and connects if it must. An active node gets its
     /// certificate, which is not verified yet.
-    pub fn greet(&self, next: Height) -> Option<NodeCertificate> {
+    pub fn heartbeat(&self, next: Height) -> Option<NodeCertificate> {
         if lock(&self.stream).is_none() {
             match self.connect() {
                 Ok(stream) => *lock(&self.stream) = Some(stream),
                 Err(error) => return self.fail(&error),
             }
         }
-        let (state, certificate) = match self.ask(Question::Hello(next))? {
+        let (state, certificate) = match self.ask(Question::Heartbeat(next))? {
             Answer::Active { certificate, floor } => {
                 (SignerState::Active { floor }, Some(certificate))
             }

@@ -39,7 +39,7 @@ struct Request {
 #[derive(Debug, Serialize, Deserialize)]
 enum Question {
     /// The node is alive, and decides this height next.
-    Hello(Height),
+    Heartbeat(Height),
     Sign(Signable),
 }
 

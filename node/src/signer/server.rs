@@ -28,7 +28,7 @@ const TAKE_OVER_AFTER: Duration = Duration::from_secs(3);
 const BEHIND_MAX: u64 = 2;
 const CERTIFICATE_MS: u64 = 3_600_000;
 const RENEW_AFTER: Duration = Duration::from_secs(600);
-/// A node says hello several times a second.
+/// A node sends a heartbeat several times a second.
 const SILENCE_MAX: Duration = Duration::from_secs(10);
 /// Connections that have not proven an allowed key. A new one ends the oldest.
 const STRANGERS_MAX: usize = 32;
@@ -55,7 +55,7 @@ pub struct Signer {
     saved: Guard,
     file: GuardFile,
     /// The next height of each node, and when it said so.
-    heard: HashMap<PublicKey, (Height, Instant)>,
+    heights: HashMap<PublicKey, (Height, Instant)>,
     /// When the active node was last able to vote.
     fit_at: Instant,
     certificate: Option<((CertifiedNode, Signature), Instant)>,
@@ -84,7 +84,7 @@ impl Signer {
             guard,
             saved,
             file,
-            heard: HashMap::new(),
+            heights: HashMap::new(),
             fit_at: Instant::now(),
             certificate: None,
             _lock: lock,
@@ -146,15 +146,16 @@ impl Signer {
             return Ok(Answer::Refused(why));
         }
         match request.question {
-            Question::Hello(next) => self.greet(node, next, now),
+            Question::Heartbeat(next) => self.heartbeat(node, next, now),
             Question::Sign(asked) => Ok(Answer::Signed(self.sign(node, asked, now)?)),
         }
     }
 
-    fn greet(&mut self, node: PublicKey, next: Height, now: Instant) -> io::Result<Answer> {
-        self.heard.insert(node, (next, now));
-        self.heard.retain(|_, (_, at)| now - *at < TAKE_OVER_AFTER);
-        let keeps_up = (self.heard.values()).all(|(other, _)| *other <= next.after(BEHIND_MAX));
+    fn heartbeat(&mut self, node: PublicKey, next: Height, now: Instant) -> io::Result<Answer> {
+        self.heights.insert(node, (next, now));
+        self.heights
+            .retain(|_, (_, at)| now - *at < TAKE_OVER_AFTER);
+        let keeps_up = (self.heights.values()).all(|(other, _)| *other <= next.after(BEHIND_MAX));
         let is_vacant = keeps_up && now - self.fit_at >= TAKE_OVER_AFTER;
         if self.guard.holder != Some(node)
             && (self.guard.holder.is_none() || is_vacant)

@@ -152,6 +152,7 @@ fn what_is_pure_stays_pure() {
 #[test]
 fn only_what_reads_the_own_log_takes_blocks_as_verified() {
     let may = [
+        "cli/recovery/src/sources/left_out.rs",
         "cli/recovery/src/walk/mod.rs",
         "ledger/src/block/mod.rs",
         "node/src/replica/proposal.rs",

@@ -11,7 +11,7 @@ use crate::{
 const ORDERS: [(&str, &str); 7] = [
     (
         "ledger/src",
-        "test_chain > light > state > {block, envelope, movement, upgrade} > meaning > {fees, program, validator_change} > transaction > {certificate, picture} > genesis > validators > {keys, store}",
+        "test_chain > light > state > {block, envelope, movement, upgrade} > meaning > {fees, program, validator_change} > transaction > {certificate, picture} > genesis > {members, validators} > {keys, store}",
     ),
     (
         "snapshot/src",
@@ -32,7 +32,7 @@ const ORDERS: [(&str, &str); 7] = [
     ),
     (
         "node/src/replica",
-        "heights > inputs > {filter, router, proposal, validation} > io > {mempool, proposers} > {consensus, recent_votes} > \
+        "heights > inputs > {filter, router, proposal, reporting, validation} > io > {mempool, proposers} > {consensus, recent_votes} > \
          {candidates, early, evidence, remote, signer, startup} > message",
     ),
     (

@@ -1,7 +1,9 @@
 //! Fits the rows of a group into one transaction.
 
 use super::RowSet;
-use ledger::{codec, genesis::Parameters, transaction::Operation};
+use ledger::{
+    codec, genesis::Parameters, keys::SecretKey, meaning::Meaning, transaction::Operation,
+};
 
 /// The bytes of a signed transaction without operations.
 pub(super) const FRAME_BYTES: u64 = 152;
@@ -22,16 +24,20 @@ impl Batch {
     /// # Errors
     /// Why the first one does not fit.
     pub fn fitting(
+        key: &SecretKey,
         head: impl Iterator<Item = Operation>,
         rows: &[Operation],
         open: RowSet,
         limits: &Parameters,
     ) -> Result<Self, String> {
+        let signs_for = key
+            .signs_for()
+            .map(|account| Meaning::SignFor { account }.operation());
         let (mut count, mut batch) = (
             0,
             Self {
                 rows: 0,
-                bytes: FRAME_BYTES,
+                bytes: FRAME_BYTES + signs_for.as_ref().map_or(0, bytes_of),
             },
         );
         let mut add = |batch: &mut Self, operation: &Operation, row: RowSet| {

@@ -223,6 +223,7 @@ impl Bulk<'_> {
             let marker = markers.write(number, 0, Version(0));
             while open != 0 {
                 let batch = Batch::fitting(
+                    self.payer.key,
                     self.prefix().chain([marker.clone()]),
                     &operations,
                     open,

@@ -196,14 +196,15 @@ impl Bulk<'_> {
             self.prefix()
                 .chain([round.markers.write(group.number, done | rows, version)])
         };
-        let batch = Batch::fitting(head(0), &group.rows, open, &round.limits).map_err(|why| {
-            let row = group.number * GROUP_ROWS + open.trailing_zeros() as usize + 1;
-            Error::new(
-                ErrorKind::Refused,
-                "out_of_bounds",
-                format!("row {row}: {why}"),
-            )
-        })?;
+        let batch = Batch::fitting(self.payer.key, head(0), &group.rows, open, &round.limits)
+            .map_err(|why| {
+                let row = group.number * GROUP_ROWS + open.trailing_zeros() as usize + 1;
+                Error::new(
+                    ErrorKind::Refused,
+                    "out_of_bounds",
+                    format!("row {row}: {why}"),
+                )
+            })?;
         let rows = group
             .rows
             .iter()

@@ -111,6 +111,7 @@ impl Sources {
     /// A block counts only if the sources show its validators, and these have certified it.
     pub fn with_later_access(&mut self, state: State, chain: ChainId) -> Result<State> {
         let (last, mut voters) = (state.height(), Some(state.next_validators().clone()));
+        let root = state.root();
         let (mut access, mut heights) = (LaterAccess::after(state), Vec::new());
         self.read_after(last, |height, _| heights.push(height))?;
         for height in heights {
@@ -140,7 +141,13 @@ impl Sources {
                 access.add(applied, height, &set);
             }
         }
-        Ok(access.kept())
+        let kept = access.kept();
+        if kept.root() != root {
+            let why = "the undone blocks changed members or replaced keys, and the new chain keeps \
+                       these changes: going back lets no removed member in, and no old key sign";
+            self.warnings.push(why.into());
+        }
+        Ok(kept)
     }
 
     /// Passes each readable block after `last` to `visit`, in order.

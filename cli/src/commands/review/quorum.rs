@@ -109,7 +109,7 @@ fn local_nodes(
         return BTreeMap::new();
     }
     let nodes = members.iter().zip(clients).filter_map(|(member, client)| {
-        let address = member.dir.key().ok()?.address();
+        let address = member.dir.validator_key().ok()?.address();
         let can_vote = || {
             let status = client.and_then(|client| client.status(PROBE_TIMEOUT).ok());
             status.is_some_and(|status| status.spaces.is_empty() && status.alarm.is_none())

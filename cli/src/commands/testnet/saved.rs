@@ -2,6 +2,7 @@
 
 use super::start_in_background;
 use crate::{
+    commands::changes::validator_sets,
     failure::{Failure, Result},
     nodes::{ask_all, context::Context, running_client},
     output::{
@@ -73,7 +74,9 @@ pub(super) fn load(context: &Context, args: &SavedArgs) -> Result {
                 .filter_map(running_client),
         )
     };
-    let admitted = super::add::private_members(&clients());
+    let before = super::add::private_members(&clients());
+    let admitted = |key| before.as_ref().is_none_or(|all| all.contains(&key));
+    let validators = validator_sets(&context.client()?)?.after_next;
     let mut stopped = StoppedNodes::stop(context, &testnet, was_running)?;
     if let Err(failure) = saved::mark_load(saved.chain_id, &stopped.members, now()) {
         // No data has changed, so the nodes go on.
@@ -89,16 +92,19 @@ pub(super) fn load(context: &Context, args: &SavedArgs) -> Result {
     note_in_logs(&stopped.members, &saved);
     stopped.add_running(&saved.running);
     // A node that was added after the save is no member in the saved state.
-    let is_admitted = |member: &Member| {
+    let needs_admission = |member: &Member| {
         let key = member.dir.key().map(|key| key.public_key());
-        key.is_ok_and(|key| admitted.iter().flatten().any(|other| *other == key))
+        key.is_ok_and(|key| validators.get(&key.address()).is_none() && admitted(key))
     };
-    let late: Vec<Member> = stopped.ready.extract_if(.., |m| is_admitted(m)).collect();
+    let late = Vec::from_iter(stopped.ready.extract_if(.., |m| needs_admission(m)));
     stopped.start(context, &testnet)?;
-    for member in testnet.members()?.iter().filter(|m| is_admitted(m)) {
-        super::add::admit(context, member, &clients())?;
+    let members = testnet.members()?;
+    let mut others = members.iter().filter(|member| needs_admission(member));
+    let done = others.try_for_each(|member| super::add::admit(context, member, &clients()));
+    let late = Vec::from_iter(late.iter().filter_map(running_client));
+    if let Err(why) = done.and_then(|()| wait_until_ready(&late)) {
+        context.out.note(&format!("{why}; see `tintype status`"));
     }
-    wait_until_ready(&Vec::from_iter(late.iter().filter_map(running_client)))?;
     print(context, "back at", &saved);
     if has_outside_peers {
         context.out.note(

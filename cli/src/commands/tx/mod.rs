@@ -5,6 +5,7 @@ mod approve;
 mod args;
 mod batch;
 mod bulk;
+mod new_key;
 mod operations;
 mod signed;
 mod submit;
@@ -40,7 +41,7 @@ pub fn run(context: &Context, args: &TxArgs) -> Result {
             return bulk::import(context, args, (&names, &named_signer(args, &names)?), list);
         }
         TxCommand::Key(access::KeyCommand::Replace { new_key }) => {
-            return access::replace_key(context, args, &names, new_key);
+            return new_key::replace_key(context, args, &names, new_key);
         }
         _ => {}
     }

@@ -129,6 +129,7 @@ fn row(node: &NodeStatus, status: &NetworkStatus) -> Vec<String> {
     let role = match (node.validator, node.voting, node.spaces.len()) {
         // Only a running node says whether it is a validator: the chain can have changed that since the genesis.
         (false, _, 0) if node.state != State::Running => String::new(),
+        (false, _, 0) if node.signer.as_deref() == Some("spare") => " (spare)".to_owned(),
         (false, _, 0) => " (observer)".to_owned(),
         (false, _, 1) => " (syncs 1 space)".to_owned(),
         (false, _, count) => format!(" (syncs {count} spaces)"),

@@ -101,14 +101,12 @@ fn create(
         let name = format!("node{index}");
         let given = successor.and_then(|successor| successor.validator_keys.get(index));
         let key = given.cloned().unwrap_or_else(random_key);
-        let member = create_node(staging, &config(&name), &key)?;
-        let public_key = key.public_key();
+        members.push(create_node(staging, &config(&name), &key)?);
         validators.push(GenesisValidator {
             name,
-            public_key,
+            public_key: key.public_key(),
             power: Power(1),
         });
-        members.push(member);
         keys.push(key);
     }
     let genesis = Genesis {

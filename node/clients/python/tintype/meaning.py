@@ -14,8 +14,10 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any, ClassVar, NamedTuple
 
-from .transactions import Approve, ChangeValidator, Operation, Put, ReportWaiting, Transaction, account_named_by
+from .keys import SecretKey
+from .transactions import Approve, ChangeValidator, Operation, Put, ReportWaiting, Transaction
 
+_SIGN_FOR = re.compile(b"for/([0-9a-f]{64})")
 PROGRAM_FAILED = "program_failed"
 FAILED_OUTCOME = "unsound_change"
 NAME = "[A-Za-z0-9][A-Za-z0-9._-]{0,63}"
@@ -225,3 +227,19 @@ def failure_of(outcome: str, operations: Iterable[Operation]) -> str:
     """The error code for a failed outcome. It is exact, unless a validator has put an unsound change
     into one transaction with an operation on a program. Only the receipt tells these apart."""
     return PROGRAM_FAILED if outcome == FAILED_OUTCOME and uses_programs(operations) else outcome
+
+
+def account_named_by(operation: Operation) -> str | None:
+    """The account of the operation that ends each transaction of a replacing key. It has only this spelling."""
+    match operation:
+        case Put("", key, b"", None) if found := _SIGN_FOR.fullmatch(key):
+            return found[1].decode()
+    return None
+
+
+def naming_account(key: SecretKey, operations: tuple[Operation, ...]) -> tuple[Operation, ...]:
+    """Adds that operation, if the key needs it and it is not there."""
+    account = getattr(key, "signs_for", None)
+    if account is None or (operations and account_named_by(operations[-1])):
+        return operations
+    return (*operations, Put("", f"for/{account}".encode(), b""))

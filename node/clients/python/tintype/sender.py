@@ -56,14 +56,14 @@ from .errors import Error, InputError, RefusedError, UndecidedError, Unreachable
 from .genesis import Genesis
 from .inputs import checked_secret_key, role_for, wrong_type
 from .keys import SecretKey
-from .meaning import PROGRAM_FAILED, failure_of
+from .meaning import PROGRAM_FAILED, failure_of, naming_account
 from .mix_ups import MixUps, bare_in
 from .node import Node, api_path
 from .programs import call
 from .proof_checker import Document, read_unproven
 from .receipts import Receipt
 from .submission import BARRED, WRONG_KEY, Future, Submission, given_up_error
-from .transactions import Operation, Transaction, Transfer, checked_operations, naming_account
+from .transactions import Operation, Transaction, Transfer, checked_operations
 
 # A transaction stays valid for this many blocks, and for a random number of further ones. If a key
 # has its own way to sign, and so no salt, only that number tells two equal payments apart.

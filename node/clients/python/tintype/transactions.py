@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Collection
 from dataclasses import dataclass, replace
 from functools import cached_property, partial
@@ -15,7 +14,6 @@ from .keys import SecretKey, address_of, verify
 SIGNED_TAG = 0x12
 ID_TAG = 0x13
 SIGNATURE_BYTES = 64
-_SIGN_FOR = re.compile(b"for/([0-9a-f]{64})")
 
 
 @dataclass(frozen=True)
@@ -134,22 +132,6 @@ class ActAs(Operation):
     account: Address
 
 
-def account_named_by(operation: Operation) -> str | None:
-    """The account of the operation that ends each transaction of a replacing key. It has only this spelling."""
-    match operation:
-        case Put("", key, b"", None) if found := _SIGN_FOR.fullmatch(key):
-            return found[1].decode()
-    return None
-
-
-def naming_account(key: SecretKey, operations: tuple[Operation, ...]) -> tuple[Operation, ...]:
-    """Adds that operation, if the key needs it and it is not there."""
-    account = getattr(key, "signs_for", None)
-    if account is None or (operations and account_named_by(operations[-1])):
-        return operations
-    return (*operations, Put("", f"for/{account}".encode(), b""))
-
-
 def operation_name(at: int, count: int) -> str:
     """What errors call the operation at this position, counted from 1."""
     return f"operation {at} of {count}" if count > 1 else "the operation"
@@ -206,6 +188,8 @@ class Transaction:
     def _sign_checked(
         cls, key: SecretKey, chain: str, nonce: int, last_valid: int, operations: tuple[Operation, ...], is_salted: bool
     ) -> Transaction:
+        from .meaning import naming_account
+
         operations = naming_account(key, operations)
         unsigned = cls(chain, key.public_key, nonce, last_valid, operations, "00" * SIGNATURE_BYTES)
         sign = key._sign_salted if is_salted else key.sign
@@ -236,6 +220,9 @@ class Transaction:
     @property
     def signs_for(self) -> str | None:
         """The account that the last operation names, if a replacing key has signed."""
+        # That module needs the types of this one.
+        from .meaning import account_named_by
+
         return account_named_by(self.operations[-1]) if self.operations else None
 
     @cached_property

@@ -21,7 +21,10 @@ mod reports;
 mod settling;
 mod source;
 
-use crate::{digest_map::DigestMap, replica::Refusal};
+use crate::{
+    digest_map::DigestMap,
+    replica::{DropCause, Refusal},
+};
 use ledger::{
     fees::Fees,
     genesis::Parameters,
@@ -276,6 +279,8 @@ impl Mempool {
         was_accepted: bool,
     ) {
         let has_no_account = matches!(why, Refusal::Inadmissible(Inadmissible::UnknownSender(_)));
+        // Anybody can name an account that is not theirs.
+        let has_no_account = has_no_account || DropCause::from(&why) == DropCause::WrongKey;
         self.changes.push(MempoolChange::Dropped {
             id: transaction.id(),
             sender: (!has_no_account).then(|| transaction.sender()),

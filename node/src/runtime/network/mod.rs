@@ -50,11 +50,11 @@ pub async fn serve(
     let mut spreading = std::pin::pin!(approvals::spread(&services));
     let mut keeping = std::pin::pin!(pictured::keep(&services));
     let mut linking = std::pin::pin!(services.relay.follow_links());
-    let mut greeting = std::pin::pin!(stand_ins::greet_signer(&services));
+    let mut heartbeats = std::pin::pin!(stand_ins::send_heartbeats(&services));
     let mut certifying = std::pin::pin!(stand_ins::spread(&services));
     loop {
         tokio::select! {
-            never = &mut greeting => match never {},
+            never = &mut heartbeats => match never {},
             never = &mut certifying => match never {},
             never = &mut linking => match never {},
             never = &mut keeping => match never {},

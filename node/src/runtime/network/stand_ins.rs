@@ -7,22 +7,22 @@ use p2p::{CERTIFICATES_SENT_MAX, Fault, Peer, Request};
 use std::{convert::Infallible, mem::discriminant, sync::Arc, time::Duration};
 use tokio::time::{sleep, timeout};
 
-const GREET_EVERY: Duration = Duration::from_millis(250);
+const HEARTBEAT_EVERY: Duration = Duration::from_millis(250);
 /// A peer that was behind has ignored the certificates of new validators.
 const REPEAT_EVERY: Duration = Duration::from_secs(5);
 /// The least time between two rounds, and the most that a silent peer delays the next.
 const PAUSE: Duration = Duration::from_millis(200);
 
-/// Greets the signer, if this node has one, until the future is dropped.
-pub async fn greet_signer(services: &Services) -> Infallible {
+/// Sends heartbeats to the signer, if this node has one, until the future is dropped.
+pub async fn send_heartbeats(services: &Services) -> Infallible {
     let Some(signer) = &services.signer else {
         return std::future::pending().await;
     };
     let mut logged = None;
     loop {
         let (link, next) = (Arc::clone(signer), services.chain.latest().next());
-        let greeted = tasks::spawn_blocking(move || link.greet(next)).await;
-        if let Ok(Some(own)) = greeted {
+        let answer = tasks::spawn_blocking(move || link.heartbeat(next)).await;
+        if let Ok(Some(own)) = answer {
             let _ = services
                 .stand_ins
                 .add(own, (&services.chain, &services.id.chain_id));
@@ -38,7 +38,7 @@ pub async fn greet_signer(services: &Services) -> Infallible {
                 state => tracing::warn!(?state, "the signer does not sign"),
             }
         }
-        sleep(GREET_EVERY).await;
+        sleep(HEARTBEAT_EVERY).await;
     }
 }
 

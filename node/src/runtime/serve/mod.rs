@@ -47,7 +47,7 @@ pub async fn serve(
     let (network, network_events) = start_network(&recovered, spaces.is_some()).await?;
 
     let (node, folder_state, lock, folder_threads) =
-        OpenNode::open(recovered, &network, spaces, banned_peers)?;
+        OpenNode::open(recovered, (&network, banned_peers), spaces)?;
     let services = Arc::clone(&node.services);
     let jobs = &services.jobs;
     // These are preferred until there is a state, which may have other validators.

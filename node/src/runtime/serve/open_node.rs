@@ -23,7 +23,7 @@ use crate::{
             Services,
             banned_peers::BannedPeers,
             identity::Identity,
-            membership::{Membership, first_admitted},
+            membership::Membership,
             peer_branches::PeerBranches,
             peer_heads::PeerHeads,
             relay::Relay,
@@ -68,7 +68,7 @@ use std::{
     thread::JoinHandle,
     time::{Duration, Instant},
 };
-use tokio::sync::{broadcast, oneshot, watch};
+use tokio::sync::{broadcast::Sender, oneshot, watch};
 
 /// How many events a slow subscriber may be behind. Those of full blocks have 300 KB each. It gets missed blocks from the log.
 const EVENTS_MAX: usize = 256;
@@ -98,16 +98,14 @@ impl OpenNode {
     /// Creates the owners of a recovered node's state.
     pub fn open(
         recovered: RecoveredNode,
-        network: &Network,
+        (network, banned_peers): (&Network, BannedPeers),
         spaces: Option<Spaces>,
-        banned_peers: BannedPeers,
     ) -> Result<(Self, FolderState, DirLock, FolderThreads), NodeError> {
         let (dir, mut config, jobs) = (recovered.dir, recovered.config, recovered.jobs);
         config.sync.backfill = backfills(&config, &recovered.genesis);
         let id = Identity::new(&config, &recovered.key, recovered.genesis);
-        let admitted = first_admitted(&id.genesis, recovered.folder.state.as_ref());
-        let (replica, requests) = ReplicaHandle::new();
-        let events = broadcast::Sender::new(EVENTS_MAX);
+        let (folder, idle_ms) = (recovered.folder, config.timing.idle_block_interval_ms);
+        let ((replica, requests), events) = (ReplicaHandle::new(), Sender::new(EVENTS_MAX));
         let stored = (recovered.snapshots, recovered.last_snapshot);
         let (snapshots, snapshot_writer) = start_snapshots(stored, &dir, &config, &events, &jobs)?;
         snapshots.sync_first(recovered.movements.clone());
@@ -116,24 +114,19 @@ impl OpenNode {
             blocks: recovered.blocks,
             index: recovered.index,
             history: recovered.history,
-            state: recovered.folder.state.clone(),
-            head: recovered.folder.head.clone(),
+            state: folder.state.clone(),
+            head: folder.head.clone(),
             failed_operations: recovered.failed_operations,
-            idle: Duration::from_millis(config.timing.idle_block_interval_ms),
+            idle: Duration::from_millis(idle_ms),
         };
-        let (transactions, accepted_writer) =
-            TransactionTracker::open(&dir.accepted(), init.index.clone(), &jobs)?;
+        let accepted = TransactionTracker::open(&dir.accepted(), init.index.clone(), &jobs)?;
         let chain = ChainView::new(&id.genesis, &dir.validators(), init, &jobs)?;
         let services = Arc::new(Services {
             spaces,
             backfills: config.sync.backfill,
             replica,
             network: network.clone(),
-            membership: Membership::new(
-                network.clone(),
-                admitted,
-                config.timing.idle_block_interval_ms,
-            ),
+            membership: Membership::new(network, &id.genesis, folder.state.as_ref(), idle_ms),
             signer: link_signer(&config, &recovered.key, &id),
             stand_ins: StandIns::new(network.clone()),
             relay: Relay::new(network.clone()),
@@ -156,11 +149,13 @@ impl OpenNode {
             pictured: PicturedBodies::open(dir.pictured(), &id.chain_id, &jobs),
             upgrades: open_upgrades(&dir, &config, &id, recovered.approvals, &jobs),
             snapshots,
-            transactions,
+            transactions: accepted.0,
             id,
             events,
             jobs,
         });
+        let writers = [accepted.1, snapshot_writer].into_iter();
+        let threads = writers.chain(recovered.state_loader).collect();
         let node = Self {
             dir,
             config,
@@ -169,9 +164,7 @@ impl OpenNode {
             journal: recovered.journal,
             requests,
         };
-        let writers = [accepted_writer, snapshot_writer].into_iter();
-        let threads = writers.chain(recovered.state_loader).collect();
-        Ok((node, recovered.folder, recovered.lock, threads))
+        Ok((node, folder, recovered.lock, threads))
     }
 
     /// Gets a state if there is none, and runs the replica until the node is told to stop. `replica_starts` is dropped when the replica is
@@ -344,7 +337,7 @@ fn start_snapshots(
     (store, last): (Store, Option<LoadedSnapshot>),
     dir: &NodeDir,
     config: &Config,
-    events: &broadcast::Sender<Event>,
+    events: &Sender<Event>,
     jobs: &Jobs,
 ) -> Result<(Arc<SnapshotService>, JoinHandle<()>), NodeError> {
     let written = dir.snapshots().join("written.json");

@@ -37,11 +37,11 @@ pub fn first_admitted(genesis: &Genesis, state: Option<&State>) -> Option<Vec<Pu
 }
 
 impl Membership {
-    pub const fn new(network: Network, admitted: Option<Vec<PublicKey>>, idle_ms: u64) -> Self {
+    pub fn new(network: &Network, genesis: &Genesis, state: Option<&State>, idle_ms: u64) -> Self {
         Self {
-            network,
+            network: network.clone(),
             idle_ms,
-            admitted: Mutex::new(admitted),
+            admitted: Mutex::new(first_admitted(genesis, state)),
             is_outdated: AtomicBool::new(true),
         }
     }

@@ -1,3 +1,5 @@
+//! Tests of the guard and its file.
+
 use super::*;
 use crate::signer::guard_file::GuardFile;
 use ledger::hash::{Address, ChainId};

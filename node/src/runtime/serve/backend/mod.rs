@@ -140,7 +140,7 @@ impl Services {
             version: env!("CARGO_PKG_VERSION").into(),
             chain_id: self.id.chain_id,
             chain_name: self.id.genesis.chain_name.clone(),
-            validator: validators.get(&self.id.public_key.address()).is_some(),
+            validator: validators.get(&self.id.public_key.address()).is_some() && !self.is_spare(),
             voting: self.replica.is_voting(),
             height: newest.as_ref().map(State::height).unwrap_or_default(),
             earliest_block,

@@ -35,6 +35,12 @@ impl Services {
         document
     }
 
+    /// A spare is no validator until it takes over, so no alert expects its votes.
+    pub(super) fn is_spare(&self) -> bool {
+        let state = self.signer.as_ref().map(|signer| signer.state());
+        matches!(state, Some(SignerState::Spare { .. }))
+    }
+
     pub(super) fn signer_status(&self) -> Option<SignerStatus> {
         let state = match self.signer.as_ref()?.state() {
             SignerState::Active { .. } => "active",
