@@ -49,6 +49,11 @@ def checked(words: Words, stdin: str = "") -> str:
     return done.stdout
 
 
+def curl(token: str | None) -> list[str]:
+    header = ["--header", f"Authorization: Bearer {token}"] if token else []
+    return ["curl", "--disable", "--silent", "--show-error", "--globoff", "--max-time", "30", *header]
+
+
 def child_of(pid: int) -> int:
     children = Path(f"/proc/{pid}/task/{pid}/children")
     return int(eventually(f"process {pid} has a child", lambda: children.read_text().split())[0])
@@ -162,11 +167,16 @@ class Host:
                 os.kill(child_of(process.pid), how)
         return process.wait(TIMEOUT_SECONDS)
 
-    def get(self, url: str) -> tuple[int, str]:
+    def get(self, url: str, token: str | None = None) -> tuple[int, str]:
         """The status and the body of the answer to a request from this host."""
-        curl = ["curl", "--disable", "--silent", "--show-error", "--globoff", "--max-time", "30"]
-        body, _, status = self.run([*curl, "--write-out", "\n%{http_code}", url]).rpartition("\n")
+        body, _, status = self.run([*curl(token), "--write-out", "\n%{http_code}", url]).rpartition("\n")
         return int(status), body
+
+    def statuses(self, urls: Sequence[str], token: str | None = None) -> dict[str, int]:
+        """The status of the answer to each URL. One process asks for all."""
+        requests = (word for url in urls for word in ("--output", "/dev/null", url))
+        codes = self.run([*curl(token), "--write-out", "%{http_code}\n", *requests]).split()
+        return dict(zip(urls, map(int, codes), strict=True))
 
     def path(self, inside: str | Path) -> Path:
         """Where this process finds a file of the running host. Absolute links lead out of it."""

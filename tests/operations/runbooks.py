@@ -7,6 +7,7 @@ A command that has left its section, or lacks a text that is to be replaced, fai
 
 import json
 import re
+import shutil
 import subprocess
 import textwrap
 from collections.abc import Mapping
@@ -17,6 +18,7 @@ from typing import Any
 from hosts import PATH, Host
 from program import ROOT
 
+NODE_FOLDER = "var/lib/tintype"
 FENCE = re.compile(r"^ *```(\w+)\n(.*?)^ *```$", re.MULTILINE | re.DOTALL)
 # Hosts share the machine's system, so these folders move into their homes.
 SYSTEM_PATH = re.compile(r"(?<=[ =])(?=/var/lib/|/backups/)")
@@ -108,3 +110,21 @@ class Operator:
         home = self.host.folder
         script = SYSTEM_PATH.sub("~", f"{self.profile}\n{line}")
         return ["bash", "--norc", "-ec", script], {"HOME": str(home), "PATH": f"{home}/bin:{PATH}"}
+
+
+def printed(field: str, output: str) -> str:
+    """What an operator copies from the output of a command."""
+    found = re.search(rf"^{field} +(\S+)", output, re.MULTILINE)
+    assert found, f"no `{field}` in: {output}"
+    return found[1]
+
+
+def hand_over(source: Operator, path: str, target: Operator, to: str) -> None:
+    """The only way of a file from one host to another."""
+    origin, copy = source.host.folder / path, target.host.folder / to
+    assert not {"key", "keys"} & {file.name for file in (origin, *origin.rglob("*"))}, f"{path} has a secret"
+    copy.parent.mkdir(parents=True, exist_ok=True)
+    if origin.is_dir():
+        shutil.copytree(origin, copy)
+    else:
+        shutil.copy(origin, copy)

@@ -2,9 +2,9 @@
 
     year_clients.py GENESIS URL URL URL URL
 
-There is one client for each node. A transaction that a node has accepted is never sent again,
-because that would hide its loss. For each line of input, each client compares its record with its
-node, through a new light client that has only the genesis. Any failure ends the process.
+There is one client for each node. `tokens.json` has a token for each URL. A transaction that a node has
+accepted is never sent again, because that would hide its loss. For each line of input, each client compares its
+record with its node, through a new light client that has only the genesis. Any failure ends the process.
 """
 
 import json
@@ -16,6 +16,7 @@ import time
 import traceback
 import urllib.request
 from dataclasses import dataclass
+from functools import cache
 from http.client import HTTPException
 from itertools import count, cycle
 from pathlib import Path
@@ -26,7 +27,7 @@ from program import HTTP
 from tintype import Client, CreateSpace, Genesis, Put, SecretKey, Transaction, Transfer
 
 CLIENTS = ("client0", "client1", "client2", "client3")
-RECORD_FILE = "record.jsonl"
+RECORD_FILE, TOKENS_FILE = "record.jsonl", "tokens.json"
 AGREES = "the nodes agree with the record"
 RECORDS_PER_CLIENT = 8
 PAUSE_SECONDS = 0.3
@@ -92,9 +93,15 @@ def slot(nonce: int) -> bytes:
     return str(nonce % RECORDS_PER_CLIENT).encode()
 
 
-def request(url: str, body: Any = None) -> Any:
+@cache
+def tokens() -> dict[str, str]:
+    return dict(json.loads(Path(TOKENS_FILE).read_text()))
+
+
+def request(url: str, path: str, body: Any = None) -> Any:
     data = None if body is None else json.dumps(body).encode()
-    message = urllib.request.Request(url, data, {"Content-Type": "application/json"})
+    headers = {"Content-Type": "application/json", "Authorization": f"Bearer {tokens()[url]}"}
+    message = urllib.request.Request(f"{url}/v1/{path}", data, headers)
     with HTTP.open(message, timeout=REQUEST_SECONDS) as response:
         return json.load(response)
 
@@ -104,14 +111,14 @@ def commit(transaction: Transaction, urls: list[str]) -> Any:
     for url in cycle(urls):
         try:
             if not is_accepted:
-                [answer] = request(f"{url}/v1/transactions", [{"transaction": transaction.encoded.hex()}])
+                [answer] = request(url, "transactions", [{"transaction": transaction.encoded.hex()}])
                 is_accepted = answer["status"] in ("pending", "committed")
                 # This node lacks the block of the transaction before, or it starts or stops.
                 if answer["code"] in ("future_nonce", "not_ready"):
                     time.sleep(PAUSE_SECONDS)
                     continue
             if is_accepted:
-                answer = request(f"{url}/v1/transactions/{transaction.id}?wait=2")
+                answer = request(url, f"transactions/{transaction.id}?wait=2")
         except (OSError, HTTPException) as error:
             print(f"{transaction.id} at {url}: {error}", file=sys.stderr)
             time.sleep(PAUSE_SECONDS)
@@ -123,7 +130,8 @@ def commit(transaction: Transaction, urls: list[str]) -> Any:
 
 def keep_sending(client: str, genesis: Genesis, urls: list[str]) -> None:
     record, key = Record(Path()), key_of(client)
-    for nonce in count(Client(*urls, trust=genesis).account(key.address).nonce):
+    nodes = Client(*urls, trust=genesis, token={url: tokens()[url] for url in urls})
+    for nonce in count(nodes.account(key.address).nonce):
         amount, value = random.randint(1, 1000), random.randbytes(100).hex()
         first = () if nonce else (CreateSpace(client),)
         operations = (*first, Transfer(payee_of(client), amount), Put(client, slot(nonce), value.encode()))
@@ -139,7 +147,7 @@ def check(client: str, genesis: Genesis, url: str) -> None:
     question, and perhaps of some of what was sent after that, in order and each once."""
     record = Record(Path())
     at_least = acknowledged(record.read()[client])
-    node = Client(url, trust=genesis, min_height=record.height())
+    node = Client(url, trust=genesis, min_height=record.height(), token=tokens()[url])
     sender, payee = node.account(key_of(client).address), node.account(payee_of(client))
     records = list(node.records(client))
     assert sender.verified and payee.verified and all(one.verified for one in records)
