@@ -61,6 +61,7 @@ pub(crate) struct SharedState {
     peers: Mutex<Vec<PeerInfo>>,
     listening: Mutex<Vec<Multiaddr>>,
     pub(crate) admission: Admission,
+    pub(crate) withholds_addresses: std::sync::atomic::AtomicBool,
     /// The last argument of [`crate::Network::prefer`], and whether the task must take it.
     preferred: Mutex<(Vec<Peer>, bool)>,
     stand_ins: Mutex<StandIns>,

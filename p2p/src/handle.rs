@@ -127,6 +127,12 @@ impl Network {
         self.0.shared.admission.set_dials_sources(asks);
     }
 
+    /// Whether peers get no addresses of others, because this node cannot know yet who may have them.
+    pub fn withhold_addresses(&self, withholds: bool) {
+        let flag = &self.0.shared.withholds_addresses;
+        flag.store(withholds, std::sync::atomic::Ordering::Relaxed);
+    }
+
     /// Whether a peer has lately refused this node because its network is private.
     pub fn is_refused(&self) -> bool {
         self.0.shared.admission.is_refused()
@@ -268,6 +274,13 @@ impl Network {
     pub async fn request(&self, peer: Peer, request: Request) -> Result<Response, RequestError> {
         if !request.is_bounded() {
             return Err(RequestError::TooLarge);
+        }
+        let tells_something = matches!(
+            request,
+            Request::Approvals(_) | Request::Certificates(_) | Request::Bodies { .. }
+        );
+        if tells_something && !self.0.shared.admission.admits(&peer.id()) {
+            return Err(RequestError::Refused);
         }
         // An older peer would count the request as a fault of this node.
         if let Some(version) = request.added_in()

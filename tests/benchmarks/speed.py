@@ -24,7 +24,10 @@ THREAD_SHARE_MIN = 0.01
 def throughput(load: Load) -> Figures:
     return {
         RATE: load.rate,
-        "CPU a transfer and node, µs": 1e6 * load.used.cpu_seconds / load.used.transactions / load.nodes,
+        "CPU a transfer and node, µs": 1e6
+        * load.used.cpu_seconds
+        / load.used.transactions
+        / load.nodes,
         "transfers a block": load.used.transactions / load.used.blocks,
         "cores that the nodes use": load.used.cpu_seconds / load.used.seconds,
     }
@@ -55,7 +58,9 @@ def transfers(settings: Settings) -> Result:
 
 def many_accounts(settings: Settings) -> Result:
     """the same, from 20,000 accounts"""
-    return settings.against_baseline(partial(at_full_load, settings, "--accounts 20000"))
+    return settings.against_baseline(
+        partial(at_full_load, settings, "--accounts 20000")
+    )
 
 
 def one_validator(settings: Settings) -> Result:
@@ -67,14 +72,21 @@ def one_validator(settings: Settings) -> Result:
         used, serial = load.used, load.used.threads.get(SERIAL_THREAD)
         assert serial, f"the node has no thread `{SERIAL_THREAD}`"
         busiest = sorted(used.threads.items(), key=lambda thread: -thread[1])
-        threads = {f"`{name}`": s for name, s in busiest if s >= THREAD_SHARE_MIN * used.cpu_seconds}
+        threads = {
+            f"`{name}`": s
+            for name, s in busiest
+            if s >= THREAD_SHARE_MIN * used.cpu_seconds
+        }
         threads["other threads"] = max(used.cpu_seconds - sum(threads.values()), 0)
         return {
             RATE: load.rate,
             "serial share of the CPU time": serial / used.cpu_seconds,
             "bound by the serial thread, transfers/s": used.transactions / serial,
             **throughput(load),
-            **{f"CPU a transfer in {name}, µs": 1e6 * s / used.transactions for name, s in threads.items()},
+            **{
+                f"CPU a transfer in {name}, µs": 1e6 * s / used.transactions
+                for name, s in threads.items()
+            },
         }
 
     return settings.against_baseline(measure)
@@ -107,7 +119,10 @@ def idle(settings: Settings) -> Result:
             begun, before = time.monotonic(), cpu_seconds(pids)
             time.sleep(settings.seconds)
             seconds, used = time.monotonic() - begun, cpu_seconds(pids) - before
-            return {name: 100 * used / seconds, "blocks/s": (chain.metrics("height")[0] - height) / seconds}
+            return {
+                name: 100 * used / seconds,
+                "blocks/s": (chain.metrics("height")[0] - height) / seconds,
+            }
 
     return settings.against_baseline(measure)
 
@@ -117,19 +132,32 @@ def with_options(settings: Settings, options: str, has_history: bool = True) -> 
         if not has_history:
             chain("testnet down")
             for file in chain.host.folder.glob("testnet/*/tintype.toml"):
-                assert "history = true" in file.read_text(), f"{file} lacks the setting `history`"
-                file.write_text(file.read_text().replace("history = true", "history = false"))
+                assert "history = true" in file.read_text(), (
+                    f"{file} lacks the setting `history`"
+                )
+                file.write_text(
+                    file.read_text().replace("history = true", "history = false")
+                )
             chain.start()
             # Returns when the nodes follow the chain.
             chain("tx transfer alice bob 1")
         if "--entries" in options:
             chain.await_snapshot()
-        return throughput(chain.load(settings.program, settings.seconds, f"--accounts {settings.accounts}"))
+        return throughput(
+            chain.load(
+                settings.program, settings.seconds, f"--accounts {settings.accounts}"
+            )
+        )
 
 
-def cost(settings: Settings, with_it: str, without: str, has_history: bool = True) -> Result:
+def cost(
+    settings: Settings, with_it: str, without: str, has_history: bool = True
+) -> Result:
     run = partial(with_options, settings)
-    result = settings.compare({"with": partial(run, with_it), "without": partial(run, without, has_history)}, runs=10)
+    result = settings.compare(
+        {"with": partial(run, with_it), "without": partial(run, without, has_history)},
+        runs=10,
+    )
     result.options += f" --accounts {settings.accounts}"
     return result
 
@@ -147,23 +175,47 @@ def snapshots(settings: Settings) -> Result:
 def large_snapshots(settings: Settings) -> Result:
     """the cost of a snapshot every 20 blocks, with 1 M entries (ten runs)"""
     state = f"--entries {settings.large_state(1_000_000)}"
-    return cost(settings, f"{state} --snapshot-interval 20", f"{state} --snapshot-interval {NEVER}")
+    return cost(
+        settings,
+        f"{state} --snapshot-interval 20",
+        f"{state} --snapshot-interval {NEVER}",
+    )
 
 
 def move_keys_to_signers(chain: Chain) -> None:
     """Gives each validator of a running testnet a signer, and its node a key of its own."""
     chain("testnet down")
     for number, node in enumerate(sorted(chain.host.folder.glob("testnet/node?"))):
-        signer, address = chain.host.folder / f"signer{number}", f"127.0.0.1:{SIGNER_PORT + number}"
-        own, validator = chain(f"init --dir {signer}")["public_key"], chain(f"keys show {node.name}")["public_key"]
-        for old, new in ((node / "key", signer / "held"), (signer / "key", node / "key")):
+        signer, address = (
+            chain.host.folder / f"signer{number}",
+            f"127.0.0.1:{SIGNER_PORT + number}",
+        )
+        own, validator = (
+            chain(f"init --dir {signer}")["public_key"],
+            chain(f"keys show {node.name}")["public_key"],
+        )
+        for old, new in (
+            (node / "key", signer / "held"),
+            (signer / "key", node / "key"),
+        ):
             old.rename(new)
         (signer / "held").rename(signer / "key")
         (signer / "genesis.json").write_bytes((node / "genesis.json").read_bytes())
         # The addresses of the peers name their old keys.
         config = re.sub(r"/p2p/\w+", "", (node / "tintype.toml").read_text())
-        (node / "tintype.toml").write_text(f'{config}\n[signer]\naddress = "{address}"\npublic_key = "{validator}"\n')
-        options = ["--dir", signer, "--listen", address, "--allow", own, "--vote-from", "1"]
+        (node / "tintype.toml").write_text(
+            f'{config}\n[signer]\naddress = "{address}"\npublic_key = "{validator}"\n'
+        )
+        options = [
+            "--dir",
+            str(signer),
+            "--listen",
+            address,
+            "--allow",
+            own,
+            "--vote-from",
+            "1",
+        ]
         chain.host.spawn([chain.program, "signer", *options], log=signer.name)
     chain.start()
 
@@ -175,7 +227,14 @@ def signers(settings: Settings) -> Result:
         with testnet(settings.program) as chain:
             if has_signers:
                 move_keys_to_signers(chain)
-            p50 = chain.load(settings.program, settings.seconds, f"--rate {LOW_RATE}").p50
-            return {"transfers/s": chain.load(settings.program, settings.seconds, "").rate, P50: p50}
+            p50 = chain.load(
+                settings.program, settings.seconds, f"--rate {LOW_RATE}"
+            ).p50
+            return {
+                "transfers/s": chain.load(settings.program, settings.seconds, "").rate,
+                P50: p50,
+            }
 
-    return settings.compare({"with signers": partial(measure, True), "without": partial(measure, False)})
+    return settings.compare(
+        {"with signers": partial(measure, True), "without": partial(measure, False)}
+    )

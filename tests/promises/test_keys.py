@@ -10,7 +10,9 @@ from scene import Scene, addresses, hurry
 class AccountKeys(Scene):
     @classmethod
     def prepare(cls):
-        cls.program(f"testnet --detach --validators 1 --base-port {cls.program.reserve_ports()}")
+        cls.program(
+            f"testnet --detach --validators 1 --base-port {cls.program.reserve_ports()}"
+        )
         (cls.program.folder / "phrase").write_text("two words\n")
         (cls.program.folder / "wrong").write_text("other\n")
 
@@ -20,11 +22,17 @@ class AccountKeys(Scene):
         self.assertIn(made, program("keys list")["keys"])
         program("tx transfer alice safe 10 --yes")
         for option in ("", "--passphrase-file wrong"):
-            self.assertEqual(program(f"tx transfer safe bob 1 {option}", 1)["error"]["code"], "key_locked")
+            self.assertEqual(
+                program(f"tx transfer safe bob 1 {option}", 1)["error"]["code"],
+                "key_locked",
+            )
         program("tx transfer safe bob 1 --passphrase-file phrase")
         line = "openssl pkey -in testnet/keys/safe -passin file:phrase -out plain.pem"
         subprocess.run(line.split(), cwd=program.folder, check=True)
-        self.assertEqual(program("keys import copy plain.pem --dir other")["address"], made["address"])
+        self.assertEqual(
+            program("keys import copy plain.pem --dir other")["address"],
+            made["address"],
+        )
         program("keys protect safe --remove --passphrase-file phrase")
         program("tx transfer safe bob 1")
 
@@ -34,18 +42,25 @@ class AccountKeys(Scene):
         program("tx transfer alice leaked 100 --yes")
         before = program("tx space create notes --from leaked")["height"]
         program("keys add fresh")
-        self.assertEqual(program("tx key replace bob --from leaked", 2)["error"]["code"], "usage")
+        self.assertEqual(
+            program("tx key replace bob --from leaked", 2)["error"]["code"], "usage"
+        )
         program("tx key replace fresh --from leaked")
-        self.assertEqual(program("tx transfer leaked bob 1", 3)["error"]["code"], "wrong_key")
+        self.assertEqual(
+            program("tx transfer leaked bob 1", 3)["error"]["code"], "wrong_key"
+        )
         written = program("tx put notes a b --from fresh")
         self.assertEqual(program(f"query tx {written['id']}")["sender"], address)
         self.assertEqual(program("query record notes a")["writer"], address)
         program("tx space owner notes bob --from fresh")
-        self.assertEqual(program("tx put notes a c --from fresh", 3)["error"]["code"], "not_a_writer")
+        self.assertEqual(
+            program("tx put notes a c --from fresh", 3)["error"]["code"], "not_a_writer"
+        )
         program("testnet stop node0")
         self.addCleanup(program, "testnet start node0")
         self.restore(f"testnet/node0 --to-height {before}", "again")
-        self.assertEqual(program("tx put notes a b --key testnet/keys/leaked --dir again", 3)["error"]["code"], "wrong_key")
+        refused = program("tx put notes a b --key testnet/keys/leaked --dir again", 3)
+        self.assertEqual(refused["error"]["code"], "wrong_key")
         program("tx put notes a b --key testnet/keys/fresh --dir again")
 
 
@@ -55,10 +70,15 @@ class Signers(Scene):
     def setUp(self):
         program, self.running = self.program, {}
         options = addresses(program, ["plain", "main", "spare", "vault"])
-        keys = {node: program(f"init --dir {node} {line}")["public_key"] for node, line in options.items()}
+        keys = {
+            node: program(f"init --dir {node} {line}")["public_key"]
+            for node, line in options.items()
+        }
         payer = program("keys add payer --dir plain")["address"]
         members = f"--private --member {keys['main']} --member {keys['spare']}"
-        program(f"genesis plain vault {members} --account payer={payer}=1000 --snapshot-interval 10 --yes")
+        program(
+            f"genesis plain vault {members} --account payer={payer}=1000 --snapshot-interval 10 --yes"
+        )
         self.address = f"127.0.0.1:{program.reserve_ports()}"
         self.signer = f"signer --dir vault --listen {self.address} --allow {keys['main']},{keys['spare']}"
         for node in ("plain", "main", "spare"):
@@ -72,10 +92,15 @@ class Signers(Scene):
         return self.program.status(node)["signer"]["state"]
 
     def await_problem(self, node, words):
-        eventually(f"{node} says {words}", lambda: words in " ".join(self.program.status(node)["problems"]))
+        eventually(
+            f"{node} says {words}",
+            lambda: words in " ".join(self.program.status(node)["problems"]),
+        )
 
     def goes_on(self, node):
-        self.program.reach(node, self.program("tx transfer payer vault 1 --dir plain")["height"] + 3)
+        self.program.reach(
+            node, self.program("tx transfer payer vault 1 --dir plain")["height"] + 3
+        )
 
     def test_a_spare_goes_on_and_the_validator_never_signs_twice(self):
         program = self.program
@@ -85,7 +110,9 @@ class Signers(Scene):
         self.goes_on("main")
         nodes["spare"] = program.start_node("spare")
         self.goes_on("spare")
-        self.assertEqual([self.state(node) for node in ("main", "spare")], ["active", "spare"])
+        self.assertEqual(
+            [self.state(node) for node in ("main", "spare")], ["active", "spare"]
+        )
         self.assertEqual(program.status("spare")["problems"], [])
 
         signer.kill()
@@ -106,10 +133,15 @@ class Signers(Scene):
         nodes["main"].wait()
         program.start_node("main")
         self.goes_on("main")
-        self.assertEqual([self.state(node) for node in ("main", "spare")], ["spare", "active"])
+        self.assertEqual(
+            [self.state(node) for node in ("main", "spare")], ["spare", "active"]
+        )
 
         program.reach("plain", program.status("plain")["height"] + 25)
         height = program.status("plain")["height"] // 10 * 10 - 10
         self.assertTrue(program(f"picture show {height} --dir plain")["complete"])
-        self.assertEqual(program("tx fees --per-kib 1 --collector payer --key vault/key --dir plain")["status"], "committed")
+        approval = program(
+            "tx fees --per-kib 1 --collector payer --key vault/key --dir plain"
+        )
+        self.assertEqual(approval["status"], "committed")
         program.assert_no_damage()

@@ -19,14 +19,18 @@ def status_of(url, **headers):
 class Members(Scene):
     def start(self, name, options=""):
         program = self.program
-        program(f"testnet --dir {name} --detach --validators 2 --base-port {program.reserve_ports()} {options}")
+        program(
+            f"testnet --dir {name} --detach --validators 2 --base-port {program.reserve_ports()} {options}"
+        )
         self.addCleanup(program, f"testnet down --dir {name}")
 
     def outsider(self, node, testnet, peer="node0"):
         """A node with the genesis and one address. Returns its key."""
         program = self.program
         address = program.status(f"{testnet}/{peer}")["p2p"][0]
-        key = program(f"init --dir {node} --listen /ip4/127.0.0.1/tcp/0 --http 127.0.0.1:0 --peer {address}")
+        key = program(
+            f"init --dir {node} --listen /ip4/127.0.0.1/tcp/0 --http 127.0.0.1:0 --peer {address}"
+        )
         program.write(f"{node}/genesis.json", program.read(f"{testnet}/genesis.json"))
         hurry(program, node)
         self.addCleanup(stop, program.start_node(node))
@@ -34,7 +38,11 @@ class Members(Scene):
 
     def await_refusal(self, node):
         def problem():
-            return [text for text in self.program.status(node)["problems"] if "tintype tx member add ttpub1" in text]
+            return [
+                text
+                for text in self.program.status(node)["problems"]
+                if "tintype tx member add ttpub1" in text
+            ]
 
         eventually(f"{node} says why it is refused", problem)
 
@@ -43,12 +51,18 @@ class Members(Scene):
         self.start("closed", "--private")
         key = self.outsider("guest", "closed")
         self.await_refusal("guest")
-        self.assertEqual([program.status("guest")[field] for field in ("height", "peers")], [0, 0])
+        self.assertEqual(
+            [program.status("guest")[field] for field in ("height", "peers")], [0, 0]
+        )
         program(f"tx member add {key} --yes --dir closed")
         self.assertEqual(program("query members --dir closed")["members"], [key])
-        program.reach("guest", program("tx transfer alice bob 1 --dir closed")["height"])
+        program.reach(
+            "guest", program("tx transfer alice bob 1 --dir closed")["height"]
+        )
         [node] = program("status node0 --peers --dir closed")["nodes"]
-        self.assertEqual(sorted(peer["role"] for peer in node["peers"]), ["member", "validator"])
+        self.assertEqual(
+            sorted(peer["role"] for peer in node["peers"]), ["member", "validator"]
+        )
         removed = program(f"tx member remove {key} --dir closed")
         self.assertEqual(removed["cut_off"], [key])
         self.await_refusal("guest")
@@ -64,9 +78,15 @@ class Members(Scene):
         program.reach("late", program("tx transfer alice bob 1 --dir grown")["height"])
 
         def roles():
-            return sorted(peer["role"] for peer in fetch(f"{program.url('late')}/v1/peers")["peers"])
+            return sorted(
+                peer["role"]
+                for peer in fetch(f"{program.url('late')}/v1/peers")["peers"]
+            )
 
-        eventually("it is a peer like the others", lambda: roles() == ["member", "validator", "validator"])
+        eventually(
+            "it is a peer like the others",
+            lambda: roles() == ["member", "validator", "validator"],
+        )
 
     def test_closing_lists_who_is_cut_off_and_a_restore_does_not_open_again(self):
         program = self.program
@@ -78,19 +98,36 @@ class Members(Scene):
         self.assertEqual(status_of(url, Forwarded="for=192.0.2.1"), 200)
         self.assertEqual(program("tx network private --dir open")["cut_off"], [key])
         self.await_refusal("visitor")
-        self.assertEqual((status_of(url), status_of(url, Forwarded="for=192.0.2.1")), (200, 401))
+        self.assertEqual(
+            (status_of(url), status_of(url, Forwarded="for=192.0.2.1")), (200, 401)
+        )
         program("testnet down --dir open")
         self.restore(f"open/node0 --to-height {before}", "again")
         self.assertTrue(program("query members --dir again")["private"])
         program("tx network open --dir again")
         self.assertFalse(program.status("again/node0")["private"])
 
+    def test_a_copy_of_a_running_node_keeps_what_followed_a_change_of_validators(self):
+        program = self.program
+        self.start("live", "--private")
+        key = program("init --dir gone")["public_key"]
+        program(f"tx member add {key} --yes --dir live")
+        program("snapshot take --dir live")
+        program("tx validator add node0 --power 5 --dir live")
+        program(f"tx member remove {key} --dir live")
+        program(
+            f"testnet --dir copy --detach --fork {program.url('live/node0')} --base-port {program.reserve_ports()}"
+        )
+        self.assertEqual(program("query members --dir copy")["members"], [])
+
 
 class Tokens(Scene):
     @classmethod
     def prepare(cls):
         program = cls.program
-        program(f"testnet --detach --validators 1 --base-port {program.reserve_ports()}")
+        program(
+            f"testnet --detach --validators 1 --base-port {program.reserve_ports()}"
+        )
         program("testnet stop node0")
         program.configure("testnet/node0", "[http]", "[http]\nrequire_token = true")
         program("testnet start node0")
@@ -99,26 +136,44 @@ class Tokens(Scene):
     def test_a_token_has_its_scope_until_it_is_removed(self):
         program = self.program
         token = program("token add reader --scope read")["token"]
-        self.assertNotIn(token, (program.folder / "testnet/node0/tokens.json").read_text())
-        self.assertIn({"name": "reader", "scope": "read", "node": "node0"}, program("token list")["tokens"])
+        self.assertNotIn(
+            token, (program.folder / "testnet/node0/tokens.json").read_text()
+        )
+        self.assertIn(
+            {"name": "reader", "scope": "read", "node": "node0"},
+            program("token list")["tokens"],
+        )
         self.assertEqual(request(f"{self.url}/metrics")[0], 401)
-        self.assertEqual(program(f"query account bob --node {self.url}", 3)["error"]["code"], "unauthorized")
+        self.assertEqual(
+            program(f"query account bob --node {self.url}", 3)["error"]["code"],
+            "unauthorized",
+        )
         program.env["TINTYPE_TOKEN"] = token
         self.addCleanup(program.env.pop, "TINTYPE_TOKEN")
         program(f"query account bob --node {self.url}")
-        self.assertEqual(program(f"tx transfer alice bob 1 --node {self.url}", 3)["error"]["code"], "forbidden")
+        self.assertEqual(
+            program(f"tx transfer alice bob 1 --node {self.url}", 3)["error"]["code"],
+            "forbidden",
+        )
         program("token remove reader")
-        self.assertEqual(program(f"query account bob --node {self.url}", 3)["error"]["code"], "unauthorized")
+        self.assertEqual(
+            program(f"query account bob --node {self.url}", 3)["error"]["code"],
+            "unauthorized",
+        )
 
     def test_a_remote_keeps_a_token_and_a_password_to_itself(self):
         program, node, seen = self.program, self.url, []
-        (program.folder / "token").write_text(text_of(program, "token add shop --scope send"))
+        (program.folder / "token").write_text(
+            text_of(program, "token add shop --scope send")
+        )
 
         class Proxy(BaseHTTPRequestHandler):
             def do_GET(self):
                 seen.append(self.headers["Authorization"])
                 headers = {"Tintype-Token": self.headers["Tintype-Token"]}
-                body = HTTP.open(urllib.request.Request(node + self.path, headers=headers)).read()
+                body = HTTP.open(
+                    urllib.request.Request(node + self.path, headers=headers)
+                ).read()
                 self.send_response(200)
                 self.end_headers()
                 self.wfile.write(body)
@@ -130,12 +185,25 @@ class Tokens(Scene):
         threading.Thread(target=server.serve_forever).start()
         self.addCleanup(server.server_close)
         self.addCleanup(server.shutdown)
-        url, chain = f"127.0.0.1:{server.server_port}", program("status")["nodes"][0]["chain_id"]
-        program(f"remote add rome http://me:p%40ss@{url} --token-file token --chain-id {chain} --dir app")
+        url, chain = (
+            f"127.0.0.1:{server.server_port}",
+            program("status")["nodes"][0]["chain_id"],
+        )
+        program(
+            f"remote add rome http://me:p%40ss@{url} --token-file token --chain-id {chain} --dir app"
+        )
         self.assertTrue(program("query validators --dir app")["verified"])
         self.assertEqual(set(seen), {f"Basic {base64.b64encode(b'me:p@ss').decode()}"})
-        self.assertEqual([remote["url"] for remote in program.read("app/remotes.json")["remotes"]], [f"http://{url}"])
-        self.assertEqual((program.folder / "app/credentials.json").stat().st_mode & 0o777, 0o600)
-        self.assertEqual(program(f"query validators --dir app --node {node}", 3)["error"]["code"], "unauthorized")
+        self.assertEqual(
+            [remote["url"] for remote in program.read("app/remotes.json")["remotes"]],
+            [f"http://{url}"],
+        )
+        self.assertEqual(
+            (program.folder / "app/credentials.json").stat().st_mode & 0o777, 0o600
+        )
+        self.assertEqual(
+            program(f"query validators --dir app --node {node}", 3)["error"]["code"],
+            "unauthorized",
+        )
         program("remote remove rome --dir app")
         self.assertFalse((program.folder / "app/credentials.json").exists())

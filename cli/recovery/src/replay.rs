@@ -11,7 +11,7 @@ use crate::{
     completeness::Completeness,
     error::{io_error, not_found},
     gaps::BlockGap,
-    sources::Sources,
+    sources::{ACCESS_UNKNOWN, Sources},
     trust::{Trust, forked, invalid_snapshot},
     undone::Undone,
     waiting_outcome::WaitingOutcome,
@@ -125,10 +125,9 @@ pub fn recover(
 }
 
 fn warn_of_losses(sources: &mut Sources, undone: &Undone, state: &State) {
-    if !undone.complete && state.members().private {
-        let why = "the sources lack later blocks, which may have removed members or replaced \
-                   keys: check `tintype query members` on the new chain";
-        sources.warnings.push(why.into());
+    let is_said = sources.warnings.iter().any(|why| why == ACCESS_UNKNOWN);
+    if !undone.complete && state.rules().controls_access && !is_said {
+        sources.warnings.push(ACCESS_UNKNOWN.into());
     }
     let faults = std::mem::take(&mut sources.blocks.faults);
     sources.warnings.extend(faults.into_values());

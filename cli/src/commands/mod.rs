@@ -114,7 +114,7 @@ Examples:
     /// Hold a validator's key, and sign for its node and a spare one
     #[command(after_help = "\
 Examples:
-  tintype signer --dir /var/lib/tintype-signer --listen 192.0.2.7:26002 --allow NODE_KEY")]
+  tintype signer --dir /var/lib/tintype-signer --listen 192.0.2.7:26002 --allow ttpub1rryazy5rt64t6ym9mjp7hcnhjm29kf23jq4kkh2ck5q97usgw4xqnf5zwn")]
     Signer(signer::SignerArgs),
     /// Send a transaction and wait until it is committed
     #[command(after_help = "\

@@ -24,7 +24,7 @@ fn file(dir: &Path) -> PathBuf {
 pub fn read(dir: &Path) -> Result<BTreeMap<String, Credentials>> {
     let path = file(dir);
     let text = match read_bytes(&path, FILE_BYTES_MAX).and_then(decode_text) {
-        Err(e) if [ErrorKind::NotFound, ErrorKind::PermissionDenied].contains(&e.kind()) => {
+        Err(e) if e.kind() == ErrorKind::PermissionDenied || !path.exists() => {
             return Ok(BTreeMap::new());
         }
         text => text.map_err(|error| Failure::io("cannot read", &path, &error))?,
@@ -75,22 +75,26 @@ pub fn token_of_environment() -> Result<Option<String>> {
 }
 
 /// Gives each client of this process the credentials of its URL. The token of the environment goes
-/// only to a node that is the only one: the one in `given`, or else the folder's only remote.
+/// only to a node that is the only one: the one in `given`, or else a remote that is all
+/// the folder knows, and has none.
 pub fn apply(dir: &Path, given: &[String]) -> Result {
-    for (url, credentials) in read(dir)? {
-        credentials.set_for_process(&url);
+    let stored = read(dir)?;
+    for (url, credentials) in &stored {
+        credentials.clone().set_for_process(url);
     }
     let Some(token) = token_of_environment()? else {
         return Ok(());
     };
     let remotes = read_remotes(dir).unwrap_or_default();
+    let has_token = |url| stored.get(url).is_some_and(|one| one.token.is_some());
+    let has_own_nodes = || super::local_nodes(dir).is_ok_and(|all| !all.is_empty());
     let url = match (given, remotes.as_slice()) {
         ([url], _) if is_node_address(url) => Some(url),
         ([name], all) => all
             .iter()
             .find(|one| one.name == name.trim())
             .map(|one| &one.url),
-        ([], [only]) => Some(&only.url),
+        ([], [only]) if !has_token(&only.url) && !has_own_nodes() => Some(&only.url),
         _ => None,
     };
     if let Some(client) = url.map(|url| Client::new(url, url).with_token(Some(token))) {

@@ -65,8 +65,8 @@ fn assert_refused(execution: &mut Execution<'_>, transaction: &VerifiedTransacti
 #[test]
 fn only_a_quorum_changes_the_members() {
     let add = NetworkChange::AddMember(key(9).public_key());
-    let (open, codes) = approve(&start(10), &[1, 2, 2, 20], add);
-    assert_eq!(codes[2..], [Code::AlreadyApproved, Code::NotAValidator]);
+    let (open, codes) = approve(&approve(&start(10), &[1, 2], add).0, &[2, 20], add);
+    assert_eq!(codes, [Code::AlreadyApproved, Code::NotAValidator]);
     assert_eq!(open.members().keys, []);
     let (state, codes) = approve(&open, &[3, 4], add);
     assert_eq!(codes, [Code::Applied, Code::UnsoundChange]);
@@ -146,25 +146,19 @@ fn a_space_takes_its_entries_to_its_new_owner() {
         .operation()
     };
     let create = Operation::CreateSpace { space, writers };
-    let (state, _) = next_block(&start(10), &[(20, create), (20, put(b"a"))]);
-    let sent = [
-        (20, put(b"b")),
-        (21, give(21)),
-        (20, give(21)),
-        (20, put(b"c")),
-        (21, put(b"c")),
-    ];
-    let (state, outcomes) = next_block(&state, &sent);
-    let codes = Vec::from_iter(outcomes.iter().map(|outcome| outcome.code));
-    assert_eq!(
-        codes[1..],
-        [
-            Code::NotTheOwner,
-            Code::Applied,
-            Code::NotAWriter,
-            Code::Applied
-        ]
-    );
+    let (state, _) = next_block(&start(10), &[(20, create)]);
+    let (state, _) = next_block(&state, &[(20, put(b"a"))]);
+    let mut execution = Execution::new(&state);
+    for (sender, nonce, operations, code) in [
+        (20, 3, vec![put(b"b")], Code::Applied),
+        (21, 0, vec![give(21)], Code::NotTheOwner),
+        (20, 4, vec![put(b"c"), give(21)], Code::Applied),
+        (20, 5, vec![put(b"d")], Code::NotAWriter),
+    ] {
+        let outcome = execution.apply(&signed(&key(sender), nonce, &operations));
+        assert_eq!(outcome.unwrap().code, code);
+    }
+    let state = execution.finish().state;
     assert_eq!(
         [20, 21].map(|n| state.account(&address(n)).unwrap().entries),
         [0, 4]

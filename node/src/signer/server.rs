@@ -152,10 +152,13 @@ impl Signer {
     }
 
     fn heartbeat(&mut self, node: PublicKey, next: Height, now: Instant) -> io::Result<Answer> {
-        self.heights.insert(node, (next, now));
+        let before = self.heights.insert(node, (next, now));
         self.heights
             .retain(|_, (_, at)| now - *at < TAKE_OVER_AFTER);
-        let keeps_up = (self.heights.values()).all(|(other, _)| *other <= next.after(BEHIND_MAX));
+        // A node that is cut off can be a single height behind, and the chain waits for it.
+        let stands_still = before.is_some_and(|(before, _)| before >= next);
+        let lag = if stands_still { 0 } else { BEHIND_MAX };
+        let keeps_up = (self.heights.values()).all(|(other, _)| *other <= next.after(lag));
         let is_vacant = keeps_up && now - self.fit_at >= TAKE_OVER_AFTER;
         if self.guard.holder != Some(node)
             && (self.guard.holder.is_none() || is_vacant)

@@ -338,11 +338,13 @@ impl Task {
     /// same machine.
     fn peers_for(&self, requester: &PeerId) -> Vec<Payload> {
         let is_loopback = |address: &Multiaddr| ip(address).is_some_and(|ip| ip.is_loopback());
+        let withholds =
+            (self.shared.withholds_addresses).load(std::sync::atomic::Ordering::Relaxed);
         let is_same_machine = self.connections.address(requester).is_some_and(is_loopback);
         let addresses = self
             .connections
             .listening()
-            .filter(|(peer, _)| peer != requester && self.dialing.discovers)
+            .filter(|(peer, _)| peer != requester && self.dialing.discovers && !withholds)
             .filter(|(peer, _)| self.shared.admission.admits(peer))
             .flat_map(|(peer, addresses)| addresses.iter().map(move |a| (peer, a)))
             .filter(|(_, address)| is_same_machine || !is_loopback(address))

@@ -22,6 +22,9 @@ use std::collections::BTreeMap;
 /// How many bytes of blocks are fetched from a node only to list their transactions.
 const FETCHED_BYTES_MAX: usize = 256 << 20;
 
+pub(crate) const ACCESS_UNKNOWN: &str = "some later blocks cannot be read. If they closed the network, \
+    removed members or replaced keys, do that again on the new chain";
+
 /// Blocks that the sources have, and that are not meant to be recovered.
 #[derive(Default)]
 pub struct LeftOut {
@@ -76,6 +79,7 @@ impl LeftOut {
         }
         self.reached = self.reached.max(head);
         self.blocks.add_spool(node.name(), spool);
+        self.blocks.validators.extend(validators);
         Ok(())
     }
 }
@@ -114,6 +118,7 @@ impl Sources {
         let root = state.root();
         let (mut access, mut heights) = (LaterAccess::after(state), Vec::new());
         self.read_after(last, |height, _| heights.push(height))?;
+        let mut unread = heights.len();
         for height in heights {
             let stores = [&mut self.blocks, &mut self.left_out.blocks];
             let found = (stores.into_iter()).find_map(|store| store.get(height).ok()?);
@@ -134,7 +139,7 @@ impl Sources {
             let Some(set) = known(&header.validators).filter(certifies) else {
                 continue;
             };
-            voters = known(&header.next_validators);
+            (voters, unread) = (known(&header.next_validators), unread - 1);
             let transactions = committed.block.clone().from_own_log().transactions;
             let all = transactions.iter().zip(&committed.outcomes);
             for (applied, _) in all.filter(|(_, outcome)| outcome.code == Code::Applied) {
@@ -142,6 +147,9 @@ impl Sources {
             }
         }
         let kept = access.kept();
+        if unread > 0 && kept.rules().controls_access {
+            self.warnings.push(ACCESS_UNKNOWN.into());
+        }
         if kept.root() != root {
             let why = "the undone blocks changed members or replaced keys, and the new chain keeps \
                        these changes: going back lets no removed member in, and no old key sign";

@@ -65,7 +65,7 @@ async fn browsers_are_told_what_a_listed_page_may_send() {
         "GET, POST"
     );
     let headers = header(&response, "access-control-allow-headers");
-    assert!(headers.contains("content-type") && !headers.contains("authorization"));
+    assert!(headers.contains("content-type") && headers.contains("tintype-token"));
     assert_eq!(
         header(&response, "access-control-allow-private-network"),
         "true"

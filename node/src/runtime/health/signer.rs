@@ -14,11 +14,13 @@ pub fn problem(address: &str, state: SignerState, stalled_at: Option<Height>) ->
         SignerState::Refused(why) => {
             format!("this node does not vote, because its signer at {address} refuses it: {why}")
         }
-        SignerState::Spare { holder, height } if stalled_at == Some(height) => format!(
-            "the signer has given height {height} to the node {}. If that node is down or cut off, \
+        SignerState::Spare { holder, height } if stalled_at.is_some_and(|at| at <= height) => {
+            format!(
+                "the signer has given height {height} to the node {}. If that node is down or cut off, \
              bring it back. If it is lost, restart the signer once with `--hand-over`",
-            holder.to_bech32()
-        ),
+                holder.to_bech32()
+            )
+        }
         SignerState::Active { floor } => {
             let height = stalled_at.filter(|height| *height < floor)?;
             format!(

@@ -66,6 +66,7 @@ pub async fn serve(
             _ = interval.tick() => {
                 let head = services.chain.head();
                 services.membership.check_age(head.map(|head| head.header.time));
+                services.network.withhold_addresses(services.is_far_behind());
                 let peers = services.network.peers().into_iter();
                 let connected: BTreeSet<Peer> = sorting::collect(peers.map(|info| info.peer));
                 services.heads.retain(&connected);

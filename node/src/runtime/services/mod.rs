@@ -88,6 +88,11 @@ pub struct Services {
 }
 
 impl Services {
+    /// Whether the chain may have shut out some of this node's peers in blocks that it still lacks.
+    pub fn is_far_behind(&self) -> bool {
+        self.spaces.is_none() && self.membership.is_outdated() && self.progress().is_some()
+    }
+
     /// The progress of this node while it fetches a snapshot, or is behind and executes blocks.
     pub fn progress(&self) -> Option<SyncProgress> {
         if let Some(progress) = self.sync_status.snapshot_progress() {

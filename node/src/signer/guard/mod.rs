@@ -1,7 +1,7 @@
 //! What a signer has signed at its last height, and so what it may sign. It does no I/O.
 //!
 //! These rules hold whichever nodes ask, and whatever they have forgotten:
-//! - Heights never go back, and rounds only to repeat an answer. Each step has one message.
+//! - Heights and rounds go back only to repeat an answer. Each step has one message.
 //! - After a precommit for a block, a prevote for another block needs a node that knows of that
 //!   lock or a later one. Otherwise it becomes a prevote for nil, which is always safe.
 
@@ -19,6 +19,7 @@ use serde::{Deserialize, Serialize};
 
 /// The rounds whose messages are kept. They fit into a slot of the guard's file.
 const ROUNDS_KEPT: u32 = 32;
+const EARLIER_VOTES_KEPT: usize = 8;
 /// A key whose guard is new may have voted this far above what its node shows.
 const UNKNOWN_HEIGHTS: u64 = 3;
 
@@ -35,6 +36,8 @@ pub struct Guard {
     lock: Option<(Round, BlockHash)>,
     proposals: Vec<BlockProposal>,
     votes: Vec<Vote>,
+    /// The last votes of the height before. The node that had them may be lost before any peer has.
+    earlier: Vec<Vote>,
 }
 
 impl Guard {
@@ -63,9 +66,12 @@ impl Guard {
                 }
             }
             Signable::Vote { vote, lock } => {
+                let step = |v: &Vote| (v.height, v.round, v.kind);
+                if let Some(&vote) = self.earlier.iter().find(|v| step(v) == step(&vote)) {
+                    return Some(Signable::Vote { vote, lock });
+                }
                 let is_new = self.reach(vote.height, vote.round, first)?;
-                let is_step = |v: &&Vote| (v.round, v.kind) == (vote.round, vote.kind);
-                let vote = match self.votes.iter().find(is_step) {
+                let vote = match self.votes.iter().find(|v| step(v) == step(&vote)) {
                     Some(before) => *before,
                     None => is_new.then(|| self.record(vote, lock))?,
                 };
@@ -87,7 +93,9 @@ impl Guard {
         if height > self.height {
             (self.height, self.round, self.lock) = (height, round, None);
             self.proposals.clear();
-            self.votes.clear();
+            self.earlier = std::mem::take(&mut self.votes);
+            let older = self.earlier.len().saturating_sub(EARLIER_VOTES_KEPT);
+            self.earlier.drain(..older);
         }
         self.round = self.round.max(round);
         let oldest = Round(self.round.0.saturating_sub(ROUNDS_KEPT));
@@ -100,7 +108,7 @@ impl Guard {
         match (vote.kind, vote.block, self.lock) {
             (VoteKind::Precommit, Some(block), _) => self.lock = Some((vote.round, block)),
             (VoteKind::Prevote, Some(block), Some((round, locked)))
-                if block != locked && round < vote.round && known_lock < Some(round) =>
+                if (block != locked || round == vote.round) && known_lock < Some(round) =>
             {
                 vote.block = None;
             }

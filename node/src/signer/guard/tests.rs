@@ -83,6 +83,16 @@ fn a_spare_takes_over_from_the_next_height() {
 }
 
 #[test]
+fn the_last_votes_of_the_height_before_are_repeated() {
+    let (mut guard, decided) = (known(), vote(5, 0, VoteKind::Precommit, Some(1)));
+    sign(&mut guard, decided, None).unwrap();
+    sign(&mut guard, vote(6, 0, VoteKind::Prevote, None), None).unwrap();
+    let nil = |round| vote(5, round, VoteKind::Precommit, None);
+    assert_eq!(sign(&mut guard, nil(0), None), Some(decided));
+    assert_eq!(sign(&mut guard, nil(1), None), None);
+}
+
+#[test]
 fn a_new_guard_sits_out_three_heights_unless_the_chain_is_new() {
     let prevote = |height| vote(height, 0, VoteKind::Prevote, None);
     assert!(sign(&mut Guard::default(), prevote(1), None).is_some());

@@ -274,9 +274,7 @@ fn pass_on(services: &Services, envelope: OpenedEnvelope, verdicts: Verdicts) {
         && !services
             .relay
             .route(|router, _| router.has_peer_without(&origin.address()));
-    // The chain may have shut out some peers of a node that is far behind.
-    let is_far_behind = services.membership.is_outdated() && services.progress().is_some();
-    verdict(if all_have_it || is_far_behind {
+    verdict(if all_have_it || services.is_far_behind() {
         Verdict::Keep
     } else {
         Verdict::Accept
