@@ -28,7 +28,8 @@ class Forms(unittest.TestCase):
                 line = f"keys import key file --dir keys{number}"
                 if cause := CAUSES.get(vector["result"]):
                     error = self.program(line, 1)["error"]
-                    self.assertEqual(error["code"], "key_malformed")
+                    is_locked = vector["about"] == "PKCS #8 with a passphrase"
+                    self.assertEqual(error["code"], "key_locked" if is_locked else "key_malformed")
                     self.assertIn(cause, error["message"])
                 else:
                     self.assertEqual(self.program(line)["public_key"], vector["result"])

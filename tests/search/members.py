@@ -46,7 +46,7 @@ def switch_network(world: World) -> None:
     judge_members(world)
 
 
-def judge_guest(world: World, guest: Node) -> None:
+def judge_guest(world: World, guest: Node, may_be_connected: bool = False) -> None:
     """It follows the chain if the model lets it. Otherwise it gets no further block, and says why."""
     state, key = world.chain.state, guest.key
     if not state.access.is_private or state.is_peer(key.public_key):
@@ -60,11 +60,13 @@ def judge_guest(world: World, guest: Node) -> None:
         return any(f"tx member add {key.public_key_bech32}" in problem for problem in problems)
 
     wait(Promise.CLOSED, f"{guest.name} says that it is refused", says_why)
+    # Its connections end a moment after the block that shuts it out, and blocks can pass until then.
+    cut_off_at = guest.get("status")["height"] + 1 if may_be_connected else 0
     world.settle()
-    # The block that shuts it out can still be on its way when its connections end.
+    world.settle()
     states, height = world.chain.states, guest.get("status")["height"]
     allowed = (one.height + 1 for one in states if not one.access.is_private or one.is_peer(key.public_key))
-    expect(height <= max(world.first_block - 1, 0, *allowed), Promise.CLOSED, f"{guest.name} has block {height}")
+    expect(height <= max(world.first_block - 1, cut_off_at, *allowed), Promise.CLOSED, f"{guest.name} has block {height}")
 
 
 @step(2, can_change_network)
@@ -87,6 +89,6 @@ def visit(world: World) -> None:
         else:
             govern(world, "member", "remove" if is_member else "add", guest.key.public_key_bech32)
         expect(world.chain.state.access != access, Promise.ONCE, "the members are as before")
-        judge_guest(world, guest)
+        judge_guest(world, guest, may_be_connected=True)
     judge_members(world)
     world.net.end(guest, "kill")

@@ -11,7 +11,7 @@ use crate::{
     completeness::Completeness,
     error::{io_error, not_found},
     gaps::BlockGap,
-    sources::{ACCESS_UNKNOWN, Sources},
+    sources::Sources,
     trust::{Trust, forked, invalid_snapshot},
     undone::Undone,
     waiting_outcome::WaitingOutcome,
@@ -49,6 +49,7 @@ pub struct Recovery {
     pub(super) carried: CarriedTransactions,
     pub outcomes: Vec<WaitingOutcome>,
     pub undone: Undone,
+    pub(super) later_access: AccessFound,
     pub(super) validators: KnownValidators,
     pub upgrade_approvals: ApprovalPool,
     pub trust: Trust,
@@ -98,12 +99,12 @@ pub fn recover(
     let (state, supply) = tip
         .checked_state()
         .map_err(|e| invalid_snapshot(&name, &e))?;
-    let state = sources.with_later_access(state, tip.last.chain_id)?;
+    let (state, later_access) = with_later_access(&mut sources, state, &tip.last)?;
     undecided.read_fates(&mut sources, &state)?;
     let (state, carried, outcomes) =
         undecided.carry((&state, TimestampMs(tip.time.0 + 1)), options.drops_waiting);
     let undone = sources.undone_after(tip.last.height, &carried)?;
-    warn_of_losses(&mut sources, &undone, &state);
+    let faults = std::mem::take(&mut sources.blocks.faults).into_values();
     Ok(Recovery {
         last: tip.last,
         time: tip.time,
@@ -115,22 +116,53 @@ pub fn recover(
         carried,
         outcomes,
         undone,
+        later_access,
         validators: sources.blocks.validators,
         upgrade_approvals: sources.upgrade_approvals,
         trust,
         completeness: sources.completeness,
         picture_damaged: sources.picture_damaged,
-        warnings: sources.warnings,
+        warnings: sources.warnings.into_iter().chain(faults).collect(),
     })
 }
 
-fn warn_of_losses(sources: &mut Sources, undone: &Undone, state: &State) {
-    let is_said = sources.warnings.iter().any(|why| why == ACCESS_UNKNOWN);
-    if !undone.complete && state.rules().controls_access && !is_said {
-        sources.warnings.push(ACCESS_UNKNOWN.into());
+impl Recovery {
+    /// What a user of the new chain must know of its members and keys. The sources are not at fault.
+    pub fn access_warnings(&self) -> impl Iterator<Item = &'static str> {
+        let kept = "the undone blocks changed members or replaced keys, and the new chain keeps \
+                    these changes: going back lets no removed member in, and no old key sign";
+        let unknown = "some later blocks cannot be read. If they closed the network, removed \
+                       members or replaced keys, do that again on the new chain";
+        let is_known = self.later_access.is_complete && self.undone.complete;
+        let is_unknown = !is_known && self.state.rules().controls_access;
+        let all = [(self.later_access.has_changes, kept), (is_unknown, unknown)];
+        all.into_iter()
+            .filter_map(|(holds, text)| holds.then_some(text))
     }
-    let faults = std::mem::take(&mut sources.blocks.faults);
-    sources.warnings.extend(faults.into_values());
+}
+
+/// What the undone blocks have shown of members and keys.
+#[derive(Debug)]
+pub(super) struct AccessFound {
+    has_changes: bool,
+    is_complete: bool,
+}
+
+fn with_later_access(
+    sources: &mut Sources,
+    state: State,
+    last: &Predecessor,
+) -> Result<(State, AccessFound)> {
+    let root = state.root();
+    let (state, is_complete) = sources.with_later_access(state, last.chain_id)?;
+    let has_changes = state.root() != root;
+    Ok((
+        state,
+        AccessFound {
+            has_changes,
+            is_complete,
+        },
+    ))
 }
 
 /// The executed blocks follow from the snapshot, so it is enough to trust that, or any of them.

@@ -124,8 +124,9 @@ fn a_node_that_started_from_a_snapshot_fetches_the_earlier_blocks() {
     // This also works after a restart without the index, which is rebuilt from the whole log.
     fs::remove_dir_all(dirs[1].index()).unwrap();
     runtime::recover(dirs[1].clone()).unwrap();
-    let net = Net::start(&dirs, |_, _| {});
-    let found = net.document(1, &format!("/v1/transactions/{id}"));
+    // Alone, or it could fetch a newer snapshot and begin its blocks there.
+    let net = Net::start(&dirs[1..], |_, _| {});
+    let found = net.document(0, &format!("/v1/transactions/{id}"));
     assert_eq!(found["status"], "committed", "{found}");
     net.stop();
 }

@@ -22,9 +22,6 @@ use std::collections::BTreeMap;
 /// How many bytes of blocks are fetched from a node only to list their transactions.
 const FETCHED_BYTES_MAX: usize = 256 << 20;
 
-pub(crate) const ACCESS_UNKNOWN: &str = "some later blocks cannot be read. If they closed the network, \
-    removed members or replaced keys, do that again on the new chain";
-
 /// Blocks that the sources have, and that are not meant to be recovered.
 #[derive(Default)]
 pub struct LeftOut {
@@ -113,9 +110,9 @@ impl Sources {
     /// The state, with the members and the keys that the later blocks have left.
     ///
     /// A block counts only if the sources show its validators, and these have certified it.
-    pub fn with_later_access(&mut self, state: State, chain: ChainId) -> Result<State> {
+    /// Also returns whether all blocks have counted.
+    pub fn with_later_access(&mut self, state: State, chain: ChainId) -> Result<(State, bool)> {
         let (last, mut voters) = (state.height(), Some(state.next_validators().clone()));
-        let root = state.root();
         let (mut access, mut heights) = (LaterAccess::after(state), Vec::new());
         self.read_after(last, |height, _| heights.push(height))?;
         let mut unread = heights.len();
@@ -146,16 +143,7 @@ impl Sources {
                 access.add(applied, height, &set);
             }
         }
-        let kept = access.kept();
-        if unread > 0 && kept.rules().controls_access {
-            self.warnings.push(ACCESS_UNKNOWN.into());
-        }
-        if kept.root() != root {
-            let why = "the undone blocks changed members or replaced keys, and the new chain keeps \
-                       these changes: going back lets no removed member in, and no old key sign";
-            self.warnings.push(why.into());
-        }
-        Ok(kept)
+        Ok((access.kept(), unread == 0))
     }
 
     /// Passes each readable block after `last` to `visit`, in order.

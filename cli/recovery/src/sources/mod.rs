@@ -10,8 +10,6 @@ pub use left_out::LeftOut;
 pub use open_votes::OpenVotes;
 pub use stores::BlockStores;
 
-pub(crate) use left_out::ACCESS_UNKNOWN;
-
 use crate::{
     RecoveryOptions,
     blocks::is_first_restored,

@@ -171,10 +171,10 @@ pub(super) fn warn(
     recovery: &Recovery,
     completeness: CompletenessArgs,
 ) -> Result {
-    recovery
-        .warnings
-        .iter()
-        .for_each(|why| context.out.note(&format!("warning: {why}")));
+    let of_access = recovery.access_warnings().map(String::from);
+    for why in recovery.warnings.iter().cloned().chain(of_access) {
+        context.out.note(&format!("warning: {why}"));
+    }
     completeness
         .check(context, &recovery.completeness)
         .map(drop)
