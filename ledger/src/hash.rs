@@ -111,11 +111,7 @@ macro_rules! fixed_bytes {
 
         impl fmt::Display for $name {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                if let Some(digits) = f.precision() {
-                    let text = hex::encode(self.0);
-                    return f.write_str(text.get(..digits).unwrap_or(&text));
-                }
-                f.write_str(&hex::encode(self.0))
+                $crate::hash::write_hex(&self.0, f)
             }
         }
 
@@ -254,6 +250,16 @@ pub(crate) fn serialize_bytes<const N: usize, S: serde::Serializer>(
         tuple.serialize_element(byte)?;
     }
     tuple.end()
+}
+
+/// The formatter's precision, if any, is the number of digits.
+pub(crate) fn write_hex<const N: usize>(
+    bytes: &[u8; N],
+    f: &mut fmt::Formatter<'_>,
+) -> fmt::Result {
+    let mut buffer = const_hex::Buffer::<N>::new();
+    let text = &*buffer.format(bytes);
+    f.write_str(f.precision().and_then(|n| text.get(..n)).unwrap_or(text))
 }
 
 pub(crate) fn parse_hex<const N: usize>(text: &str) -> Result<[u8; N], ParseHexError> {

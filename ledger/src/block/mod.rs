@@ -76,6 +76,17 @@ impl Block {
         self.header.hash()
     }
 
+    /// The encodings of `before`, of the [`UnverifiedBlock`] and of `after`, without cloning the
+    /// transactions.
+    pub fn encode_between(&self, before: &impl Serialize, after: &impl Serialize) -> Vec<u8> {
+        let transactions = Vec::from_iter(self.transactions.iter().map(|t| t.signed()));
+        // Room for an outcome of each transaction, the header and two certificates.
+        let bytes = self.transactions.iter().map(|t| t.encoded_bytes() + 16);
+        let expected = usize::try_from(bytes.sum::<u64>()).unwrap_or(0) + 4096;
+        let block = (&self.header, transactions, &self.parent_certificate);
+        codec::encode_expecting(&(before, block, after), expected)
+    }
+
     pub fn to_unverified(&self) -> UnverifiedBlock {
         UnverifiedBlock {
             header: self.header.clone(),

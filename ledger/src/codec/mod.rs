@@ -8,6 +8,7 @@
 
 use bincode::{BorrowDecode, de::BorrowDecoder, error::DecodeError, serde::BorrowCompat};
 use serde::{Serialize, de::DeserializeOwned};
+use smallvec::SmallVec;
 
 /// The most bytes that an encoded value may have. This is more than any block, chunk or manifest needs.
 pub const ENCODED_BYTES_MAX: usize = 32 << 20;
@@ -91,8 +92,20 @@ impl bincode::enc::write::Writer for Appender<'_> {
     }
 }
 
+/// An encoding that needs no allocation if it is as short as an account or its key.
+pub(crate) type ShortBytes = SmallVec<[u8; SHORT_BYTES]>;
+const SHORT_BYTES: usize = 36;
+
+pub(crate) fn encode_short<T: Serialize + ?Sized>(value: &T) -> ShortBytes {
+    let mut short = [0; SHORT_BYTES];
+    match bincode::serde::encode_into_slice(value, &mut short, config()) {
+        Ok(len) => ShortBytes::from_buf_and_len(short, len),
+        Err(_) => ShortBytes::from_vec(encode(value)),
+    }
+}
+
 /// Encodes `value` into a buffer with the capacity `expected`, which grows if needed.
-fn encode_expecting<T: Serialize + ?Sized>(value: &T, expected: usize) -> Vec<u8> {
+pub(crate) fn encode_expecting<T: Serialize + ?Sized>(value: &T, expected: usize) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(expected);
     let writer = Appender(&mut bytes);
     #[allow(

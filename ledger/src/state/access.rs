@@ -5,7 +5,7 @@ use super::{
     State, StateView, UnreadableEntry, ViewError, apply, encoded,
     entries::{APPROVAL_BLOCKS, Record, ValidatorSets},
     read::assert_readable,
-    reserved::{ReservedRecord, as_record},
+    reserved::{self, ReservedRecord, as_record},
     tree::{Change, Op},
 };
 use crate::{
@@ -94,12 +94,17 @@ impl State {
 
     /// Checks that the key which has signed a transaction is that of its account.
     pub fn check_key(&self, transaction: &VerifiedTransaction) -> Result<(), TransactionError> {
-        let key = match self.rules.controls_access {
+        let key = match self.rules.controls_access && self.may_have_replaced_keys() {
             true => self.reserved(&transaction.sender()),
             false => Ok(AccountKey(None)),
         };
         let unreadable = |entry: UnreadableEntry| TransactionError::Malformed(entry.to_string());
         check_key(transaction, key.map_err(unreadable)?)
+    }
+
+    /// Looking for each sender's key takes 4 % of a node's time, which this spares many chains.
+    pub(super) fn may_have_replaced_keys(&self) -> bool {
+        self.tree.has_any(&reserved::subtree())
     }
 
     /// Whether the key of this address may sign for an account. Such a node can report for pictures.

@@ -37,6 +37,12 @@ pub enum Key {
     Impersonator,
 }
 
+/// The encoding of a [`Key`] and its place, which a read or a write needs together.
+pub(super) struct LocatedKey {
+    pub place: Place,
+    pub encoded: codec::ShortBytes,
+}
+
 pub const KEY_BYTES_MAX: usize = 1 << 10;
 
 /// The number of leading bits that the places of all records of a space share: 8 for the kind and 56 of the space's hash.
@@ -67,15 +73,23 @@ impl Key {
     }
 
     pub fn place(&self) -> Place {
+        self.located().place
+    }
+
+    pub(super) fn located(&self) -> LocatedKey {
+        let encoded = codec::encode_short(self);
+        let place = self.place_of(&encoded);
+        LocatedKey { place, encoded }
+    }
+
+    fn place_of(&self, encoded: &[u8]) -> Place {
         let mut place = [0u8; 32];
         match self {
             // Only these 56 bits: a second space with the same ones is refused when it is created.
             Self::Space(space) => place[1..8].copy_from_slice(&space_prefix(space)),
-            Self::Record { space, .. } => {
-                return record_place(record_subtree(space), &self.encode());
-            }
+            Self::Record { space, .. } => return record_place(record_subtree(space), encoded),
             _ => {
-                let hash = Hasher::new(Domain::Place).chain(self.encode()).finish();
+                let hash = Hasher::new(Domain::Place).chain(encoded).finish();
                 place[1..].copy_from_slice(&hash.0[..31]);
             }
         }

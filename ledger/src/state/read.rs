@@ -4,7 +4,8 @@
 use super::{
     State,
     entries::{
-        Account, Approvals, Entry, Impersonator, KEY_BYTES_MAX, Key, OpenChanges, Record, Space,
+        Account, Approvals, Entry, Impersonator, KEY_BYTES_MAX, Key, LocatedKey, OpenChanges,
+        Record, Space,
     },
     tree::{EntryRef, Place, Tree},
 };
@@ -88,17 +89,17 @@ fn money(entry: EntryRef<'_>) -> Result<u64, UnreadableEntry> {
 }
 
 pub(super) fn read<E: Entry>(tree: &Tree, name: &E::Name) -> Result<Option<E>, UnreadableEntry> {
-    let key = E::key(name);
-    tree.read(&key.place(), |entry| decoded(entry, &key))
+    let key = E::key(name).located();
+    tree.read(&key.place, |entry| decoded(entry, &key))
 }
 
 /// The names of two spaces can have the same place. Only the key shows which one the entry belongs to.
 pub(super) fn decoded<E: Entry>(
     entry: Option<EntryRef<'_>>,
-    key: &Key,
+    key: &LocatedKey,
 ) -> Result<Option<E>, UnreadableEntry> {
     entry
-        .filter(|entry| entry.key == key.encode())
+        .filter(|entry| entry.key == key.encoded.as_slice())
         .map(value)
         .transpose()
 }

@@ -20,7 +20,10 @@ use crate::{
     validators::{VALIDATORS_MAX, ValidatorSet},
 };
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::LazyLock,
+};
 
 /// The most names that the state keeps, former validators included. They fit into one record.
 pub const NAMES_MAX: usize = 2 * VALIDATORS_MAX;
@@ -61,7 +64,8 @@ pub(super) fn as_record(value: &impl ReservedRecord, writer: Address, height: He
 
 /// The common prefix of the places of all reserved records.
 pub fn subtree() -> Prefix {
-    Key::space_subtree("")
+    static PREFIX: LazyLock<Prefix> = LazyLock::new(|| Key::space_subtree(""));
+    *PREFIX
 }
 
 /// The names that quorums have given, oldest first, with each address once.

@@ -47,10 +47,8 @@ impl StateView {
 
     /// An entry, or `None` if it does not exist.
     pub fn entry<E: Entry>(&self, name: &E::Name) -> Result<Option<E>, ViewError> {
-        let key = E::key(name);
-        Ok(self
-            .tree
-            .read(&key.place(), |entry| decoded(entry, &key))??)
+        let key = E::key(name).located();
+        Ok(self.tree.read(&key.place, |entry| decoded(entry, &key))??)
     }
 }
 

@@ -29,7 +29,7 @@ impl Execution<'_> {
 
     /// There is one such read for each sender, whose account counts.
     pub(super) fn account_key(&self, account: &Address) -> Result<AccountKey, UnreadableEntry> {
-        if !self.rules.controls_access {
+        if !self.rules.controls_access || !self.may_have_replaced_keys.get() {
             return Ok(AccountKey(None));
         }
         let record: Option<Record> =
@@ -59,6 +59,7 @@ impl Attempt<'_, '_> {
         if is_validator || !key.can_be_owned() {
             return Err(Code::UnsoundChange.into());
         }
+        self.execution.may_have_replaced_keys.set(true);
         match key.address() == account {
             true => self.remove::<Record>(&AccountKey::record_name(&account)),
             false => self.write_reserved(&account, &AccountKey(Some(key))),

@@ -1,9 +1,9 @@
 //! Applies the operations of one transaction on top of the block's changes so far. The changes are kept only if no operation
 //! fails.
 
-use super::{Execution, Overlay, from_overlay, program_use::ProgramRun};
+use super::{Execution, Overlay, program_use::ProgramRun};
 use crate::{
-    codec,
+    codec::{self, ShortBytes},
     fees::Fees,
     genesis::Parameters,
     hash::Address,
@@ -15,13 +15,12 @@ use crate::{
         APPROVAL_BLOCKS, Account, Approval, Approvals, Entry, Impersonator, Key, OPEN_CHANGES_MAX,
         OpenChanges, Record, Space,
     },
-    state::read::{UnreadableEntry, decoded},
+    state::read::UnreadableEntry,
     state::tree::Place,
     transaction::{Operation, Proposal},
     units::{Amount, Power, Version},
     validators::ValidatorSet,
 };
-use std::collections::btree_map::Entry as Slot;
 
 /// The changes by the operations of one transaction, not yet part of the block.
 pub(super) struct Attempt<'e, 'a> {
@@ -83,7 +82,7 @@ impl<'e, 'a> Attempt<'e, 'a> {
             execution,
             sender,
             account: sender,
-            changed: Overlay::new(),
+            changed: Overlay::default(),
             proposals: vec![],
             records_added: vec![],
             requests_snapshot: false,
@@ -95,29 +94,21 @@ impl<'e, 'a> Attempt<'e, 'a> {
     }
 
     pub fn read<E: Entry>(&self, name: &E::Name) -> Result<Option<E>, UnreadableEntry> {
-        let key = E::key(name);
-        let place = self.execution.place(&key);
-        match self.changed.get(&place) {
-            Some(entry) => decoded(from_overlay(place, entry), &key),
-            None => self.execution.read(name),
-        }
+        let key = self.execution.locate(&E::key(name));
+        let changed = self.changed.read(&key);
+        changed.unwrap_or_else(|| self.execution.read_at(&key))
     }
 
     pub fn write<E: Entry>(&mut self, name: &E::Name, entry: &E) {
-        self.set(&E::key(name), Some(codec::encode(entry)));
+        self.set(&E::key(name), Some(codec::encode_short(entry)));
     }
 
     pub fn remove<E: Entry>(&mut self, name: &E::Name) {
         self.set(&E::key(name), None);
     }
 
-    fn set(&mut self, key: &Key, value: Option<Vec<u8>>) {
-        match self.changed.entry(self.execution.place(key)) {
-            Slot::Occupied(slot) => slot.into_mut().1 = value,
-            Slot::Vacant(slot) => {
-                slot.insert((key.encode(), value));
-            }
-        }
+    fn set(&mut self, key: &Key, value: Option<ShortBytes>) {
+        self.changed.set(self.execution.locate(key), value);
     }
 
     pub fn operation(&mut self, operation: &Operation) -> Result<(), Abort> {
@@ -196,10 +187,10 @@ impl<'e, 'a> Attempt<'e, 'a> {
         let place = Key::Space(name.to_owned()).place();
         let overlaid = self
             .changed
-            .get(&place)
-            .or_else(|| self.execution.changed.get(&place));
+            .get(place)
+            .or_else(|| self.execution.changed.get(place));
         let exists = match overlaid {
-            Some((_, value)) => value.is_some(),
+            Some(entry) => entry.is_some(),
             None => self.execution.read_parent(&place, |entry| entry.is_some()),
         };
         if exists {

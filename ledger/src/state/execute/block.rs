@@ -71,6 +71,7 @@ impl<'a> Execution<'a> {
         if found > max {
             return Err(InvalidBlock::TooLarge { found, max });
         }
+        execution.changed.reserve(transactions.len());
         for transaction in transactions {
             let id = transaction.id();
             let lacks_fuel = !execution.has_room_for_programs() && transaction.uses_programs();

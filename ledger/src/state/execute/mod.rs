@@ -17,6 +17,7 @@ mod balances;
 mod block;
 mod failed_operation;
 mod fees;
+mod overlay;
 mod places_read;
 mod preview;
 mod program;
@@ -33,9 +34,9 @@ use super::{
     State,
     access::AccountKey,
     apply, check_limits,
-    entries::{Account, Entry, Key, ValidatorSets},
+    entries::{Account, Entry, Key, LocatedKey, ValidatorSets},
     read::{UnreadableEntry, assert_readable, decoded},
-    tree::{Change, EntryRef, Op, Place},
+    tree::{Change, Place},
 };
 use crate::{
     block::{transaction_ids_hash, transactions_root},
@@ -56,13 +57,10 @@ use crate::{
 };
 use attempt::{Abort, ApprovedChange, Attempt};
 use fees::Prepayment;
+use overlay::Overlay;
 use places_read::PlacesRead;
 use program_use::{BlockPrograms, ProgramRun};
-use std::{
-    cell::Cell,
-    collections::{BTreeMap, HashMap},
-    sync::Arc,
-};
+use std::{cell::Cell, collections::BTreeMap, sync::Arc};
 
 /// Snapshots that users may request from one regular snapshot to the next. So nobody can keep all nodes busy with snapshots.
 const REQUESTED_PER_INTERVAL_MAX: u64 = 10;
@@ -104,11 +102,11 @@ pub struct Execution<'a> {
     fees: Fees,
     /// The validator sets after this block, if no further change is approved.
     sets: ValidatorSets,
-    /// Like an [`Overlay`], but too large to be kept in order. Nothing depends on its order.
-    changed: HashMap<Place, ChangedEntry>,
+    changed: Overlay,
     /// The places of the last two accounts. A transfer needs them seven times.
     recent_places: Cell<[Option<(Address, Place)>; 2]>,
     places_read: PlacesRead,
+    may_have_replaced_keys: Cell<bool>,
     /// How many records each space has gained, by the place of the space.
     records_added: BTreeMap<Place, i64>,
     /// Whether a transaction has asked for a snapshot.
@@ -128,11 +126,6 @@ struct Attempted {
     movements: Vec<Movement>,
     shortfall: Option<Shortfall>,
 }
-
-/// A key and an encoded value, which is `None` if the entry was removed.
-type ChangedEntry = (Vec<u8>, Option<Vec<u8>>);
-/// The changes of one transaction.
-type Overlay = BTreeMap<Place, ChangedEntry>;
 
 #[derive(Clone, Debug)]
 pub struct ExecutedBlock {
@@ -174,9 +167,10 @@ impl<'a> Execution<'a> {
                 next: sets.after_next.clone(),
                 after_next: sets.after_next.clone(),
             },
-            changed: HashMap::new(),
+            changed: Overlay::default(),
             recent_places: Cell::default(),
             places_read: PlacesRead::of(parent.tree().totals()),
+            may_have_replaced_keys: Cell::new(parent.may_have_replaced_keys()),
             records_added: BTreeMap::new(),
             requests_snapshot: false,
             bytes: 0,
@@ -301,7 +295,7 @@ impl<'a> Execution<'a> {
             for (space, added) in records_added {
                 *self.records_added.entry(space).or_default() += added;
             }
-            self.changed.extend(changed);
+            self.changed.add(changed);
             for proposal in proposals {
                 self.apply_approved(proposal);
             }
@@ -356,13 +350,7 @@ impl<'a> Execution<'a> {
         self.write_settings();
         let sets = std::mem::replace(&mut self.sets, self.parent.validators().clone());
         let snapshot_height = self.open_picture(&sets.next);
-        let changes = self.changed.iter().map(|(place, (key, value))| {
-            let op = value
-                .as_ref()
-                .map_or(Op::Remove, |value| Op::Put { key, value });
-            Change { place: *place, op }
-        });
-        let changes: Vec<Change<'_>> = changes.collect();
+        let changes: Vec<Change<'_>> = self.changed.changes().map(|(_, change)| change).collect();
         let state = State {
             height: self.height,
             rules: self.rules,
@@ -456,31 +444,31 @@ impl<'a> Execution<'a> {
     }
 
     fn read<E: Entry>(&self, name: &E::Name) -> Result<Option<E>, UnreadableEntry> {
-        let key = E::key(name);
-        let place = self.place(&key);
-        match self.changed.get(&place) {
-            Some(entry) => decoded(from_overlay(place, entry), &key),
-            None => self.read_parent(&place, |entry| decoded(entry, &key)),
-        }
+        self.read_at(&self.locate(&E::key(name)))
+    }
+
+    fn read_at<E: Entry>(&self, key: &LocatedKey) -> Result<Option<E>, UnreadableEntry> {
+        let unchanged = || self.read_parent(&key.place, |entry| decoded(entry, key));
+        self.changed.read(key).unwrap_or_else(unchanged)
     }
 
     fn write<E: Entry>(&mut self, name: &E::Name, entry: &E) {
-        let key = E::key(name);
-        let value = (key.encode(), Some(codec::encode(entry)));
-        self.changed.insert(self.place(&key), value);
+        let key = self.locate(&E::key(name));
+        self.changed.set(key, Some(codec::encode_short(entry)));
     }
 
-    fn place(&self, key: &Key) -> Place {
+    fn locate(&self, key: &Key) -> LocatedKey {
         let (Key::Account(address), [last, before]) = (key, self.recent_places.get()) else {
-            return key.place();
+            return key.located();
         };
         let mut recent = [last, before].into_iter().flatten();
-        let known = recent.find(|(known, _)| known == address);
-        known.map(|(_, place)| place).unwrap_or_else(|| {
-            let place = key.place();
-            self.recent_places.set([Some((*address, place)), last]);
-            place
-        })
+        if let Some((_, place)) = recent.find(|(known, _)| known == address) {
+            let encoded = codec::encode_short(key);
+            return LocatedKey { place, encoded };
+        }
+        let key = key.located();
+        self.recent_places.set([Some((*address, key.place)), last]);
+        key
     }
 }
 
@@ -500,9 +488,4 @@ pub(super) fn check_admissible(
         std::cmp::Ordering::Greater => Err(Inadmissible::FutureNonce { found, expected }),
         std::cmp::Ordering::Equal => Ok(()),
     }
-}
-
-fn from_overlay(place: Place, (key, value): &ChangedEntry) -> Option<EntryRef<'_>> {
-    let value = value.as_deref()?;
-    Some(EntryRef { place, key, value })
 }

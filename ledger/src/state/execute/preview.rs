@@ -6,10 +6,11 @@ use crate::{
     movement::{Movement, Shortfall},
     outcome::Outcome,
     program::receipt::Receipt,
+    sorting,
     state::{
         State,
         entries::{KEY_BYTES_MAX, Key},
-        tree::Place,
+        tree::{Change, Op},
     },
     transaction::VerifiedTransaction,
     units::TimestampMs,
@@ -67,14 +68,18 @@ impl State {
 impl Execution<'_> {
     /// The changes by the transactions so far.
     fn changes(&self) -> Vec<EntryChange> {
-        let change = |(place, (key, after)): (&Place, &(Vec<u8>, Option<Vec<u8>>))| {
+        let change = |(key, change): (&[u8], Change<'_>)| {
             let tree = self.parent.tree();
-            let before = tree.read(place, |entry| Some(entry?.value.to_vec()));
+            let before = tree.read(&change.place, |entry| Some(entry?.value.to_vec()));
             let key = codec::decode_unchecked(key, KEY_BYTES_MAX).ok()?;
-            let after = after.clone();
+            let after = match change.op {
+                Op::Put { value, .. } => Some(value.to_vec()),
+                Op::Remove => None,
+            };
             (before != after).then_some(EntryChange { key, before, after })
         };
-        let by_place = std::collections::BTreeMap::from_iter(&self.changed);
-        by_place.into_iter().filter_map(change).collect()
+        let mut changes = Vec::from_iter(self.changed.changes());
+        sorting::by(&mut changes, |(_, a), (_, b)| a.place.cmp(&b.place));
+        changes.into_iter().filter_map(change).collect()
     }
 }

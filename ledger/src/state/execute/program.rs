@@ -95,7 +95,7 @@ impl Attempt<'_, '_> {
     pub(super) fn program(&self, name: &str) -> Result<Option<Program>, UnreadableEntry> {
         let record_name = Program::record_name(name);
         let record: Option<Record> = self.read(&record_name)?;
-        let program = record.map(|record| serde_json::from_slice(&record.value));
+        let program = record.map(|record| self.execution.programs.decode(record.value));
         let unreadable = |_| UnreadableEntry(Record::key(&record_name).place());
         program.transpose().map_err(unreadable)
     }

@@ -7,6 +7,7 @@ use crate::{
     keys::SecretKey,
     meaning::Meaning,
     program::{
+        Program,
         limits::{BLOCK_FUEL_MAX, BLOCK_RECEIPTS_BYTES_MAX},
         receipt::{CallReceipt, PAGE_BYTES, Receipt},
         vm::{Compiled, Usage},
@@ -15,6 +16,7 @@ use crate::{
     units::{Height, Nonce},
 };
 use std::{
+    cell::RefCell,
     collections::BTreeMap,
     sync::{Arc, LazyLock},
 };
@@ -42,9 +44,21 @@ pub(super) struct BlockPrograms {
     fuel: u64,
     /// The block pays once for compiling each, so it must not depend on the cache to keep them.
     pub called: BTreeMap<Hash, Arc<Compiled>>,
+    /// The record of the last program, and what it decodes to. Most calls follow one of the same.
+    last_decoded: RefCell<Option<(Vec<u8>, Program)>>,
 }
 
 impl BlockPrograms {
+    pub(super) fn decode(&self, json: Vec<u8>) -> serde_json::Result<Program> {
+        let mut last = self.last_decoded.borrow_mut();
+        if let Some((_, program)) = last.as_ref().filter(|(known, _)| *known == json) {
+            return Ok(program.clone());
+        }
+        let program: Program = serde_json::from_slice(&json)?;
+        *last = Some((json, program.clone()));
+        Ok(program)
+    }
+
     pub(super) fn record(&mut self, receipt: Receipt, run: &ProgramRun) {
         self.fuel += receipt.fuel;
         for (hash, compiled) in &run.called {

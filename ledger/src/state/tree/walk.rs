@@ -18,6 +18,11 @@ impl Tree {
         self.top.as_ref()?.below(prefix)
     }
 
+    /// Whether [`Self::subtree`] finds anything. This copies and hashes nothing.
+    pub(crate) fn has_any(&self, prefix: &Prefix) -> bool {
+        self.top.as_ref().is_some_and(|top| top.has_any(prefix))
+    }
+
     /// Cuts the tree into the largest subtrees with at most `bytes_max` bytes, sorted by place. A single larger entry is a
     /// subtree of its own.
     ///
@@ -51,6 +56,20 @@ impl Subtree {
                 let slots: Vec<Slot<'_>> = page.slots().filter(inside).collect();
                 (!slots.is_empty()).then(|| Self::from_page(Page::pack(&slots)))
             }
+        }
+    }
+
+    fn has_any(&self, prefix: &Prefix) -> bool {
+        if self.split_bit() >= prefix.bit_count() {
+            return prefix.contains(&Place(*self.leading_bits()));
+        }
+        match self.opened().node.loaded() {
+            Loaded::Inner(inner) => inner
+                .child(bit(&prefix.bits().0, inner.bit))
+                .has_any(prefix),
+            Loaded::Page(page) => page
+                .slots()
+                .any(|slot| prefix.contains(&Place(*slot.place))),
         }
     }
 

@@ -54,6 +54,7 @@ proptest! {
             prop_assert_eq!(tree.get(&asked), whole.get(&asked));
             prop_assert_eq!(tree.prove(&asked), whole.prove(&asked));
             let part = |tree: &Tree| tree.subtree(&prefix).map(|subtree| subtree.part());
+            prop_assert_eq!(tree.has_any(&prefix), part(&whole).is_some());
             prop_assert_eq!(part(&tree), part(&whole));
             prop_assert!(Tree::changes(&before, &tree).eq(Tree::changes(&before, &whole)));
             let old = tree.clone();
