@@ -12,7 +12,7 @@ use crate::replica::{
     waiting::HeightPhase,
 };
 use ledger::{
-    block::{CertifiedHeader, CommittedBlock},
+    block::CertifiedHeader,
     certificate::{Certificate, Vote, VoteKind},
     picture::Pictures,
     state::Outcome,
@@ -282,14 +282,10 @@ impl Replica {
             let what = "consensus decided a block that this node has not executed";
             return Err(ConsensusError::Library(what.into()));
         };
-        let committed = CommittedBlock {
-            block: block.to_unverified(),
-            certificate: certificate.clone(),
-            outcomes: executed.outcomes.iter().map(|(_, o)| *o).collect(),
-        };
+        let outcomes = Vec::from_iter(executed.outcomes.iter().map(|(_, o)| *o));
         // Peers may read the block as soon as it is written, with this node's precommit.
         self.consensus.sync_signatures(step.journal)?;
-        step.journal.commit(&committed)?;
+        step.journal.commit_parts(&block, &certificate, &outcomes)?;
         if let Some(parent) = &block.parent_certificate {
             // It may contain votes that never reached this node.
             let voted = self.state.validators().current.clone();
@@ -316,7 +312,7 @@ impl Replica {
         let sets = self.state.validators();
         self.was_removed = sets.next.get(&self.address).is_none()
             && (self.was_removed || sets.current.get(&self.address).is_some());
-        let mut outcomes = block.transactions.iter().zip(&committed.outcomes);
+        let mut outcomes = block.transactions.iter().zip(&outcomes);
         self.awaits_snapshot |= outcomes.any(|(transaction, outcome)| {
             *outcome == Outcome::APPLIED
                 && transaction.operations.contains(&Operation::TakeSnapshot)

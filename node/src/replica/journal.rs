@@ -1,7 +1,12 @@
 //! The interface to the disk: what a replica must make durable before it continues. The runtime implements it with files, and the
 //! simulation in memory.
 
-use ledger::{block::CommittedBlock, units::Height};
+use ledger::{
+    block::{Block, CommittedBlock},
+    certificate::Certificate,
+    outcome::Outcome,
+    units::Height,
+};
 
 /// The disk has failed. The replica must not be used after this error: stop the node, repair the disk, and start again.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -27,4 +32,18 @@ pub trait Journal {
     ///
     /// It may return earlier, if the next call and the effects of the step wait for the block.
     fn commit(&mut self, block: &CommittedBlock) -> Result<(), JournalError>;
+
+    /// Like [`Self::commit`]. A journal that only encodes the block can spare its clone.
+    fn commit_parts(
+        &mut self,
+        block: &Block,
+        certificate: &Certificate,
+        outcomes: &[Outcome],
+    ) -> Result<(), JournalError> {
+        self.commit(&CommittedBlock {
+            block: block.to_unverified(),
+            certificate: certificate.clone(),
+            outcomes: outcomes.to_vec(),
+        })
+    }
 }

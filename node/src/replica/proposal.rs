@@ -12,7 +12,6 @@ use arc_malachitebft_core_consensus as library;
 use arc_malachitebft_core_types as core;
 use ledger::{
     block::{Block, Header},
-    codec,
     hash::{BlockHash, CertificateHash},
     program::receipt::PAGES_MAX,
     state::{ExecutedBlock, Execution},
@@ -153,9 +152,8 @@ impl Replica {
         step: &mut StepContext<'_>,
     ) -> Result<(), ConsensusError> {
         if let Some(block) = self.candidates.block(hash) {
-            let record = WalRecord::Block(Box::new(block.to_unverified()));
             step.journal
-                .append(self.next_height(), &codec::encode(&record))?;
+                .append(self.next_height(), &WalRecord::encode_block(block))?;
         }
         Ok(())
     }

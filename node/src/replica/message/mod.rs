@@ -145,6 +145,13 @@ pub enum WalRecord {
     Polka(VoteSet),
 }
 
+impl WalRecord {
+    /// The encoding of [`Self::Block`], which is the third variant.
+    pub(crate) fn encode_block(block: &Block) -> Vec<u8> {
+        block.encode_between(&2_u32, &())
+    }
+}
+
 /// Timeouts that change how a replica votes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TimeoutKind {

@@ -9,8 +9,11 @@ use crate::{
     runtime::{lock, monitoring::instruments::Instruments},
 };
 use ledger::{
-    block::CommittedBlock,
+    block::{Block, CommittedBlock},
+    certificate::Certificate,
     codec,
+    hash::BlockHash,
+    outcome::Outcome,
     store::{Log, Prepender, Pruner, SegmentLimits, StoreError, Wal},
     units::Height,
 };
@@ -74,6 +77,32 @@ impl DiskJournal {
         let crashed = |_| JournalError("the thread that writes blocks has crashed".into());
         writer.join().map_err(crashed)??;
         self.forget_records_of(height)
+    }
+
+    /// `bytes` is an encoded [`CommittedBlock`].
+    fn write_block(
+        &mut self,
+        height: Height,
+        hash: BlockHash,
+        bytes: Vec<u8>,
+    ) -> Result<(), JournalError> {
+        self.finish_commit()?;
+        let is_overlapped = bytes.len() >= self.overlapped_bytes_min;
+        let (log, syncs) = (Arc::clone(&self.log), self.log_syncs.clone());
+        let write = move || {
+            let mut log = lock(&log);
+            log.append(height, &hash.into(), &bytes)
+                .map_err(|e| failed(&e))?;
+            timed(syncs.as_ref(), || log.sync())
+        };
+        if !is_overlapped {
+            write()?;
+            return self.forget_records_of(height);
+        }
+        let writer = thread::Builder::new().name("block-writer".into());
+        let unstarted = |error| JournalError(format!("cannot start a thread: {error}"));
+        self.writing = Some((height, writer.spawn(write).map_err(unstarted)?));
+        Ok(())
     }
 
     fn forget_records_of(&mut self, height: Height) -> Result<(), JournalError> {
@@ -154,24 +183,21 @@ impl Journal for DiskJournal {
     }
 
     fn commit(&mut self, block: &CommittedBlock) -> Result<(), JournalError> {
-        self.finish_commit()?;
-        let (height, hash) = (block.block.header.height, block.certificate.block.into());
-        let bytes = codec::encode(block);
-        let is_overlapped = bytes.len() >= self.overlapped_bytes_min;
-        let (log, syncs) = (Arc::clone(&self.log), self.log_syncs.clone());
-        let write = move || {
-            let mut log = lock(&log);
-            log.append(height, &hash, &bytes).map_err(|e| failed(&e))?;
-            timed(syncs.as_ref(), || log.sync())
-        };
-        if !is_overlapped {
-            write()?;
-            return self.forget_records_of(height);
-        }
-        let writer = thread::Builder::new().name("block-writer".into());
-        let unstarted = |error| JournalError(format!("cannot start a thread: {error}"));
-        self.writing = Some((height, writer.spawn(write).map_err(unstarted)?));
-        Ok(())
+        self.write_block(
+            block.block.header.height,
+            block.certificate.block,
+            codec::encode(block),
+        )
+    }
+
+    fn commit_parts(
+        &mut self,
+        block: &Block,
+        certificate: &Certificate,
+        outcomes: &[Outcome],
+    ) -> Result<(), JournalError> {
+        let bytes = block.encode_between(&(), &(certificate, outcomes));
+        self.write_block(block.header.height, certificate.block, bytes)
     }
 }
 

@@ -44,7 +44,12 @@ fn committed_blocks_survive_a_power_failure() {
     for (height, block) in (1..).zip(&chain.blocks) {
         let mut journal = journal(dir.path());
         let power = fault::prepare_power_failure();
-        journal.commit(block).unwrap();
+        let verified = block.block.clone().from_own_log();
+        match height {
+            1 => journal.commit(block),
+            _ => journal.commit_parts(&verified, &block.certificate, &block.outcomes),
+        }
+        .unwrap();
         drop(journal);
         power.fail();
         let (log, _) = Log::open(&dir.path().join("ledger")).unwrap();
