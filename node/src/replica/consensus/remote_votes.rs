@@ -7,6 +7,9 @@
 //! The validator's own messages stay out of the write-ahead log: Malachite does not start from one
 //! that differs from what it derives, and a spare node sees those of the active one. The signer's
 //! guard has them instead. Their reasons are made durable before the signer is asked.
+//!
+//! A prevote of the first round is the exception, which saves a sync in each block. It locks
+//! nothing, the signer repeats it after a power failure, and its block is durable with the proposer.
 
 use super::{
     super::{
@@ -16,7 +19,10 @@ use super::{
     },
     guard::INVALID_SIGNATURE,
 };
-use ledger::certificate::{BlockProposal, Vote, VoteKind};
+use ledger::{
+    certificate::{BlockProposal, Vote, VoteKind},
+    units::Round,
+};
 use std::sync::Arc;
 
 pub(super) struct RemoteVotes {
@@ -108,7 +114,11 @@ impl RemoteVotes {
         if !self.signer.is_active() {
             return Ok(None);
         }
-        journal.sync()?;
+        let is_first_prevote = matches!(asked, Signable::Vote { vote, .. }
+            if (vote.kind, vote.round) == (VoteKind::Prevote, Round(0)));
+        if !is_first_prevote {
+            journal.sync()?;
+        }
         Ok(self.signer.sign(asked))
     }
 }

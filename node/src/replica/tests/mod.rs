@@ -9,6 +9,7 @@ mod pause;
 mod proposers;
 mod receipts;
 mod refused;
+mod signer;
 mod starting;
 mod validation;
 
@@ -38,6 +39,8 @@ const FIRST: Height = Height(1);
 #[derive(Default)]
 struct MemoryJournal {
     records: Vec<WalRecord>,
+    /// How many of them are synced.
+    durable: usize,
     blocks: Vec<CommittedBlock>,
 }
 
@@ -49,6 +52,7 @@ impl Journal for MemoryJournal {
     }
 
     fn sync(&mut self) -> Result<(), JournalError> {
+        self.durable = self.records.len();
         Ok(())
     }
 
@@ -90,6 +94,21 @@ fn keys() -> [SecretKey; 4] {
     [of(0), of(1), of(2), of(3)]
 }
 
+fn config(key: &SecretKey) -> Config {
+    Config {
+        key: key.clone(),
+        chain: genesis(5).chain_id(),
+        genesis_time: genesis(5).time,
+        signer: None,
+        asks_peers_first: false,
+        protocol_max: ledger::protocol::NEWEST,
+        timeouts: Timeouts::default(),
+        idle: Duration::from_secs(1),
+        mempool: mempool::Limits::default(),
+        signatures: signature_cache::SignatureCache::new(genesis(5).chain_id()),
+    }
+}
+
 impl Node {
     fn start(key: &SecretKey) -> Self {
         Self::start_with(key, State::genesis(&genesis(5)).unwrap(), vec![])
@@ -100,18 +119,10 @@ impl Node {
     }
 
     fn start_as(key: &SecretKey, state: State, wal: Vec<WalRecord>, voting: VotingStart) -> Self {
-        let config = Config {
-            key: key.clone(),
-            chain: genesis(5).chain_id(),
-            genesis_time: genesis(5).time,
-            signer: None,
-            asks_peers_first: false,
-            protocol_max: ledger::protocol::NEWEST,
-            timeouts: Timeouts::default(),
-            idle: Duration::from_secs(1),
-            mempool: mempool::Limits::default(),
-            signatures: signature_cache::SignatureCache::new(genesis(5).chain_id()),
-        };
+        Self::start_by(config(key), state, wal, voting)
+    }
+
+    fn start_by(config: Config, state: State, wal: Vec<WalRecord>, voting: VotingStart) -> Self {
         let start = Start {
             state,
             head: None,
