@@ -66,7 +66,8 @@ def judge_guest(world: World, guest: Node, may_be_connected: bool = False) -> No
     world.settle()
     states, height = world.chain.states, guest.get("status")["height"]
     allowed = (one.height + 1 for one in states if not one.access.is_private or one.is_peer(key.public_key))
-    expect(height <= max(world.first_block - 1, cut_off_at, *allowed), Promise.CLOSED, f"{guest.name} has block {height}")
+    last_allowed = max(world.first_block - 1, cut_off_at, *allowed)
+    expect(height <= last_allowed, Promise.CLOSED, f"{guest.name} has block {height}")
 
 
 @step(2, can_change_network)
