@@ -35,8 +35,8 @@ pub struct Rules {
     pub names_validators: bool,
     /// Whether there are [programs](crate::program) and [fees](crate::fees).
     pub runs_programs: bool,
-    /// Whether a block ends once it has read [`BLOCK_PLACES_MAX`] places.
-    pub limits_places: bool,
+    /// Whether a block ends once it has read [`BLOCK_PIECES_MAX`] pieces.
+    pub limits_pieces: bool,
     /// Whether there are [members](crate::members), and keys and owners can be replaced.
     pub controls_access: bool,
 }
@@ -51,7 +51,7 @@ pub const RULES: &[Rules] = &[
         requests_leave_room: false,
         names_validators: false,
         runs_programs: false,
-        limits_places: false,
+        limits_pieces: false,
         controls_access: false,
     },
     Rules {
@@ -62,7 +62,7 @@ pub const RULES: &[Rules] = &[
         requests_leave_room: false,
         names_validators: false,
         runs_programs: false,
-        limits_places: false,
+        limits_pieces: false,
         controls_access: false,
     },
     Rules {
@@ -73,7 +73,7 @@ pub const RULES: &[Rules] = &[
         requests_leave_room: true,
         names_validators: false,
         runs_programs: false,
-        limits_places: false,
+        limits_pieces: false,
         controls_access: false,
     },
     Rules {
@@ -84,7 +84,7 @@ pub const RULES: &[Rules] = &[
         requests_leave_room: true,
         names_validators: true,
         runs_programs: false,
-        limits_places: false,
+        limits_pieces: false,
         controls_access: false,
     },
     Rules {
@@ -95,7 +95,7 @@ pub const RULES: &[Rules] = &[
         requests_leave_room: true,
         names_validators: true,
         runs_programs: true,
-        limits_places: false,
+        limits_pieces: false,
         controls_access: false,
     },
     Rules {
@@ -106,7 +106,7 @@ pub const RULES: &[Rules] = &[
         requests_leave_room: true,
         names_validators: true,
         runs_programs: true,
-        limits_places: true,
+        limits_pieces: true,
         controls_access: true,
     },
 ];
@@ -120,10 +120,10 @@ pub const OLDEST: u32 = RULES[0].version;
 pub const NEWEST: u32 = RULES[RULES.len() - 1].version;
 
 /// From version 10 on, a block takes no further transaction of a user once it has read this many
-/// places of a large state. A validator may have to take each from disk, and must vote in time.
-pub const BLOCK_PLACES_MAX: usize = 2048;
-/// A state is large from this many entries or bytes on. A smaller one takes no more reads as a
-/// whole, and the limit would cost it a third of its rate.
+/// pieces of a large state. A validator may have to take each from disk, and must vote in time.
+pub const BLOCK_PIECES_MAX: usize = 1024;
+/// A state is large from this many entries or bytes on. A smaller one takes about as many reads
+/// as a whole, so its blocks are spared the counting.
 pub const LARGE_STATE_ENTRIES: u64 = 100_000;
 pub const LARGE_STATE_BYTES: u64 = 16 << 20;
 

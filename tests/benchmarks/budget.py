@@ -80,10 +80,13 @@ def cold_writes(chain: Chain, pid: int, rows: int) -> Figures:
         # The command checks all rows before it sends the first.
         while chain.metrics("transactions_total") == sent and not command.done():
             time.sleep(0.02)
-        [reads], read_bytes = chain.metrics("state_scratch_reads_total"), bytes_from_disk(pid)
+        [reads, height], read_bytes = chain.metrics("state_scratch_reads_total", "height"), bytes_from_disk(pid)
         seconds = timed(command.result)
+        blocks = chain.metrics("height")[0] - height
         return {
             "cold writes/s": rows / seconds,
+            "cold writes a block": rows / blocks,
+            "time of such a block, ms": 1e3 * seconds / blocks,
             "pieces read for each": (chain.metrics("state_scratch_reads_total")[0] - reads) / rows,
             "KB from the disk for each": (bytes_from_disk(pid) - read_bytes) / rows / 1e3,
         }
@@ -135,6 +138,32 @@ def cold(settings: Settings) -> Result:
             return figures
 
     return by_size(settings, measure, [4_000_000, 20_000_000])
+
+
+def budget_join(settings: Settings) -> Result:
+    """a join to four validators with 20 M entries and a budget, and with half as many and none, or on the baseline"""
+    entries = settings.large_state(JOINED_ENTRIES_MAX)
+
+    def measure(program: Path, entries: int, budget: str) -> Figures:
+        with stopped_testnet(program) as chain:
+            chain.start(f"--entries {entries} --snapshot-interval {NEVER} {budget}")
+            while not chain.metrics("snapshot_height")[0]:
+                time.sleep(1)
+            chain("snapshot take")
+            chain("testnet add --sync snapshot --timeout 3600")
+            fetch = fetch_seconds(chain.host.folder / "testnet/node4/node.log")
+            assert fetch, "the new node fetched no snapshot"
+            *sources, joiner = (peak_and_resident_bytes(pid)[0] / 1e6 for pid in chain.pids())
+            return {
+                "entries": entries,
+                "entries/s": entries / fetch,
+                "peak memory of the new node, MB": joiner,
+                "peak memory of a validator, MB": max(sources),
+            }
+
+    without = partial(measure, settings.baseline or settings.program, entries // 2, "")
+    with_budget = partial(measure, settings.program, entries, option(entries))
+    return settings.compare({"with a budget": with_budget, settings.baseline_commit or "without": without}, runs=1)
 
 
 def nomt(settings: Settings) -> Result:

@@ -20,7 +20,7 @@ mod formats;
 mod generated;
 mod machine;
 mod pictures;
-mod places;
+mod pieces;
 mod programs;
 mod roots;
 mod samples;

@@ -27,13 +27,13 @@ impl Execution<'_> {
         Ok(check_key(transaction, key)?)
     }
 
-    /// There is one such read for each sender, whose account counts.
     pub(super) fn account_key(&self, account: &Address) -> Result<AccountKey, UnreadableEntry> {
-        if !self.rules.controls_access || !self.may_have_replaced_keys.get() {
-            return Ok(AccountKey(None));
-        }
-        let record: Option<Record> =
-            self.uncounted(|| self.read(&AccountKey::record_name(account)))?;
+        let read = || self.read::<Record>(&AccountKey::record_name(account));
+        let record = match self.rules.controls_access {
+            true if self.may_have_replaced_keys => read()?,
+            true if self.replaces_keys.get() => self.uncounted(read)?,
+            _ => None,
+        };
         AccountKey::of_record(account, record.as_ref())
     }
 }
@@ -59,7 +59,7 @@ impl Attempt<'_, '_> {
         if is_validator || !key.can_be_owned() {
             return Err(Code::UnsoundChange.into());
         }
-        self.execution.may_have_replaced_keys.set(true);
+        self.execution.replaces_keys.set(true);
         match key.address() == account {
             true => self.remove::<Record>(&AccountKey::record_name(&account)),
             false => self.write_reserved(&account, &AccountKey(Some(key))),

@@ -31,7 +31,7 @@ pub enum InvalidBlock {
     #[error("the header says protocol version {claimed}, the version in force is {found}")]
     Protocol { claimed: u32, found: u32 },
     /// Fuel and receipts limit only the transactions that use programs.
-    #[error("the block has used up its fuel, room for receipts or places before transaction {0}")]
+    #[error("the block has used up its fuel, room for receipts or reads before transaction {0}")]
     NoFuel(TxId),
     #[error("the block does not end with the receipts that execution finds")]
     Receipts,
@@ -75,8 +75,8 @@ impl<'a> Execution<'a> {
         for transaction in transactions {
             let id = transaction.id();
             let lacks_fuel = !execution.has_room_for_programs() && transaction.uses_programs();
-            let lacks_places = !execution.has_room_for_places() && transaction.report().is_none();
-            if lacks_fuel || lacks_places {
+            let lacks_pieces = !execution.has_room_for_pieces() && transaction.report().is_none();
+            if lacks_fuel || lacks_pieces {
                 return Err(InvalidBlock::NoFuel(id));
             }
             execution

@@ -18,7 +18,7 @@ mod block;
 mod failed_operation;
 mod fees;
 mod overlay;
-mod places_read;
+mod pieces_read;
 mod preview;
 mod program;
 mod program_use;
@@ -58,7 +58,7 @@ use crate::{
 use attempt::{Abort, ApprovedChange, Attempt};
 use fees::Prepayment;
 use overlay::Overlay;
-use places_read::PlacesRead;
+use pieces_read::PiecesRead;
 use program_use::{BlockPrograms, ProgramRun};
 use std::{cell::Cell, collections::BTreeMap, sync::Arc};
 
@@ -105,8 +105,10 @@ pub struct Execution<'a> {
     changed: Overlay,
     /// The places of the last two accounts. A transfer needs them seven times.
     recent_places: Cell<[Option<(Address, Place)>; 2]>,
-    places_read: PlacesRead,
-    may_have_replaced_keys: Cell<bool>,
+    pieces_read: PiecesRead,
+    /// In the parent's state.
+    may_have_replaced_keys: bool,
+    replaces_keys: Cell<bool>,
     /// How many records each space has gained, by the place of the space.
     records_added: BTreeMap<Place, i64>,
     /// Whether a transaction has asked for a snapshot.
@@ -169,8 +171,9 @@ impl<'a> Execution<'a> {
             },
             changed: Overlay::default(),
             recent_places: Cell::default(),
-            places_read: PlacesRead::of(parent.tree().totals()),
-            may_have_replaced_keys: Cell::new(parent.may_have_replaced_keys()),
+            pieces_read: PiecesRead::of(parent.tree().totals()),
+            may_have_replaced_keys: parent.may_have_replaced_keys(),
+            replaces_keys: Cell::new(false),
             records_added: BTreeMap::new(),
             requests_snapshot: false,
             bytes: 0,

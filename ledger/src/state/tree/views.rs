@@ -2,7 +2,9 @@
 
 use super::node::{InnerNode, PartSource, Storage, Subtree};
 use super::place::{Place, bit, first_difference};
+use super::summary::PIECE_BYTES_MAX;
 use super::{EntryRef, Part, Tree};
+use crate::hash::Hash;
 use std::sync::Arc;
 
 /// The most bytes of a tree that a scan or a comparison has in memory at a time.
@@ -19,6 +21,20 @@ impl Tree {
 
     pub fn contains(&self, place: &Place) -> bool {
         self.read(place, |entry| entry.is_some())
+    }
+
+    /// The hash of the piece that the path of a place leads to, whether or not this tree is cut.
+    pub(crate) fn piece_of(&self, place: &Place) -> Option<Hash> {
+        let mut subtree = self.top.as_ref()?;
+        while subtree.totals().memory_bytes() > PIECE_BYTES_MAX {
+            subtree = match subtree.inner_node() {
+                Some(InnerNode::Loaded(inner)) => inner.child(bit(&place.0, inner.bit)),
+                Some(InnerNode::Deferred(deferred)) => deferred.subtree(),
+                // Only with a single entry is a piece or a page this large.
+                Some(InnerNode::Piece(_)) | None => break,
+            };
+        }
+        Some(subtree.hash())
     }
 
     /// Begins to fetch the piece of a place from disk, if it is there.

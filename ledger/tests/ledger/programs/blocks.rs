@@ -3,13 +3,11 @@
 use super::chain::*;
 use ledger::{
     block::Block,
-    hash::Address,
     program::{receipt::BlockReceipts, vm::Compiled},
-    protocol::{BLOCK_PLACES_MAX, LARGE_STATE_BYTES},
+    protocol::LARGE_STATE_BYTES,
     state::{Execution, InvalidBlock, Outcome},
     test_chain,
     transaction::{Operation, SignedTransaction, VerifiedTransaction},
-    units::Amount,
 };
 
 const ECHO: &str = "(local.set $i (call $arguments)) (call $take (i32.const 0)) (call $result (i32.const 0) (local.get $i))";
@@ -67,7 +65,7 @@ fn a_block_takes_no_program_after_its_fuel_or_its_room_for_receipts() {
 }
 
 #[test]
-fn the_places_of_a_call_do_not_depend_on_the_cache_of_programs() {
+fn the_pieces_of_a_call_do_not_depend_on_the_cache_of_programs() {
     let mut chain = Chain::new(10, 0);
     let (space, writers) = ("large".to_owned(), vec![]);
     chain.send(&alice(), vec![Operation::CreateSpace { space, writers }]);
@@ -80,27 +78,21 @@ fn the_places_of_a_call_do_not_depend_on_the_cache_of_programs() {
         };
         chain.send(&alice(), vec![put]);
     }
-    chain.send(
-        &alice(),
-        vec![deploy("p", &method("(drop (i32.const 4711))"))],
-    );
-    let places_left = |is_cold: bool| {
+    // Code of this size is a piece of its own.
+    let data = "4711".repeat(10_000);
+    let code = module(&format!(r#"(func (export "run")) (data "{data}")"#));
+    chain.send(&alice(), vec![deploy("p", &code)]);
+    let [cold, warm] = [true, false].map(|is_cold| {
         if is_cold {
             Compiled::forget_all();
         }
         let mut execution = Execution::new(&chain.state);
         let first = chain.sign(&bob(), 0, vec![call("p", "run", 0, b"")]);
         assert_eq!(execution.apply(&first), Ok(Outcome::APPLIED));
-        let fits = |later: &u64| {
-            let (mut to, amount) = (Address([7; 32]), Amount(1));
-            to.0[..8].copy_from_slice(&later.to_be_bytes());
-            let next = chain.sign(&bob(), *later, vec![Operation::Transfer { to, amount }]);
-            execution.has_room_for_places() && execution.apply(&next).is_ok()
-        };
-        (1..4096).take_while(fits).count()
-    };
-    // The call reads the sender and the record of the program.
-    assert_eq!([true, false].map(places_left), [BLOCK_PLACES_MAX - 2; 2]);
+        execution.pieces_read()
+    });
+    assert_eq!(cold, warm);
+    assert_ne!(cold, 0);
 }
 
 #[test]

@@ -99,6 +99,7 @@ proptest! {
             prop_assert_eq!(parts(&tree, bytes_max), parts(&whole, bytes_max));
             let part = |tree: &Tree| tree.subtree(&prefix).map(|subtree| subtree.part());
             prop_assert_eq!(tree.has_any(&prefix), part(&whole).is_some());
+            prop_assert_eq!(tree.piece_of(&asked), whole.piece_of(&asked));
             prop_assert_eq!(part(&tree), part(&whole));
             let found: Vec<_> = first.0.differing_parts(&tree).flat_map(differences).collect();
             prop_assert!(found == differences((first.1.clone(), whole.clone())));

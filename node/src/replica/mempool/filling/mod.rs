@@ -38,8 +38,8 @@ impl Mempool {
                 queue.pending.range(from..=*nonce)
             {
                 // Only protocol 10 demands this, but validators need it under older ones, too.
-                let lacks_places = execution.has_read_many_places();
-                if taken.len() >= max || too_large >= TOO_LARGE_MAX || lacks_places {
+                let lacks_pieces = execution.has_read_many_pieces();
+                if taken.len() >= max || too_large >= TOO_LARGE_MAX || lacks_pieces {
                     return taken;
                 }
                 let fits = transaction.encoded_bytes() <= execution.bytes_left();

@@ -3,7 +3,7 @@
 use crate::replica::mempool::{Limits, Mempool, Source};
 use ledger::{
     genesis::Generated,
-    hash::{Address, ChainId},
+    hash::ChainId,
     program::Action,
     protocol::LARGE_STATE_ENTRIES,
     state::{Execution, State},
@@ -57,25 +57,29 @@ fn neither_burning_fuel_nor_calling_large_programs_closes_a_block_to_others() {
 }
 
 #[test]
-fn a_proposer_ends_its_block_where_the_limit_of_places_does() {
+fn a_proposer_ends_its_block_where_the_limit_of_pieces_does() {
     let accounts = vec![test_chain::alice(&key(1), 1_000_000)];
     let mut genesis = test_chain::genesis("pool", &[key(9)], accounts);
-    for (entries, fitting) in [(1, 40), (LARGE_STATE_ENTRIES, 32)] {
-        genesis.generated = Some(Generated::of(entries));
-        let state = State::genesis(&genesis).unwrap();
-        let mut pool = Mempool::new(Limits::default(), Height::GENESIS);
-        for nonce in 0..40 {
-            let pay = |n| Operation::Transfer {
-                to: Address(std::array::from_fn(|at| if at == 0 { nonce } else { n })),
-                amount: Amount(1),
-            };
-            let operations = (0..64).map(pay).collect();
-            let signed = test_chain::signed(CHAIN, &key(1), nonce.into(), 100, operations);
-            let transaction = Untrusted::new(signed).verify(&CHAIN).unwrap();
-            pool.add(transaction, Source::Client, &state).unwrap();
-        }
-        let block = pool.fill(&mut Execution::new(&state), 100);
-        assert_eq!(block.len(), fitting);
-        Execution::run_body(&state, &block).unwrap();
+    genesis.generated = Some(Generated::of(2 * LARGE_STATE_ENTRIES));
+    let state = State::genesis(&genesis).unwrap();
+    let writes = |nonce: u8| {
+        let put = |n| Operation::Put {
+            space: "generated".into(),
+            key: vec![nonce, n],
+            value: vec![1],
+            expected: None,
+        };
+        let operations = (0..64).map(put).collect();
+        let signed = test_chain::signed(CHAIN, &key(1), nonce.into(), 100, operations);
+        Untrusted::new(signed).verify(&CHAIN).unwrap()
+    };
+    let all = Vec::from_iter((0..50).map(writes));
+    let mut pool = Mempool::new(Limits::default(), Height::GENESIS);
+    for transaction in all.clone() {
+        pool.add(transaction, Source::Client, &state).unwrap();
     }
+    let block = pool.fill(&mut Execution::new(&state), 100);
+    assert!(block.len() < all.len());
+    Execution::run_body(&state, &block).unwrap();
+    Execution::run_body(&state, &all[..=block.len()]).unwrap_err();
 }

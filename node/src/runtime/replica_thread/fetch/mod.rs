@@ -18,7 +18,7 @@ use ledger::{
     certificate::Certificate,
     hash::{BlockHash, ChainId, Domain, TxId, hash},
     keys::PublicKey,
-    protocol::BLOCK_PLACES_MAX,
+    protocol::BLOCK_PIECES_MAX,
     sorting,
     state::State,
     transaction::{SignedTransaction, VerifiedTransaction, verify_batch},
@@ -93,7 +93,7 @@ impl Fetcher {
     /// More would push each other out of the cache.
     fn prefetch<'t>(&self, transactions: impl Iterator<Item = &'t VerifiedTransaction>) {
         if let Some(state) = (self.newest_state)() {
-            state.prefetch(transactions.take(2 * BLOCK_PLACES_MAX).map(|one| &**one));
+            state.prefetch(transactions.take(2 * BLOCK_PIECES_MAX).map(|one| &**one));
         }
     }
 

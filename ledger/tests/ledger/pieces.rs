@@ -1,11 +1,13 @@
-//! Tests of protocol 10's limit on the places that a block reads.
+//! Tests of protocol 10's limit on the pieces that a block reads.
 
 use crate::samples::{CHAIN, key};
 use ledger::{
+    genesis::Generated,
     hash::Address,
-    protocol::{BLOCK_PLACES_MAX, LARGE_STATE_ENTRIES},
+    protocol::{BLOCK_PIECES_MAX, LARGE_STATE_ENTRIES},
     state::{
         Execution, InvalidBlock, State,
+        entries::Key,
         tree::{Change, Op, Place},
     },
     test_chain,
@@ -18,19 +20,40 @@ fn state(protocol: u32) -> State {
     state_with(protocol, LARGE_STATE_ENTRIES)
 }
 
-/// It has this many entries, most of which are tiny.
+fn receiver(number: usize) -> Address {
+    let mut address = Address([7; 32]);
+    address.0[..8].copy_from_slice(&(number as u64).to_be_bytes());
+    address
+}
+
+/// It has this many entries. The sender and the first receivers each lie in a piece of their own,
+/// because their neighbours weigh more than half of one.
 fn state_with(protocol: u32, entries: u64) -> State {
     let accounts = vec![test_chain::alice(&key(20), 1_000_000)];
-    let genesis = test_chain::genesis("places", &[key(1)], accounts);
+    let genesis = test_chain::genesis("pieces", &[key(1)], accounts);
     let mut tree = State::genesis(&genesis).unwrap().tree().clone();
-    let filler = |number: u64| {
+    let neighbours = |address| {
+        (0..96).map(move |number| {
+            let mut place = Key::Account(address).place();
+            (place.0[30], place.0[31]) = (!place.0[30], number);
+            place
+        })
+    };
+    let elsewhere = (0_u64..).map(|number| {
         let mut place = Place([5; 32]);
         place.0[8..16].copy_from_slice(&number.to_be_bytes());
-        let (key, value) = (b"k", b"v");
+        place
+    });
+    let apart = (0..BLOCK_PIECES_MAX + 2).map(receiver);
+    let apart = apart.chain([key(20).public_key().address()]);
+    let places = apart.flat_map(neighbours).chain(elsewhere);
+    let filler = |(place, _)| {
+        let (key, value) = (b"k", &[0; 40]);
         let op = Op::Put { key, value };
         Change { place, op }
     };
-    let fillers: Vec<_> = (tree.totals().entries..entries).map(filler).collect();
+    let mut fillers = Vec::from_iter(places.zip(tree.totals().entries..entries).map(filler));
+    fillers.sort_by_key(|change| change.place);
     tree.apply(&fillers).unwrap();
     State::from_parts(protocol, Height::GENESIS, tree).unwrap()
 }
@@ -38,9 +61,7 @@ fn state_with(protocol: u32, entries: u64) -> State {
 /// Pays each of these accounts, and then one more in a transaction of its own.
 fn payments(receivers: impl Iterator<Item = usize>, fail: bool) -> Vec<VerifiedTransaction> {
     let pay = |number: usize, amount| {
-        let mut to = Address([7; 32]);
-        to.0[..8].copy_from_slice(&(number as u64).to_be_bytes());
-        let amount = Amount(amount);
+        let (to, amount) = (receiver(number), Amount(amount));
         Operation::Transfer { to, amount }
     };
     let all: Vec<_> = receivers.map(|number| pay(number, 1)).collect();
@@ -55,13 +76,13 @@ fn payments(receivers: impl Iterator<Item = usize>, fail: bool) -> Vec<VerifiedT
 }
 
 #[test]
-fn a_block_takes_no_transaction_after_its_last_place_even_if_those_before_failed() {
+fn a_block_takes_no_transaction_after_its_last_piece_even_if_those_before_failed() {
     for fail in [false, true] {
-        // The sender has a place, too.
-        let fitting = payments(0..BLOCK_PLACES_MAX - 2, fail);
+        // The sender has a piece, too.
+        let fitting = payments(0..BLOCK_PIECES_MAX - 2, fail);
         let executed = Execution::run_body(&state(10), &fitting).unwrap();
         assert_eq!(executed.failed_operations.is_empty(), !fail);
-        let all = payments(0..BLOCK_PLACES_MAX - 1, fail);
+        let all = payments(0..BLOCK_PIECES_MAX - 1, fail);
         let refused = Execution::run_body(&state(10), &all).err();
         assert_eq!(refused, all.last().map(|t| InvalidBlock::NoFuel(t.id())));
         Execution::run_body(&state(9), &all).unwrap();
@@ -70,7 +91,7 @@ fn a_block_takes_no_transaction_after_its_last_place_even_if_those_before_failed
 
 #[test]
 fn the_limit_begins_with_the_entries_of_a_large_state() {
-    let all = payments(0..BLOCK_PLACES_MAX, false);
+    let all = payments(0..BLOCK_PIECES_MAX, false);
     for (entries, is_valid) in [
         (LARGE_STATE_ENTRIES - 1, true),
         (LARGE_STATE_ENTRIES, false),
@@ -81,14 +102,29 @@ fn the_limit_begins_with_the_entries_of_a_large_state() {
 }
 
 #[test]
-fn a_place_counts_once() {
-    let same = (0..3 * BLOCK_PLACES_MAX).map(|number| number % 100);
+fn many_accounts_in_few_pieces_fill_a_block() {
+    let accounts = vec![test_chain::alice(&key(20), 1_000_000)];
+    let mut genesis = test_chain::genesis("pieces", &[key(1)], accounts);
+    genesis.generated = Some(Generated::of(LARGE_STATE_ENTRIES));
+    let mut state = State::genesis(&genesis).unwrap();
+    let mut all = payments((0..10_000).chain(0..10_000), false);
+    let again = all.split_off(all.len() / 2);
+    for block in [all, again] {
+        let executed = Execution::run_body(&state, &block).unwrap();
+        assert!(executed.failed_operations.is_empty());
+        state = executed.state;
+    }
+}
+
+#[test]
+fn a_piece_counts_once() {
+    let same = (0..3 * BLOCK_PIECES_MAX).map(|number| number % 100);
     Execution::run_body(&state(10), &payments(same, true)).unwrap();
 }
 
 #[test]
 fn the_transaction_that_passes_the_limit_has_its_whole_effect() {
-    let mut all = payments(0..BLOCK_PLACES_MAX + 2, false);
+    let mut all = payments(0..BLOCK_PIECES_MAX + 2, false);
     all.pop();
     let [old, new] = [9, 10].map(|version| Execution::run_body(&state(version), &all).unwrap());
     assert_eq!(new.outcomes, old.outcomes);
