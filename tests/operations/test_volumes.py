@@ -93,6 +93,17 @@ def restore_onto_volumes(program: Program) -> None:
     assert_volumes_are_kept(program, "host")
 
 
+def begin_on_a_small_volume(program: Program) -> None:
+    """The scratch file does not fit."""
+    folder = program.folder / "small"
+    folder.mkdir()
+    subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={VOLUME_MIB}m", "small", folder], check=True)
+    program.cleanup.callback(unmount, folder)
+    options = f"--validators 1 --entries 400000 --state-memory 1MB --base-port {program.reserve_ports()}"
+    error = program(f"testnet --detach --dir small/net {options}", 1)["error"]
+    assert error["code"] == "node_ended" and "scratch file" in error["message"], error
+
+
 def scenario() -> None:
     with sandbox(binary()) as program:
         program(f"testnet --detach --validators 1 --base-port {program.reserve_ports()}")
@@ -103,6 +114,7 @@ def scenario() -> None:
             program("testnet down")
         start_without_a_volume(program)
         restore_onto_volumes(program)
+        begin_on_a_small_volume(program)
 
 
 class Volumes(unittest.TestCase):

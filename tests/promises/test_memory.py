@@ -50,6 +50,20 @@ class LargerThanMemory(Scene):
         self.assert_within_budget("testnet/node0")
         self.assertEqual(metric(self.program, "testnet/roomy", "scratch_writes_total"), 0)
 
+    def test_a_list_of_differences_ends_at_the_budget_and_says_so(self):
+        line = f"snapshot diff {self.first} {self.second} --node node0"
+        whole, cut = self.program(line), self.program(f"{line} --state-memory 20KB")
+        listed = len(cut["entries"])
+        self.assertLess(listed, len(self.records))
+        self.assertEqual(cut["entries"], whole["entries"][:listed])
+        self.assertEqual((cut["added"], cut["left_off"]), (whole["added"], len(whole["entries"]) - listed))
+
+    def test_a_part_of_a_whole_space_is_what_the_sorted_keys_give(self):
+        for part in ("--limit 7", "--limit 7 --reverse", "--prefix key01", "--from-key 8 --limit 1500"):
+            with self.subTest(part):
+                line = f"query space generated {part} --height {self.second}"
+                self.assertEqual(self.program(f"{line} --all"), self.program(line) | {"complete": True})
+
     def test_a_list_finds_its_few_records_among_many(self):
         self.program.write("more.json", [{"key": f"key{number:03}", "value": "new"} for number in range(100, 170)])
         line = "tx import generated more.json --key-column key --label more --from alice --dry-run"

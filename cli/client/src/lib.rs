@@ -58,7 +58,7 @@ pub use programs::{
     query_program,
 };
 pub use proof_checker::{ProofChecker, light_block, light_block_or_later};
-pub use records::{SpaceRecords, get_records};
+pub use records::{SpaceRecords, get_first_records, get_records};
 pub use sender::{Options, Progress, Sender};
 pub use statement::{ProvenParts, STATEMENT_LINES_MAX, Statement, StatementLine, get_statement};
 

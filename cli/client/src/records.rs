@@ -4,7 +4,7 @@ use crate::{Client, Error, ProofChecker, Result, paths, query};
 use api_types::{Records, Space, SpaceRecord, StateProof};
 use ledger::{
     light::{RecordsPage, Verified},
-    state::tree::Place,
+    state::{key_order::KeyRange, tree::Place},
     units::Height,
 };
 
@@ -32,6 +32,22 @@ pub fn get_records(
     space: &str,
     height: Option<Height>,
 ) -> Result<SpaceRecords> {
+    let all = KeyRange::default();
+    get_first_records(checker, client, (space, &all), usize::MAX, height)
+}
+
+/// Like [`get_records`], but keeps only the first `limit` records of a range, in its direction. So
+/// the space need not fit into memory.
+///
+/// # Errors
+/// Those of [`get_records`].
+pub fn get_first_records(
+    checker: &ProofChecker<'_>,
+    client: &Client,
+    (space, range): (&str, &KeyRange),
+    limit: usize,
+    height: Option<Height>,
+) -> Result<SpaceRecords> {
     // The answer for the space determines the height of all pages.
     let height = height.map(|height| height.0);
     let path = paths::space(space) + &query(height, &["proof=true"]);
@@ -47,10 +63,15 @@ pub fn get_records(
         }
         verified &= proven.is_some();
         let next = proven.as_ref().map_or(page.next_after, |p| p.next_after);
-        records.extend(match proven {
+        let found = match proven {
             Some(proven) => proven_records(checker, proven, &page.records)?,
             None => page.records,
-        });
+        };
+        let key = |record: &SpaceRecord| hex::decode(&record.key_hex).unwrap_or_default();
+        records.extend(found.into_iter().filter(|one| range.contains(&key(one))));
+        if records.len() / 2 > limit {
+            keep_first(&mut records, range, limit);
+        }
         // Places must increase from page to page. Otherwise a faulty node could keep this loop running forever.
         match next {
             Some(next) if after.is_some_and(|after| next <= after) => {
@@ -61,12 +82,20 @@ pub fn get_records(
             None => break,
         }
     }
-    ledger::sorting::by(&mut records, |a, b| a.key_hex.cmp(&b.key_hex));
+    keep_first(&mut records, range, limit);
     Ok(SpaceRecords {
         records,
         state_proof,
         verified,
     })
+}
+
+fn keep_first(records: &mut Vec<SpaceRecord>, range: &KeyRange, limit: usize) {
+    ledger::sorting::by(records, |a, b| a.key_hex.cmp(&b.key_hex));
+    if range.reverse {
+        records.reverse();
+    }
+    records.truncate(limit);
 }
 
 /// The records that a page's proof shows. They must be the ones that the node `claimed`.

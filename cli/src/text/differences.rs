@@ -9,7 +9,7 @@ use ledger::{
     codec,
     state::{
         entries::{KEY_BYTES_MAX, Key},
-        tree::{Difference, EntryRef},
+        tree::{Difference, EntryRef, StateMemory},
     },
 };
 use serde::Serialize;
@@ -17,6 +17,9 @@ use serde_json::Value;
 
 /// Entries that are listed. The states may differ in everything, and a full list could exhaust the memory.
 const LISTED_MAX: usize = 100_000;
+
+/// A listed entry takes about this many times its bytes, once it is decoded and printed.
+const MEMORY_PER_BYTE: u64 = 8;
 
 const HEX_DIGITS_MAX: usize = 16;
 
@@ -28,6 +31,9 @@ pub struct Differences {
     /// Entries that differ, but are not listed.
     left_off: u64,
     entries: Vec<Entry>,
+    /// An estimate of what `entries` take. The list ends at the budget for the state.
+    #[serde(skip)]
+    memory_bytes: u64,
 }
 
 #[derive(Debug, Serialize)]
@@ -46,7 +52,11 @@ impl Differences {
             _ => &mut self.changed,
         };
         *count += 1;
-        if self.entries.len() < LISTED_MAX {
+        let budget = StateMemory::of_process().map_or(u64::MAX, |m| m.usage().budget_bytes);
+        if self.entries.len() < LISTED_MAX && self.memory_bytes < budget {
+            let sides = [difference.old, difference.new].into_iter().flatten();
+            let bytes: usize = sides.map(|side| side.key.len() + side.value.len()).sum();
+            self.memory_bytes += MEMORY_PER_BYTE * bytes as u64;
             self.entries.push(Entry::of(difference, names));
         } else {
             self.left_off += 1;
@@ -64,7 +74,7 @@ impl Differences {
         } = self;
         let shown = match left_off {
             0 => String::new(),
-            _ => format!(" (showing only the first {LISTED_MAX})"),
+            _ => format!(" (showing only the first {})", self.entries.len()),
         };
         format!("{added} added, {removed} removed, {changed} changed{shown}")
     }

@@ -1,7 +1,10 @@
 //! Fetches what transactions will need, so that executing them waits for no disk.
 
 use super::{Outcome, State, entries::Key, subjects::subjects};
-use crate::transaction::Transaction;
+use crate::{protocol::BLOCK_PIECES_MAX, transaction::Transaction};
+
+/// The operations that are read ahead for a block. More would push each other out of the cache.
+pub(super) const PREFETCHED_OPERATIONS_MAX: usize = 2 * BLOCK_PIECES_MAX;
 
 impl State {
     /// Reads the accounts, spaces and records that the transactions name. It does nothing if the
@@ -17,6 +20,15 @@ impl State {
                 self.read_ahead(transaction);
             }
         }
+    }
+
+    /// Like [`Self::prefetch`], but only for the first transactions of a block or of several.
+    pub fn prefetch_first<'t>(&self, transactions: impl IntoIterator<Item = &'t Transaction>) {
+        let mut operations = 0;
+        self.prefetch(transactions.into_iter().take_while(|transaction| {
+            operations += transaction.operations.len();
+            operations <= PREFETCHED_OPERATIONS_MAX
+        }));
     }
 
     pub(super) fn read_ahead(&self, transaction: &Transaction) {

@@ -4,9 +4,10 @@ use crate::samples::{CHAIN, key};
 use ledger::{
     genesis::Generated,
     hash::Address,
+    meaning::Meaning,
     protocol::{BLOCK_PIECES_MAX, LARGE_STATE_ENTRIES},
     state::{
-        Execution, InvalidBlock, State,
+        Execution, InvalidBlock, Outcome, State,
         entries::Key,
         tree::{Change, Op, Place},
     },
@@ -114,6 +115,64 @@ fn many_accounts_in_few_pieces_fill_a_block() {
         assert!(executed.failed_operations.is_empty());
         state = executed.state;
     }
+}
+
+#[test]
+fn operations_that_never_run_are_read_ahead_only_for_the_first_transactions() {
+    let memory = test_chain::state_memory(0);
+    let state = state(10).within(&memory);
+    let failing = |nonce: u64| {
+        let pay = |number| Operation::Transfer {
+            to: receiver(number),
+            amount: Amount(u64::MAX / 2),
+        };
+        let signed = test_chain::signed(CHAIN, &key(20), nonce, 100, (0..64).map(pay).collect());
+        Untrusted::new(signed).verify(&CHAIN).unwrap()
+    };
+    Execution::run_body(&state, &Vec::from_iter((0..200).map(failing))).unwrap();
+    let read_ahead = usize::try_from(memory.usage().reads_ahead).unwrap();
+    assert!(
+        (64..3 * BLOCK_PIECES_MAX).contains(&read_ahead),
+        "{read_ahead}"
+    );
+}
+
+#[test]
+fn giving_a_space_away_counts_the_piece_of_its_records() {
+    let sign = |nonce, operations| {
+        let signed = test_chain::signed(CHAIN, &key(20), nonce, 100, operations);
+        Untrusted::new(signed).verify(&CHAIN).unwrap()
+    };
+    let put = |value| Operation::Put {
+        space: "notes".into(),
+        key: b"k".into(),
+        value,
+        expected: None,
+    };
+    let (space, writers) = ("notes".into(), vec![]);
+    // The record is a piece of its own.
+    let filled = sign(
+        0,
+        vec![
+            Operation::CreateSpace { space, writers },
+            put(vec![0; 40_000]),
+        ],
+    );
+    let state = Execution::run_body(&state(10), &[filled]).unwrap().state;
+    let (space, owner) = ("notes", key(20).public_key().address());
+    let [given, written] = [
+        Meaning::SetSpaceOwner { space, owner }.operation(),
+        put(vec![]),
+    ]
+    .map(|operation| {
+        let mut execution = Execution::new(&state);
+        assert_eq!(
+            execution.apply(&sign(1, vec![operation])),
+            Ok(Outcome::APPLIED)
+        );
+        execution.pieces_read()
+    });
+    assert_eq!(given, written);
 }
 
 #[test]

@@ -209,13 +209,15 @@ impl Simulation {
         let waiting = std::mem::take(&mut origin.waiting);
         // A generator of its own, so that a seed has the same events with and without a budget.
         let mut budgets = Random::new(!world.seed);
-        if budgets.chance(30) {
-            let memory = ledger::test_chain::state_memory(budgets.pick(&[0, 1 << 18, 1 << 22]));
-            origin.state = origin.state.within(&memory);
-        }
+        let (has_budgets, whole) = (budgets.chance(30), origin.state.clone());
         let keys = (0..world.nodes).chain(world.twin.then_some(world.malicious));
         let node = |i| {
             let is_outdated = world.outdated_node && i == world.dishonest();
+            let budget = budgets.pick(&[None, Some(0), Some(1 << 18), Some(1 << 22)]);
+            origin.state = match budget.filter(|_| has_budgets) {
+                Some(bytes) => whole.within(&ledger::test_chain::state_memory(bytes)),
+                None => whole.clone(),
+            };
             Node::new(key(i), &origin, if is_outdated { OLDEST } else { NEWEST })
         };
         let mut simulation = Self {

@@ -122,8 +122,12 @@ fn what_is_pure_stays_pure() {
         "fs::write",
         "File::open",
     ];
-    // Verifying signatures in a batch needs random factors. The result does not depend on them.
-    let random_but = "ledger/src/keys/batch.rs";
+    // Verifying signatures in a batch needs random factors, and a hash table of users' keys a
+    // random seed. The results do not depend on them.
+    let random_but = [
+        "ledger/src/keys/batch.rs",
+        "ledger/src/state/execute/overlay.rs",
+    ];
     let is_pure = |file: &File| {
         file.is_within("node/src/replica/")
             || (file.is_within("ledger/src/") && !file.is_within("ledger/src/store"))
@@ -141,7 +145,7 @@ fn what_is_pure_stays_pure() {
     let random = patterns(&["rand_core", "getrandom", "RandomState"]);
     let random = pure
         .iter()
-        .filter(|f| f.path != random_but)
+        .filter(|f| !random_but.contains(&f.path.as_str()))
         .flat_map(|f| f.find(&random));
     breaches.extend(random);
     assert_none("clocks, disks, networks or chance in pure code", &breaches);
@@ -158,6 +162,7 @@ fn only_what_reads_the_own_log_takes_blocks_as_verified() {
         "node/src/replica/proposal.rs",
         "node/src/replica/tests/mod.rs",
         "node/src/replica/tests/late.rs",
+        "node/src/runtime/storage/journal/tests.rs",
         "node/src/runtime/storage/recovery/mod.rs",
         "tests/src/simulation/disk.rs",
         "tests/src/simulation/fetching.rs",

@@ -8,7 +8,7 @@ use crate::{
     text::operation::key_text,
 };
 use clap::Args;
-use client::{SpaceRecords, api, get_range, get_records, paths};
+use client::{SpaceRecords, api, get_first_records, get_range, paths};
 use ledger::{state::key_order::KeyRange, units::Height};
 use serde_json::json;
 
@@ -124,11 +124,8 @@ fn get_list(
         return Ok((list, found.next));
     }
     let key = |record: &api::SpaceRecord| hex::decode(&record.key_hex).unwrap_or_default();
-    let mut list = get_records(checker, client, &space.space, height)?;
-    list.records.retain(|record| range.contains(&key(record)));
-    if range.reverse {
-        list.records.reverse();
-    }
+    let with_next = limit.map_or(usize::MAX, |limit| limit + 1);
+    let mut list = get_first_records(checker, client, (&space.space, range), with_next, height)?;
     let next = limit.and_then(|limit| list.records.get(limit)).map(key);
     list.records.truncate(limit.unwrap_or(usize::MAX));
     Ok((list, next))

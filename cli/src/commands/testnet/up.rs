@@ -356,6 +356,11 @@ fn first_block(
         if is_interrupted() {
             return Err(process::interrupted());
         }
+        if status.nodes.iter().all(|node| node.pid.is_none())
+            && let Some(first) = testnet.members()?.first()
+        {
+            return Err(process::ended(first, "has ended before the first block"));
+        }
         if Instant::now() > deadline {
             let problems = status.nodes.iter();
             let problem = problems.flat_map(|node| node.problems.first()).next();

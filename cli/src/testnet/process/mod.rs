@@ -131,13 +131,7 @@ pub fn wait_started(
             return Ok(());
         }
         if let Ok(Some(status)) = child.try_wait() {
-            let message = format!("{name} failed to start ({status}): {}", log_end(member));
-            let help = if has_disk_space(member) {
-                format!("see its log with `tintype testnet logs {name}`")
-            } else {
-                "the disk is full, and the log may be incomplete; free some disk space".into()
-            };
-            return Err(Failure::failed("node_ended", message).help(help));
+            return Err(ended(member, &format!("failed to start ({status})")));
         }
         if is_interrupted() {
             return Err(interrupted());
@@ -148,6 +142,17 @@ pub fn wait_started(
         }
         std::thread::sleep(POLL_INTERVAL);
     }
+}
+
+/// The failure for a node whose process has ended, with the end of its log.
+pub fn ended(member: &Member, how: &str) -> Failure {
+    let name = &member.name;
+    let help = if has_disk_space(member) {
+        format!("see its log with `tintype testnet logs {name}`")
+    } else {
+        "the disk is full, and the log may be incomplete; free some disk space".into()
+    };
+    Failure::failed("node_ended", format!("{name} {how}: {}", log_end(member))).help(help)
 }
 
 /// Extends a timeout by the time that the node needs to create the generated records of its genesis, if there are any.

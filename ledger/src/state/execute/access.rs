@@ -106,7 +106,10 @@ impl Attempt<'_, '_> {
 
     fn records_in(&self, space: &str) -> u64 {
         let (tree, place) = (self.execution.parent.tree(), place_of(space));
-        let before = tree.subtree(&Key::space_subtree(space));
+        let prefix = Key::space_subtree(space);
+        // A small space shares its piece with others, so finding its size reads that piece.
+        self.execution.read_parent(prefix.bits(), |_| ());
+        let before = tree.subtree(&prefix);
         let in_block = self.execution.records_added.get(&place);
         let own = self.records_added.iter().filter(|(of, _)| *of == place);
         let added = own.map(|(_, added)| added).chain(in_block).sum();

@@ -242,10 +242,7 @@ impl<'a> Execution<'a> {
         account.nonce = account.nonce.next();
         let paid = Prepayment::of(self.parent, transaction, &self.sets.current);
         account.balance = paid.taken_from(account.balance)?;
-        // The system may have dropped what was prefetched, and a disk is faster with many reads at once.
-        if transaction.operations.len() > 2 && self.parent.tree().memory().is_some() {
-            self.parent.read_ahead(transaction);
-        }
+        self.read_ahead(transaction);
         let mut done = self.attempt(transaction, &account, paid)?;
         let (fuel, outcome) = (done.run.usage.fuel, done.outcome);
         let fee = self.settle_fee(sender, paid, fuel);

@@ -8,17 +8,22 @@ use super::Execution;
 use crate::{
     hash::Hash,
     protocol::{BLOCK_PIECES_MAX, LARGE_STATE_BYTES, LARGE_STATE_ENTRIES},
-    state::tree::{EntryRef, Place, Totals},
+    state::{
+        prefetch::PREFETCHED_OPERATIONS_MAX,
+        tree::{EntryRef, Place, Totals},
+    },
+    transaction::Transaction,
 };
 use std::{
     cell::{Cell, RefCell},
-    collections::HashSet,
+    collections::BTreeSet,
 };
 
 pub(super) struct PiecesRead {
     /// At most [`BLOCK_PIECES_MAX`].
-    hashes: RefCell<HashSet<Hash, foldhash::fast::RandomState>>,
+    hashes: RefCell<BTreeSet<Hash>>,
     counts: Cell<bool>,
+    operations_read_ahead: usize,
 }
 
 impl PiecesRead {
@@ -27,6 +32,7 @@ impl PiecesRead {
         Self {
             hashes: RefCell::default(),
             counts: Cell::new(is_large),
+            operations_read_ahead: 0,
         }
     }
 }
@@ -45,6 +51,19 @@ impl Execution<'_> {
     /// Whether the pieces that the block has read allow it another transaction of a user.
     pub fn has_room_for_pieces(&self) -> bool {
         !self.rules.limits_pieces || !self.has_read_many_pieces()
+    }
+
+    /// The system may have dropped what was prefetched, and a disk is faster with many reads at once.
+    /// These reads need a bound of their own: a transaction may fail before it counts any of them.
+    pub(super) fn read_ahead(&mut self, transaction: &Transaction) {
+        let (count, done) = (
+            transaction.operations.len(),
+            &mut self.pieces_read.operations_read_ahead,
+        );
+        if count > 2 && *done < PREFETCHED_OPERATIONS_MAX && self.parent.tree().memory().is_some() {
+            *done += count;
+            self.parent.read_ahead(transaction);
+        }
     }
 
     /// Runs reads that not every node makes. Fuel must bound them, or they must all lead to one piece.

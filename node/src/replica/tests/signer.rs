@@ -54,11 +54,12 @@ fn a_first_prevote_needs_no_sync_and_stands_after_a_power_failure() {
 
     // The proposal is lost, so the node times out and asks to prevote for nil.
     let mut node = start(&signer);
-    let timeout = node.effects.iter().find_map(|effect| match effect {
-        Effect::SetTimer(timer @ Timer::Consensus(_), _) => Some(*timer),
-        _ => None,
-    });
-    node.step(Input::Timer(timeout.unwrap()), NOW);
+    node.step(Input::Timer(Timer::Idle(FIRST)), NOW);
+    for effect in std::mem::take(&mut node.effects) {
+        if let Effect::SetTimer(timer @ Timer::Consensus(_), _) = effect {
+            node.step(Input::Timer(timer), NOW);
+        }
+    }
     assert_eq!(node.votes(), [(VoteKind::Prevote, Some(block))]);
 
     node.receive(&message, NOW);

@@ -33,6 +33,8 @@ pub struct MemoryUsage {
     /// How many pieces were read from the scratch file, and written to it.
     pub reads: u64,
     pub writes: u64,
+    /// How many pieces the system was asked to fetch before they were needed.
+    pub reads_ahead: u64,
     /// How many pieces stay in memory outside the budget, because entries were borrowed from them.
     pub borrowed: u64,
 }
@@ -45,6 +47,7 @@ pub(in crate::state::tree) struct Cache {
     pieces: AtomicU64,
     scratch_bytes: AtomicU64,
     reads: AtomicU64,
+    reads_ahead: AtomicU64,
     writes: AtomicU64,
     borrowed: AtomicU64,
 }
@@ -79,6 +82,7 @@ impl Cache {
             pieces: AtomicU64::new(0),
             scratch_bytes: AtomicU64::new(0),
             reads: AtomicU64::new(0),
+            reads_ahead: AtomicU64::new(0),
             writes: AtomicU64::new(0),
             borrowed: AtomicU64::new(0),
         }
@@ -131,6 +135,7 @@ impl Cache {
         let extent = extent.filter(|_| !shard.cached.contains_key(&id));
         drop(shard);
         if let Some(extent) = extent {
+            self.reads_ahead.fetch_add(1, Relaxed);
             self.scratch.read_ahead(extent);
         }
     }
@@ -168,6 +173,7 @@ impl Cache {
             memory_bytes: cached.sum::<u64>() + self.overhead_bytes(),
             scratch_bytes: self.scratch_bytes.load(Relaxed),
             reads: self.reads.load(Relaxed),
+            reads_ahead: self.reads_ahead.load(Relaxed),
             writes: self.writes.load(Relaxed),
             borrowed: self.borrowed.load(Relaxed),
         }

@@ -18,7 +18,6 @@ use ledger::{
     certificate::Certificate,
     hash::{BlockHash, ChainId, Domain, TxId, hash},
     keys::PublicKey,
-    protocol::BLOCK_PIECES_MAX,
     sorting,
     state::State,
     transaction::{SignedTransaction, VerifiedTransaction, verify_batch},
@@ -90,10 +89,9 @@ impl Fetcher {
     }
 
     /// Reads what the first transactions name from disk, so that the replica need not wait for it.
-    /// More would push each other out of the cache.
     fn prefetch<'t>(&self, transactions: impl Iterator<Item = &'t VerifiedTransaction>) {
         if let Some(state) = (self.newest_state)() {
-            state.prefetch(transactions.take(2 * BLOCK_PIECES_MAX).map(|one| &**one));
+            state.prefetch_first(transactions.map(|one| &**one));
         }
     }
 
