@@ -240,8 +240,11 @@ def close_network(network: Network, switch: int) -> None:
     stranger = network.processes.pop(STRANGER)
     network.change_network(f"member add {network.key('lima').public_key_bech32}")
     eventually("all nodes are its peers", lambda: network.new.status(STRANGER)["peers"] == len(network.processes))
-    # The next block can be on its way when the connections end.
-    last_height = network.close(cut_off=[STRANGER], too_old=[]) + 1
+    closed = network.close(cut_off=[STRANGER], too_old=[])
+    # Its connections end a moment after that block, and blocks can pass until then.
+    eventually("its connections end", lambda: network.new.status(STRANGER)["peers"] == 0)
+    last_height = network.height()
+    step(f"closed at {closed}, and {STRANGER} has block {network.new.status(STRANGER)['height']}")
     network.assert_shut_out(STRANGER, last_height)
     # The genesis still says that the chain is open.
     network.restart("rome", network.new)
