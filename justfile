@@ -15,9 +15,9 @@ ci:
 ci-long:
     .ci/run long
 
-# Install the tools that `just ci` needs. Uses apt-get for those of the system.
+# Install the tools that `just ci` and `just ci-long` need. Uses apt-get for those of the system.
 tools:
-    CI=true .ci/tools
+    CI=true .ci/tools long
 
 # Update the lock files of the workspaces in tests/ after a change of dependencies.
 locks:
@@ -46,7 +46,7 @@ references:
 # Run the commands of the README and of docs/tour.md, in bash and in zsh.
 tour:
     cargo build --release --locked
-    TINTYPE="$PWD/target/release/tintype" .ci/tour
+    PYTHONPATH=tests/releases python3 -m unittest discover -s tests/terminal -p test_tour.py
 
 # Run all tests several times while all cores are busy, to find tests that fail now and then.
 steady TIMES="3":

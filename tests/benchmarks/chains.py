@@ -1,8 +1,6 @@
 """Starts Tintype networks in namespaces of their own, and loads them with `tintype bench`."""
 
-import json
 import re
-import shlex
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -10,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from hosts import Host, network
-from meter import Counters, counters, output, processes_in, sampled, under_load
+from meter import COMMAND_SECONDS_MAX, Counters, counters, processes_in, sampled, under_load
 from program import eventually
 
 # No benchmark reaches this snapshot interval.
@@ -51,7 +49,7 @@ class Chain:
     url: str = ""
 
     def __call__(self, line: str, program: Path | None = None) -> Any:
-        return json.loads(output(self.host, [program or self.program, "--json", *shlex.split(line)]))
+        return self.host.program(program or self.program, COMMAND_SECONDS_MAX)(line)
 
     def pids(self) -> list[int]:
         return processes_in(self.host.folder.parent, "node")
@@ -82,7 +80,7 @@ class Chain:
 
     def start(self, options: str = "") -> None:
         """Returns when all nodes of the testnet run, and the first block is final."""
-        nodes = self(f"testnet --detach {options}")["nodes"]
+        nodes = self.host.program(self.program, COMMAND_SECONDS_MAX).start_testnet(options)["nodes"]
         assert len(self.pids()) == len(nodes), f"cannot find the processes of {len(nodes)} nodes"
         self.url = nodes[0]["http"]
 

@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from typing import Any
 
-from program import Program, eventually
+from program import eventually
 from scene import Scene
 
 Payments = list[tuple[str, int]]
@@ -27,10 +27,6 @@ def sums(rows: Payments) -> dict[str, int]:
     for to, amount in rows:
         total[to] += amount
     return dict(total)
-
-
-def start_testnet(program: Program, options: str = "") -> None:
-    program(f"testnet --detach --base-port {program.reserve_ports()} {options}")
 
 
 class Books(Scene):

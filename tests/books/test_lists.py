@@ -7,7 +7,7 @@ import shutil
 import sqlite3
 from contextlib import closing
 
-from bookkeeping import Books, address, payments, start_testnet, sums
+from bookkeeping import Books, address, payments, sums
 from program import TIMEOUT_SECONDS, eventually, fetch, text_of
 
 HOLDERS = [(address(("holder", n)), 10**9 + n) for n in range(984)]
@@ -18,7 +18,7 @@ class FourValidators(Books):
     def prepare(cls):
         rows = "".join(f"{balance};{holder}\r\n" for holder, balance in HOLDERS)
         (cls.program.folder / "accounts.csv").write_text(f"\ufeffBalance;Address\r\n{rows}")
-        start_testnet(cls.program, "--accounts-file accounts.csv")
+        cls.program.start_testnet("--accounts-file accounts.csv")
         cls.program("tx fees --per-kib 3 --collector dave")
 
     def test_a_list_is_paid_once_while_the_command_and_a_node_are_killed(self):

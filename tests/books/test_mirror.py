@@ -5,7 +5,7 @@ import sqlite3
 from contextlib import closing
 from datetime import datetime, timezone
 
-from bookkeeping import Books, address, payments, start_testnet
+from bookkeeping import Books, address, payments
 from program import eventually, example, stop
 
 LARGE = 2**63 + 5
@@ -31,7 +31,7 @@ class Contents(Books):
         program = cls.program
         (program.folder / "large.csv").write_text(f"address,balance\n{address('whale')},{LARGE}\n")
         (program.folder / "binary").write_bytes(b"\xff\0")
-        start_testnet(program, "--validators 1 --accounts-file large.csv")
+        program.start_testnet("--validators 1 --accounts-file large.csv")
         program("tx space create cities")
         program("""tx put cities berlin '{"river": "Spree"}'""")
         program("""tx put cities "'); DROP TABLE records; --" 'no JSON'""")
@@ -89,10 +89,21 @@ class Contents(Books):
         self.assert_has(self.program(f"mirror verify {database}"), ok=True)
 
 
+class Creation(Books):
+    @classmethod
+    def prepare(cls):
+        cls.program.start_testnet("--validators 1")
+
+    def test_a_new_file_never_has_a_journal_that_a_kill_could_leave(self):
+        (self.program.folder / "new.sqlite-journal").symlink_to("nowhere/journal")
+        self.mirror("new.sqlite")
+        self.assert_has(self.program("mirror verify new.sqlite"), ok=True)
+
+
 class Years(Books):
     @classmethod
     def prepare(cls):
-        start_testnet(cls.program, "--validators 1 --protocol 5 --snapshot-interval 10")
+        cls.program.start_testnet("--validators 1 --protocol 5 --snapshot-interval 10")
 
     def back_up(self, height, is_whole=lambda: True):
         backup = self.program.spawn("backup backups")
@@ -172,7 +183,7 @@ class Years(Books):
 class Outage(Books):
     @classmethod
     def prepare(cls):
-        start_testnet(cls.program, "--validators 1")
+        cls.program.start_testnet("--validators 1")
 
     def test_a_mirror_waits_for_the_node_that_has_the_old_blocks(self):
         self.program("snapshot take")

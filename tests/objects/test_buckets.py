@@ -40,7 +40,7 @@ class Exports(unittest.TestCase):
         with sandbox(binary("TINTYPE_S3", "tintype-with-s3")) as program:
             bucket.serve(program)
             for name in ("testnet", "other"):
-                program(f"testnet --detach --validators 1 --snapshot-interval 10 --dir {name}")
+                program.start_testnet(f"--validators 1 --snapshot-interval 10 --dir {name}")
             heights = [program("snapshot take")["height"] for _ in range(2)]
             for height in heights:
                 program(f"snapshot export {height} {bucket.URL}")

@@ -1,5 +1,7 @@
 """Separate hosts on one machine: namespaces of Linux, joined by a bridge that leads nowhere else.
 
+It starts no nodes. `Host.program` gives the harness of program.py for that.
+
     with network(["paris", "rome"]) as (paris, rome):
         rome.spawn(["python3", "-m", "http.server", "80"])
         eventually("rome answers", lambda: paris.get("http://rome/")[0] == 200)
@@ -24,7 +26,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from program import HERE, TIMEOUT_SECONDS, eventually, logs_on_failure
+from program import HERE, TIMEOUT_SECONDS, Program, eventually, logs_on_failure
 
 Words = Sequence[str | Path]
 
@@ -86,7 +88,7 @@ class Host:
     _switch: list[str]
     _holder: "subprocess.Popen[str] | None" = None
     _first_process: int = 0
-    _spawned: "list[subprocess.Popen[str]]" = field(default_factory=list)
+    _cleanup: ExitStack = field(default_factory=ExitStack)
 
     @property
     def address(self) -> str:
@@ -132,8 +134,7 @@ class Host:
         finally:
             release(self._holder)
             self._holder = None
-            while self._spawned:
-                self._spawned.pop().communicate(timeout=TIMEOUT_SECONDS)
+            self._cleanup.close()
 
     def command(self, words: Words, env: Mapping[str, str] | None = None) -> list[str]:
         """The command line of the machine that runs `words` on this host."""
@@ -156,7 +157,7 @@ class Host:
             process = subprocess.Popen(
                 self.command(words, env), env=ENV, stdin=subprocess.DEVNULL, stdout=output, stderr=output, text=True
             )
-        self._spawned.append(process)
+        self._cleanup.callback(release, process)
         return process
 
     def stop(self, process: "subprocess.Popen[str]", how: signal.Signals = signal.SIGTERM) -> int:
@@ -166,6 +167,10 @@ class Host:
             with suppress(ProcessLookupError):
                 os.kill(child_of(process.pid), how)
         return process.wait(TIMEOUT_SECONDS)
+
+    def program(self, binary: Path, timeout_seconds: float = TIMEOUT_SECONDS) -> Program:
+        """A `tintype` on this host. What it starts ends with the host."""
+        return Program(binary, self.folder, ENV, self._cleanup, self.command, timeout_seconds)
 
     def get(self, url: str, token: str | None = None) -> tuple[int, str]:
         """The status and the body of the answer to a request from this host."""
@@ -186,7 +191,7 @@ class Host:
         """Serves the folders in `folder` as S3 buckets on this host's loopback. Returns the variables."""
         words = self.command([sys.executable, "-B", "-c", SERVE_BUCKET, folder], {"PYTHONPATH": str(HERE)})
         process = subprocess.Popen(words, env=ENV, stdout=subprocess.PIPE, text=True)
-        self._spawned.append(process)
+        self._cleanup.callback(release, process)
         assert process.stdout
         return dict(json.loads(process.stdout.readline()))
 

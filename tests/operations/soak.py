@@ -82,7 +82,7 @@ class Soak:
         self.transfers = self.peak_bytes = self.peak_memory = 0
         self.rounds: list[Round] = []
         limit = f"--keep-bytes {keep_bytes}" if keep_bytes else ""
-        program(f"testnet --detach --validators 1 --base-port {program.reserve_ports()} {limit}")
+        program.start_testnet(f"--validators 1 {limit}")
         program("testnet down")
         self.node = program.start_node(NODE)
         self.url = program.url(NODE)

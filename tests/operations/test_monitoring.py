@@ -82,7 +82,7 @@ class Outage(unittest.TestCase):
         with sandbox(binary()) as self.program:
             program = self.program
             program.env["TINTYPE_LOG_FORMAT"] = "json"
-            program(f"testnet --detach --protocol 7 --snapshot-interval 5 --base-port {program.reserve_ports()}")
+            program.start_testnet("--protocol 7 --snapshot-interval 5")
             program("tx upgrade")
             program("tx space create notes")
             program("testnet add follower")

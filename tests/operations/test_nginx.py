@@ -29,7 +29,7 @@ class BehindNginx(unittest.TestCase):
         stack = ExitStack()
         cls.addClassCleanup(stack.close)
         program = cls.program = stack.enter_context(sandbox(binary()))
-        program(f"testnet --detach --validators 1 --base-port {program.reserve_ports()}")
+        program.start_testnet("--validators 1")
         program("tx space create notes --writer alice --writer bob --writer carol")
         node = cls.node = program.url("testnet/node0")
         folder, port = nginx.folder_of(program), program.reserve_ports()
@@ -76,8 +76,7 @@ class BehindNginx(unittest.TestCase):
         height = self.program(f"snapshot take {through}")["height"]
         self.program(f"snapshot export {height} state.tintype {through}")
         self.program("snapshot verify state.tintype")
-        port = self.program.reserve_ports()
-        self.trusting(f"testnet --detach --validators 1 --fork {self.bare} --dir fork --base-port {port}")
+        self.trusting.start_testnet(f"--validators 1 --fork {self.bare} --dir fork")
         self.assertEqual(self.program("query space notes --dir fork")["space"], "notes")
         self.program("testnet down --dir fork")
 

@@ -24,9 +24,7 @@ class Pruned(unittest.TestCase):
         with ExitStack() as stack:
             cls.tintype = tintype = stack.enter_context(sandbox(binary()))
             limit = f"--keep-blocks {KEEP_BLOCKS}"
-            tintype(
-                f"testnet --detach --validators 1 --snapshot-interval 10 {limit} --base-port {tintype.reserve_ports()}"
-            )
+            tintype.start_testnet(f"--validators 1 --snapshot-interval 10 {limit}")
             cls.genesis = tintype.folder / "testnet/genesis.json"
             cls.payee = SecretKey("77" * 32).address
             cls.sent = []

@@ -106,7 +106,7 @@ def begin_on_a_small_volume(program: Program) -> None:
 
 def scenario() -> None:
     with sandbox(binary()) as program:
-        program(f"testnet --detach --validators 1 --base-port {program.reserve_ports()}")
+        program.start_testnet("--validators 1")
         try:
             join_resync_and_load(program)
             fill_a_volume(program)

@@ -37,7 +37,7 @@ class Auction(Scene):
         # As an installed program, outside of the checkout.
         program.binary = Path(shutil.copy(program.binary, program.folder / "tintype"))
         program.env["CARGO_TARGET_DIR"] = str(TARGET / "programs")
-        started = program(f"testnet --detach --snapshot-interval 20 --base-port {program.reserve_ports()}")
+        started = program.start_testnet("--snapshot-interval 20")
         genesis = tintype.Genesis.load(program.folder / "testnet/genesis.json")
         cls.client = tintype.Client(*(node["http"] for node in started["nodes"]), trust=genesis)
         program("program new auction")

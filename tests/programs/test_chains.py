@@ -13,7 +13,7 @@ from tintype import CreateSpace, Put, TakeSnapshot
 class Chains(Scene):
     def make_testnet(self, folder, options=""):
         self.addCleanup(self.program.run, f"testnet down --dir {folder}")
-        self.program(f"testnet --detach --dir {folder} --base-port {self.program.reserve_ports()} {options}")
+        self.program.start_testnet(f"--dir {folder} {options}")
         return lambda line, exit_code=0: self.program(f"{line} --dir {folder}", exit_code)
 
     def test_a_release_that_waits_in_a_picture_is_paid_once_after_a_restore(self):

@@ -20,7 +20,7 @@ class TypedFields(Scene):
     @classmethod
     def prepare(cls):
         program = cls.program
-        program(f"testnet --detach --validators 1 --base-port {program.reserve_ports()}")
+        program.start_testnet("--validators 1")
         (program.folder / "burner.wasm").write_bytes(BURNER)
         cls.url = program.url("testnet/node0")
         cls.client = tintype.Client(cls.url, trust=tintype.Genesis.load(program.folder / "testnet/genesis.json"))
@@ -63,7 +63,7 @@ class TypedFields(Scene):
 
     def test_status_counts_one_transaction_for_a_call(self):
         program = self.program
-        program(f"testnet --detach --validators 1 --base-port {program.reserve_ports()} --dir quiet")
+        program.start_testnet("--validators 1 --dir quiet")
         program("testnet down --dir quiet")
         program.configure("quiet/node0", "idle_block_interval_ms = 1000", "idle_block_interval_ms = 60000")
         program("testnet --detach --dir quiet")

@@ -14,6 +14,6 @@ OPTIONS = """--exclude-path /v1/events --phases coverage,fuzzing --max-time 15 -
     --checks not_a_server_error,status_code_conformance,content_type_conformance,response_schema_conformance"""
 
 with sandbox(binary()) as program:
-    url = program(f"testnet --detach --base-port {program.reserve_ports()}")["nodes"][0]["http"]
+    url = program.start_testnet()["nodes"][0]["http"]
     words = [str(Path(sys.executable).with_name("schemathesis")), "run", f"{url}/openapi.json", *OPTIONS.split()]
     subprocess.run(words, cwd=program.folder, env=program.env, check=True)

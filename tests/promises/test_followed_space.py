@@ -13,7 +13,7 @@ BATCHES, RECORDS, VALUE_BYTES = 8, 4, 60_000
 class FollowedSpace(unittest.TestCase):
     def test_the_removal_of_unneeded_chunks_spares_a_fetch(self):
         with sandbox(binary()) as program:
-            program("testnet --detach --validators 1 --snapshot-interval 10000")
+            program.start_testnet("--validators 1 --snapshot-interval 10000")
             program("tx parameter chunk_bytes_max 81920")
             program("tx space create notes")
             program("snapshot take")

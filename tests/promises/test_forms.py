@@ -57,7 +57,7 @@ class Forms(unittest.TestCase):
         content = bytes.fromhex(several["content"])
         (self.program.folder / "both").write_bytes(content)
         (self.program.folder / "second").write_bytes(content[content.rindex(b"-----BEGIN") :])
-        self.program("testnet --detach --validators 1")
+        self.program.start_testnet("--validators 1")
         self.program("keys import second second")
         refused = self.program("tx put notes key --value-file both --from second --sign-only", 2)
         self.assertEqual(refused["error"]["code"], "secret_key")

@@ -21,7 +21,7 @@ class Health(unittest.TestCase):
         cleanup = ExitStack()
         cls.addClassCleanup(cleanup.close)
         cls.program = cleanup.enter_context(sandbox(binary()))
-        cls.program(f"testnet --detach --base-port {cls.program.reserve_ports()}")
+        cls.program.start_testnet()
 
     def setUp(self) -> None:
         self.assert_healthy()
@@ -63,7 +63,7 @@ class Health(unittest.TestCase):
             self.assertIn("its clock is about 5 min behind", str(self.shifted(300)(line, 1)))
 
     def test_a_clock_that_was_set_back_under_the_only_validator(self) -> None:
-        self.program(f"testnet --dir alone --detach --validators 1 --base-port {self.program.reserve_ports()}")
+        self.program.start_testnet("--dir alone --validators 1")
         self.program("testnet down --dir alone")
         late, words = self.shifted(-300), "this node's clock is about 5 min behind the time of its last block"
         self.assertIn(words, str(late("doctor --dir alone", 1)))
@@ -107,7 +107,7 @@ class Health(unittest.TestCase):
 
     def test_a_damaged_write_ahead_log(self) -> None:
         program = self.program
-        program(f"testnet --dir damaged --detach --validators 1 --base-port {program.reserve_ports()}")
+        program.start_testnet("--dir damaged --validators 1")
         program("testnet down --dir damaged")
         log = max((program.folder / "damaged/node0/wal").iterdir(), key=lambda file: file.stat().st_size)
         log.write_bytes(log.read_bytes()[:100])

@@ -10,9 +10,7 @@ from scene import Scene, addresses, hurry
 class AccountKeys(Scene):
     @classmethod
     def prepare(cls):
-        cls.program(
-            f"testnet --detach --validators 1 --base-port {cls.program.reserve_ports()}"
-        )
+        cls.program.start_testnet("--validators 1")
         (cls.program.folder / "phrase").write_text("two words\n")
         (cls.program.folder / "wrong").write_text("other\n")
 

@@ -40,7 +40,7 @@ class OutsideNodes(unittest.TestCase):
         program: Program
         with sandbox(binary()) as program:
             self.program = program
-            program(f"testnet --detach --base-port {program.reserve_ports()}")
+            program.start_testnet()
             # The others wait a moment for it at their start, and hear the outside node first.
             program("testnet stop node3")
             saved = program("testnet save before")
@@ -93,7 +93,7 @@ class OutsideNodes(unittest.TestCase):
 
     def test_a_node_that_was_added_later_may_vote_at_once(self) -> None:
         with sandbox(binary()) as program:
-            program(f"testnet --detach --validators 1 --base-port {program.reserve_ports()}")
+            program.start_testnet("--validators 1")
             program("testnet save before")
             program("testnet add later")
             key = program.status("testnet/later")["public_key"]
@@ -104,7 +104,7 @@ class OutsideNodes(unittest.TestCase):
 
     def test_save_and_load_work_without_a_quorum(self) -> None:
         with sandbox(binary()) as program:
-            program(f"testnet --detach --validators 2 --base-port {program.reserve_ports()}")
+            program.start_testnet("--validators 2")
             program("testnet stop node1")
             saved = program("testnet save stalled")
             self.assertEqual(program("testnet load stalled")["root"], saved["root"])
@@ -114,7 +114,7 @@ class OutsideNodes(unittest.TestCase):
     def test_it_knows_although_the_validators_have_changed_on_its_branch(self) -> None:
         with sandbox(binary()) as self.program:
             program = self.program
-            program(f"testnet --detach --validators 1 --base-port {program.reserve_ports()}")
+            program.start_testnet("--validators 1")
             program("testnet save before")
             self.join("outside")
             program("testnet add --validator")

@@ -19,9 +19,7 @@ def status_of(url, **headers):
 class Members(Scene):
     def start(self, name, options=""):
         program = self.program
-        program(
-            f"testnet --dir {name} --detach --validators 2 --base-port {program.reserve_ports()} {options}"
-        )
+        program.start_testnet(f"--dir {name} --validators 2 {options}")
         self.addCleanup(program, f"testnet down --dir {name}")
 
     def outsider(self, node, testnet, peer="node0"):
@@ -115,9 +113,7 @@ class Members(Scene):
         program("snapshot take --dir live")
         program("tx validator add node0 --power 5 --dir live")
         program(f"tx member remove {key} --dir live")
-        program(
-            f"testnet --dir copy --detach --fork {program.url('live/node0')} --base-port {program.reserve_ports()}"
-        )
+        program.start_testnet(f"--dir copy --fork {program.url('live/node0')}")
         self.assertEqual(program("query members --dir copy")["members"], [])
 
 
@@ -125,9 +121,7 @@ class Tokens(Scene):
     @classmethod
     def prepare(cls):
         program = cls.program
-        program(
-            f"testnet --detach --validators 1 --base-port {program.reserve_ports()}"
-        )
+        program.start_testnet("--validators 1")
         program("testnet stop node0")
         program.configure("testnet/node0", "[http]", "[http]\nrequire_token = true")
         program("testnet start node0")

@@ -19,7 +19,7 @@ class LargerThanMemory(Scene):
     @classmethod
     def prepare(cls):
         program = cls.program
-        program(f"testnet --detach --validators 1 --entries {ENTRIES} {BUDGET} --base-port {program.reserve_ports()}")
+        program.start_testnet(f"--validators 1 --entries {ENTRIES} {BUDGET}")
         program("testnet add roomy --sync blocks --state-memory 1GB")
         cls.first = program("snapshot take")["height"]
         cls.records = {f"key{number:03}": f"value{number}" for number in range(150)}
@@ -102,7 +102,7 @@ class LargerThanMemory(Scene):
 class FailingDisk(unittest.TestCase):
     def test_a_damaged_scratch_file_ends_the_node_and_loses_nothing(self):
         with sandbox(binary()) as program:
-            program(f"testnet --detach --validators 1 --entries {ENTRIES} {BUDGET}")
+            program.start_testnet(f"--validators 1 --entries {ENTRIES} {BUDGET}")
             before = program("query space generated --limit 1000")["records"]
             files = Path(f"/proc/{program.read('testnet/node0/run.json')['pid']}/fd").iterdir()
             [scratch] = [file for file in files if "/scratch-" in str(file.resolve())]

@@ -30,7 +30,7 @@ class Newcomers(Scene):
     @classmethod
     def prepare(cls):
         program = cls.program
-        program(f"testnet --detach --validators 1 --base-port {program.reserve_ports()}")
+        program.start_testnet("--validators 1")
         cls.paid = program("tx transfer alice bob 5")
         cls.early = program("snapshot take")["height"]
         program("tx space create notes")

@@ -156,9 +156,7 @@ class Replaced(Scene):
         before = contents(folder)
         self.rehearse(f"old {options} --key old/key")
         self.addCleanup(self.program.run, "testnet down --dir fork")
-        self.program(
-            f"testnet --fork old --dir fork --validators 1 --base-port {self.program.reserve_ports()} --detach"
-        )
+        self.program.start_testnet("--fork old --dir fork --validators 1")
         self.assertEqual(contents(folder), before)
 
         self.copy("old", "copy")
@@ -175,7 +173,7 @@ class Replaced(Scene):
 
     def test_a_testnet_stays_stopped(self):
         run = self.program
-        run(f"testnet --detach --validators 1 --dir first --base-port {run.reserve_ports()}")
+        run.start_testnet("--validators 1 --dir first")
         run("testnet down --dir first")
         self.addCleanup(run.run, "testnet down --dir first")
         self.restore("first --validator-key first/node0/key", "second")

@@ -23,7 +23,7 @@ class WithFees(Scene):
 
     @classmethod
     def prepare(cls):
-        cls.program(f"testnet --detach --validators {cls.VALIDATORS} --base-port {cls.program.reserve_ports()}")
+        cls.program.start_testnet(f"--validators {cls.VALIDATORS}")
         cls.program(FEES)
         cls.url = cls.program.url("testnet/node0")
         cls.chain = cls.program.status("testnet/node0")["chain_id"]

@@ -37,7 +37,7 @@ def time_backup(backup: "subprocess.Popen[str]", times: dict[int, float]) -> Non
 def measure(program: Program, rate: int, seconds: int) -> dict[str, object]:
     committed: dict[int, float] = {}
     stored: dict[int, float] = {}
-    program(f"testnet --detach --base-port {program.reserve_ports()}")
+    program.start_testnet()
     Thread(target=time_commits, args=(program.url(NODE), committed), daemon=True).start()
     program("snapshot take")
     backup = program.spawn("backup backup --node node0")

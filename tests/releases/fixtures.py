@@ -76,7 +76,7 @@ def differences(old: Any, new: Any, path: str = "") -> Iterator[str]:
 
 def write(program: Program, with_s3: Path, file: Path) -> None:
     module = build_counter(program)
-    program(f"testnet --detach --snapshot-interval 10 --base-port {program.reserve_ports()}")
+    program.start_testnet("--snapshot-interval 10")
     backup = program.spawn("backup backups --every 10")
     write_entries(program)
     expected = write_program(program, module)

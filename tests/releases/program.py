@@ -86,17 +86,20 @@ def stop(process: "subprocess.Popen[str]") -> None:
 
 @dataclass
 class Program:
-    """A binary in a sandbox. Commands run in `folder`, so they use its `testnet` by default."""
+    """A binary in a sandbox, or on a host of hosts.py. Commands use `folder/testnet` by default."""
 
     binary: Path
     folder: Path
     env: dict[str, str]
     cleanup: ExitStack
+    # Turns a command of the program's host into one of this machine.
+    enter: Callable[[list[str]], list[str]] = list
+    timeout_seconds: float = TIMEOUT_SECONDS
 
     def execute(self, line: str, **streams: Any) -> "subprocess.CompletedProcess[bytes]":
         """Runs a command without `--json`. Captures the output that `streams` does not redirect."""
         streams = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE} | streams
-        return subprocess.run(self._words(line), cwd=self.folder, env=self.env, timeout=TIMEOUT_SECONDS, **streams)
+        return subprocess.run(self._words(line), cwd=self.folder, env=self.env, timeout=self.timeout_seconds, **streams)
 
     def run(self, line: str) -> tuple[int, Any]:
         """Returns the exit code and the JSON document of a command."""
@@ -120,6 +123,10 @@ class Program:
             )
         self.cleanup.callback(stop, process)
         return process
+
+    def start_testnet(self, options: str = "") -> Any:
+        """Creates a testnet on ports that no other takes, even while a node is down. Returns its status."""
+        return self(f"testnet --detach --base-port {self.reserve_ports()} {options}")
 
     def start_node(self, node: str, options: str = "") -> "subprocess.Popen[str]":
         """Runs the node of a folder, and waits until it answers."""
@@ -176,11 +183,11 @@ class Program:
         assert not found, f"a node set files aside, or accused a validator: {found}"
 
     def stop_testnets(self) -> None:
-        for lock in self.folder.glob("*/node0/lock"):
-            self.run(f"testnet down --dir {lock.parent.parent.name}")
+        for lock in (*self.folder.glob("*/node0/lock"), *self.folder.glob("*/*/node0/lock")):
+            self.run(f"testnet down --dir {shlex.quote(str(lock.parent.parent))}")
 
     def _words(self, line: str) -> list[str]:
-        return [str(self.binary), *shlex.split(line)]
+        return self.enter([str(self.binary), *shlex.split(line)])
 
 
 def text_of(program: Program, line: str) -> str:

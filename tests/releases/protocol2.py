@@ -24,7 +24,7 @@ FULL_NODES = [f"testnet/node{index}" for index in range(5)]
 
 def write(program: Program) -> None:
     expected = {"young": write_young(program)}
-    program(f"testnet --detach --entries 600 --snapshot-interval 20 --base-port {program.reserve_ports()}")
+    program.start_testnet("--entries 600 --snapshot-interval 20")
     program("tx parameter chunk_bytes_max 81920")
     write_entries(program, "testnet", "notes")
     expected["first.tintype"] = write_archive(program, "first.tintype")

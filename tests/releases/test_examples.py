@@ -50,7 +50,7 @@ class Examples(unittest.TestCase):
     def setUpClass(cls):
         cls.program = program = cls.enterClassContext(sandbox(binary()))
         program.env["PYTHONPATH"] = str(ROOT / "node/clients/python")
-        program(f"testnet --detach --validators 1 --base-port {program.reserve_ports()}")
+        program.start_testnet("--validators 1")
         program("tx space create notes")
         program("tx put notes hello world")
         cls.url, cls.bob = program.url("testnet/node0"), program("keys show bob")["address"]

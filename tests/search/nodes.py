@@ -1,6 +1,7 @@
 """The nodes of the running chain, and the commands with which an operator controls them."""
 
 import json
+import shlex
 import shutil
 import signal
 import subprocess
@@ -53,9 +54,7 @@ def command(program: Program, *words: object, as_text: bool = False, clock: int 
     line = [str(word) for word in (*(() if as_text else ("--json",)), *CommandOptions.state_memory, *words)]
     shown, env = f"`tintype {' '.join(line):.300}`", environment(program, clock)
     try:
-        done = subprocess.run(
-            [program.binary, *line], cwd=program.folder, env=env, capture_output=True, timeout=TIMEOUT_SECONDS
-        )
+        done = replace(program, env=env).execute(shlex.join(line))
     except subprocess.TimeoutExpired:
         raise Broken(Promise.COMMAND, f"{shown} does not end") from None
     expect(0 <= done.returncode != PANIC, Promise.COMMAND, f"{shown} has crashed: {done.stderr!r:.400}")

@@ -25,7 +25,7 @@ def at_terminal(program, line, answer):
 class Questions(unittest.TestCase):
     def test_only_unconfirmed_hex_is_asked_about(self):
         with sandbox(binary()) as program:
-            program(f"testnet --validators 1 --detach --base-port {program.reserve_ports()}")
+            program.start_testnet("--validators 1")
             key = program("keys add stranger --dir elsewhere")["public_key"]
             for line in (
                 f"tx transfer alice {UNKNOWN} 5",

@@ -1,8 +1,9 @@
 //! A transaction that a node has accepted survives a crash of the node.
 
-use super::{
-    net::{Net, folders, wait_for},
-    snapshots::approve,
+use super::snapshots::approve;
+use harness::{
+    in_process::{Net, folders},
+    wait::wait_for,
 };
 use ledger::genesis::Parameters;
 use serde_json::Value;

@@ -1,7 +1,10 @@
 //! A node that started from a snapshot fetches the earlier blocks, and then has the same history as the others. A node without them
 //! reports where its history begins.
 
-use super::net::{Net, folders, wait_for};
+use harness::{
+    in_process::{Net, folders},
+    wait::wait_for,
+};
 use ledger::{
     codec,
     genesis::Parameters,

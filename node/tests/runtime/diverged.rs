@@ -1,7 +1,10 @@
 //! Starts a node whose state has diverged among three correct ones, as a memory fault might leave it. It must detect this at the first
 //! block, report it and stop voting. The others must go on, and report which node differs, at which height, and in which entries.
 
-use super::net::{ALICE, LIMIT, Net, folders, wait_for};
+use harness::{
+    in_process::{ALICE, Net, folders},
+    wait::{TIMEOUT, wait_for},
+};
 use ledger::{
     codec,
     state::{
@@ -116,7 +119,7 @@ fn a_diverged_state_is_detected_at_the_first_block_and_reported_by_everyone() {
     assert_eq!(status["height"], 0, "it does not continue: {status}");
     assert_eq!(status["ready"], false, "{status}");
 
-    let event = events.recv_timeout(LIMIT).unwrap();
+    let event = events.recv_timeout(TIMEOUT).unwrap();
     assert_eq!(event["alarm"], "peer_differs", "{event}");
     assert_eq!(event["subject"], keys[diverged].to_string(), "{event}");
     assert_eq!(event["height"], 1, "{event}");

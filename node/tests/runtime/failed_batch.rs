@@ -1,6 +1,9 @@
 //! A node says which operation of a transaction has failed.
 
-use super::net::{ALICE, Net, folders, wait_for};
+use harness::{
+    in_process::{ALICE, Net, folders},
+    wait::wait_for,
+};
 use ledger::{codec, genesis::GenesisAccount, test_chain, transaction::Operation, units::Amount};
 use node::config::NodeDir;
 use serde_json::{Value, json};

@@ -2,9 +2,12 @@
 
 use super::{
     backfill::newcomer,
-    free_ports::free_ports,
-    net::{Net, change_config, wait_for},
     sources::{Chain, Source, seeds_in_order},
+};
+use harness::{
+    free_ports::free_ports,
+    in_process::{Net, change_config},
+    wait::wait_for,
 };
 use node::config::NodeDir;
 use p2p::{Request, Response};

@@ -1,7 +1,7 @@
 //! Checks what a node recovers from its folder: the same state from a snapshot as from the genesis, and the state from an older snapshot
 //! if the newest one is damaged. If its ledger has lost blocks, it must not vote at heights at which it may have signed something.
 
-use super::net::{Net, folders};
+use harness::in_process::{Net, folders};
 use ledger::{hash::StateRoot, units::Height};
 use node::{
     config::NodeDir,

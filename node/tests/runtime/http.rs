@@ -1,7 +1,7 @@
 //! Tests of the HTTP interface: a running node accepts only the host names in its configuration, reports at once if its address is in
 //! use, and keeps a state in memory while a client reads it page by page.
 
-use super::net::{Net, change_config, folders};
+use harness::in_process::{Net, change_config, folders};
 use ledger::genesis::{Generated, Genesis};
 use node::runtime::{self, NodeError};
 use serde_json::Value;

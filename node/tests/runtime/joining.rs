@@ -4,9 +4,12 @@
 use super::{
     backfill::newcomer,
     folder::has_no_state,
-    free_ports::free_ports,
-    net::{Net, change_config, folders, wait_for},
     sources::{Chain, Source},
+};
+use harness::{
+    free_ports::free_ports,
+    in_process::{Net, change_config, folders},
+    wait::wait_for,
 };
 use ledger::{
     genesis::Predecessor,

@@ -12,11 +12,8 @@ mod diverged;
 mod failed_batch;
 mod fetching;
 mod folder;
-#[path = "../../../p2p/tests/loopback/free_ports.rs"]
-mod free_ports;
 mod http;
 mod joining;
-mod net;
 mod peers;
 mod problems;
 mod serving;

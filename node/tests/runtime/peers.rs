@@ -1,9 +1,10 @@
 //! Checks what other peers can make a node forward, and what it answers them. Only one of two validators runs, so its chain waits at
 //! height 1. The peers have no node behind them.
 
-use super::{
-    net::{Net, change_config, folders, wait_for},
-    test_peer::TestPeer,
+use super::test_peer::TestPeer;
+use harness::{
+    in_process::{Net, change_config, folders},
+    wait::wait_for,
 };
 use ledger::{
     block::{Header, transaction_ids_hash},

@@ -1,8 +1,9 @@
 //! A node reports a failing job, and a chain that went back, in its status.
 
-use super::{
-    net::{Net, change_config, folders, wait_for},
-    snapshots::chain,
+use super::snapshots::chain;
+use harness::{
+    in_process::{Net, change_config, folders},
+    wait::wait_for,
 };
 use node::config::NodeDir;
 use std::{fs, path::Path, slice};

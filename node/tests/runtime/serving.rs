@@ -1,11 +1,11 @@
 //! A node continues to serve a snapshot that a peer is fetching, although it keeps only one and takes newer ones meanwhile.
 
 use super::{
-    net::{Net, wait_for},
     snapshots::{approve, chain},
     sources::with_many_chunks,
     test_peer::TestPeer,
 };
+use harness::{in_process::Net, wait::wait_for};
 use ledger::{genesis::Parameters, hash::Hash};
 use node::config::NodeDir;
 use p2p::{Peer, Request, Response};

@@ -1,10 +1,8 @@
 //! Blocks must not wait for snapshots, neither while the disk hangs nor when it fails. Snapshots that cannot be taken are counted or
 //! logged, and later ones are taken as usual.
 
-use super::{
-    net::{Net, wait_for},
-    snapshots::{chain, listed},
-};
+use super::snapshots::{chain, listed};
+use harness::{in_process::Net, wait::wait_for};
 use node::config::NodeDir;
 use std::{fs, path::Path, process::Command};
 

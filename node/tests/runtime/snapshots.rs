@@ -1,7 +1,10 @@
 //! Checks which snapshots are kept when settings change on a running chain or between two starts, and that a start executes only the
 //! blocks after the newest complete one.
 
-use super::net::{ALICE, Net, change_config, folders, wait_for};
+use harness::{
+    in_process::{ALICE, Net, change_config, folders},
+    wait::wait_for,
+};
 use ledger::{
     codec,
     genesis::Parameters,

@@ -1,10 +1,10 @@
 //! Peers that offer a chain's snapshots as nodes do. A test can delay, change or omit each of their answers.
 
 use super::{
-    net::{Net, wait_for},
     snapshots::{chain, listed},
     test_peer::TestPeer,
 };
+use harness::{in_process::Net, wait::wait_for};
 use ledger::{
     genesis::{Generated, PROTOCOL_VERSION},
     hash::ChainId,

@@ -2,10 +2,10 @@
 
 use super::{
     backfill::{newcomer, send},
-    net::{Net, wait_for},
     slow_disk::make_pipe,
     sources::{Chain, Source},
 };
+use harness::{in_process::Net, wait::wait_for};
 use ledger::store::DirLock;
 use p2p::Request;
 use rustix::fs::{Mode, OFlags, open};

@@ -1,6 +1,9 @@
 //! A validator must notice that its votes do not count.
 
-use super::net::{Net, folders, wait_for};
+use harness::{
+    in_process::{Net, folders},
+    wait::wait_for,
+};
 use ledger::units::Power;
 use node::config::SyncMode;
 use std::fs;

@@ -1,4 +1,4 @@
-//! Runs the `tintype` program for all tests in Rust that need real processes.
+//! Starts nodes for all tests in Rust: as processes of the `tintype` program, or in the test's own.
 //!
 //! The caller names the executable, because only cargo's variables in a test's own package tell
 //! where the current one is. A command that hangs or cannot start panics.
@@ -12,6 +12,8 @@
 
 #[path = "../../../p2p/tests/loopback/free_ports.rs"]
 pub mod free_ports;
+#[cfg(feature = "testnet")]
+pub mod in_process;
 pub mod launcher;
 pub mod process;
 pub mod program;

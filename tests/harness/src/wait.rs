@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 /// Long enough for a busy machine.
-const TIMEOUT: Duration = Duration::from_secs(90);
+pub const TIMEOUT: Duration = Duration::from_secs(90);
 /// The first pause is short, because most commands end within milliseconds. Each doubles it.
 const PAUSE_FIRST: Duration = Duration::from_millis(1);
 const PAUSE_MAX: Duration = Duration::from_millis(25);
@@ -16,6 +16,11 @@ const PAUSE_AFTER_SLOW_CHECK_MAX: Duration = Duration::from_millis(100);
 /// `condition` completes the message "timed out after 90 s waiting until ...".
 pub fn eventually<T>(condition: &str, check: impl FnMut() -> Result<T, String>) -> T {
     eventually_within(TIMEOUT, condition, check)
+}
+
+/// Like [`eventually`], for a check that has nothing to say while it fails.
+pub fn wait_for<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
+    poll(TIMEOUT, || look().ok_or(())).unwrap_or_else(|()| panic!("timed out waiting for {what}"))
 }
 
 /// Like [`eventually`], for what depends on chance and may need several attempts.

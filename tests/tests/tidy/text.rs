@@ -79,7 +79,6 @@ fn no_test_sleeps_to_let_something_happen() {
             "node/src/api/tests/bounds.rs",
             "tokio's clock is paused: time itself is what is tested",
         ),
-        ("node/tests/runtime/net.rs", "asks again until a deadline"),
         ("p2p/src/task/tests.rs", "asks again until a deadline"),
         ("p2p/tests/loopback/net.rs", "asks again until a deadline"),
         ("tests/harness/src/wait.rs", "asks again until a deadline"),

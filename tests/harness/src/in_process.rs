@@ -1,6 +1,6 @@
-//! Real nodes on loopback, in one process.
+//! Real nodes on loopback, in the process of the test. That reaches parts which a process hides.
 
-use crate::free_ports::free_ports;
+use crate::{free_ports::free_ports, wait::wait_for};
 use ledger::{
     genesis::{Genesis, GenesisAccount, GenesisValidator, PROTOCOL_VERSION, Parameters},
     hash::Address,
@@ -19,13 +19,10 @@ use std::{
         atomic::{AtomicUsize, Ordering},
     },
     thread::JoinHandle,
-    time::{Duration, Instant},
 };
 use tempfile::TempDir;
 use tokio::sync::watch;
 
-/// Long enough for any machine. A test that fails shows what it has observed.
-pub const LIMIT: Duration = Duration::from_secs(60);
 pub const ALICE: Address = Address([0xA1; 32]);
 
 /// Creates the folders of several nodes with one genesis. Each node knows the addresses of the others.
@@ -216,17 +213,5 @@ impl Net {
             }
         });
         events
-    }
-}
-
-/// Calls `look` repeatedly until it returns something.
-pub fn wait_for<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + LIMIT;
-    loop {
-        if let Some(seen) = look() {
-            return seen;
-        }
-        assert!(Instant::now() < deadline, "timed out waiting for {what}");
-        std::thread::sleep(Duration::from_millis(20));
     }
 }
