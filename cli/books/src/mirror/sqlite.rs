@@ -16,6 +16,9 @@ use std::{path::Path, time::Duration};
 
 /// How long to wait for another program that writes.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(30);
+/// A new file changes to the write-ahead log with one write. A kill during that write would leave a
+/// rollback journal, and a program that only reads cannot open a file with one.
+const CREATING: &str = "PRAGMA journal_mode = OFF;";
 /// With the write-ahead log, readers do not hold the mirror up. After a power failure the last
 /// transactions may be gone, and are made again.
 const WRITING: &str = "PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL; PRAGMA cache_size = -131072; \
@@ -38,7 +41,12 @@ impl Sqlite {
             let connection = Connection::open_with_flags(Path::new(".").join(path), flags)?;
             connection.busy_timeout(BUSY_TIMEOUT)?;
             connection.set_prepared_statement_cache_capacity(64);
-            connection.execute_batch(if writes { WRITING } else { "" })?;
+            if writes {
+                let pages: i64 =
+                    connection.pragma_query_value(None, "page_count", |row| row.get(0))?;
+                connection.execute_batch(if pages == 0 { CREATING } else { "" })?;
+                connection.execute_batch(WRITING)?;
+            }
             Ok(connection)
         };
         let connection = open().map_err(|why: rusqlite::Error| failure(&name, &why))?;
