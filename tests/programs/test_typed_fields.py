@@ -1,5 +1,6 @@
 """Every answer, command and event says in the same words what a transaction did."""
 
+import csv
 import hashlib
 import json
 
@@ -31,13 +32,14 @@ class TypedFields(Scene):
         bob = self.program("keys show bob")["address"]
         self.program.write("batch.json", [{"kind": "transfer", "to": bob, "amount": 1}, call])
         tried = self.program("tx batch batch.json --from bob --dry-run", 3)
-        self.program("tx batch batch.json --from bob", 3)
+        sent = self.program("tx batch batch.json --from bob", 3)
         [listed] = eventually(
             "it is listed", lambda: fetch(f"{self.url}/v1/accounts/{bob}/transactions")["transactions"]
         )
         id, height = listed["id"], listed["height"]
         expected = {"role": "user", "actions": [{"operation": 1, **call}], "failure": "program_failed"}
         self.assert_has(tried, **expected)
+        self.assert_has(sent, **expected)
         self.assert_has(listed, outcome="unsound_change", **expected)
         self.assertEqual(listed["receipt"]["error"]["kind"], "out_of_fuel")
 
@@ -54,6 +56,9 @@ class TypedFields(Scene):
         for block in blocks:
             self.assertEqual([one["role"] for one in block["transactions_detail"]], ["user", "receipts"])
         self.assertEqual([one["sent_transactions"] for one in (*blocks, event)], [1, 1, 1])
+        for line in (f"query block {height}", "query history bob"):
+            [row] = csv.DictReader(text_of(self.program, f"{line} --csv").splitlines())
+            self.assertEqual((row["failure"], json.loads(row["operations"])[1]), ("program_failed", call))
 
         block = self.client.block(height, details=True)
         self.assertEqual((len(block.transactions), block.sent_transactions), (2, 1))
@@ -83,6 +88,7 @@ class TypedFields(Scene):
         self.assertEqual(tintype.action_of(operation), tintype.ApproveValidator(**change, name="oslo"))
         approved = self.program(f"tx validator add {change['public_key']} --name oslo --power 2 --yes")
         [action] = fetch(f"{self.url}/v1/transactions/{approved['id']}")["actions"]
+        self.assertEqual(approved["actions"], [action])
         self.assertEqual(
             action, {"operation": 0, "kind": "approve_validator", **change, "name": "oslo", "replaces": None}
         )

@@ -53,7 +53,7 @@ pub struct RestoreReport {
     pub(super) replaced: Vec<String>,
     /// The waiting transactions that were executed, including those that failed.
     carried: u64,
-    /// The executed ones that failed. They have changed nothing but the sender's nonce.
+    /// The executed ones that failed. Each has used its nonce, and paid any fee.
     failed: u64,
     /// The waiting transactions that were not executed.
     dropped: u64,

@@ -11,11 +11,11 @@ use crate::{
         sender::{Options, sender},
     },
     output::table::{fields, grouped},
-    text::transaction::pairs,
+    text::transaction::{pairs, with_failed_facts},
 };
 use client::{
     Client, Explained,
-    api::{self, TransactionAnswer},
+    api::{self, TransactionAnswer, TransactionFacts},
     paths,
 };
 use ledger::{hash::Address, keys::SecretKey, units::Height};
@@ -28,11 +28,13 @@ const ATTEMPTS_MAX: u32 = 5;
 const NO_WAIT_TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// An answer about a transaction, with the further field `approval`.
+/// An answer about a transaction, with its typed fields and the further field `approval`.
 #[derive(Serialize)]
 pub struct WithApproval<T> {
     #[serde(flatten)]
     pub answer: T,
+    #[serde(flatten)]
+    pub facts: TransactionFacts,
     /// `None` if the node has not shown the state after the block.
     pub approval: Option<Progress>,
 }
@@ -134,7 +136,7 @@ impl Approving<'_> {
         let now = || ChangeState::of(self.context, self.client, None).ok();
         let now = (failure.code == "unsound_change").then(now).flatten();
         let made = now.and_then(|now| check_not_made(&now, self.change).err());
-        made.unwrap_or(failure)
+        with_failed_facts(made.unwrap_or(failure), &[self.change.operation()])
     }
 
     /// Adds how far the change is after the approvals of `signers`. If they have completed the
@@ -155,7 +157,12 @@ impl Approving<'_> {
             }
         };
         let from = approval.as_ref().and_then(|a| a.applies_from_height);
-        let result = WithApproval { answer, approval };
+        let facts = TransactionFacts::of_user(&[self.change.operation()], None, None);
+        let result = WithApproval {
+            answer,
+            facts,
+            approval,
+        };
         if let (Some(height), Change::Validator(_), Some(_)) =
             (from, self.change, self.options.wait)
         {

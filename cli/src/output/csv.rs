@@ -2,8 +2,11 @@
 
 use super::Output;
 use books::spreadsheet::CsvWriter;
-use serde_json::value::RawValue;
+use serde_json::value::{RawValue, to_raw_value};
 use std::{collections::BTreeMap, io};
+
+/// A JSON object whose values stay as they were written, however large or deep.
+type Fields<'a> = BTreeMap<&'a str, &'a RawValue>;
 
 /// The field of a document that has its list, and the fields of an item that become columns.
 #[derive(Clone, Copy, Debug)]
@@ -14,12 +17,17 @@ pub struct CsvList {
 
 impl CsvList {
     pub(super) fn print(self, out: Output, document: &str) -> io::Result<()> {
-        let fields: BTreeMap<&str, &RawValue> = serde_json::from_str(document)?;
+        let fields: Fields = serde_json::from_str(document)?;
         let field = |name| fields.get(name).map_or("null", |json| json.get());
         let items: Vec<&RawValue> = serde_json::from_str(field(self.field))?;
         out.stream(&mut |to| {
             let mut writer = CsvWriter::new(to, self.columns)?;
-            items.iter().try_for_each(|item| writer.row(item))?;
+            for item in &items {
+                match self.columns.contains(&"operations") {
+                    true => decoded(item)?.map_or(Ok(()), |item| writer.row(&item))?,
+                    false => writer.row(item)?,
+                }
+            }
             writer.finish()
         });
         // A table has no place for these.
@@ -38,4 +46,29 @@ impl CsvList {
         }
         Ok(())
     }
+}
+
+/// A transaction with each action in the place of the operation that encodes it. `None` for a page
+/// of receipts, which only repeats what other transactions did.
+fn decoded(transaction: &RawValue) -> io::Result<Option<Box<RawValue>>> {
+    let mut fields: Fields = serde_json::from_str(transaction.get())?;
+    let list = |name| fields.get(name).map_or("[]", |json| json.get());
+    if fields
+        .get("role")
+        .is_some_and(|role| role.get() == r#""receipts""#)
+    {
+        return Ok(None);
+    }
+    let mut operations: Vec<Fields> = serde_json::from_str(list("operations"))?;
+    for mut action in serde_json::from_str::<Vec<Fields>>(list("actions"))? {
+        let position = action
+            .remove("operation")
+            .and_then(|json| json.get().parse::<usize>().ok());
+        if let Some(operation) = position.and_then(|position| operations.get_mut(position)) {
+            *operation = action;
+        }
+    }
+    let operations = to_raw_value(&operations)?;
+    fields.insert("operations", &operations);
+    Ok(Some(to_raw_value(&fields)?))
 }

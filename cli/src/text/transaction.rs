@@ -1,12 +1,14 @@
 //! The outcome of a transaction, as text for people.
 
 use crate::{
+    failure::Failure,
     names::Names,
     output::table::{fields, grouped},
 };
 use client::api::{
     Movement, ProgramEvent, Receipt, TransactionAnswer, TransactionFacts, TransactionStatusKind,
 };
+use ledger::transaction::Operation;
 use serde_json::{Value, json};
 
 pub fn text(answer: &TransactionAnswer) -> String {
@@ -105,4 +107,19 @@ pub fn with_facts(mut document: Value, facts: &TransactionFacts) -> Value {
         document["program_error"] = receipt["error"].clone();
     }
     document
+}
+
+/// Gives a transaction that has failed the typed fields of one that is applied.
+pub fn with_failed_facts(mut failure: Failure, operations: &[Operation]) -> Failure {
+    if failure
+        .details
+        .get("status")
+        .is_some_and(|status| status == "failed")
+    {
+        let mut facts = TransactionFacts::of_user(operations, None, None);
+        facts.failure = Some(failure.code.to_string());
+        let document = with_facts(std::mem::take(&mut failure.details).into(), &facts);
+        failure = failure.with_details(&document);
+    }
+    failure
 }

@@ -19,7 +19,7 @@ use crate::{
     },
     output::table::fields,
 };
-use client::Client;
+use client::{Client, api::TransactionFacts};
 use ledger::{
     keys::SecretKey, members::NetworkChange, state::entries::APPROVAL_BLOCKS,
     transaction::SignedTransaction,
@@ -148,9 +148,16 @@ fn dry_run(approving: &Approving<'_>, keys: &[SecretKey]) -> Result {
     let mut lines = vec![("status", dry_run_status(&answer))];
     lines.extend(progress.pairs("then approved by"));
     let approval = Some(progress);
-    context
-        .out
-        .result(&WithApproval { answer, approval }, || fields(&lines));
+    let mut facts = TransactionFacts::of_user(&[change.operation()], None, None);
+    facts.failure.clone_from(&answer.code);
+    context.out.result(
+        &WithApproval {
+            answer,
+            facts,
+            approval,
+        },
+        || fields(&lines),
+    );
     match is_refused {
         true => Err(Failure::silent(Exit::Refused)),
         false => Ok(()),

@@ -7,6 +7,7 @@ mod batch;
 mod bulk;
 mod new_key;
 mod operations;
+mod owner;
 mod signed;
 mod submit;
 mod upgrade;
@@ -84,7 +85,7 @@ pub fn submit_one(context: &Context, args: &SendArgs, operation: Operation) -> R
 pub fn give_program(context: &Context, args: &SendArgs, name: &str, account: &str) -> Result {
     let names = Names::of(&context.dir);
     let mut typed = TypedIdentities::new(&names);
-    let operation = operations::owned_by(name, typed.address(account)?, true)?;
+    let operation = owner::owned_by(name, typed.address(account)?, true)?;
     let submission = Submission::new(context, args, false, &typed);
     submit(&submission, &named_signer(args, &names)?, vec![operation])
 }
@@ -118,8 +119,8 @@ fn send_signed(context: &Context, args: &TxArgs, names: &Names, file: &Path) -> 
     {
         return approve::send_signed(context, args, (&client, &findings), &change, &signed);
     }
-    let answer = sender(&client, context)?.send_signed_explained(&signed, args.options().wait)?;
-    submission.show(&answer, &transaction.operations, &findings)
+    let answer = sender(&client, context)?.send_signed_explained(&signed, args.options().wait);
+    submission.show(answer, &transaction.operations, &findings)
 }
 
 /// The one key to approve with, if the user has named one.

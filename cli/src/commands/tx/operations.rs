@@ -3,6 +3,7 @@
 use super::{
     args::{SpaceCommand, TxArgs, TxCommand},
     batch::read_operations,
+    owner::owned_by,
     whole_balance::TransferAmount,
 };
 use crate::{
@@ -14,7 +15,6 @@ use crate::{
 };
 use ledger::{
     keys::SecretKey,
-    meaning::Meaning,
     transaction::{Operation, TRANSACTION_BYTES_MAX},
     units::{Amount, Version},
 };
@@ -47,22 +47,6 @@ pub fn refuse_secrets(operations: &[Operation], signer: &SecretKey, names: &Name
         }
     }
     Ok(())
-}
-
-/// The operation that gives a space or a program to an account.
-pub fn owned_by(name: &str, owner: ledger::hash::Address, is_program: bool) -> Result<Operation> {
-    let meaning = match is_program {
-        true => Meaning::SetProgramOwner {
-            program: name,
-            owner,
-        },
-        false => Meaning::SetSpaceOwner { space: name, owner },
-    };
-    let operation = meaning.operation();
-    match operation.meaning() == meaning {
-        true => Ok(operation),
-        false => Err(crate::failure::Failure::usage("a name has 1 to 64 bytes")),
-    }
 }
 
 fn operation(typed: &mut TypedIdentities<'_>, command: &TxCommand) -> Result<Option<Operation>> {

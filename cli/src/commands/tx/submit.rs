@@ -16,7 +16,7 @@ use crate::{
     output::table::{fields, table},
     text::{
         differences::summary,
-        transaction::{movement_pairs, pairs, receipt_pairs, with_facts},
+        transaction::{movement_pairs, pairs, receipt_pairs, with_facts, with_failed_facts},
     },
 };
 use client::{
@@ -103,7 +103,7 @@ impl<'a> Submission<'a> {
             return Ok(());
         }
         self.show(
-            &sender.send_explained(key, &operations, options)?,
+            sender.send_explained(key, &operations, options),
             &operations,
             &findings,
         )
@@ -138,10 +138,11 @@ impl<'a> Submission<'a> {
     /// Shows the outcome of a transaction that was sent, with its receipt if it has one.
     pub(super) fn show(
         &self,
-        answer: &Explained<TransactionAnswer>,
+        sent: client::Result<Explained<TransactionAnswer>>,
         operations: &[Operation],
         findings: &Findings,
     ) -> Result {
+        let answer = &sent.map_err(|error| with_failed_facts(error.into(), operations))?;
         let (mut document, mut lines) = (json!(findings.beside(answer)), pairs(answer));
         let mut facts = TransactionFacts::of_user(operations, None, None);
         facts.set_movements(self.movements(answer));

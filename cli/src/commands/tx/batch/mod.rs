@@ -1,5 +1,6 @@
 //! Reads the operations of `tx batch`. Whatever could mean two things is refused.
 
+use super::owner::owned_by;
 use crate::{
     commands::module_file::read_code,
     failure::{Failure, Result},
@@ -13,7 +14,7 @@ use serde_json::{Map, Value, value::RawValue};
 use std::{collections::BTreeMap, fmt, path::Path};
 
 /// Each kind, with the fields that it needs and those that it may have.
-const KINDS: [(&str, &[&str], &[&str]); 12] = [
+const KINDS: [(&str, &[&str], &[&str]); 14] = [
     ("transfer", &["to", "amount"], &[]),
     ("create_space", &["space"], &["writers"]),
     ("set_writers", &["space", "writers"], &[]),
@@ -26,13 +27,15 @@ const KINDS: [(&str, &[&str], &[&str]); 12] = [
     ("deploy", &["program", "file"], &[]),
     ("call", &["program", "method"], &["arguments", "amount"]),
     ("renounce", &["program"], &[]),
+    ("set_space_owner", &["space", "owner"], &[]),
+    ("set_program_owner", &["program", "owner"], &[]),
     ("approve_validator", &["public_key", "power"], &[]),
     ("approve_parameters", &["parameters"], &[]),
     ("take_snapshot", &[], &[]),
     ("act_as", &["account"], &[]),
 ];
 /// The fields of an operation that have addresses. Names are accepted there, too.
-const ADDRESS_FIELDS: [&str; 3] = ["to", "account", "writers"];
+const ADDRESS_FIELDS: [&str; 4] = ["to", "account", "writers", "owner"];
 
 /// Reads a JSON list of operations, or the document of `tintype query tx --json` that has one.
 /// That document names a sender, so the default key must not sign it unasked.
@@ -135,7 +138,15 @@ fn operation(
         ..failure
     };
     let text = |name: &str| given.get(name).and_then(Value::as_str).unwrap_or_default();
-    if given.contains_key("program") {
+    let is_program = given.contains_key("program");
+    if given.contains_key("owner") {
+        let owner = typed
+            .address(text("owner"))
+            .map_err(|e| in_field("owner", e))?;
+        let field = if is_program { "program" } else { "space" };
+        return owned_by(text(field), owner, is_program).map_err(|e| in_field(field, e));
+    }
+    if is_program {
         let code;
         let action = match text("kind") {
             "deploy" => {

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::names::Names;
-use ledger::hash::Address;
+use ledger::{hash::Address, meaning::Meaning};
 
 fn parse(text: &str) -> Result<Vec<Operation>> {
     parse_operations(
@@ -51,6 +51,23 @@ fn operations_keep_the_order_of_the_file() {
         Action::Renounce.operation("p"),
     ];
     assert_eq!(parse(&list).unwrap(), expected);
+}
+
+#[test]
+fn spaces_and_programs_get_new_owners() {
+    let owner = Address([7; 32]);
+    let list = format!(
+        r#"[{{"kind": "set_space_owner", "space": "s", "owner": "{owner}"}},
+            {{"kind": "set_program_owner", "program": "p", "owner": "{owner}"}}]"#
+    );
+    let expected = [
+        Meaning::SetSpaceOwner { space: "s", owner },
+        Meaning::SetProgramOwner {
+            program: "p",
+            owner,
+        },
+    ];
+    assert_eq!(parse(&list).unwrap(), expected.map(|one| one.operation()));
 }
 
 #[test]
