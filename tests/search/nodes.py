@@ -165,11 +165,9 @@ class Network:
         if node.is_in_testnet:
             self._control("start", node)
         else:
-            env = environment(self.program, node.clock)
-            with (node.folder / "node.log").open("ab") as log:
-                line = [str(self.program.binary), "node", "--dir", str(node.folder)]
-                process = node.process = subprocess.Popen(line, env=env, stdout=log, stderr=log, text=True)
-            self.program.cleanup.callback(process.wait)
+            program = replace(self.program, env=environment(self.program, node.clock))
+            process = node.process = program.spawn(f"node --dir {node.folder}", f"{node.folder}/node.log")
+            # A paused node would not end otherwise.
             self.program.cleanup.callback(process.kill)
             wait(Promise.LIVE, f"{node.name} answers", lambda: process.poll() is not None or node.get("status"))
             expect(process.poll() is None, Promise.LIVE, f"{node.name} does not start")
