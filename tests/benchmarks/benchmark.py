@@ -33,7 +33,8 @@ DEFAULT = (
     *(speed.validators_13, speed.validators_25, speed.idle),
 )
 OTHERS = (
-    *(builds.build, builds.build_profile, distance.distance, distance.distant_join, cometbft.cometbft),
+    *(builds.build, builds.build_profile, builds.first_test),
+    *(distance.distance, distance.distant_join, cometbft.cometbft),
     *(speed.history, speed.snapshots, speed.large_snapshots, states.pauses, states.starts, states.replay),
     *(states.tree, states.jmt, states.proofs, states.store, states.index, flame.flame, flame.profiles),
     *(programs.calls, programs.burner, programs.worst_blocks, programs.latest_ten),

@@ -1,4 +1,4 @@
-"""Scenarios that build the program into an empty folder."""
+"""Scenarios that build into an empty folder."""
 
 import os
 import re
@@ -12,9 +12,9 @@ from contextlib import nullcontext
 from functools import partial
 from pathlib import Path
 
-from program import ROOT, source_of
+from program import ROOT, sandbox, source_of
 from results import Figures, Result, markdown, number
-from settings import Settings
+from settings import RUNS, Settings
 
 CPU = "CPU minutes"
 # A package counts for the first group whose pattern matches the start of its name.
@@ -30,19 +30,36 @@ GROUPS = {
 WRAPPER = '#!/bin/sh\n"$@" || exit\ntimes >> "${0%/*}/${CARGO_PKG_NAME:-cargo}.times"\n'
 
 
-def cold_build(source: Path, wrapper: str = "") -> Figures:
+def cold_cargo(command: str, source: Path, target: Path, wrapper: str = "") -> Figures:
     """Without `wrapper` it uses none, because one such as sccache would make the build warm."""
-    subprocess.run(["cargo", "fetch", "--locked"], cwd=source, check=True)
+    subprocess.run(["cargo", "fetch", "--quiet"], cwd=source, check=True)
+    begun, before = time.monotonic(), resource.getrusage(resource.RUSAGE_CHILDREN)
+    line = ["cargo", *command.split(), "--quiet", "--locked", "--target-dir", str(target)]
+    subprocess.run(line, cwd=source, env={**os.environ, "RUSTC_WRAPPER": wrapper}, stdout=sys.stderr, check=True)
+    after = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return {
+        CPU: (after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime) / 60,
+        "minutes": (time.monotonic() - begun) / 60,
+    }
+
+
+def cold_build(source: Path, wrapper: str = "") -> Figures:
     with tempfile.TemporaryDirectory(prefix="tintype-build-") as target:
-        begun, before = time.monotonic(), resource.getrusage(resource.RUSAGE_CHILDREN)
-        line = ["cargo", "build", "--quiet", "--release", "--locked", "--target-dir", target]
-        subprocess.run(line, cwd=source, env={**os.environ, "RUSTC_WRAPPER": wrapper}, stdout=sys.stderr, check=True)
-        after = resource.getrusage(resource.RUSAGE_CHILDREN)
-        return {
-            CPU: (after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime) / 60,
-            "minutes": (time.monotonic() - begun) / 60,
-            "program, MB": Path(target, "release/tintype").stat().st_size / 1e6,
-        }
+        figures = cold_cargo("build --release", source, Path(target), wrapper)
+        return figures | {"program, MB": Path(target, "release/tintype").stat().st_size / 1e6}
+
+
+def first_test(settings: Settings) -> Result:
+    """the first `cargo test` in the project that `program new` writes"""
+
+    def measure(path: Path) -> Figures:
+        with sandbox(path) as program:
+            program("program new counter")
+            return cold_cargo("test", program.folder / "counter", program.folder / "target")
+
+    result = settings.against_baseline(measure)
+    result.options = f"--runs {settings.runs or RUNS}"
+    return result
 
 
 def build(settings: Settings) -> Result:
