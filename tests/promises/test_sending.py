@@ -7,6 +7,7 @@ from contextlib import contextmanager
 from unittest import mock
 
 from program import TIMEOUT_SECONDS, eventually, fetch, request
+from proxy import proxy
 from scene import Scene
 
 import tintype
@@ -79,6 +80,20 @@ class OneValidator(WithFees):
         other = self.program(f"tx transfer erin {self.payee} 1")
         self.assert_has(self.ended(second.id), status="failed", code="stale_nonce", replaced_by=other["id"])
         self.assertEqual(self.received(), 971)
+
+    def test_a_node_that_is_not_ready_leaves_a_payment_to_another(self):
+        refused = []
+
+        def refuse_first(_path, sent):
+            if not sent or refused:
+                return None
+            refused.append(Transaction.decode(bytes.fromhex(json.loads(sent)[0])).id)
+            verdict = {"id": refused[0], "status": "failed", "code": "not_ready", "message": "it is stopping"}
+            return 200, json.dumps([verdict]).encode()
+
+        with proxy(self.url, refuse_first) as one, proxy(self.url, refuse_first) as other:
+            paid = self.program(f"tx transfer alice {self.payee} 5 --yes --node {one} --node {other}")
+        self.assertEqual(([paid["id"]], self.received()), (refused, 5))
 
     def test_python_sends_a_transfer_after_an_unaffordable_call(self):
         for name, on_signed in (("plain", None), ("storing", lambda _: None)):

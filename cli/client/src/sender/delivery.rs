@@ -125,7 +125,17 @@ impl<'a> Delivery<'a> {
     }
 
     fn attempt(&mut self) -> Attempt {
-        let verdict = self.post()?;
+        let mut verdict = self.post()?;
+        // A node that starts, stops or is overloaded has not taken it, but another one may.
+        for _ in 1..self.nodes.all.len() {
+            if verdict.code.as_deref() != Some("not_ready")
+                || !verdict.is_rejected()
+                || !self.nodes.replace()
+            {
+                break;
+            }
+            verdict = self.post()?;
+        }
         // A node that could not write the transaction to its disk has it nevertheless.
         let is_on_node = verdict.status == TransactionStatusKind::Pending
             || verdict.code.as_deref() == Some("not_stored");
