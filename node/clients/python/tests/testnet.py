@@ -23,7 +23,7 @@ class Testnet:
         with ExitStack() as cleanup:
             self._program = cleanup.enter_context(sandbox(binary()))
             self.folder = self._program.folder / "testnet"
-            started = self._program.start_testnet(shlex.join(options))
+            started = self._program.start_testnet(shlex.join(map(str, options)))
             self.stop = cleanup.pop_all().close
         self.urls = [str(node["http"]) for node in started["nodes"]]
         self.genesis = Genesis.load(self.folder / "genesis.json")
