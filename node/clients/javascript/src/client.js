@@ -1,4 +1,5 @@
 // Reads the chain from several nodes, and verifies the answers.
+// The file is long because it is one public class, with a method for each kind of read.
 
 import { checkedBlock } from './block.js';
 import { mostTelling } from './choice.js';

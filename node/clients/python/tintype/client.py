@@ -1,4 +1,7 @@
-"""Reads from a chain through several nodes."""
+"""Reads from a chain through several nodes.
+
+The file is long because it is one public class, with a method for each kind of read.
+"""
 
 from __future__ import annotations
 
