@@ -35,7 +35,8 @@ pub struct Rules {
     pub names_validators: bool,
     /// Whether there are [programs](crate::program) and [fees](crate::fees).
     pub runs_programs: bool,
-    /// Whether a block ends once it has read [`BLOCK_PIECES_MAX`] pieces.
+    /// Whether a block ends once it has read [`BLOCK_PIECES_MAX`] pieces, and a
+    /// [long transaction](crate::state::long) takes several blocks.
     pub limits_pieces: bool,
     /// Whether there are [members](crate::members), and keys and owners can be replaced.
     pub controls_access: bool,
@@ -122,6 +123,11 @@ pub const NEWEST: u32 = RULES[RULES.len() - 1].version;
 /// From version 10 on, a block takes no further transaction of a user once it has read this many
 /// pieces of a large state. A validator may have to take each from disk, and must vote in time.
 pub const BLOCK_PIECES_MAX: usize = 1024;
+/// The pieces of a large state that the programs of one transaction may read in one block.
+pub const STEP_PIECES_MAX: usize = 512;
+/// The blocks that wait for a long transaction after its first step. Its fuel buys reads for 19
+/// steps, and faulty proposers may make none.
+pub const LONG_BLOCKS_MAX: u64 = 40;
 /// A state is large from this many entries or bytes on. A smaller one takes about as many reads
 /// as a whole, so its blocks are spared the counting.
 pub const LARGE_STATE_ENTRIES: u64 = 100_000;

@@ -38,7 +38,8 @@ OTHERS = (
     *(speed.history, speed.snapshots, speed.large_snapshots, states.pauses, states.starts, states.replay),
     *(states.tree, states.jmt, states.proofs, states.store, states.index, flame.flame, flame.profiles),
     *(programs.calls, programs.burner, programs.worst_blocks, programs.latest_ten),
-    *(books.pay, books.mirror, budget.cold, budget.budget_join, budget.nomt, budget.within_budget, speed.signers),
+    *(books.pay, books.mirror, speed.signers),
+    *(budget.cold, budget.cold_blocks, budget.budget_join, budget.nomt, budget.within_budget),
 )
 SCENARIOS: dict[str, Callable[[Settings], Result]] = {one.__name__.replace("_", "-"): one for one in DEFAULT + OTHERS}
 

@@ -2,23 +2,30 @@
 
 import json
 import os
+import random
 import threading
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
+from dataclasses import replace
 from functools import partial
+from itertools import dropwhile, pairwise
 from pathlib import Path
-from statistics import quantiles
+from statistics import harmonic_mean, quantiles
 
 from chains import NEVER, Chain, fetch_seconds, stopped_testnet, testnet
 from meter import output, peak_and_resident_bytes, thread_seconds
+from program import example
 from results import Figures, Result
 from settings import Settings
 from states import by_size, crate_bench, peer_bench, timed
 
 PROOFS = 1000
-ROWS_PER_SECOND = 5000
+ROWS = 50_000
+PIECE_BYTES, PIECES = 24 << 10, 2000
+# The fuel of a call suffices for these reads. The fewer ones fit into a block.
+LONG_READS, SHORT_READS = 7500, 500
 DROP_SECONDS = 0.1
 # With 100 M entries, each node needs 40 GB of disk.
 JOINED_ENTRIES_MAX = 20_000_000
@@ -68,12 +75,23 @@ def cold_proofs(chain: Chain, pid: int) -> Figures:
     return {"cold proof, p50, ms": times[49], "cold proof, p99, ms": times[98]}
 
 
-def cold_writes(chain: Chain, pid: int, rows: int) -> Figures:
+def disk_reads_per_second(pid: int) -> float:
+    [path] = scratch_files(pid)
+    with without_page_cache(pid), path.open("rb") as file:
+        offsets = random.sample(range(0, os.fstat(file.fileno()).st_size, 4096), PIECES)
+        return PIECES / timed(lambda: [os.pread(file.fileno(), PIECE_BYTES, offset) for offset in offsets])
+
+
+def new_record() -> dict[str, str]:
+    return {"key": os.urandom(16).hex(), "value": "v" * 48}
+
+
+def cold_writes(chain: Chain, pid: int, rows: int = ROWS) -> Figures:
     with (chain.host.folder / "rows.jsonl").open("w") as file:
-        file.writelines(json.dumps({"key": os.urandom(16).hex(), "value": "v" * 48}) + "\n" for _ in range(rows))
+        file.writelines(json.dumps(new_record()) + "\n" for _ in range(rows))
     # The deposits.
-    chain(f"tx transfer faucet alice {10 * rows}")
-    line = "tx import generated rows.jsonl --key-column key --value-column value --from alice --label cold --yes"
+    label = chain(f"tx transfer faucet alice {10 * rows}")["height"]
+    line = f"tx import generated rows.jsonl --key-column key --value-column value --from alice --label {label} --yes"
     sent = chain.metrics("transactions_total")
     with without_page_cache(pid), ThreadPoolExecutor() as pool:
         command = pool.submit(chain, line)
@@ -89,6 +107,27 @@ def cold_writes(chain: Chain, pid: int, rows: int) -> Figures:
             "time of such a block, ms": 1e3 * seconds / blocks,
             "pieces read for each": (chain.metrics("state_scratch_reads_total")[0] - reads) / rows,
             "KB from the disk for each": (bytes_from_disk(pid) - read_bytes) / rows / 1e3,
+        }
+
+
+def load_with_snapshots(chain: Chain, pid: int, seconds: int) -> Figures:
+    """Cold writes, while each snapshot follows the one before at once."""
+    end = time.monotonic() + seconds
+
+    def take_snapshots() -> list[float]:
+        times = []
+        while time.monotonic() < end:
+            times.append(timed(lambda: chain("snapshot take")))
+        return times
+
+    with ThreadPoolExecutor() as pool:
+        snapshots, rates = pool.submit(take_snapshots), []
+        while time.monotonic() < end:
+            rates.append(cold_writes(chain, pid)["cold writes/s"])
+        return {
+            "with snapshots: cold writes/s": harmonic_mean(rates),
+            "with snapshots: their number": len(snapshots.result()),
+            "with snapshots: the longest, s": max(snapshots.result()),
         }
 
 
@@ -117,8 +156,15 @@ def cold(settings: Settings) -> Result:
             [pid] = chain.pids()
             budget, scratch = chain.metrics("state_budget_bytes", "state_scratch_bytes")
             figures |= {"budget, MB": budget / 1e6, "scratch file, MB": scratch / 1e6}
-            figures |= cold_proofs(chain, pid) | cold_writes(chain, pid, ROWS_PER_SECOND * settings.seconds)
-            figures["a snapshot after that, s"] = timed(lambda: chain("snapshot take"))
+            await_key_order(pid)
+            figures["the disk: pieces/s, one at a time"] = disk_reads_per_second(pid)
+            figures |= cold_proofs(chain, pid) | cold_writes(chain, pid)
+            # One operation is for the row, and one for the list.
+            chain("tx parameter operations_max 2")
+            figures["cold transactions/s"] = cold_writes(chain, pid)["cold writes/s"]
+            chain("tx parameter operations_max 64")
+            figures |= load_with_snapshots(chain, pid, settings.seconds)
+            chain("snapshot take")
             figures["peak memory, MB"] = peak_and_resident_bytes(pid)[0] / 1e6
             await_key_order(pid)
             chain("testnet kill node0")
@@ -137,7 +183,58 @@ def cold(settings: Settings) -> Result:
             figures["join: peak memory, MB"] = peak_and_resident_bytes(chain.pids()[-1])[0] / 1e6
             return figures
 
-    return by_size(settings, measure, [4_000_000, 20_000_000])
+    return replace(by_size(settings, measure, [4_000_000, 20_000_000]), options=f"--seconds {settings.seconds}")
+
+
+def longest_block_ms(chain: Chain, batches: list[list[dict[str, object]]]) -> tuple[float, int]:
+    """Sends these transactions at once. Returns the longest time from one of their blocks to the next, and how many
+    blocks they took."""
+    [pid], folder = chain.pids(), chain.host.folder
+    nonce, signed = chain("query account alice")["nonce"], []
+    for number, batch in enumerate(batches):
+        (folder / "batch.json").write_text(json.dumps(batch))
+        signed.append(chain(f"tx batch batch.json --sign-only --nonce {nonce + number}"))
+    (folder / "all.json").write_text(json.dumps([{"transaction": one["transaction"]} for one in signed]))
+    curl = ["curl", "--fail", "--silent", "--noproxy", "*", "--json", f"@{folder}/all.json"]
+    with without_page_cache(pid):
+        first = int(chain.metrics("height")[0]) + 1
+        output(chain.host, [*curl, f"{chain.url}/v1/transactions"])
+        last = json.loads(chain.get(f"/v1/transactions/{signed[-1]['id']}?wait=30"))
+    assert last["status"] == "committed", f"a transaction has not succeeded: {last}"
+    blocks = (json.loads(chain.get(f"/v1/blocks/{height}")) for height in range(first, last["height"] + 1))
+    times = [block["time"] for block in dropwhile(lambda block: not block["transactions"], blocks)]
+    return max(after - before for before, after in pairwise(times)), len(times)
+
+
+def cold_blocks(settings: Settings) -> Result:
+    """the slowest blocks that cold keys can make on one validator, under protocols 10 and 9"""
+    entries, code = settings.large_state(4_000_000), example("vault")
+
+    def call(reads: int) -> dict[str, object]:
+        first = random.randrange(1 << 31)
+        arguments = {"space": "generated", "from": first, "to": first + reads}
+        return {"kind": "call", "program": "vault", "method": "count", "arguments": arguments}
+
+    def puts(count: int) -> list[dict[str, object]]:
+        return [{"kind": "put", "space": "generated", **new_record()} for _ in range(count)]
+
+    def measure(protocol: int) -> Figures:
+        options = f"--validators 1 --entries {entries} --snapshot-interval {NEVER} --protocol {protocol}"
+        with testnet(settings.program, f"{options} {option(entries)}") as chain:
+            chain.await_snapshot()
+            await_key_order(chain.pids()[0])
+            chain(f"program deploy vault {code}")
+            # It follows the call in a block of its own, whose time shows how long the call took.
+            long, blocks = longest_block_ms(chain, [[call(LONG_READS)], puts(1)])
+            # Fifteen transactions leave a block just enough room for one that reads and writes.
+            full = [[call(SHORT_READS), *puts(63)] if number % 16 == 15 else puts(64) for number in range(81)]
+            return {
+                "longest block of one long call, ms": long,
+                "blocks for that call": blocks - 1,
+                "longest block of writes and a call, ms": longest_block_ms(chain, full)[0],
+            }
+
+    return settings.compare({f"protocol {version}": partial(measure, version) for version in (10, 9)}, runs=3)
 
 
 def budget_join(settings: Settings) -> Result:

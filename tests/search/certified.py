@@ -53,9 +53,11 @@ class Executed:
 
 
 def is_of_a_user(transaction: Transaction) -> bool:
-    """Reports, receipts and approvals of an upgrade use no nonce, and change nothing in the model."""
+    """Reports, receipts, steps and approvals of an upgrade use no nonce, and change nothing in the model."""
     match transaction.operations[0]:
         case ReportWaiting() | Put("", b"receipts" | b"upgrade"):
+            return False
+        case Put("", key) if key.startswith(b"step/"):
             return False
     return True
 

@@ -353,6 +353,9 @@ class Model:
 
     def _run(self, caller: str, name: str, method: str, arguments: Any, effect: Effect) -> int:
         address = program_address(name)
+        if method == "count":
+            keys = (number.to_bytes(4, "big") for number in range(arguments["from"], arguments["to"]))
+            return sum((arguments["space"], key) in self.records for key in keys)
         if method == "add":
             total = self.total(name) + arguments["by"]
             require(-(2**127) <= total < 2**127, PROGRAM_FAILED)

@@ -8,7 +8,7 @@ from nodes import Node, succeed
 from orders import Verdict
 from promises import Promise, expect
 from users import order_for
-from world import EVERYBODY, LAST_VALID, PATIENT_SECONDS, PEOPLE, SOME_NODE, World, step
+from world import EVERYBODY, LAST_VALID, PATIENT_SECONDS, PEOPLE, SOME_NODE, TICKER, World, step
 
 from tintype import (
     CreateSpace,
@@ -28,6 +28,8 @@ SPACES, PROGRAMS = ("notes", "files"), ("vault", "safe")
 KEYS = (b"a", b"b", b"k" * 256, "größe/1 ü".encode(), b"\xff\x00")
 VALUE_BYTES = (0, 1, 20, 1024, 1025, 33_000, 65_536)
 NUMBERS = (1, -1, 2**53 + 1, 2**63, 2**64, -(2**64), 10**30, 2**127 - 1)
+# So many records of this size make a state large, and a call that reads them all takes two blocks.
+SHELF, SHELF_RECORDS, SHELF_VALUE = "shelf", 525, bytes(33_000)
 
 
 def can_send(world: World) -> bool:
@@ -67,9 +69,15 @@ def a_change(world: World) -> Operation:
     return Put(space, key, value, version)
 
 
+def a_long_call(program: str) -> Operation:
+    return call(program, "count", {"space": SHELF, "from": 0, "to": SHELF_RECORDS})
+
+
 def a_call(world: World, sender: str) -> Operation:
     random = world.random
     program = random.choice(sorted(world.chain.state.programs))
+    if SHELF in world.chain.state.spaces and random.random() < 0.4:
+        return a_long_call(program)
     if random.random() < 0.3:
         return call(
             program, "pay", {"amount": random.choice((0, 3, 10**5)), "to": world.address(random.choice(PEOPLE))}
@@ -152,6 +160,18 @@ def deploy_program(world: World) -> None:
 def call_program(world: World) -> None:
     sender = somebody(world)
     world.send(world.user(), sender, [[a_call(world, sender)]])
+
+
+@step(0.3, lambda world: has_programs(world) and world.is_calm() and world.chain.state.protocol >= 10)
+def long_call(world: World) -> None:
+    """Makes the state large. From then on, other steps send long calls, too."""
+    if SHELF not in world.chain.state.spaces:
+        world.send(world.command_line(), "faucet", [[Transfer(world.address(TICKER), 10**8)]])
+        world.tick(CreateSpace(SHELF, ()))
+        for first in range(0, SHELF_RECORDS, 7):
+            world.tick(*(Put(SHELF, (first + more).to_bytes(4, "big"), SHELF_VALUE) for more in range(7)))
+    program = world.random.choice(sorted(world.chain.state.programs))
+    world.send(world.user(), somebody(world), [[a_long_call(program)]])
 
 
 def send_a_burst(world: World, takes_snapshot: bool) -> None:

@@ -66,6 +66,7 @@ pub fn describe(operation: &Operation, names: &Names) -> String {
             format!("report {count} transactions waiting at height {height}")
         }
         Meaning::Receipts(_) => "list the receipts of programs".to_owned(),
+        Meaning::Step { id, .. } => format!("run a step of the long transaction {id}"),
         Meaning::TakeSnapshot => "request a snapshot".to_owned(),
         Meaning::ActAs { account } => format!("act as {}", name(&account)),
         Meaning::ApproveNetwork(change) => format!("approve: {}", network_text(change, names)),

@@ -14,6 +14,7 @@
 //! | `call/NAME/METHOD/AMOUNT` | the arguments | 9 |
 //! | `renounce/NAME` | empty | 9 |
 //! | `receipts` | a page of [`Receipt`]s as JSON | 9 |
+//! | `step/ID` | a part of a [long transaction](crate::state::long) | 10 |
 //! | `network` | a [`NetworkChange`] as JSON | 10 |
 //! | `key/KEY` | empty | 10 |
 //! | `for/ACCOUNT` | empty | 10 |
@@ -36,7 +37,7 @@ mod tests;
 use crate::{
     fees::Fees,
     genesis::Parameters,
-    hash::Address,
+    hash::{Address, TxId},
     keys::PublicKey,
     members::NetworkChange,
     outcome::Code,
@@ -95,6 +96,11 @@ pub enum Meaning<'a> {
     ReportWaiting(&'a WaitingReport),
     /// The JSON of a page of receipts.
     Receipts(&'a [u8]),
+    /// Some of the bytes of the [long transaction](crate::state::long) that a block goes on with.
+    Step {
+        id: TxId,
+        part: &'a [u8],
+    },
     TakeSnapshot,
     ActAs {
         account: Address,
@@ -168,6 +174,13 @@ fn decode_reserved<'a>(key: &'a [u8], value: &'a [u8]) -> Option<Meaning<'a>> {
         None => return decode_approval(key, value),
         Some(("deploy", program)) => (program, Action::Deploy { code: value }),
         Some(("renounce", program)) if value.is_empty() => (program, Action::Renounce),
+        Some(("step", digits)) => {
+            let id = digits
+                .parse()
+                .ok()
+                .filter(|id: &TxId| id.to_string() == digits)?;
+            return Some(Meaning::Step { id, part: value });
+        }
         Some(("call", rest)) => {
             let (rest, digits) = rest.rsplit_once('/')?;
             let (program, method) = rest.split_once('/')?;
@@ -291,6 +304,7 @@ impl Meaning<'_> {
             Self::ApproveProtocol(ref version) => approval("upgrade", version),
             Self::ReportWaiting(report) => Operation::ReportWaiting(report.clone()),
             Self::Receipts(json) => reserved("receipts", json),
+            Self::Step { id, part } => reserved(&format!("step/{id}"), part),
             Self::TakeSnapshot => Operation::TakeSnapshot,
             Self::ActAs { account } => Operation::ActAs { account },
             Self::ApproveNetwork(ref change) => approval("network", change),
@@ -320,6 +334,15 @@ pub enum Role {
     Receipts,
     /// A validator approves an [upgrade](crate::upgrade).
     Upgrade,
+    /// Execution has made this step of a [long transaction](crate::state::long).
+    Step,
+}
+
+impl Role {
+    /// Whether such transactions end a block, and take none of its bytes.
+    pub const fn is_made_by_execution(self) -> bool {
+        matches!(self, Self::Receipts | Self::Step)
+    }
 }
 
 impl Transaction {
@@ -327,6 +350,7 @@ impl Transaction {
         match self.only_meaning() {
             Some(Meaning::ReportWaiting(_)) => Role::Report,
             Some(Meaning::Receipts(_)) => Role::Receipts,
+            Some(Meaning::Step { .. }) => Role::Step,
             Some(Meaning::ApproveProtocol(_)) if self.nonce == Nonce(0) => Role::Upgrade,
             _ => Role::User,
         }
@@ -342,7 +366,7 @@ impl Transaction {
         }
     }
 
-    fn only_meaning(&self) -> Option<Meaning<'_>> {
+    pub(crate) fn only_meaning(&self) -> Option<Meaning<'_>> {
         match self.operations.as_slice() {
             [only] => Some(only.meaning()),
             _ => None,

@@ -64,9 +64,9 @@ impl Transaction {
         self.role() == Role::User
     }
 
-    /// Whether a node has made this, and no client: a page of receipts, or a report for a picture.
+    /// Whether a node has made this, and no client: a page of receipts, a step, or a report for a picture.
     pub fn is_made_by_node(&self) -> bool {
-        matches!(self.role(), Role::Report | Role::Receipts)
+        matches!(self.role(), Role::Report | Role::Receipts | Role::Step)
     }
 
     pub fn is_receipts_page(&self) -> bool {

@@ -17,6 +17,16 @@ fn put(key: &str, value: &[u8]) -> Operation {
 }
 
 #[test]
+fn a_step_has_one_spelling() {
+    let (id, part) = (TxId([0xab; 32]), &b"part"[..]);
+    let step = |digits: &str| put(&format!("step/{digits}"), part);
+    assert_eq!(step(&"ab".repeat(32)).meaning(), Meaning::Step { id, part });
+    for other in ["AB".repeat(32), "ab".repeat(31), String::new()].map(|digits| step(&digits)) {
+        assert_eq!(other.meaning(), Meaning::Unknown(&other));
+    }
+}
+
+#[test]
 fn each_action_has_one_spelling() {
     let call = Action::Call {
         method: "add",

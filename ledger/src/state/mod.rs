@@ -11,6 +11,7 @@ mod execute;
 mod generated;
 pub mod key_order;
 pub mod legacy;
+pub mod long;
 pub mod places;
 mod prefetch;
 mod read;
@@ -24,7 +25,7 @@ pub use crate::outcome::{Code, Outcome};
 #[cfg(feature = "execute")]
 pub use execute::{
     EntryChange, ExecutedBlock, Execution, FailedOperation, Inadmissible, InvalidBlock, Preview,
-    Trial,
+    Progress, Trial,
 };
 pub use read::UnreadableEntry;
 pub use reserved::ValidatorNames;
@@ -51,6 +52,7 @@ use crate::{
     validators::ValidatorSet,
 };
 use entries::{Account, Entry, Record, Space, ValidatorSets};
+use long::LongTransaction;
 use read::read;
 use reserved::ReservedRecord;
 use std::sync::Arc;
@@ -73,6 +75,7 @@ pub struct State {
     snapshot_height: Height,
     /// See [`Self::copied_bytes`].
     copied_bytes: u64,
+    long: Option<LongTransaction>,
 }
 
 /// Why this program cannot use a tree as a state.
@@ -151,6 +154,7 @@ impl State {
             validators,
             snapshot_height: Height::GENESIS,
             copied_bytes: 0,
+            long: None,
         })
     }
 
@@ -177,7 +181,7 @@ impl State {
         let validators = read::<ValidatorSets>(&tree, &())?.ok_or(Missing("validators"))?;
         let pictures = read::<Pictures>(&tree, &())?;
         let fees = read::<Record>(&tree, &Fees::record_name(&()))?;
-        let state = Self {
+        let mut state = Self {
             height,
             rules,
             tree,
@@ -186,7 +190,9 @@ impl State {
             validators: Arc::new(validators),
             snapshot_height: pictures.map(|p| p.newest.height).unwrap_or_default(),
             copied_bytes: 0,
+            long: None,
         };
+        state.long = state.reserved(&())?;
         state.reserved::<reserved::GivenNames>(&())?;
         state.reserved::<Members>(&())?;
         Ok(state)

@@ -6,6 +6,7 @@ use crate::{
     picture::Pictures,
     state::{
         entries::{Entry, Impersonator, ValidatorSets},
+        long::LongTransaction,
         reserved::{GivenNames, ReservedRecord},
         tree::Change,
     },
@@ -16,7 +17,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 impl State {
     /// This state with other validators, for a new network. Everything else stays as it is, except that accounts in `funded` get these
-    /// amounts in addition, that the old network's pictures are removed, and that only `impersonator` may act as other accounts.
+    /// amounts in addition, that the old network's pictures and long transaction are removed, and that only `impersonator` may act as other accounts.
     /// The new genesis names all validators, so the names that were given here are removed.
     ///
     /// # Panics
@@ -42,6 +43,7 @@ impl State {
             entries.push(encoded(&address, &account));
         }
         let mut removed = vec![Pictures::key(&()).place(), GivenNames::key(&()).place()];
+        removed.push(Option::<LongTransaction>::key(&()).place());
         match impersonator {
             Some(address) => entries.push(encoded(&(), &Impersonator(address))),
             None => removed.push(Impersonator::key(&()).place()),
@@ -67,6 +69,7 @@ impl State {
             validators: Arc::new(sets),
             snapshot_height: Height::GENESIS,
             copied_bytes: 0,
+            long: None,
         }
     }
 }

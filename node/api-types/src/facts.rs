@@ -72,7 +72,7 @@ mod schema {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[non_exhaustive]
 pub struct TransactionFacts {
-    /// `user`, a node's `report`, a page of `receipts`, or the approval of an `upgrade`. Missing if
+    /// `user`, a node's `report`, a page of `receipts`, a `step`, or the approval of an `upgrade`. Missing if
     /// the answer lacks the transaction's content.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
@@ -231,6 +231,13 @@ pub enum TypedAction {
     ApproveProtocol { version: u32 },
     /// Lists receipts of its block. Each is also shown with its own transaction.
     Receipts,
+    /// Runs a step of a transaction whose programs read too much for one block. A later block has
+    /// that transaction itself.
+    #[non_exhaustive]
+    Step {
+        #[cfg_attr(feature = "schema", schema(value_type = String))]
+        id: TxId,
+    },
     /// Approves that the chain becomes private, or open.
     #[non_exhaustive]
     ApproveNetwork { private: bool },
@@ -286,6 +293,7 @@ impl TypedAction {
             },
             Meaning::ApproveProtocol(version) => Self::ApproveProtocol { version },
             Meaning::Receipts(_) => Self::Receipts,
+            Meaning::Step { id, .. } => Self::Step { id },
             Meaning::ApproveNetwork(change) => Self::on_network(change)?,
             Meaning::ReplaceKey(public_key) => Self::ReplaceKey { public_key },
             Meaning::SignFor { account } => Self::SignFor { account },

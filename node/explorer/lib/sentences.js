@@ -113,6 +113,7 @@ const OPERATIONS = {
   set_space_owner: ({ space: name, owner }, names) => ['gave', 'give', ' space ', space(name), ' to ', account(owner, names)],
   set_program_owner: ({ program: name, owner }, names) => ['gave', 'give', ' program ', program(name), ' to ', account(owner, names)],
   receipts: () => ['listed', 'list', ' the receipts of this block'],
+  step: ({ id }) => ['ran', 'run', ' a step of the long transaction ', h('a', { href: link('transaction', id), title: id }, short(id))],
   report_waiting: ({ height, transactions }) => [
     'reported',
     'report',
@@ -149,7 +150,7 @@ function wordsFor(operation, names) {
 export function sentence({ sender, operations: all, outcome, status }, names) {
   // The sentence begins with the account that the last operation names.
   const operations = all.length > 1 && signsFor(all) ? all.slice(0, -1) : all;
-  const who = roleOf({ operations }) === 'receipts' ? 'the proposer' : account(sender, names);
+  const who = ['receipts', 'step'].includes(roleOf({ operations })) ? 'the proposer' : account(sender, names);
   const isWaiting = status === 'pending';
   if (outcome && outcome !== 'applied') {
     // The reason matters more than the other operations, which had no effect either.

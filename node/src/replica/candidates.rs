@@ -345,11 +345,11 @@ impl Candidates {
             .take(VALIDATORS_MAX)
             .map(|t| t.encoded_bytes())
             .sum();
-        // So have its receipts.
+        // So have its receipts, or its step.
         let pages = incomplete
             .have
             .values()
-            .filter(|t| t.role() == Role::Receipts);
+            .filter(|t| t.role().is_made_by_execution());
         let of_pages: u64 = pages.map(|t| t.encoded_bytes()).sum();
         if incomplete.have_bytes - free - of_pages.min(PAGES_BYTES_MAX as u64) <= bytes_max {
             return None;

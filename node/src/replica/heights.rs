@@ -54,7 +54,8 @@ impl Replica {
 
     /// Begins a height or feeds a synced block, if there is reason to. Returns whether it did.
     fn advance(&mut self, step: &mut StepContext<'_>) -> Result<bool, ConsensusError> {
-        if self.phase == HeightPhase::Finished {
+        let has_just_finished = self.phase == HeightPhase::Finished;
+        if has_just_finished {
             self.phase = HeightPhase::Pausing;
             self.emit(Effect::SetTimer(
                 Timer::Idle(self.next_height()),
@@ -69,14 +70,24 @@ impl Replica {
             let work = has_transactions && !self.is_before_genesis(step.now)
                 || early.is_some_and(|early| early.has_begun_elsewhere(set))
                 || self.block_sync.has_block(height)
+                || self.state.long_transaction().is_some()
                 || self.hurries_to_snapshot()
                 || self.startup.as_ref().is_some_and(|startup| startup.is_due);
-            if work {
+            if work && has_just_finished && self.is_quorum_alone() {
+                // Otherwise this step would last for the whole backlog, with one time for all blocks.
+                self.emit(Effect::SetTimer(Timer::Idle(height), Duration::ZERO));
+            } else if work {
                 self.begin_height(step)?;
             }
             return Ok(self.phase != HeightPhase::Pausing);
         }
         self.feed_synced(step)
+    }
+
+    fn is_quorum_alone(&self) -> bool {
+        let set = self.state.next_validators();
+        set.get(&self.address)
+            .is_some_and(|own| set.is_quorum(own.power))
     }
 
     /// Whether a block would be empty, because all ready transactions wait for fuel. Such blocks
@@ -305,6 +316,7 @@ impl Replica {
             .committed(self.state.height(), certificate.block);
         self.mempool
             .remove_committed(&block.transactions, &self.state);
+        self.mempool.record_step(&block.transactions, &self.state);
         match block.header.time.0.saturating_sub(step.now.unix.0) > AHEAD_MS_MAX {
             true => self.mempool.forget_fuel(),
             false => self.mempool.record_fuel(&block, &executed.receipts),

@@ -5,7 +5,7 @@ use crate::spreadsheet::iso_time;
 use client::api;
 use ledger::{
     block::CommittedBlock,
-    meaning::{Meaning, Reason, Role},
+    meaning::{Meaning, Reason},
     movement::{BlockMovements, Movement, MovementKind, transfers},
     program::{Action, receipt::BlockReceipts},
     state::legacy::transaction_id,
@@ -55,7 +55,7 @@ impl HistoryRows {
                 }),
             ];
             transactions.push(place.clone().into_iter().chain(fields).collect());
-            if !matches!(role, Role::Report | Role::Receipts) {
+            if !transaction.is_made_by_node() {
                 let all = transaction.operations.iter().map(operation_fields);
                 operations.extend(numbered(&place, all));
             }

@@ -1,7 +1,7 @@
 //! Applies the operations of one transaction on top of the block's changes so far. The changes are kept only if no operation
 //! fails.
 
-use super::{Execution, Overlay, program_use::ProgramRun};
+use super::{Execution, Overlay, pieces_read::Step, program_use::ProgramRun};
 use crate::{
     codec::{self, ShortBytes},
     fees::Fees,
@@ -35,6 +35,8 @@ pub(super) struct Attempt<'e, 'a> {
     pub records_added: Vec<(Place, i64)>,
     pub requests_snapshot: bool,
     pub run: ProgramRun,
+    /// `None` if nothing but fuel limits the reads of programs.
+    pub step: Option<Step>,
     /// What the sender has paid before the first operation.
     pub prepaid: Amount,
     pub movements: Vec<Movement>,
@@ -56,6 +58,8 @@ pub(super) enum Abort {
     /// So has an operation on a program.
     Program(ProgramError),
     Unreadable(UnreadableEntry),
+    /// Its programs have read all that one step allows.
+    StepEnded,
 }
 
 impl<T: Into<Outcome>> From<T> for Abort {
@@ -87,6 +91,7 @@ impl<'e, 'a> Attempt<'e, 'a> {
             records_added: vec![],
             requests_snapshot: false,
             run: ProgramRun::default(),
+            step: None,
             prepaid: Amount(0),
             movements: vec![],
             shortfall: None,
@@ -171,9 +176,10 @@ impl<'e, 'a> Attempt<'e, 'a> {
                 Ok(())
             }
             // The limits have refused these already, like all that the protocol in force lacks.
-            Meaning::ApproveProtocol(_) | Meaning::Receipts(_) | Meaning::Unknown(_) => {
-                Err(Code::SpaceNotFound.into())
-            }
+            Meaning::ApproveProtocol(_)
+            | Meaning::Receipts(_)
+            | Meaning::Step { .. }
+            | Meaning::Unknown(_) => Err(Code::SpaceNotFound.into()),
         }
     }
 

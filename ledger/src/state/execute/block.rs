@@ -1,11 +1,10 @@
 //! Executes a whole block, and compares the result with its header.
 
-use super::{ExecutedBlock, Execution, Inadmissible};
+use super::{ExecutedBlock, Execution, Inadmissible, Progress};
 use crate::{
     block::{Block, Header},
     hash::{StateRoot, TxId, ValidatorSetHash},
-    meaning::Role,
-    state::State,
+    state::{State, long::carried_by_step},
     transaction::VerifiedTransaction,
     units::{Height, TimestampMs},
     upgrade::UpgradeError,
@@ -33,7 +32,7 @@ pub enum InvalidBlock {
     /// Fuel and receipts limit only the transactions that use programs.
     #[error("the block has used up its fuel, room for receipts or reads before transaction {0}")]
     NoFuel(TxId),
-    #[error("the block does not end with the receipts that execution finds")]
+    #[error("the block does not end with the receipts or the step that execution finds")]
     Receipts,
 }
 
@@ -62,7 +61,7 @@ impl<'a> Execution<'a> {
         transactions: &[VerifiedTransaction],
         time: TimestampMs,
     ) -> Result<ExecutedBlock, InvalidBlock> {
-        let (transactions, _) = split_pages(transactions);
+        let (transactions, pages) = split_pages(transactions);
         let approvals = transactions.iter().map_while(|t| t.approved_protocol());
         let (approvals, transactions) = transactions.split_at(approvals.count());
         let mut execution = Self::with_approvals(parent, approvals)?.at(time);
@@ -73,17 +72,24 @@ impl<'a> Execution<'a> {
         }
         execution.changed.reserve(transactions.len());
         for transaction in transactions {
-            let id = transaction.id();
             let lacks_fuel = !execution.has_room_for_programs() && transaction.uses_programs();
             let lacks_pieces = !execution.has_room_for_pieces() && transaction.report().is_none();
-            if lacks_fuel || lacks_pieces {
-                return Err(InvalidBlock::NoFuel(id));
+            if lacks_fuel || lacks_pieces || execution.take(transaction)? != Progress::Applied {
+                return Err(InvalidBlock::NoFuel(transaction.id()));
             }
-            execution
-                .apply(transaction)
-                .map_err(|why| InvalidBlock::Transaction { id, why })?;
+        }
+        if let Some(long) = carried_by_step(pages)
+            && (execution.has_sent_transactions || execution.take(&long)? != Progress::Stepped)
+        {
+            return Err(InvalidBlock::Receipts);
         }
         Ok(execution.finish())
+    }
+
+    fn take(&mut self, transaction: &VerifiedTransaction) -> Result<Progress, InvalidBlock> {
+        let id = transaction.id();
+        self.offer(transaction)
+            .map_err(|why| InvalidBlock::Transaction { id, why })
     }
 }
 
@@ -99,9 +105,12 @@ impl ExecutedBlock {
     }
 }
 
-/// The transactions that are executed, and the pages of receipts after them.
+/// The transactions that are executed, and the receipts or the step after them.
 fn split_pages(all: &[VerifiedTransaction]) -> (&[VerifiedTransaction], &[VerifiedTransaction]) {
-    let pages = all.iter().rev().take_while(|t| t.role() == Role::Receipts);
+    let pages = all
+        .iter()
+        .rev()
+        .take_while(|t| t.role().is_made_by_execution());
     all.split_at(all.len() - pages.count())
 }
 

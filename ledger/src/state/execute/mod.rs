@@ -18,24 +18,26 @@ mod block;
 mod failed_operation;
 mod fees;
 mod overlay;
+mod pictures;
 mod pieces_read;
 mod preview;
 mod program;
 mod program_use;
+mod steps;
 mod trial;
 mod validator_change;
 
 pub use block::InvalidBlock;
 pub use failed_operation::FailedOperation;
 pub use preview::{EntryChange, Preview};
+pub use steps::Progress;
 pub use trial::Trial;
 
 use super::{
-    State,
-    access::AccountKey,
-    apply, check_limits,
+    State, apply, check_limits,
     entries::{Account, Entry, Key, LocatedKey, ValidatorSets},
-    read::{UnreadableEntry, assert_readable, decoded},
+    long::LongTransaction,
+    read::{UnreadableEntry, decoded},
     tree::{Change, Place},
 };
 use crate::{
@@ -47,25 +49,19 @@ use crate::{
     meaning::Reason,
     movement::{BlockMovements, Movement, Shortfall},
     outcome::Outcome,
-    picture::{Pictures, ReportBudget, ReportError, WaitingReport},
+    picture::ReportError,
     program::receipt::{ProgramError, Receipt},
     protocol::Rules,
     transaction::{TransactionError, VerifiedTransaction},
     units::{Amount, Height, Nonce, TimestampMs},
     upgrade::UpgradeError,
-    validators::ValidatorSet,
 };
 use attempt::{Abort, ApprovedChange, Attempt};
 use fees::Prepayment;
 use overlay::Overlay;
-use pieces_read::PiecesRead;
+use pieces_read::{PiecesRead, Step};
 use program_use::{BlockPrograms, ProgramRun};
 use std::{cell::Cell, collections::BTreeMap, sync::Arc};
-
-/// Snapshots that users may request from one regular snapshot to the next. So nobody can keep all nodes busy with snapshots.
-const REQUESTED_PER_INTERVAL_MAX: u64 = 10;
-/// The longest that a request waits, in blocks, however rare regular snapshots are.
-const REQUEST_DELAY_MAX: u64 = 100;
 
 /// Why a transaction may not be in the next block.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -106,6 +102,10 @@ pub struct Execution<'a> {
     /// The places of the last two accounts. A transfer needs them seven times.
     recent_places: Cell<[Option<(Address, Place)>; 2]>,
     pieces_read: PiecesRead,
+    /// The transaction that is under way, and the parts of this block's step of it.
+    long: Option<LongTransaction>,
+    step: Vec<VerifiedTransaction>,
+    has_sent_transactions: bool,
     /// In the parent's state.
     may_have_replaced_keys: bool,
     replaces_keys: Cell<bool>,
@@ -138,7 +138,7 @@ pub struct ExecutedBlock {
     pub failed_operations: Vec<(usize, FailedOperation)>,
     /// One for each transaction that uses programs, in order.
     pub receipts: Vec<Receipt>,
-    /// The block must end with these pages of its receipts. `outcomes` includes them.
+    /// The block must end with these pages of its receipts, or parts of its step. `outcomes` includes them.
     pub pages: Vec<VerifiedTransaction>,
     pub movements: BlockMovements,
 }
@@ -172,6 +172,9 @@ impl<'a> Execution<'a> {
             changed: Overlay::default(),
             recent_places: Cell::default(),
             pieces_read: PiecesRead::of(parent.tree().totals()),
+            long: parent.long,
+            step: Vec::new(),
+            has_sent_transactions: false,
             may_have_replaced_keys: parent.may_have_replaced_keys(),
             replaces_keys: Cell::new(false),
             records_added: BTreeMap::new(),
@@ -227,11 +230,22 @@ impl<'a> Execution<'a> {
     }
 
     /// Applies one transaction. If it is inadmissible, nothing changes. The caller checks that the
-    /// block has room for it.
+    /// block has room for it. Its programs may read all that their fuel buys, so a block for
+    /// consensus uses [`Self::offer`].
     pub fn apply(&mut self, transaction: &VerifiedTransaction) -> Result<Outcome, Inadmissible> {
+        let applied = self.apply_within(transaction, None)?;
+        Ok(applied.unwrap_or_else(|_| unreachable!("there was no step to end")))
+    }
+
+    /// Returns the step if it ends before the transaction does. Then nothing changes.
+    fn apply_within(
+        &mut self,
+        transaction: &VerifiedTransaction,
+        step: Option<Step>,
+    ) -> Result<Result<Outcome, Step>, Inadmissible> {
         check_limits(transaction, self.rules, self.parent.parameters())?;
         if let Some(report) = transaction.report() {
-            return self.apply_report(transaction, report);
+            return self.apply_report(transaction, report).map(Ok);
         }
         let sender = transaction.sender();
         let mut account: Account = self
@@ -243,7 +257,11 @@ impl<'a> Execution<'a> {
         let paid = Prepayment::of(self.parent, transaction, &self.sets.current);
         account.balance = paid.taken_from(account.balance)?;
         self.read_ahead(transaction);
-        let mut done = self.attempt(transaction, &account, paid)?;
+        let mut done = match self.attempt(transaction, &account, paid, step)? {
+            Ok(done) => done,
+            Err(ended) => return Ok(Err(ended)),
+        };
+        self.has_sent_transactions = true;
         let (fuel, outcome) = (done.run.usage.fuel, done.outcome);
         let fee = self.settle_fee(sender, paid, fuel);
         let index = u32::try_from(self.outcomes.len()).unwrap_or(u32::MAX);
@@ -263,7 +281,7 @@ impl<'a> Execution<'a> {
         self.movements
             .record(at, outcome.code, movements, done.shortfall);
         self.record(transaction, outcome);
-        Ok(outcome)
+        Ok(Ok(outcome))
     }
 
     /// Applies all operations or none. The sender's account becomes `account` first, in any case.
@@ -272,15 +290,19 @@ impl<'a> Execution<'a> {
         transaction: &VerifiedTransaction,
         account: &Account,
         paid: Prepayment,
-    ) -> Result<Attempted, UnreadableEntry> {
+        step: Option<Step>,
+    ) -> Result<Result<Attempted, Step>, UnreadableEntry> {
         let sender = transaction.sender();
         let mut attempt = Attempt::new(self, sender);
-        attempt.prepaid = paid.total();
+        (attempt.prepaid, attempt.step) = (paid.total(), step);
         attempt.write(&sender, account);
         let mut operations = transaction.operations.iter().enumerate();
         let result = operations.try_for_each(|(position, operation)| {
             attempt.operation(operation).map_err(|why| (position, why))
         });
+        if let (Err((_, Abort::StepEnded)), Some(step)) = (&result, attempt.step) {
+            return Ok(Err(step));
+        }
         let mut done = Attempted {
             outcome: Outcome::APPLIED,
             run: attempt.run,
@@ -299,12 +321,13 @@ impl<'a> Execution<'a> {
             for proposal in proposals {
                 self.apply_approved(proposal);
             }
-            return Ok(done);
+            return Ok(Ok(done));
         };
         (done.outcome, done.error) = match why {
             Abort::Failed(outcome) => (outcome, None),
             Abort::Program(error) => (Reason::Program.code().into(), Some(error)),
             Abort::Unreadable(entry) => return Err(entry),
+            Abort::StepEnded => unreachable!("there was no step to end"),
         };
         let of = transaction.own_operations().len();
         self.failed_operations
@@ -312,24 +335,7 @@ impl<'a> Execution<'a> {
         self.write(&sender, account);
         done.run.calls.clear();
         done.movements.clear();
-        Ok(done)
-    }
-
-    /// Adds a page of a node's report to the newest picture.
-    fn apply_report(
-        &mut self,
-        transaction: &VerifiedTransaction,
-        report: &WaitingReport,
-    ) -> Result<Outcome, Inadmissible> {
-        let mut pictures: Pictures = self.read(&())?.ok_or(ReportError::NoPicture)?;
-        let (sender, id) = (transaction.sender(), transaction.id());
-        if !pictures.newest.has_validator(&sender) && !self.has_account(&sender) {
-            return Err(ReportError::NoAccount(sender).into());
-        }
-        pictures.newest.add(sender, report, id, self.height)?;
-        self.write(&(), &pictures);
-        self.record(transaction, Outcome::APPLIED);
-        Ok(Outcome::APPLIED)
+        Ok(Ok(done))
     }
 
     fn record(&mut self, transaction: &VerifiedTransaction, outcome: Outcome) {
@@ -348,6 +354,9 @@ impl<'a> Execution<'a> {
     /// Ends the block and computes the new state.
     pub fn finish(mut self) -> ExecutedBlock {
         self.write_settings();
+        if (self.long).is_some_and(|long| long.last_height() <= self.height) {
+            self.end_long_transaction();
+        }
         let sets = std::mem::replace(&mut self.sets, self.parent.validators().clone());
         let snapshot_height = self.open_picture(&sets.next);
         let changes: Vec<Change<'_>> = self.changed.changes().map(|(_, change)| change).collect();
@@ -360,8 +369,10 @@ impl<'a> Execution<'a> {
             fees: self.fees,
             validators: Arc::new(sets),
             snapshot_height,
+            long: self.long,
         };
-        let pages = self.programs.pages.sign(self.programs.chain, self.height);
+        let mut pages = self.programs.pages.sign(self.programs.chain, self.height);
+        pages.extend(self.step);
         let of_pages = pages.iter().map(|page| (page.id(), Outcome::APPLIED));
         self.outcomes.extend(of_pages);
         ExecutedBlock {
@@ -384,63 +395,6 @@ impl<'a> Execution<'a> {
             let parameters = self.parameters;
             self.write(&(), &parameters);
         }
-    }
-
-    /// Opens a picture if this is a snapshot height. Returns the last snapshot height.
-    fn open_picture(&mut self, next_validators: &ValidatorSet) -> Height {
-        let interval = self.parameters.snapshot_interval.max(1);
-        let mut pictures: Option<Pictures> = assert_readable(self.read(&()));
-        let last = self.parent.last_snapshot_height();
-        let is_requested = pictures.as_ref().is_some_and(|p| p.is_requested);
-        let distance = (interval / REQUESTED_PER_INTERVAL_MAX).clamp(1, REQUEST_DELAY_MAX);
-        let is_late_enough = pictures.is_none() || self.height >= last.after(distance);
-        // Shortly before a regular snapshot, the request waits for that one.
-        let until_regular = interval - self.height.0 % interval;
-        let is_taken = (self.requests_snapshot || is_requested)
-            && is_late_enough
-            && until_regular >= distance
-            && self.has_room_for_reports(pictures.as_ref(), next_validators, until_regular);
-        if is_taken || self.height.0.is_multiple_of(interval) {
-            let closed = pictures.as_ref().map(|before| before.newest.clone());
-            let closed = closed.filter(|_| self.rules.pictures_forget_removed);
-            let is_expected = |node: &Address| {
-                self.has_account(node) && !closed.as_ref().is_some_and(|p| p.has_validator(node))
-            };
-            let pictures = match pictures {
-                Some(before) => before.open_next(self.height, next_validators, is_expected),
-                None => Pictures::first(self.height, next_validators),
-            };
-            self.write(&(), &pictures);
-            return self.height;
-        }
-        if let Some(pictures) = &mut pictures
-            && self.requests_snapshot
-            && !is_requested
-        {
-            pictures.is_requested = true;
-            self.write(&(), pictures);
-        }
-        last
-    }
-
-    /// Whether a picture that opens now, and the one that it closes, can have the longest reports.
-    fn has_room_for_reports(
-        &self,
-        pictures: Option<&Pictures>,
-        validators: &ValidatorSet,
-        until_regular: u64,
-    ) -> bool {
-        let blocks = |validators| ReportBudget::new(&self.parameters, validators).blocks();
-        let may_close = pictures.map(|p| &p.newest).is_none_or(|open| {
-            open.has_all_reports() || self.height >= open.height.after(blocks(open.validators()))
-        });
-        !self.rules.requests_leave_room || may_close && until_regular >= blocks(validators.len())
-    }
-
-    /// Whether a node with the key of this address can report without being a validator.
-    fn has_account(&self, address: &Address) -> bool {
-        !matches!(self.read::<Account>(address), Ok(None))
-            && !matches!(self.account_key(address), Ok(AccountKey(Some(_))))
     }
 
     fn read<E: Entry>(&self, name: &E::Name) -> Result<Option<E>, UnreadableEntry> {

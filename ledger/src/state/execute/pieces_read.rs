@@ -9,6 +9,7 @@ use crate::{
     hash::Hash,
     protocol::{BLOCK_PIECES_MAX, LARGE_STATE_BYTES, LARGE_STATE_ENTRIES},
     state::{
+        long::LongTransaction,
         prefetch::PREFETCHED_OPERATIONS_MAX,
         tree::{EntryRef, Place, Totals},
     },
@@ -24,6 +25,15 @@ pub(super) struct PiecesRead {
     hashes: RefCell<BTreeSet<Hash>>,
     counts: Cell<bool>,
     operations_read_ahead: usize,
+}
+
+/// The reads of one run of a transaction's programs.
+pub(super) struct Step {
+    /// As the steps before this one have left it.
+    pub before: LongTransaction,
+    pub reads: u32,
+    /// Those of the reads that go beyond the earlier steps.
+    pub pieces: BTreeSet<Hash>,
 }
 
 impl PiecesRead {
@@ -51,6 +61,11 @@ impl Execution<'_> {
     /// Whether the pieces that the block has read allow it another transaction of a user.
     pub fn has_room_for_pieces(&self) -> bool {
         !self.rules.limits_pieces || !self.has_read_many_pieces()
+    }
+
+    /// Whether the protocol limits the pieces of this block.
+    pub(super) fn limits_pieces(&self) -> bool {
+        self.rules.limits_pieces && self.pieces_read.counts.get()
     }
 
     /// The system may have dropped what was prefetched, and a disk is faster with many reads at once.

@@ -47,6 +47,7 @@ impl State {
             Err(Abort::Program(error)) => Some(error),
             Err(Abort::Failed(outcome)) => Some(Kind::Trap.because(outcome.message())),
             Err(Abort::Unreadable(entry)) => return Err(entry),
+            Err(Abort::StepEnded) => unreachable!("a query has no steps"),
         };
         Ok(Receipt {
             fuel: attempt.run.usage.fuel,
@@ -77,6 +78,7 @@ impl Attempt<'_, '_> {
                 },
                 Some(program),
             ) => {
+                let first_step = self.step.as_ref().map(|step| &step.before);
                 let call = Call {
                     program: name,
                     method,
@@ -84,8 +86,8 @@ impl Attempt<'_, '_> {
                     caller: self.account,
                     owner: program.owner,
                     amount,
-                    height: self.execution.height,
-                    time: self.execution.time,
+                    height: first_step.map_or(self.execution.height, |first| first.height),
+                    time: first_step.map_or(self.execution.time, |first| first.time),
                 };
                 self.call(call, &program)
             }
@@ -253,7 +255,7 @@ impl Ledger for ProgramView<'_, '_, '_> {
     fn get(&mut self, space: &str, key: &[u8]) -> Result<Option<Vec<u8>>, Stop> {
         let record = self
             .attempt
-            .read::<Record>(&(space.to_owned(), key.to_vec()));
+            .read_for_program::<Record>(&(space.to_owned(), key.to_vec()));
         Ok(self.or_stop(record)?.map(|record| record.value))
     }
 
@@ -277,7 +279,7 @@ impl Ledger for ProgramView<'_, '_, '_> {
     }
 
     fn balance(&mut self, account: &Address) -> Result<Amount, Stop> {
-        let account = self.attempt.read::<Account>(account);
+        let account = self.attempt.read_for_program::<Account>(account);
         Ok(self.or_stop(account)?.unwrap_or_default().balance)
     }
 

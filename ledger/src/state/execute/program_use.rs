@@ -93,21 +93,26 @@ impl Pages {
         }
     }
 
-    /// The height makes the ids of equal pages in different blocks differ.
     pub(super) fn sign(self, chain: ChainId, height: Height) -> Vec<VerifiedTransaction> {
         let sign = |mut value: Vec<u8>| {
             value.push(b']');
-            let page = Transaction {
-                chain,
-                sender: SIGNER.public_key(),
-                nonce: Nonce(0),
-                last_valid: height,
-                operations: vec![Meaning::Receipts(&value).operation()],
-            };
-            VerifiedTransaction::signed_here(page, &SIGNER)
+            page(chain, height, &Meaning::Receipts(&value))
         };
         self.open.into_iter().map(sign).collect()
     }
+}
+
+/// A transaction that execution adds to a block. The height makes the ids of equal pages in
+/// different blocks differ.
+pub(super) fn page(chain: ChainId, height: Height, content: &Meaning<'_>) -> VerifiedTransaction {
+    let page = Transaction {
+        chain,
+        sender: SIGNER.public_key(),
+        nonce: Nonce(0),
+        last_valid: height,
+        operations: vec![content.operation()],
+    };
+    VerifiedTransaction::signed_here(page, &SIGNER)
 }
 
 impl Execution<'_> {

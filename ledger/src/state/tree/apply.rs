@@ -300,6 +300,14 @@ fn prefetch_paths(subtree: &Subtree, edits: &[Edit<'_>]) {
             further = true;
         }
     }
+    // A disk, too, is faster with many reads at once.
+    for (node, _) in &paths[..edits.len()] {
+        if let Node::Inner(shared) = node
+            && let InnerNode::Piece(piece) = &**shared
+        {
+            piece.memory.0.read_ahead(piece.id);
+        }
+    }
 }
 
 /// Updates a page: in place if every change keeps its layout, otherwise by packing it again.

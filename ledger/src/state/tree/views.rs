@@ -1,6 +1,6 @@
 //! Reads trees of any size within their [budget](super::memory).
 
-use super::node::{InnerNode, PartSource, Storage, Subtree};
+use super::node::{InnerNode, PartSource, Piece, Storage, Subtree};
 use super::place::{Place, bit, first_difference};
 use super::summary::PIECE_BYTES_MAX;
 use super::{EntryRef, Part, Tree};
@@ -39,13 +39,31 @@ impl Tree {
 
     /// Begins to fetch the piece of a place from disk, if it is there.
     pub fn read_ahead(&self, place: &Place) {
-        let mut next = self.top.as_ref();
-        while let Some(node) = next.take().and_then(Subtree::inner_node) {
-            match node {
-                InnerNode::Loaded(inner) => next = Some(inner.child(bit(&place.0, inner.bit))),
-                InnerNode::Deferred(deferred) => next = Some(deferred.subtree()),
-                InnerNode::Piece(piece) => piece.memory.0.read_ahead(piece.id),
-            }
+        if let Some(piece) = self.stored_piece(place) {
+            piece.memory.0.read_ahead(piece.id);
+        }
+    }
+
+    /// Like [`Self::read`], but the entry stays in memory when its piece leaves.
+    pub(crate) fn read_and_keep<T>(
+        &self,
+        place: &Place,
+        f: impl FnOnce(Option<EntryRef<'_>>) -> T,
+    ) -> T {
+        match self.stored_piece(place) {
+            Some(piece) => f(piece.memory.0.kept(piece.id, place).entry(*place)),
+            None => self.read(place, f),
+        }
+    }
+
+    fn stored_piece(&self, place: &Place) -> Option<&Piece> {
+        let mut subtree = self.top.as_ref()?;
+        loop {
+            subtree = match subtree.inner_node()? {
+                InnerNode::Loaded(inner) => inner.child(bit(&place.0, inner.bit)),
+                InnerNode::Deferred(deferred) => deferred.subtree(),
+                InnerNode::Piece(piece) => return Some(piece),
+            };
         }
     }
 

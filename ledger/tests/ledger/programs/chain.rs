@@ -1,6 +1,7 @@
 //! A chain with four validators and two accounts. `benches/programs.rs` uses it, too.
 
 use ledger::{
+    genesis::Genesis,
     hash::ChainId,
     keys::SecretKey,
     program::{Action, receipt::Receipt},
@@ -72,6 +73,13 @@ pub fn bob() -> SecretKey {
 
 impl Chain {
     pub fn new(protocol: u32, entry_deposit: u64) -> Self {
+        Self::with_genesis(|genesis| {
+            genesis.protocol_version = protocol;
+            genesis.parameters.entry_deposit = Amount(entry_deposit);
+        })
+    }
+
+    pub fn with_genesis(change: impl FnOnce(&mut Genesis)) -> Self {
         let validators = test_chain::keys(100, 4);
         let mut accounts = vec![
             test_chain::alice(&alice(), BALANCE),
@@ -79,8 +87,7 @@ impl Chain {
         ];
         accounts[1].name = "bob".into();
         let mut genesis = test_chain::genesis("programs", &validators, accounts);
-        genesis.protocol_version = protocol;
-        genesis.parameters.entry_deposit = Amount(entry_deposit);
+        change(&mut genesis);
         Self {
             id: genesis.chain_id(),
             state: State::genesis(&genesis).unwrap(),

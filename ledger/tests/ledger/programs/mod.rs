@@ -5,5 +5,6 @@ mod calls;
 mod chain;
 mod fees;
 mod limits;
+mod long;
 mod movements;
 mod vectors;

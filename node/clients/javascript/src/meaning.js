@@ -22,9 +22,10 @@ import { parseExactly } from './http.js';
  *   | { kind: 'sign_for', account: string }
  *   | { kind: 'set_space_owner', space: string, owner: string }
  *   | { kind: 'set_program_owner', program: string, owner: string }
+ *   | { kind: 'step', id: string }
  *   | { kind: 'receipts' }} Action
  */
-/** @typedef {'user' | 'report' | 'receipts' | 'upgrade'} Role */
+/** @typedef {'user' | 'report' | 'receipts' | 'step' | 'upgrade'} Role */
 /**
  * `operation` is the position of an action among the operations. Only a transaction that has failed
  * has `failure`, its error code.
@@ -56,6 +57,7 @@ export function actionOf(operation) {
   if (kind === 'approve_validator') return { kind, public_key: operation.public_key, power: operation.power, name: null, replaces: null };
   if (kind !== 'put' || space !== '') return null;
   if (key === 'receipts') return { kind: 'receipts' };
+  if (/^step\/[0-9a-f]{64}$/.test(key)) return { kind: 'step', id: key.slice('step/'.length) };
   if (key === 'upgrade') return /^\d{1,10}$/.test(value) ? { kind: 'approve_protocol', version: Number(value) } : null;
   if (key === 'validator') {
     const { public_key, power, name, replaces = null } = jsonOr(value) ?? {};
@@ -137,11 +139,12 @@ export const usesPrograms = (operations) => programActions(operations).length > 
 /** @type {(transaction: { operations: any[] }) => Role} */
 export function roleOf({ operations }) {
   const kind = operations.length === 1 && (actionOf(operations[0]) ?? operations[0]).kind;
-  return kind === 'report_waiting' ? 'report' : kind === 'receipts' ? kind : kind === 'approve_protocol' ? 'upgrade' : 'user';
+  if (kind === 'receipts' || kind === 'step') return kind;
+  return kind === 'report_waiting' ? 'report' : kind === 'approve_protocol' ? 'upgrade' : 'user';
 }
 
 /** Whether somebody has sent a transaction, and no node has made it. @type {(transaction: { operations: any[] }) => boolean} */
-export const isSent = (transaction) => !['report', 'receipts'].includes(roleOf(transaction));
+export const isSent = (transaction) => !['report', 'receipts', 'step'].includes(roleOf(transaction));
 
 /** The receipts that a transaction lists, as its block has them. @type {(page: { operations: any[] }) => any[]} */
 export const receiptsOf = (page) => (roleOf(page) === 'receipts' ? parseExactly(page.operations[0].value) : []);

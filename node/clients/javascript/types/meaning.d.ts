@@ -48,9 +48,12 @@ export type Action = {
     program: string;
     owner: string;
 } | {
+    kind: 'step';
+    id: string;
+} | {
     kind: 'receipts';
 };
-export type Role = 'user' | 'report' | 'receipts' | 'upgrade';
+export type Role = 'user' | 'report' | 'receipts' | 'step' | 'upgrade';
 export type Facts = {
     role: Role;
     actions: (Action & {
@@ -73,9 +76,10 @@ export type Facts = {
  *   | { kind: 'sign_for', account: string }
  *   | { kind: 'set_space_owner', space: string, owner: string }
  *   | { kind: 'set_program_owner', program: string, owner: string }
+ *   | { kind: 'step', id: string }
  *   | { kind: 'receipts' }} Action
  */
-/** @typedef {'user' | 'report' | 'receipts' | 'upgrade'} Role */
+/** @typedef {'user' | 'report' | 'receipts' | 'step' | 'upgrade'} Role */
 /**
  * `operation` is the position of an action among the operations. Only a transaction that has failed
  * has `failure`, its error code.

@@ -129,7 +129,7 @@ class TransactionDetail:
 
     @property
     def role(self) -> str:
-        """`user`, `report` of a node, page of `receipts`, or approval of an `upgrade`."""
+        """`user`, `report` of a node, page of `receipts`, `step` of a long transaction, or approval of an `upgrade`."""
         return role_of(self.transaction)
 
     @property
@@ -185,7 +185,7 @@ class BlockEvent:
     transactions: U64
     """The number of transactions in the block."""
     reports: U64
-    """How many of these are reports of nodes, or pages of receipts. No client has sent them."""
+    """How many of these are reports of nodes, pages of receipts or steps. No client has sent them."""
     transaction_ids: tuple[Hash, ...]
     """The ids of the transactions. With a filter, only of those that match it."""
     details: tuple[TransactionDetail, ...]
@@ -227,7 +227,7 @@ class Block:
     def sent_transactions(self) -> int | None:
         """The number of transactions that somebody has sent. Only the details prove it."""
         details = self.transactions_detail
-        return None if details is None else sum(one.role not in ("report", "receipts") for one in details)
+        return None if details is None else sum(one.role not in ("report", "receipts", "step") for one in details)
 
 
 @dataclass(frozen=True)

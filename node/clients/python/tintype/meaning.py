@@ -86,6 +86,14 @@ class ReceiptsPage:
 
 
 @dataclass(frozen=True)
+class Step:
+    """A block goes on with a transaction whose programs read too much for one. A later block has it."""
+
+    kind: ClassVar[str] = "step"
+    id: str
+
+
+@dataclass(frozen=True)
 class ApproveNetwork:
     kind: ClassVar[str] = "approve_network"
     private: bool
@@ -129,7 +137,7 @@ class SetProgramOwner:
 
 ProgramAction = Deploy | Call | Renounce
 AccessAction = ApproveNetwork | ApproveMember | ReplaceKey | SignFor | SetSpaceOwner | SetProgramOwner
-Action = ProgramAction | AccessAction | ApproveValidator | ApproveFees | ApproveProtocol | ReceiptsPage
+Action = ProgramAction | AccessAction | ApproveValidator | ApproveFees | ApproveProtocol | ReceiptsPage | Step
 
 
 def action_of(operation: Operation) -> Action | None:
@@ -155,6 +163,8 @@ def _decode(key: str, value: bytes) -> Action | None:
             return ApproveValidator(**json.loads(value))
         case "fees":
             return ApproveFees(**json.loads(value))
+    if re.fullmatch("step/[0-9a-f]{64}", key):
+        return Step(key.removeprefix("step/"))
     found = _PROGRAM_KEY.fullmatch(key)
     if not found:
         return None
@@ -218,6 +228,8 @@ def role_of(transaction: Transaction) -> str:
             return "report"
         case [ReceiptsPage()]:
             return "receipts"
+        case [Step()]:
+            return "step"
         case [ApproveProtocol()]:
             return "upgrade"
     return "user"

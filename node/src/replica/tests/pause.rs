@@ -1,6 +1,7 @@
 //! What ends the pause of an idle chain.
 
 use super::*;
+use ledger::{transaction::Operation, units::Amount, untrusted::Untrusted};
 
 /// A nil prevote at the second height.
 fn vote(key: &SecretKey, round: u32) -> Message {
@@ -30,4 +31,39 @@ fn one_validators_votes_cannot_end_the_pause_of_an_idle_chain() {
     assert!(node.is_pausing(), "votes of one in four");
     node.receive(&vote(&second, 0), NOW);
     assert!(!node.is_pausing(), "votes of two in four");
+}
+
+#[test]
+fn a_sole_validator_announces_each_block_of_a_backlog_and_reads_its_clock_again() {
+    let key = test_chain::key(1);
+    let accounts = vec![test_chain::alice(&alice(), 100)];
+    let mut genesis = test_chain::genesis("alone", std::slice::from_ref(&key), accounts);
+    genesis.parameters.transaction_bytes_max = 1024;
+    genesis.parameters.block_bytes_max = 1024;
+    let (chain, state) = (genesis.chain_id(), State::genesis(&genesis).unwrap());
+    let config = Config {
+        chain,
+        signatures: signature_cache::SignatureCache::new(chain),
+        ..config(&key)
+    };
+    let mut node = Node::start_by(config, state, vec![], VotingStart::Always);
+    let payment = |nonce| {
+        let (to, amount) = (key.address(), Amount(1));
+        let operations = vec![Operation::Transfer { to, amount }];
+        let signed = test_chain::signed(chain, &alice(), nonce, 100, operations);
+        Untrusted::new(signed).verify(&chain).unwrap()
+    };
+    let backlog = (0..20).map(payment).collect();
+    let (_, effects) = node
+        .replica
+        .submit(backlog, NOW, &mut node.journal)
+        .unwrap();
+    let next = Timer::Idle(Height(3));
+    let is_at_once = |effect: &Effect| matches!(effect, Effect::SetTimer(timer, Duration::ZERO) if *timer == next);
+    assert!(effects.iter().any(is_at_once));
+    assert_eq!(node.journal.blocks.len(), 2);
+    let unix = TimestampMs(NOW.unix.0 + 500);
+    node.step(Input::Timer(next), Now { unix });
+    assert_eq!(node.journal.blocks.len(), 3);
+    assert_eq!(node.replica.head().unwrap().header.time, unix);
 }

@@ -71,7 +71,9 @@ impl ReplicaThread {
     pub fn run(mut self, first: Vec<Effect>) -> Result<(), ConsensusError> {
         self.apply(first)?;
         while !self.stop.load(Ordering::Acquire) {
-            while let Some(timer) = self.effects.timers.next_due(Instant::now()) {
+            // A timer that these steps set waits for the next turn, so that requests get theirs.
+            let turn = Instant::now();
+            while let Some(timer) = self.effects.timers.next_due(turn) {
                 self.step(Input::Timer(timer))?;
             }
             let now = Instant::now();

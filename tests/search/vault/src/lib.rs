@@ -1,10 +1,11 @@
-//! The program of the search: it keeps a sum of 128 bits, takes money, and pays whoever asks.
+//! The program of the search: it keeps a sum of 128 bits, takes money, pays whoever asks, and
+//! counts records.
 //! `../model.py` has the same rules.
 
 use serde::Deserialize;
-use tintype_sdk::{Address, Result, balance, emit, ensure, get, methods, put};
+use tintype_sdk::{Address, Result, balance, emit, ensure, get, methods, put, read};
 
-methods!(add, total, pay);
+methods!(add, total, pay, count);
 
 #[derive(Deserialize)]
 struct Add {
@@ -17,6 +18,13 @@ struct Pay {
     to: Address,
 }
 
+#[derive(Deserialize)]
+struct Count {
+    space: String,
+    from: u32,
+    to: u32,
+}
+
 fn add(Add { by }: Add) -> Result<i128> {
     let total = total()?.checked_add(by).ok_or("the sum would overflow")?;
     put("total", &total)?;
@@ -26,6 +34,12 @@ fn add(Add { by }: Add) -> Result<i128> {
 
 fn total() -> Result<i128> {
     Ok(get("total")?.unwrap_or(0))
+}
+
+/// The records whose keys are these numbers.
+fn count(Count { space, from, to }: Count) -> Result<usize> {
+    let exists = |number: &u32| read(&space, number.to_be_bytes()).is_some();
+    Ok((from..to).filter(exists).count())
 }
 
 fn pay(Pay { amount, to }: Pay) -> Result<u64> {

@@ -3,10 +3,13 @@
 //! A piece is written at most once, when it first leaves the cache. One that a later block replaces
 //! before that is never written.
 
-use super::encoding::{decode, encode};
+use super::{
+    encoding::{decode, encode},
+    kept::{KeptEntries, KeptEntry},
+};
 use crate::{
     scratch::{Extent, Scratch},
-    state::tree::node::Subtree,
+    state::tree::{Place, node::Subtree},
 };
 use hashlink::LruCache;
 use std::{
@@ -43,6 +46,7 @@ pub(in crate::state::tree) struct Cache {
     pub budget: u64,
     scratch: Box<dyn Scratch>,
     shards: [Mutex<Shard>; SHARDS],
+    kept: Mutex<KeptEntries>,
     last_id: AtomicU64,
     pieces: AtomicU64,
     scratch_bytes: AtomicU64,
@@ -78,6 +82,7 @@ impl Cache {
             budget,
             scratch,
             shards: std::array::from_fn(shard).map(Mutex::new),
+            kept: Mutex::new(KeptEntries::new(budget / 8)),
             last_id: AtomicU64::new(0),
             pieces: AtomicU64::new(0),
             scratch_bytes: AtomicU64::new(0),
@@ -125,6 +130,15 @@ impl Cache {
         self.reads.fetch_add(1, Relaxed);
         let subtree = extent.and_then(|extent| decode(&self.scratch.read(extent)));
         subtree.unwrap_or_else(|| unreachable!("a piece is in the cache, or was written"))
+    }
+
+    /// Returns an entry of a piece, and keeps it apart from the piece.
+    pub fn kept(&self, id: u64, place: &Place) -> KeptEntry {
+        let known = lock(&self.kept).get(id, place);
+        known.unwrap_or_else(|| {
+            let piece = self.get(id);
+            lock(&self.kept).insert(id, place, piece.get(place))
+        })
     }
 
     /// Has the system fetch a piece from disk. In the cache, the pieces of a long queue of
@@ -218,6 +232,6 @@ impl Cache {
     }
 }
 
-fn lock(shard: &Mutex<Shard>) -> MutexGuard<'_, Shard> {
-    shard.lock().unwrap_or_else(PoisonError::into_inner)
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

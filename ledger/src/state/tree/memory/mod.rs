@@ -11,6 +11,7 @@
 //! | a half | the cache and the nodes above the pieces, or five eighths for a whole tree and its last snapshot |
 //! | a quarter | recent versions ([`StateMemory::versions_bytes_max`]) |
 //! | an eighth | sorted keys ([`StateMemory::keys_bytes_max`]) |
+//! | an eighth | single entries that a long transaction reads again (`kept`) |
 //!
 //! # Reading
 //! A borrowed entry must stay valid as long as its tree. So [`Tree::get`], [`Tree::iter`] and
@@ -20,6 +21,7 @@
 
 mod cache;
 mod encoding;
+mod kept;
 
 pub(super) use cache::Cache;
 pub use cache::MemoryUsage;

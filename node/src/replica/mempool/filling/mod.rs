@@ -5,24 +5,38 @@ use crate::digest_map::DigestMap;
 use ledger::{
     block::Block,
     hash::Address,
-    program::receipt::Receipt,
-    state::Execution,
+    program::{limits::TRANSACTION_FUEL_MAX, receipt::Receipt},
+    protocol::LONG_BLOCKS_MAX,
+    state::{Execution, Progress, State, long::carried_by_step},
     transaction::VerifiedTransaction,
-    units::{Nonce, TimestampMs},
+    units::{Height, Nonce, TimestampMs},
 };
 use std::time::Duration;
 
 /// A block is closed after this many accounts whose next transaction does not fit into it. Searching further would read the whole pool
 /// for a few bytes.
 const TOO_LARGE_MAX: usize = 64;
+/// What a step counts against its sender's share of fuel. So one account's long transactions keep
+/// the others waiting for only a part of the time.
+const STEP_FUEL: u64 = TRANSACTION_FUEL_MAX / 2;
 
 impl Mempool {
     /// Fills a block with at most `max` ready transactions: the oldest first, and those of each account in the order of their nonces. A
     /// transaction that does not fit into the rest of the block only holds back its own account, and so does one that must
     /// wait for fuel.
     pub fn fill(&self, execution: &mut Execution<'_>, max: usize) -> Vec<VerifiedTransaction> {
-        let mut taken = self.reports.fill(execution);
+        let mut taken = Vec::new();
+        if let Some(long) = execution.parent().long_transaction() {
+            let known = self.long.as_ref().or_else(|| self.by_id.get(&long.id));
+            let last_step = known.filter(|one| execution.offer(one) == Ok(Progress::Applied));
+            taken.extend(last_step.cloned());
+            taken.extend(self.reports.fill(execution));
+            return taken;
+        }
+        taken.extend(self.reports.fill(execution));
         let (mut too_large, mut fuel) = (0, self.fuel.begin_block());
+        // One long transaction that expires too soon may waste reads, but not close the block.
+        let mut valid_until_min = Height::GENESIS;
         let mut taken_to = DigestMap::<Address, Nonce>::default();
         for (arrival, (sender, nonce)) in &self.by_arrival {
             let Some(queue) = self.senders.get(sender) else {
@@ -45,10 +59,23 @@ impl Mempool {
                 let fits = transaction.encoded_bytes() <= execution.bytes_left();
                 too_large += usize::from(!fits);
                 let has_fuel = fuel.allows(execution, transaction);
-                if !fits || !has_fuel || execution.apply(transaction).is_err() {
-                    // No later transaction of this sender can be in this block.
-                    taken_to.insert(*sender, Nonce(u64::MAX));
-                    break;
+                let is_risky =
+                    transaction.last_valid < valid_until_min && transaction.uses_programs();
+                let progress =
+                    (fits && has_fuel && !is_risky).then(|| execution.offer(transaction));
+                match progress {
+                    Some(Ok(Progress::Applied)) => {}
+                    // Those that came later must not keep a long one waiting.
+                    Some(Ok(Progress::Stepped | Progress::Waits)) => return taken,
+                    other => {
+                        if other == Some(Ok(Progress::ExpiresTooSoon)) {
+                            let next = execution.parent().height().next();
+                            valid_until_min = next.after(LONG_BLOCKS_MAX);
+                        }
+                        // No later transaction of this sender can be in this block.
+                        taken_to.insert(*sender, Nonce(u64::MAX));
+                        break;
+                    }
                 }
                 fuel.count(execution, transaction);
                 taken_to.insert(*sender, nonce.next());
@@ -85,13 +112,21 @@ impl Mempool {
         self.fuel = Default::default();
     }
 
+    /// Keeps the transaction of a committed block's step for the next proposal.
+    pub fn record_step(&mut self, block: &[VerifiedTransaction], head: &State) {
+        let earlier = self.long.take();
+        let carried = |_| carried_by_step(block).or(earlier);
+        self.long = head.long_transaction().and_then(carried);
+    }
+
     /// Counts the fuel of a committed block against the shares of its senders.
     pub fn record_fuel(&mut self, block: &Block, receipts: &[Receipt]) {
         let used = receipts.iter().filter_map(|receipt| {
             let transaction = block.transactions.get(receipt.index as usize)?;
             Some((transaction.sender(), receipt.fuel))
         });
-        self.fuel.record_block(block.header.time, used);
+        let step = self.long.iter().map(|long| (long.sender(), STEP_FUEL));
+        self.fuel.record_block(block.header.time, used.chain(step));
     }
 }
 

@@ -83,3 +83,70 @@ fn a_proposer_ends_its_block_where_the_limit_of_pieces_does() {
     Execution::run_body(&state, &block).unwrap();
     Execution::run_body(&state, &all[..=block.len()]).unwrap_err();
 }
+
+/// A large state whose program `p` reads 2,000 records, and a call of it that is valid this long.
+fn long_call(last_valid: u64) -> (State, VerifiedTransaction) {
+    let mut accounts = [1, 2, 3].map(|n| test_chain::alice(&key(n), 10_000));
+    (accounts[1].name, accounts[2].name) = ("bob".into(), "carol".into());
+    let mut genesis = test_chain::genesis("pool", &[key(9)], accounts.into());
+    genesis.generated = Some(Generated::of(2 * LARGE_STATE_ENTRIES));
+    let text = r#"(module
+        (import "tintype" "get" (func $get (param i32 i32 i32 i32) (result i32)))
+        (memory (export "memory") 1) (data (i32.const 0) "generated")
+        (func (export "run") (local $i i32) (loop $again
+            (i32.store (i32.const 16) (local.tee $i (i32.add (local.get $i) (i32.const 1))))
+            (drop (call $get (i32.const 0) (i32.const 9) (i32.const 16) (i32.const 4)))
+            (br_if $again (i32.lt_u (local.get $i) (i32.const 2000))))))"#;
+    let code = &wat::parse_str(text).unwrap();
+    let deployment = sign(3, 0, Action::Deploy { code }.operation("p"));
+    let executed = Execution::run_body(&State::genesis(&genesis).unwrap(), &[deployment]);
+    let call = Action::Call {
+        method: "run",
+        amount: Amount(0),
+        arguments: b"",
+    };
+    let signed = test_chain::signed(CHAIN, &key(1), 0, last_valid, vec![call.operation("p")]);
+    let call = Untrusted::new(signed).verify(&CHAIN).unwrap();
+    (executed.unwrap().state, call)
+}
+
+fn pool_with(all: &[VerifiedTransaction], state: &State) -> Mempool {
+    let mut pool = Mempool::new(Limits::default(), Height::GENESIS);
+    for transaction in all {
+        pool.add(transaction.clone(), Source::Client, state)
+            .unwrap();
+    }
+    pool
+}
+
+#[test]
+fn a_long_transaction_keeps_its_turn_and_a_proposer_that_never_had_it_goes_on() {
+    let (mut state, long) = long_call(100);
+    let before = sign(2, 0, Operation::TakeSnapshot);
+    let after = sign(3, 1, Operation::TakeSnapshot);
+    let all = [before, long, after];
+    let mut pools = [pool_with(&all, &state), pool_with(&all[2..], &state)];
+    let mut committed = Vec::new();
+    for proposer in [0, 0, 1, 1, 1, 1, 1, 1] {
+        let mut execution = Execution::new(&state);
+        let mut block = pools[proposer].fill(&mut execution, 100);
+        committed.extend(block.clone());
+        block.extend(execution.finish().pages);
+        state = Execution::run_body(&state, &block).unwrap().state;
+        for pool in &mut pools {
+            pool.remove_committed(&block, &state);
+            pool.record_step(&block, &state);
+        }
+    }
+    assert_eq!(committed, all);
+}
+
+#[test]
+fn a_long_transaction_that_expires_too_soon_does_not_close_the_block() {
+    let (state, long) = long_call(10);
+    let rival = test_chain::signed(CHAIN, &key(3), 1, 10, long.operations.clone());
+    let rival = Untrusted::new(rival).verify(&CHAIN).unwrap();
+    let other = sign(2, 0, Operation::TakeSnapshot);
+    let pool = pool_with(&[long, rival, other.clone()], &state);
+    assert_eq!(pool.fill(&mut Execution::new(&state), 100), [other]);
+}

@@ -1,0 +1,199 @@
+//! Transactions whose programs read too much for one block.
+
+use super::chain::*;
+use ledger::{
+    genesis::Generated,
+    meaning::Role,
+    protocol::{LARGE_STATE_ENTRIES, LONG_BLOCKS_MAX, STEP_PIECES_MAX},
+    state::{ExecutedBlock, Execution, InvalidBlock, Outcome, Progress, State},
+    test_chain,
+    transaction::{Operation, TRANSACTION_BYTES_MAX, VerifiedTransaction},
+    units::{Amount, TimestampMs},
+    untrusted::Untrusted,
+};
+use std::{collections::BTreeMap, sync::LazyLock};
+
+/// Makes as many reads as it is paid. Their keys depend on the height and the time, which it stores.
+const READER: &str = r#"
+    (data (i32.const 32) "generated")
+    (func (export "run") (local $i i64)
+        (i64.store (i32.const 64) (call $height))
+        (i64.store (i32.const 72) (call $time))
+        (call $put (i32.const 0) (i32.const 3) (i32.const 64) (i32.const 16))
+        (loop $again
+            (local.set $i (i64.add (local.get $i) (i64.const 1)))
+            (i64.store (i32.const 80) (local.get $i))
+            (drop (call $get (i32.const 32) (i32.const 9) (i32.const 64) (i32.const 24)))
+            (br_if $again (i64.lt_u (local.get $i) (call $amount)))))"#;
+const READS: u64 = 3_000;
+
+static LARGE: LazyLock<Chain> = LazyLock::new(|| {
+    let mut chain = Chain::with_genesis(|genesis| {
+        genesis.generated = Some(Generated::of(4 * LARGE_STATE_ENTRIES));
+        genesis.parameters.transaction_bytes_max = TRANSACTION_BYTES_MAX as u64;
+    });
+    chain.send(&alice(), vec![deploy("p", &module(READER))]);
+    chain
+});
+
+fn reading(reads: u64) -> VerifiedTransaction {
+    LARGE.sign(&bob(), 0, vec![call("p", "run", reads, b"")])
+}
+
+fn payment() -> VerifiedTransaction {
+    let (to, amount) = (bob().address(), Amount(1));
+    LARGE.sign(&alice(), 0, vec![Operation::Transfer { to, amount }])
+}
+
+fn under(protocol: u32, state: &State) -> State {
+    State::from_parts(protocol, state.height(), state.tree().clone()).unwrap()
+}
+
+fn time_after(state: &State) -> TimestampMs {
+    TimestampMs(TIME.0 + state.height().0)
+}
+
+fn offered(state: &State, long: &VerifiedTransaction) -> (Progress, ExecutedBlock) {
+    let mut execution = Execution::new(state).at(time_after(state));
+    (execution.offer(long).unwrap(), execution.finish())
+}
+
+fn validated(state: &State, body: &[VerifiedTransaction]) -> Result<ExecutedBlock, InvalidBlock> {
+    Execution::run_body_at(state, body, time_after(state))
+}
+
+/// Each block until the transaction is applied. A validator that has just started gets the same.
+fn blocks_of(long: &VerifiedTransaction) -> Vec<ExecutedBlock> {
+    let (mut state, mut blocks) = (LARGE.state.clone(), Vec::new());
+    loop {
+        let (progress, block) = offered(&state, long);
+        let is_last = progress == Progress::Applied;
+        let body = [
+            Vec::from_iter(is_last.then(|| long.clone())),
+            block.pages.clone(),
+        ]
+        .concat();
+        let again = validated(&under(10, &state), &body).unwrap();
+        assert_eq!(again.outcomes, block.outcomes);
+        assert_eq!(again.state.root(), block.state.root());
+        state = block.state.clone();
+        blocks.push(block);
+        if is_last {
+            return blocks;
+        }
+        assert_eq!(progress, Progress::Stepped);
+    }
+}
+
+#[test]
+fn it_has_the_result_and_the_fuel_that_one_block_of_protocol_9_gives() {
+    // The second runs out of fuel.
+    for (reads, is_applied) in [(READS, true), (20_000, false)] {
+        let long = reading(reads);
+        let old = validated(&under(9, &LARGE.state), std::slice::from_ref(&long)).unwrap();
+        let blocks = blocks_of(&long);
+        let (last, steps) = blocks.split_last().unwrap();
+        assert!((4..LONG_BLOCKS_MAX / 2).contains(&(steps.len() as u64)));
+        assert_eq!(old.outcomes[0].1 == Outcome::APPLIED, is_applied);
+        assert_eq!(
+            (last.outcomes[0], &last.receipts),
+            (old.outcomes[0], &old.receipts)
+        );
+        let seen = |block: &ExecutedBlock| Some(block.state.record("p", b"key")?.value);
+        assert_eq!(seen(last), seen(&old));
+        let sender = |state: &State| state.account(&bob().address());
+        assert_eq!(sender(&last.state), sender(&old.state));
+        assert_eq!(under(10, &last.state).long_transaction(), None);
+        for step in steps {
+            assert_eq!(
+                (sender(&step.state), seen(step)),
+                (sender(&LARGE.state), None)
+            );
+            assert_eq!(step.pages[0].role(), Role::Step);
+        }
+    }
+}
+
+#[test]
+fn no_step_reads_more_than_its_own_pieces_and_those_of_the_one_before() {
+    let memory = test_chain::state_memory(8 << 20);
+    let (mut state, long) = (LARGE.state.within(&memory), reading(READS));
+    for expected in blocks_of(&long) {
+        let before = memory.usage().reads;
+        state = offered(&state, &long).1.state;
+        assert_eq!(state.root(), expected.state.root());
+        let reads = usize::try_from(memory.usage().reads - before).unwrap();
+        assert!((1..3 * STEP_PIECES_MAX).contains(&reads), "{reads}");
+    }
+}
+
+#[test]
+fn a_block_that_skips_a_step_or_has_other_transactions_is_invalid() {
+    let (long, payment) = (reading(READS), payment());
+    let (_, first) = offered(&LARGE.state, &long);
+    for state in [&LARGE.state, &first.state] {
+        let refused = validated(state, std::slice::from_ref(&long)).err();
+        assert_eq!(refused, Some(InvalidBlock::NoFuel(long.id())));
+    }
+    let between = validated(&first.state, std::slice::from_ref(&payment)).err();
+    assert_eq!(between, Some(InvalidBlock::NoFuel(payment.id())));
+    let before = validated(&LARGE.state, &[payment, first.pages[0].clone()]).err();
+    assert_eq!(before, Some(InvalidBlock::Receipts));
+    let rival = offered(&LARGE.state, &reading(READS + 1)).1.pages;
+    assert_eq!(
+        validated(&first.state, &rival).err(),
+        Some(InvalidBlock::Receipts)
+    );
+    let too_early = validated(&under(9, &LARGE.state), &first.pages).err();
+    assert_eq!(too_early, Some(InvalidBlock::Receipts));
+}
+
+#[test]
+fn a_call_within_the_limit_takes_one_block() {
+    assert_eq!(blocks_of(&reading(STEP_PIECES_MAX as u64)).len(), 1);
+}
+
+#[test]
+fn the_chain_goes_on_if_nobody_finishes_it_and_a_restored_one_at_once() {
+    let mut state = offered(&LARGE.state, &reading(READS)).1.state;
+    let restored = state.for_new_network(state.next_validators().clone(), &BTreeMap::new(), None);
+    for _ in 0..LONG_BLOCKS_MAX {
+        let (progress, empty) = offered(&state, &payment());
+        assert_eq!(progress, Progress::Waits);
+        state = empty.state;
+    }
+    for state in [under(10, &state), under(10, &restored), state, restored] {
+        assert_eq!(offered(&state, &payment()).0, Progress::Applied);
+    }
+}
+
+#[test]
+fn it_begins_only_if_it_is_valid_for_all_its_blocks() {
+    let last = LARGE.state.height().next().after(LONG_BLOCKS_MAX).0;
+    for (last_valid, expected) in [
+        (last - 1, Progress::ExpiresTooSoon),
+        (last, Progress::Stepped),
+    ] {
+        let operations = reading(READS).operations.clone();
+        let signed = test_chain::signed(LARGE.id, &bob(), 0, last_valid, operations);
+        let long = Untrusted::new(signed).verify(&LARGE.id).unwrap();
+        assert_eq!(offered(&LARGE.state, &long).0, expected);
+    }
+}
+
+#[test]
+fn the_largest_transaction_has_steps_that_can_be_sent() {
+    let sign = |padding: usize| {
+        let mut operations = vec![call("p", "run", 1_000, &vec![0; padding])];
+        operations.extend(vec![call("p", "run", 1, &[0; 62_000]); 16]);
+        LARGE.sign(&bob(), 0, operations)
+    };
+    let largest = sign(TRANSACTION_BYTES_MAX - usize::try_from(sign(0).encoded_bytes()).unwrap());
+    let blocks = blocks_of(&largest);
+    for part in &blocks[0].pages {
+        Untrusted::new(part.signed().clone())
+            .verify(&LARGE.id)
+            .unwrap();
+    }
+    assert_eq!(blocks.last().unwrap().outcomes[0].1, Outcome::APPLIED);
+}
