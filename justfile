@@ -127,8 +127,8 @@ hostile *ARGS="list":
     cargo run --release --locked -p tintype-hostile -- {{ARGS}}
 
 # Measure scenarios of docs/benchmarks.md; `just benchmark --help` lists them.
-benchmark *ARGS:
-    PYTHONPATH=tests/releases:tests/operations python3 tests/benchmarks/benchmark.py {{ARGS}}
+benchmark *ARGS: python-client
+    PYTHONPATH=tests/releases:tests/operations target/python/bin/python tests/benchmarks/benchmark.py {{ARGS}}
 
 # Run the benchmarks of the state tree. For a whole network, use `tintype bench`.
 bench:

@@ -16,13 +16,16 @@ from statistics import harmonic_mean, quantiles
 
 from chains import NEVER, Chain, fetch_seconds, stopped_testnet, testnet
 from meter import output, peak_and_resident_bytes, thread_seconds
-from program import example
+from program import eventually, example
 from results import Figures, Result
 from settings import Settings
 from states import by_size, crate_bench, peer_bench, timed
+from writes import OPERATIONS_PER_REQUEST, puts, send, signed
+
+from tintype import Operation, call
 
 PROOFS = 1000
-ROWS = 50_000
+WRITES = 64_000
 PIECE_BYTES, PIECES = 24 << 10, 2000
 # The fuel of a call suffices for these reads. The fewer ones fit into a block.
 LONG_READS, SHORT_READS = 7500, 500
@@ -82,31 +85,19 @@ def disk_reads_per_second(pid: int) -> float:
         return PIECES / timed(lambda: [os.pread(file.fileno(), PIECE_BYTES, offset) for offset in offsets])
 
 
-def new_record() -> dict[str, str]:
-    return {"key": os.urandom(16).hex(), "value": "v" * 48}
-
-
-def cold_writes(chain: Chain, pid: int, rows: int = ROWS) -> Figures:
-    with (chain.host.folder / "rows.jsonl").open("w") as file:
-        file.writelines(json.dumps(new_record()) + "\n" for _ in range(rows))
+def cold_writes(chain: Chain, pid: int, per_transaction: int) -> Figures:
     # The deposits.
-    label = chain(f"tx transfer faucet alice {10 * rows}")["height"]
-    line = f"tx import generated rows.jsonl --key-column key --value-column value --from alice --label {label} --yes"
-    sent = chain.metrics("transactions_total")
-    with without_page_cache(pid), ThreadPoolExecutor() as pool:
-        command = pool.submit(chain, line)
-        # The command checks all rows before it sends the first.
-        while chain.metrics("transactions_total") == sent and not command.done():
-            time.sleep(0.02)
+    chain(f"tx transfer faucet alice {WRITES}")
+    batches = (puts(per_transaction) for _ in range(WRITES // per_transaction))
+    requests = signed(chain, batches, OPERATIONS_PER_REQUEST // per_transaction)
+    with without_page_cache(pid):
         [reads, height], read_bytes = chain.metrics("state_scratch_reads_total", "height"), bytes_from_disk(pid)
-        seconds = timed(command.result)
-        blocks = chain.metrics("height")[0] - height
+        seconds = timed(lambda: send(chain, requests))
         return {
-            "cold writes/s": rows / seconds,
-            "cold writes a block": rows / blocks,
-            "time of such a block, ms": 1e3 * seconds / blocks,
-            "pieces read for each": (chain.metrics("state_scratch_reads_total")[0] - reads) / rows,
-            "KB from the disk for each": (bytes_from_disk(pid) - read_bytes) / rows / 1e3,
+            "cold transactions/s": WRITES / per_transaction / seconds,
+            "cold writes a block": WRITES / (chain.metrics("height")[0] - height),
+            "pieces read for each": (chain.metrics("state_scratch_reads_total")[0] - reads) / WRITES,
+            "KB from the disk for each": (bytes_from_disk(pid) - read_bytes) / WRITES / 1e3,
         }
 
 
@@ -123,7 +114,7 @@ def load_with_snapshots(chain: Chain, pid: int, seconds: int) -> Figures:
     with ThreadPoolExecutor() as pool:
         snapshots, rates = pool.submit(take_snapshots), []
         while time.monotonic() < end:
-            rates.append(cold_writes(chain, pid)["cold writes/s"])
+            rates.append(64 * cold_writes(chain, pid, 64)["cold transactions/s"])
         return {
             "with snapshots: cold writes/s": harmonic_mean(rates),
             "with snapshots: their number": len(snapshots.result()),
@@ -158,18 +149,14 @@ def cold(settings: Settings) -> Result:
             figures |= {"budget, MB": budget / 1e6, "scratch file, MB": scratch / 1e6}
             await_key_order(pid)
             figures["the disk: pieces/s, one at a time"] = disk_reads_per_second(pid)
-            figures |= cold_proofs(chain, pid) | cold_writes(chain, pid)
-            # One operation is for the row, and one for the list.
-            chain("tx parameter operations_max 2")
-            figures["cold transactions/s"] = cold_writes(chain, pid)["cold writes/s"]
-            chain("tx parameter operations_max 64")
+            figures |= cold_proofs(chain, pid) | cold_writes(chain, pid, 1)
             figures |= load_with_snapshots(chain, pid, settings.seconds)
             chain("snapshot take")
             figures["peak memory, MB"] = peak_and_resident_bytes(pid)[0] / 1e6
             await_key_order(pid)
             chain("testnet kill node0")
-            restart = timed(lambda: (chain("testnet start node0"), chain("tx transfer alice bob 1")))
-            figures["restart: first transfer, s"] = restart
+            pay = partial(eventually, "it takes a transfer", partial(chain, "tx transfer alice bob 1"))
+            figures["restart: first transfer, s"] = timed(lambda: (chain("testnet start node0"), pay()))
             figures["restart: the latest ten, ms"] = latest_ten_ms(chain)
             if entries > JOINED_ENTRIES_MAX:
                 return figures
@@ -186,37 +173,24 @@ def cold(settings: Settings) -> Result:
     return replace(by_size(settings, measure, [4_000_000, 20_000_000]), options=f"--seconds {settings.seconds}")
 
 
-def longest_block_ms(chain: Chain, batches: list[list[dict[str, object]]]) -> tuple[float, int]:
+def longest_block_ms(chain: Chain, batches: list[list[Operation]]) -> tuple[float, int]:
     """Sends these transactions at once. Returns the longest time from one of their blocks to the next, and how many
-    blocks they took."""
-    [pid], folder = chain.pids(), chain.host.folder
-    nonce, signed = chain("query account alice")["nonce"], []
-    for number, batch in enumerate(batches):
-        (folder / "batch.json").write_text(json.dumps(batch))
-        signed.append(chain(f"tx batch batch.json --sign-only --nonce {nonce + number}"))
-    (folder / "all.json").write_text(json.dumps([{"transaction": one["transaction"]} for one in signed]))
-    curl = ["curl", "--fail", "--silent", "--noproxy", "*", "--json", f"@{folder}/all.json"]
-    with without_page_cache(pid):
-        first = int(chain.metrics("height")[0]) + 1
-        output(chain.host, [*curl, f"{chain.url}/v1/transactions"])
-        last = json.loads(chain.get(f"/v1/transactions/{signed[-1]['id']}?wait=30"))
-    assert last["status"] == "committed", f"a transaction has not succeeded: {last}"
-    blocks = (json.loads(chain.get(f"/v1/blocks/{height}")) for height in range(first, last["height"] + 1))
+    blocks they took. The last block has no successor, so it does not count."""
+    requests = signed(chain, batches, len(batches))
+    with without_page_cache(chain.pids()[0]):
+        heights = range(int(chain.metrics("height")[0]) + 1, send(chain, requests) + 1)
+    blocks = (json.loads(chain.get(f"/v1/blocks/{height}")) for height in heights)
     times = [block["time"] for block in dropwhile(lambda block: not block["transactions"], blocks)]
-    return max(after - before for before, after in pairwise(times)), len(times)
+    return max(after - before for before, after in pairwise(times)), len(times) - 1
 
 
 def cold_blocks(settings: Settings) -> Result:
     """the slowest blocks that cold keys can make on one validator, under protocols 10 and 9"""
     entries, code = settings.large_state(4_000_000), example("vault")
 
-    def call(reads: int) -> dict[str, object]:
+    def reading(reads: int) -> Operation:
         first = random.randrange(1 << 31)
-        arguments = {"space": "generated", "from": first, "to": first + reads}
-        return {"kind": "call", "program": "vault", "method": "count", "arguments": arguments}
-
-    def puts(count: int) -> list[dict[str, object]]:
-        return [{"kind": "put", "space": "generated", **new_record()} for _ in range(count)]
+        return call("vault", "count", {"space": "generated", "from": first, "to": first + reads})
 
     def measure(protocol: int) -> Figures:
         options = f"--validators 1 --entries {entries} --snapshot-interval {NEVER} --protocol {protocol}"
@@ -224,13 +198,13 @@ def cold_blocks(settings: Settings) -> Result:
             chain.await_snapshot()
             await_key_order(chain.pids()[0])
             chain(f"program deploy vault {code}")
-            # It follows the call in a block of its own, whose time shows how long the call took.
-            long, blocks = longest_block_ms(chain, [[call(LONG_READS)], puts(1)])
+            # The write waits for the block after the call's last one.
+            long, blocks = longest_block_ms(chain, [[reading(LONG_READS)], puts(1)])
             # Fifteen transactions leave a block just enough room for one that reads and writes.
-            full = [[call(SHORT_READS), *puts(63)] if number % 16 == 15 else puts(64) for number in range(81)]
+            full = [[reading(SHORT_READS), *puts(63)] if number % 16 == 15 else puts(64) for number in range(81)]
             return {
                 "longest block of one long call, ms": long,
-                "blocks for that call": blocks - 1,
+                "blocks for that call": blocks,
                 "longest block of writes and a call, ms": longest_block_ms(chain, full)[0],
             }
 
