@@ -32,7 +32,7 @@ def signed(chain: Chain, batches: Iterable[Sequence[Operation]], per_request: in
     nonces = enumerate(batches, chain("query account alice")["nonce"])
     made = [Transaction.sign(key, chain_id, nonce, NEVER, tuple(batch)) for nonce, batch in nonces]
     groups = (made[first : first + per_request] for first in range(0, len(made), per_request))
-    return [Request(json.dumps([{"transaction": one.encoded.hex()} for one in group]), group[-1].id) for group in groups]
+    return [Request(json.dumps([{"transaction": one.encoded.hex()} for one in some]), some[-1].id) for some in groups]
 
 
 def committed(chain: Chain, request: Request) -> Any:

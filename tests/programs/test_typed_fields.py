@@ -5,7 +5,7 @@ import hashlib
 import json
 
 from interface import routes
-from program import BURNER, eventually, fetch, text_of
+from program import BURNER, eventually, example, fetch, text_of
 from scene import Scene
 
 import tintype
@@ -107,3 +107,26 @@ class TypedFields(Scene):
             self.assertLessEqual({f"{path}.{field}" for field in fields}, described[f"route {route}"])
         self.assertLessEqual({"200.sent_transactions", "200.receipts[].fuel"}, described["route GET /v1/events"])
         self.assertIn("error.error.first_height_searched", described["route GET /v1/transactions/{}"])
+
+
+class LongTransaction(Scene):
+    @classmethod
+    def prepare(cls):
+        cls.program.start_testnet("--validators 1 --entries 150000 --snapshot-interval 1000")
+        cls.program(f"program deploy vault {example('vault')}")
+
+    def test_its_steps_read_the_same_everywhere_and_are_sent_by_nobody(self):
+        call = {"kind": "call", "program": "vault", "method": "count"}
+        self.program.write("long.json", [call | {"arguments": {"space": "generated", "from": 0, "to": 1000}}])
+        sent, url = self.program("tx batch long.json"), self.program.url("testnet/node0")
+        height, id = sent["height"] - 1, sent["id"]
+        for block in (fetch(f"{url}/v1/blocks/{height}?details=true"), self.program(f"query block {height}")):
+            step = block["transactions_detail"][-1]
+            self.assert_has(step, role="step", actions=[{"operation": 0, "kind": "step", "id": id}])
+            self.assertEqual(block["sent_transactions"], 0)
+        self.assertIn("a step of the long transaction", text_of(self.program, f"query block {height}"))
+        client = tintype.Client(url, trust=tintype.Genesis.load(self.program.folder / "testnet/genesis.json"))
+        found = client.transaction(step["id"])
+        self.assertEqual((found.role, found.actions), ("step", (tintype.Step(id),)))
+        self.assertEqual([one["id"] for one in self.program("query history alice")["transactions"]].count(id), 1)
+        self.assert_has(self.program("verify ledger node0"), ok=True)

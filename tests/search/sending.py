@@ -162,7 +162,7 @@ def call_program(world: World) -> None:
     world.send(world.user(), sender, [[a_call(world, sender)]])
 
 
-@step(0.3, lambda world: has_programs(world) and world.is_calm() and world.chain.state.protocol >= 10)
+@step(1, lambda world: has_programs(world) and world.is_calm() and world.chain.state.protocol >= 10)
 def long_call(world: World) -> None:
     """Makes the state large. From then on, other steps send long calls, too."""
     if SHELF not in world.chain.state.spaces:
@@ -171,7 +171,7 @@ def long_call(world: World) -> None:
         for first in range(0, SHELF_RECORDS, 7):
             world.tick(*(Put(SHELF, (first + more).to_bytes(4, "big"), SHELF_VALUE) for more in range(7)))
     program = world.random.choice(sorted(world.chain.state.programs))
-    world.send(world.user(), somebody(world), [[a_long_call(program)]])
+    world.send(world.user(), somebody(world), [[a_long_call(program)]], world.random.choice((None, None, 1, 2)))
 
 
 def send_a_burst(world: World, takes_snapshot: bool) -> None:

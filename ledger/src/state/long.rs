@@ -14,9 +14,7 @@ use super::{State, reserved::ReservedRecord};
 use crate::protocol::STEP_PIECES_MAX;
 use crate::{
     hash::TxId,
-    meaning::Meaning,
-    protocol::LONG_BLOCKS_MAX,
-    transaction::{SignedTransaction, VerifiedTransaction},
+    transaction::VerifiedTransaction,
     units::{Height, TimestampMs},
 };
 use serde::{Deserialize, Serialize};
@@ -29,15 +27,10 @@ pub struct LongTransaction {
     /// The height and the time of its first step.
     pub height: Height,
     pub time: TimestampMs,
+    /// The last block that waits for it, in case no proposer has it.
+    pub last_height: Height,
     /// The reads that its steps have made.
     pub reads: u32,
-}
-
-impl LongTransaction {
-    /// The last block that waits for it, in case no proposer has it.
-    pub fn last_height(&self) -> Height {
-        self.height.after(LONG_BLOCKS_MAX)
-    }
 }
 
 impl ReservedRecord for Option<LongTransaction> {
@@ -50,22 +43,12 @@ impl ReservedRecord for Option<LongTransaction> {
 
 impl State {
     /// The transaction without which the next block can have no other one of a user.
-    pub const fn long_transaction(&self) -> Option<&LongTransaction> {
-        self.long.as_ref()
+    pub fn long_transaction(&self) -> Option<&LongTransaction> {
+        self.long.as_deref()
     }
-}
 
-/// The transaction that the step at the end of a block carries, if it is a valid one.
-pub fn carried_by_step(block: &[VerifiedTransaction]) -> Option<VerifiedTransaction> {
-    let part = |one| match VerifiedTransaction::signed(one)
-        .transaction
-        .only_meaning()?
-    {
-        Meaning::Step { part, .. } => Some(part),
-        _ => None,
-    };
-    let mut parts: Vec<&[u8]> = block.iter().rev().map_while(part).collect();
-    parts.reverse();
-    let carried = SignedTransaction::decode(&parts.concat()).ok()?;
-    carried.verify(&block.last()?.chain).ok()
+    /// That transaction itself, unless this state comes from a snapshot and no step has followed.
+    pub const fn carried_transaction(&self) -> Option<&VerifiedTransaction> {
+        self.carried.as_ref()
+    }
 }

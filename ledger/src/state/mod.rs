@@ -75,7 +75,9 @@ pub struct State {
     snapshot_height: Height,
     /// See [`Self::copied_bytes`].
     copied_bytes: u64,
-    long: Option<LongTransaction>,
+    long: Option<Arc<LongTransaction>>,
+    /// Not in the tree: see [`Self::carried_transaction`].
+    carried: Option<VerifiedTransaction>,
 }
 
 /// Why this program cannot use a tree as a state.
@@ -155,6 +157,7 @@ impl State {
             snapshot_height: Height::GENESIS,
             copied_bytes: 0,
             long: None,
+            carried: None,
         })
     }
 
@@ -191,8 +194,9 @@ impl State {
             snapshot_height: pictures.map(|p| p.newest.height).unwrap_or_default(),
             copied_bytes: 0,
             long: None,
+            carried: None,
         };
-        state.long = state.reserved(&())?;
+        state.long = state.reserved::<Option<_>>(&())?.map(Arc::new);
         state.reserved::<reserved::GivenNames>(&())?;
         state.reserved::<Members>(&())?;
         Ok(state)

@@ -70,6 +70,7 @@ impl State {
             snapshot_height: Height::GENESIS,
             copied_bytes: 0,
             long: None,
+            carried: None,
         }
     }
 }

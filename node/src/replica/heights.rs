@@ -316,10 +316,9 @@ impl Replica {
             .committed(self.state.height(), certificate.block);
         self.mempool
             .remove_committed(&block.transactions, &self.state);
-        self.mempool.record_step(&block.transactions, &self.state);
         match block.header.time.0.saturating_sub(step.now.unix.0) > AHEAD_MS_MAX {
             true => self.mempool.forget_fuel(),
-            false => self.mempool.record_fuel(&block, &executed.receipts),
+            false => self.mempool.record_fuel(&block, &executed),
         }
         let sets = self.state.validators();
         self.was_removed = sets.next.get(&self.address).is_none()

@@ -1,10 +1,10 @@
 //! Executes a whole block, and compares the result with its header.
 
-use super::{ExecutedBlock, Execution, Inadmissible, Progress};
+use super::{ExecutedBlock, Execution, Inadmissible, Progress, steps::carried_by_step};
 use crate::{
     block::{Block, Header},
     hash::{StateRoot, TxId, ValidatorSetHash},
-    state::{State, long::carried_by_step},
+    state::State,
     transaction::VerifiedTransaction,
     units::{Height, TimestampMs},
     upgrade::UpgradeError,

@@ -104,6 +104,7 @@ pub struct Execution<'a> {
     pieces_read: PiecesRead,
     /// The transaction that is under way, and the parts of this block's step of it.
     long: Option<LongTransaction>,
+    carried: Option<VerifiedTransaction>,
     step: Vec<VerifiedTransaction>,
     has_sent_transactions: bool,
     /// In the parent's state.
@@ -172,7 +173,8 @@ impl<'a> Execution<'a> {
             changed: Overlay::default(),
             recent_places: Cell::default(),
             pieces_read: PiecesRead::of(parent.tree().totals()),
-            long: parent.long,
+            long: parent.long_transaction().copied(),
+            carried: parent.carried.clone(),
             step: Vec::new(),
             has_sent_transactions: false,
             may_have_replaced_keys: parent.may_have_replaced_keys(),
@@ -354,7 +356,7 @@ impl<'a> Execution<'a> {
     /// Ends the block and computes the new state.
     pub fn finish(mut self) -> ExecutedBlock {
         self.write_settings();
-        if (self.long).is_some_and(|long| long.last_height() <= self.height) {
+        if (self.long).is_some_and(|long| long.last_height <= self.height) {
             self.end_long_transaction();
         }
         let sets = std::mem::replace(&mut self.sets, self.parent.validators().clone());
@@ -369,7 +371,8 @@ impl<'a> Execution<'a> {
             fees: self.fees,
             validators: Arc::new(sets),
             snapshot_height,
-            long: self.long,
+            long: self.long.map(Arc::new),
+            carried: self.carried,
         };
         let mut pages = self.programs.pages.sign(self.programs.chain, self.height);
         pages.extend(self.step);

@@ -31,6 +31,8 @@ pub(super) struct PiecesRead {
 pub(super) struct Step {
     /// As the steps before this one have left it.
     pub before: LongTransaction,
+    /// Whether the transaction expires after this block.
+    pub is_last: bool,
     pub reads: u32,
     /// Those of the reads that go beyond the earlier steps.
     pub pieces: BTreeSet<Hash>,

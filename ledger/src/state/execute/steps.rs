@@ -10,19 +10,23 @@ use super::{
 use crate::{
     codec,
     meaning::Meaning,
-    protocol::STEP_PIECES_MAX,
+    program::receipt::ProgramErrorKind,
+    protocol::{LONG_BLOCKS_MAX, STEP_PIECES_MAX},
     state::{
         entries::{Entry, Record},
         long::LongTransaction,
         read::decoded,
         reserved::{ReservedRecord, as_record},
     },
-    transaction::{TRANSACTION_BYTES_MAX, VerifiedTransaction},
+    transaction::{SignedTransaction, TRANSACTION_BYTES_MAX, VerifiedTransaction},
 };
 use std::collections::BTreeSet;
 
 /// The largest transaction does not fit into another one, so a step has up to two parts.
 const PART_BYTES: usize = TRANSACTION_BYTES_MAX / 2;
+
+/// Such a transaction fails, and pays. If it expired, anybody could make the chain wait for free.
+const EXPIRES: &str = "its programs read so much that it needs more blocks than it is valid for";
 
 /// What a block has done with a transaction that it was [offered](Execution::offer).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,8 +38,6 @@ pub enum Progress {
     Stepped,
     /// Another transaction is under way, or this one is long and the block has others.
     Waits,
-    /// It is long, and could expire between its steps. Nobody would pay for them.
-    ExpiresTooSoon,
 }
 
 impl Execution<'_> {
@@ -50,25 +52,25 @@ impl Execution<'_> {
             id: transaction.id(),
             height: self.height,
             time: self.time,
+            last_height: transaction
+                .last_valid
+                .min(self.height.after(LONG_BLOCKS_MAX)),
             reads: 0,
         };
         let before = self.long.unwrap_or(first);
         if before.id != first.id || !self.step.is_empty() {
             return Ok(Progress::Waits);
         }
-        let (reads, pieces) = (0, BTreeSet::new());
         let step = Step {
             before,
-            reads,
-            pieces,
+            is_last: transaction.last_valid <= self.height,
+            reads: 0,
+            pieces: BTreeSet::new(),
         };
         let Err(Step { reads, .. }) = self.apply_within(transaction, Some(step))? else {
             self.end_long_transaction();
             return Ok(Progress::Applied);
         };
-        if transaction.last_valid < before.last_height() {
-            return Ok(Progress::ExpiresTooSoon);
-        }
         if self.has_sent_transactions {
             return Ok(Progress::Waits);
         }
@@ -77,7 +79,7 @@ impl Execution<'_> {
     }
 
     fn add_step(&mut self, transaction: &VerifiedTransaction, long: LongTransaction) {
-        self.long = Some(long);
+        (self.long, self.carried) = (Some(long), Some(transaction.clone()));
         let record = as_record(&self.long, transaction.sender(), self.height);
         self.write(&Option::<LongTransaction>::record_name(&()), &record);
         let (id, height) = (long.id, self.height);
@@ -88,10 +90,26 @@ impl Execution<'_> {
 
     pub(super) fn end_long_transaction(&mut self) {
         if self.long.take().is_some() {
+            self.carried = None;
             let name = Option::<LongTransaction>::record_name(&());
             self.changed.set(Record::key(&name).located(), None);
         }
     }
+}
+
+/// The transaction that the step at the end of a block carries, if it is a valid one.
+pub(super) fn carried_by_step(block: &[VerifiedTransaction]) -> Option<VerifiedTransaction> {
+    let part = |one| match VerifiedTransaction::signed(one)
+        .transaction
+        .only_meaning()?
+    {
+        Meaning::Step { part, .. } => Some(part),
+        _ => None,
+    };
+    let mut parts: Vec<&[u8]> = block.iter().rev().map_while(part).collect();
+    parts.reverse();
+    let carried = SignedTransaction::decode(&parts.concat()).ok()?;
+    carried.verify(&block.last()?.chain).ok()
 }
 
 impl Attempt<'_, '_> {
@@ -114,7 +132,10 @@ impl Attempt<'_, '_> {
         }
         step.pieces.extend(tree.piece_of(&key.place));
         if step.pieces.len() > STEP_PIECES_MAX {
-            return Err(Abort::StepEnded);
+            return Err(match step.is_last {
+                true => ProgramErrorKind::Limit.because(EXPIRES).into(),
+                false => Abort::StepEnded,
+            });
         }
         step.reads += 1;
         Ok(execution.read_parent(&key.place, |entry| decoded(entry, &key))?)

@@ -81,7 +81,7 @@ fn blocks_of(long: &VerifiedTransaction) -> Vec<ExecutedBlock> {
         if is_last {
             return blocks;
         }
-        assert_eq!(progress, Progress::Stepped);
+        assert_eq!(again.state.carried_transaction(), Some(long));
     }
 }
 
@@ -168,16 +168,26 @@ fn the_chain_goes_on_if_nobody_finishes_it_and_a_restored_one_at_once() {
 }
 
 #[test]
-fn it_begins_only_if_it_is_valid_for_all_its_blocks() {
-    let last = LARGE.state.height().next().after(LONG_BLOCKS_MAX).0;
-    for (last_valid, expected) in [
-        (last - 1, Progress::ExpiresTooSoon),
-        (last, Progress::Stepped),
-    ] {
-        let operations = reading(READS).operations.clone();
-        let signed = test_chain::signed(LARGE.id, &bob(), 0, last_valid, operations);
-        let long = Untrusted::new(signed).verify(&LARGE.id).unwrap();
-        assert_eq!(offered(&LARGE.state, &long).0, expected);
+fn it_fails_and_pays_only_if_it_expires_before_its_last_step() {
+    let valid_for = |blocks: u64| {
+        let (last, operations) = (
+            LARGE.state.height().0 + blocks,
+            reading(READS).operations.clone(),
+        );
+        let signed = test_chain::signed(LARGE.id, &bob(), 0, last, operations);
+        blocks_of(&Untrusted::new(signed).verify(&LARGE.id).unwrap())
+    };
+    let needed = valid_for(1_000).len() as u64;
+    assert_eq!(valid_for(needed).pop().unwrap().receipts[0].error, None);
+    for blocks in [1, needed - 1] {
+        let ExecutedBlock {
+            state, receipts, ..
+        } = valid_for(blocks).pop().unwrap();
+        let message = &receipts[0].error.as_ref().unwrap().message;
+        assert!(message.contains("more blocks than it is valid for"));
+        assert!(receipts[0].fuel > blocks * 1_000 * STEP_PIECES_MAX as u64);
+        assert_eq!(state.account(&bob().address()).unwrap().nonce.0, 1);
+        assert_eq!(state.long_transaction(), None);
     }
 }
 

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { parseJson } from '../src/http.js';
 import { callOf, Client, programAddress } from '../src/index.js';
+import { actionOf, isSent, roleOf } from '../src/meaning.js';
 import { example } from './example.js';
 import { alterAnswers } from './faults.js';
 import { startTestnet } from './testnet.js';
@@ -113,4 +114,10 @@ test('a range is sorted, and each record is proven', async (t) => {
   let lie;
   alterAnswers(t, (answer, url) => url.includes('/range') && lie(answer.records));
   for (lie of [(all) => all.reverse(), (all) => (all[0].key_hex = '01')]) await assert.rejects(client.range('log'), { code: 'verification_failed' });
+});
+
+test('a step names its long transaction, and nobody has sent it', () => {
+  const id = 'ab'.repeat(32);
+  const operations = [{ kind: 'put', space: '', key: `step/${id}`, value: null, value_hex: 'ff' }];
+  assert.deepEqual([actionOf(operations[0]), roleOf({ operations }), isSent({ operations })], [{ kind: 'step', id }, 'step', false]);
 });

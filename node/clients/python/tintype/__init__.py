@@ -33,6 +33,7 @@ from .meaning import (
     SetProgramOwner,
     SetSpaceOwner,
     SignFor,
+    Step,
     action_of,
     call_of,
 )
@@ -112,6 +113,7 @@ __all__ = [
     "Statement",
     "StatementLine",
     "Status",
+    "Step",
     "TakeSnapshot",
     "Transaction",
     "TransactionDetail",

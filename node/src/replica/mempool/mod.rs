@@ -122,8 +122,6 @@ pub struct Mempool {
     parameters: Option<(Parameters, Fees)>,
     nonces: Nonces,
     fuel: FuelShares,
-    /// The long transaction that is under way. It need not be pending here.
-    long: Option<VerifiedTransaction>,
     /// Changes that [`Mempool::take_changes`] has not returned yet. The replica calls it after each input.
     changes: Vec<MempoolChange>,
 }

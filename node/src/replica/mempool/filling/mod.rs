@@ -5,11 +5,10 @@ use crate::digest_map::DigestMap;
 use ledger::{
     block::Block,
     hash::Address,
-    program::{limits::TRANSACTION_FUEL_MAX, receipt::Receipt},
-    protocol::LONG_BLOCKS_MAX,
-    state::{Execution, Progress, State, long::carried_by_step},
+    program::limits::TRANSACTION_FUEL_MAX,
+    state::{ExecutedBlock, Execution, Progress},
     transaction::VerifiedTransaction,
-    units::{Height, Nonce, TimestampMs},
+    units::{Nonce, TimestampMs},
 };
 use std::time::Duration;
 
@@ -25,18 +24,18 @@ impl Mempool {
     /// transaction that does not fit into the rest of the block only holds back its own account, and so does one that must
     /// wait for fuel.
     pub fn fill(&self, execution: &mut Execution<'_>, max: usize) -> Vec<VerifiedTransaction> {
-        let mut taken = Vec::new();
-        if let Some(long) = execution.parent().long_transaction() {
-            let known = self.long.as_ref().or_else(|| self.by_id.get(&long.id));
-            let last_step = known.filter(|one| execution.offer(one) == Ok(Progress::Applied));
-            taken.extend(last_step.cloned());
-            taken.extend(self.reports.fill(execution));
-            return taken;
+        let (mut taken, parent) = (Vec::new(), execution.parent());
+        if let Some(long) = parent.long_transaction() {
+            let known = parent
+                .carried_transaction()
+                .or_else(|| self.by_id.get(&long.id));
+            let finished = known.filter(|one| execution.offer(one) == Ok(Progress::Applied));
+            taken.extend(finished.cloned());
         }
+        // The rest of a long transaction's last block is for those that pass all waiting calls.
+        let takes_calls = parent.long_transaction().is_none();
         taken.extend(self.reports.fill(execution));
         let (mut too_large, mut fuel) = (0, self.fuel.begin_block());
-        // One long transaction that expires too soon may waste reads, but not close the block.
-        let mut valid_until_min = Height::GENESIS;
         let mut taken_to = DigestMap::<Address, Nonce>::default();
         for (arrival, (sender, nonce)) in &self.by_arrival {
             let Some(queue) = self.senders.get(sender) else {
@@ -58,20 +57,13 @@ impl Mempool {
                 }
                 let fits = transaction.encoded_bytes() <= execution.bytes_left();
                 too_large += usize::from(!fits);
-                let has_fuel = fuel.allows(execution, transaction);
-                let is_risky =
-                    transaction.last_valid < valid_until_min && transaction.uses_programs();
-                let progress =
-                    (fits && has_fuel && !is_risky).then(|| execution.offer(transaction));
-                match progress {
+                let has_fuel = (takes_calls || !transaction.uses_programs())
+                    && fuel.allows(execution, transaction);
+                match (fits && has_fuel).then(|| execution.offer(transaction)) {
                     Some(Ok(Progress::Applied)) => {}
                     // Those that came later must not keep a long one waiting.
-                    Some(Ok(Progress::Stepped | Progress::Waits)) => return taken,
-                    other => {
-                        if other == Some(Ok(Progress::ExpiresTooSoon)) {
-                            let next = execution.parent().height().next();
-                            valid_until_min = next.after(LONG_BLOCKS_MAX);
-                        }
+                    Some(Ok(_)) => return taken,
+                    None | Some(Err(_)) => {
                         // No later transaction of this sender can be in this block.
                         taken_to.insert(*sender, Nonce(u64::MAX));
                         break;
@@ -112,20 +104,14 @@ impl Mempool {
         self.fuel = Default::default();
     }
 
-    /// Keeps the transaction of a committed block's step for the next proposal.
-    pub fn record_step(&mut self, block: &[VerifiedTransaction], head: &State) {
-        let earlier = self.long.take();
-        let carried = |_| carried_by_step(block).or(earlier);
-        self.long = head.long_transaction().and_then(carried);
-    }
-
     /// Counts the fuel of a committed block against the shares of its senders.
-    pub fn record_fuel(&mut self, block: &Block, receipts: &[Receipt]) {
-        let used = receipts.iter().filter_map(|receipt| {
+    pub fn record_fuel(&mut self, block: &Block, executed: &ExecutedBlock) {
+        let used = executed.receipts.iter().filter_map(|receipt| {
             let transaction = block.transactions.get(receipt.index as usize)?;
             Some((transaction.sender(), receipt.fuel))
         });
-        let step = self.long.iter().map(|long| (long.sender(), STEP_FUEL));
+        let long = executed.state.carried_transaction();
+        let step = long.map(|long| (long.sender(), STEP_FUEL));
         self.fuel.record_block(block.header.time, used.chain(step));
     }
 }

@@ -84,8 +84,8 @@ fn a_proposer_ends_its_block_where_the_limit_of_pieces_does() {
     Execution::run_body(&state, &all[..=block.len()]).unwrap_err();
 }
 
-/// A large state whose program `p` reads 2,000 records, and a call of it that is valid this long.
-fn long_call(last_valid: u64) -> (State, VerifiedTransaction) {
+/// A large state whose program `p` reads 2,000 records, and a call of it.
+fn long_call() -> (State, VerifiedTransaction) {
     let mut accounts = [1, 2, 3].map(|n| test_chain::alice(&key(n), 10_000));
     (accounts[1].name, accounts[2].name) = ("bob".into(), "carol".into());
     let mut genesis = test_chain::genesis("pool", &[key(9)], accounts.into());
@@ -105,9 +105,7 @@ fn long_call(last_valid: u64) -> (State, VerifiedTransaction) {
         amount: Amount(0),
         arguments: b"",
     };
-    let signed = test_chain::signed(CHAIN, &key(1), 0, last_valid, vec![call.operation("p")]);
-    let call = Untrusted::new(signed).verify(&CHAIN).unwrap();
-    (executed.unwrap().state, call)
+    (executed.unwrap().state, sign(1, 0, call.operation("p")))
 }
 
 fn pool_with(all: &[VerifiedTransaction], state: &State) -> Mempool {
@@ -121,7 +119,7 @@ fn pool_with(all: &[VerifiedTransaction], state: &State) -> Mempool {
 
 #[test]
 fn a_long_transaction_keeps_its_turn_and_a_proposer_that_never_had_it_goes_on() {
-    let (mut state, long) = long_call(100);
+    let (mut state, long) = long_call();
     let before = sign(2, 0, Operation::TakeSnapshot);
     let after = sign(3, 1, Operation::TakeSnapshot);
     let all = [before, long, after];
@@ -135,18 +133,25 @@ fn a_long_transaction_keeps_its_turn_and_a_proposer_that_never_had_it_goes_on() 
         state = Execution::run_body(&state, &block).unwrap().state;
         for pool in &mut pools {
             pool.remove_committed(&block, &state);
-            pool.record_step(&block, &state);
         }
     }
     assert_eq!(committed, all);
 }
 
 #[test]
-fn a_long_transaction_that_expires_too_soon_does_not_close_the_block() {
-    let (state, long) = long_call(10);
-    let rival = test_chain::signed(CHAIN, &key(3), 1, 10, long.operations.clone());
-    let rival = Untrusted::new(rival).verify(&CHAIN).unwrap();
+fn others_pass_a_queue_of_long_transactions_after_each() {
+    let (mut state, first) = long_call();
+    let second = sign(3, 1, first.operations[0].clone());
     let other = sign(2, 0, Operation::TakeSnapshot);
-    let pool = pool_with(&[long, rival, other.clone()], &state);
-    assert_eq!(pool.fill(&mut Execution::new(&state), 100), [other]);
+    let pool = pool_with(&[first.clone(), second, other.clone()], &state);
+    let mut blocks = (0..10).map(|_| {
+        let mut execution = Execution::new(&state);
+        let block = pool.fill(&mut execution, 100);
+        state = execution.finish().state;
+        block
+    });
+    assert_eq!(
+        blocks.find(|block| !block.is_empty()),
+        Some(vec![first, other])
+    );
 }
