@@ -50,7 +50,7 @@ fn blocks_go_on_while_the_disk_of_a_snapshot_hangs() {
     let net = Net::start(std::slice::from_ref(&dir), |_, _| {
         back.set(Some(replace(&dir, "patches", make_pipe)));
     });
-    // The snapshot at height 10 begins, the one at height 20 waits, and later ones are skipped.
+    // The snapshot at height 10 begins, the newest one waits, and those between are skipped.
     net.reach(0, 61);
     assert_eq!(net.metric(0, "snapshots_taken_total"), 0);
     let skipped = net.metric(0, "snapshots_skipped_total");
@@ -63,6 +63,11 @@ fn blocks_go_on_while_the_disk_of_a_snapshot_hangs() {
     wait_for("a snapshot after the disk has come back", || {
         (net.metric(0, "snapshots_taken_total") >= 1).then_some(())
     });
+    // The newest has waited. Otherwise a request for it would never get a snapshot on an idle chain.
+    let heights = wait_for("a later snapshot", || {
+        Some(listed(&net)).filter(|heights| heights.len() > 1)
+    });
+    assert!(heights[heights.len() - 2] >= 60, "{heights:?}");
     net.stop();
 }
 

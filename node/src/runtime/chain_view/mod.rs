@@ -163,6 +163,10 @@ impl ChainView {
         self.has_committed.store(true, Ordering::Relaxed);
     }
 
+    pub fn drop_in_background(&self, state: State) {
+        self.state_dropper.drop_in_background((vec![state], None));
+    }
+
     /// Keeps the headers around a change of the validators at once. Damage or a resync can take
     /// their blocks without notice.
     fn keep_change(&self, header: &Header) {

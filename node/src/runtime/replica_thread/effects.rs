@@ -211,7 +211,9 @@ impl EffectHandler {
             header: committed.block.header.clone(),
             certificate: committed.certificate.clone(),
         };
-        snapshots.enqueue(state.clone(), certified);
+        if let Some(skipped) = snapshots.enqueue(state.clone(), certified) {
+            self.services.chain.drop_in_background(skipped);
+        }
         if is_due {
             self.attest(height, state.root());
         }

@@ -1,7 +1,7 @@
 //! Takes snapshots while blocks go on, keeps the newest ones, and serves them.
 //!
 //! Copying a state copies only a pointer, so the replica's thread just hands it over. One background thread writes the snapshots. While
-//! it is busy, one more may wait, and further ones are skipped and counted: the replica never waits for the disk here.
+//! it is busy, the newest may wait, and the others are skipped and counted: the replica never waits for the disk here.
 //!
 //! Which snapshots are kept depends only on the current configuration and on what is on disk. So each start removes those that only an
 //! earlier configuration kept, and a chain may change its snapshot interval at any time.
@@ -12,6 +12,7 @@ mod fetched;
 mod key_saver;
 mod leases;
 mod old_states;
+mod queue;
 mod serving;
 
 use super::{
@@ -44,13 +45,14 @@ use ledger::{
 };
 use old_states::OldStates;
 use p2p::Peer;
+use queue::{Order, OrderQueue};
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::PathBuf,
     sync::{
         Arc, Mutex, MutexGuard, OnceLock,
         atomic::{AtomicBool, AtomicU64, Ordering},
-        mpsc::{Receiver, RecvTimeoutError, SyncSender, TrySendError, sync_channel},
+        mpsc::{Receiver, RecvTimeoutError},
     },
     thread::JoinHandle,
     time::{Duration, Instant},
@@ -77,7 +79,7 @@ pub struct SnapshotService {
     limits: Limits,
     /// The last snapshot that was written, loaded or fetched, in memory. The next one reuses its unchanged chunks.
     loaded: Mutex<Option<LoadedSnapshot>>,
-    orders: SyncSender<Order>,
+    orders: OrderQueue,
     jobs: Jobs,
     /// The last snapshot, if it could not be written.
     failed: Mutex<Option<FailedSnapshot>>,
@@ -122,13 +124,6 @@ enum Holder {
     Client,
 }
 
-/// A state to be written, and where to send the result.
-struct Order {
-    state: State,
-    certified: CertifiedHeader,
-    answer: Option<oneshot::Sender<Result<Snapshot, String>>>,
-}
-
 impl SnapshotService {
     /// Opens the service for a store, and starts the thread that writes snapshots. The thread ends after the last reference to the
     /// service is dropped and the snapshot being written is complete. The store must not be opened again before that.
@@ -145,7 +140,7 @@ impl SnapshotService {
             .ok()
             .and_then(|bytes| serde_json::from_slice(&bytes).ok())
             .unwrap_or_default();
-        let (orders, queue) = sync_channel(1);
+        let (orders, queue) = OrderQueue::new();
         let state = loaded.as_ref().map(|l| l.tree.clone()).unwrap_or_default();
         let dir = written_file.with_file_name("key-order");
         let keys = KeyOrders::open(dir, &state, StateMemory::of_process());
@@ -221,23 +216,19 @@ impl SnapshotService {
             && self.store.manifests().is_empty()
     }
 
-    /// Takes a snapshot in the background. `certified` is the header of the state's height.
-    pub fn enqueue(&self, state: State, certified: CertifiedHeader) {
-        let height = state.height();
-        let answer = None;
-        if self
-            .orders
-            .try_send(Order {
-                state,
-                certified,
-                answer,
-            })
-            .is_err()
-        {
-            self.skipped_total.fetch_add(1, Ordering::Relaxed);
-            let cause = format!("at height {height} it was still writing earlier ones");
-            self.jobs.fails(Job::KeepUpWithSnapshots, cause);
-        }
+    /// Takes a snapshot in the background. `certified` is the header of the state's height. Returns
+    /// the state of a snapshot that is skipped instead, which may take long to drop.
+    pub fn enqueue(&self, state: State, certified: CertifiedHeader) -> Option<State> {
+        let (height, answer) = (state.height(), None);
+        let skipped = self.orders.push(Order {
+            state,
+            certified,
+            answer,
+        })?;
+        self.skipped_total.fetch_add(1, Ordering::Relaxed);
+        let cause = format!("at height {height} it was still writing earlier ones");
+        self.jobs.fails(Job::KeepUpWithSnapshots, cause);
+        Some(skipped.state)
     }
 
     /// Takes a snapshot, and returns when it is complete on disk.
@@ -253,10 +244,9 @@ impl SnapshotService {
             answer: Some(answer),
         };
         let stopping = || ReadError::NotReady("it is stopping".into());
-        self.orders.try_send(order).map_err(|error| match error {
-            TrySendError::Full(_) => ReadError::Busy("it is writing other snapshots".into()),
-            TrySendError::Disconnected(_) => stopping(),
-        })?;
+        if self.orders.push(order).is_some() {
+            return Err(ReadError::Busy("it is writing other snapshots".into()));
+        }
         taken
             .await
             .map_err(|_| stopping())?
@@ -441,7 +431,7 @@ impl SnapshotService {
 }
 
 /// Takes the snapshots that are requested, and removes old ones.
-fn run_writer(snapshots: &std::sync::Weak<SnapshotService>, orders: &Receiver<Order>) {
+fn run_writer(snapshots: &std::sync::Weak<SnapshotService>, orders: &Receiver<()>) {
     // What only the last snapshot needed is freed on this thread when the next one is complete.
     background::leave_thread_pool();
     background::lower_priority(NICENESS);
@@ -460,8 +450,8 @@ fn run_writer(snapshots: &std::sync::Weak<SnapshotService>, orders: &Receiver<Or
             snapshots.verify_a_chunk(&mut round);
             verified_at = Instant::now();
         }
-        let order = match order {
-            Ok(order) => order,
+        match order {
+            Ok(()) => {}
             Err(RecvTimeoutError::Timeout) => {
                 let begun = Instant::now();
                 if begun >= retain_at {
@@ -469,10 +459,11 @@ fn run_writer(snapshots: &std::sync::Weak<SnapshotService>, orders: &Receiver<Or
                     let pause = begun.elapsed() * RETAIN_PAUSE_FACTOR;
                     retain_at = begun + pause.min(RETAIN_PAUSE_MAX);
                 }
-                continue;
             }
             Err(RecvTimeoutError::Disconnected) => return,
-        };
-        snapshots.write_and_report(order);
+        }
+        if let Some(order) = snapshots.orders.take() {
+            snapshots.write_and_report(order);
+        }
     }
 }
