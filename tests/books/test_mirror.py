@@ -180,6 +180,22 @@ class Years(Books):
         self.assert_has(program("mirror verify archive.sqlite --dir third"), ok=True)
 
 
+class WentBack(Books):
+    @classmethod
+    def prepare(cls):
+        cls.program.start_testnet("--validators 1")
+
+    def test_a_mirror_of_undone_blocks_does_not_go_on_behind_a_gap(self):
+        self.program("testnet save early")
+        self.program("tx transfer alice bob 1")
+        height = self.mirror("ledger.sqlite")["height"]
+        self.program("testnet load early")
+        eventually("the chain is ahead", lambda: self.program("tx transfer alice bob 2")["height"] > height + 3)
+        self.assertEqual(self.mirror("ledger.sqlite", 4)["error"]["code"], "chain_went_back")
+        self.program(f"snapshot export {self.program('snapshot take --local')['height']} later.tintype")
+        self.assertEqual(self.mirror("ledger.sqlite --from later.tintype", 4)["error"]["code"], "chain_went_back")
+
+
 class Outage(Books):
     @classmethod
     def prepare(cls):

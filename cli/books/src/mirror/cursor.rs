@@ -1,12 +1,12 @@
-//! The two tables that say what a mirror has: its last block, and the gaps in its history.
+//! The tables that say what a mirror has: its last block, and the gaps in its history.
 
 use super::{
     database::{ALL, Database},
-    tables::{CURSOR, FORMAT, Field, GAPS, TableRow},
+    tables::{CURSOR, FORMAT, Field, GAPS, TableRow, UNDONE},
 };
 use crate::spreadsheet::iso_time;
 use client::{Error, ErrorKind, Result};
-use ledger::{codec, heights::Heights, light::LightBlock, units::Height};
+use ledger::{block::Header, codec, heights::Heights, light::LightBlock, units::Height};
 use recovery::walk::Skipped;
 use serde::Serialize;
 
@@ -125,6 +125,44 @@ pub(super) fn read(database: &mut dyn Database) -> Result<Option<LightBlock>> {
         None => Err(edited("the table `mirror` does not describe one block")),
         found => Ok(found),
     }
+}
+
+/// Remembers that the chain lacks this block. Once its nodes have pruned, nothing else shows that.
+pub(super) fn mark_undone(database: &mut dyn Database, last: &Header) -> Result {
+    database.begin(true)?;
+    if !database.has_table(&UNDONE)? {
+        database.create(&UNDONE)?;
+    }
+    database.put(
+        &UNDONE,
+        &[vec![Field::hex(last.hash()), Field::Number(last.height.0)]],
+    )?;
+    database.end(true)
+}
+
+/// Fails if the chain was found to lack this block.
+pub(super) fn check_not_undone(database: &mut dyn Database, last: &Header) -> Result {
+    if !database.has_table(&UNDONE)? {
+        return Ok(());
+    }
+    database.scan(
+        &UNDONE,
+        ALL,
+        &mut |row| match row[0] == Field::hex(last.hash()) {
+            true => {
+                let message = format!(
+                    "the chain was found to lack the mirror's block {}",
+                    last.height
+                );
+                Err(Error::new(
+                    ErrorKind::NotVerified,
+                    client::WENT_BACK_CODE,
+                    message,
+                ))
+            }
+            false => Ok(()),
+        },
+    )
 }
 
 pub(super) fn edited(why: &str) -> Error {

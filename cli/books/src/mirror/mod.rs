@@ -149,6 +149,11 @@ impl Mirror {
                 }
                 Err(error) => error,
             };
+            if let Some(tip) = self.walk.tip.as_ref()
+                && error.code == client::WENT_BACK_CODE
+            {
+                cursor::mark_undone(&mut *self.database, &tip.block.header)?;
+            }
             let passes = error.kind == ErrorKind::Unreachable
                 || matches!(
                     &*error.code,
@@ -234,6 +239,10 @@ impl Writer<'_> {
             return Ok(gaps);
         };
         self.flush()?;
+        let is_next = |gap: &HistoryGap| gap.from == first.next() && gap.lacks == Lacking::Blocks;
+        if let Some(before) = self.before.as_ref().filter(|_| gaps.iter().any(is_next)) {
+            cursor::check_not_undone(self.database, &before.block.header)?;
+        }
         self.write_state(tip.state.tree())?;
         self.database
             .put(&GAPS, &Vec::from_iter(gaps.iter().map(HistoryGap::row)))?;

@@ -55,6 +55,14 @@ pub(super) static CURSOR: Table = Table {
     indexes: &[],
     json_of: None,
 };
+/// Exists only once a mirror has found that the chain lacks its last block.
+pub(super) static UNDONE: Table = Table {
+    name: "undone",
+    columns: &[("block_hash", Text), ("height", Count)],
+    key_columns: 1,
+    indexes: &[],
+    json_of: None,
+};
 pub(super) static GAPS: Table = Table {
     name: "gaps",
     columns: &[
