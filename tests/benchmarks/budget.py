@@ -86,8 +86,6 @@ def disk_reads_per_second(pid: int) -> float:
 
 
 def cold_writes(chain: Chain, pid: int, per_transaction: int) -> Figures:
-    # The deposits.
-    chain(f"tx transfer faucet alice {WRITES}")
     batches = (puts(per_transaction) for _ in range(WRITES // per_transaction))
     requests = signed(chain, batches, OPERATIONS_PER_REQUEST // per_transaction)
     with without_page_cache(pid):
@@ -102,24 +100,19 @@ def cold_writes(chain: Chain, pid: int, per_transaction: int) -> Figures:
 
 
 def load_with_snapshots(chain: Chain, pid: int, seconds: int) -> Figures:
-    """Cold writes, while each snapshot follows the one before at once."""
-    end = time.monotonic() + seconds
-
-    def take_snapshots() -> list[float]:
-        times = []
-        while time.monotonic() < end:
-            times.append(timed(lambda: chain("snapshot take")))
-        return times
-
+    """Rounds of cold writes, each beside a snapshot of the round before."""
+    end, rates, snapshots = time.monotonic() + seconds, [], []
     with ThreadPoolExecutor() as pool:
-        snapshots, rates = pool.submit(take_snapshots), []
         while time.monotonic() < end:
+            snapshot = pool.submit(timed, partial(chain, "snapshot take --from bob --node node0"))
             rates.append(64 * cold_writes(chain, pid, 64)["cold transactions/s"])
-        return {
-            "with snapshots: cold writes/s": harmonic_mean(rates),
-            "with snapshots: their number": len(snapshots.result()),
-            "with snapshots: the longest, s": max(snapshots.result()),
-        }
+            snapshots.append(snapshot.result())
+    return {
+        "with snapshots: rounds": len(rates),
+        "with snapshots: cold writes/s in a round": harmonic_mean(rates),
+        "with snapshots: the longest one, s": max(snapshots),
+        "with snapshots: scratch file, MB": scratch_files(pid)[0].stat().st_size / 1e6,
+    }
 
 
 def await_key_order(pid: int) -> None:
@@ -149,6 +142,8 @@ def cold(settings: Settings) -> Result:
             figures |= {"budget, MB": budget / 1e6, "scratch file, MB": scratch / 1e6}
             await_key_order(pid)
             figures["the disk: pieces/s, one at a time"] = disk_reads_per_second(pid)
+            # For the deposits.
+            chain("tx transfer faucet alice 100000000")
             figures |= cold_proofs(chain, pid) | cold_writes(chain, pid, 1)
             figures |= load_with_snapshots(chain, pid, settings.seconds)
             chain("snapshot take")

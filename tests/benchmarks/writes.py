@@ -28,8 +28,9 @@ class Request:
 
 def signed(chain: Chain, batches: Iterable[Sequence[Operation]], per_request: int) -> list[Request]:
     """Each batch becomes a transaction of alice, who owns the generated records."""
-    key, chain_id = SecretKey.load(chain.host.folder / "testnet/keys/alice"), chain("status")["chain_id"]
-    nonces = enumerate(batches, chain("query account alice")["nonce"])
+    key = SecretKey.load(chain.host.folder / "testnet/keys/alice")
+    chain_id = json.loads(chain.get("/v1/status"))["chain_id"]
+    nonces = enumerate(batches, json.loads(chain.get(f"/v1/accounts/{key.address}"))["nonce"])
     made = [Transaction.sign(key, chain_id, nonce, NEVER, tuple(batch)) for nonce, batch in nonces]
     groups = (made[first : first + per_request] for first in range(0, len(made), per_request))
     return [Request(json.dumps([{"transaction": one.encoded.hex()} for one in some]), some[-1].id) for some in groups]

@@ -229,7 +229,7 @@ impl Store {
             .map(|(key, _)| *key)
             .collect();
         for key in incomplete {
-            index.manifests.remove(&key);
+            index.remove(&key);
             self.set_aside(index, &self.manifest_path(&key.1), what)?;
         }
         Ok(())

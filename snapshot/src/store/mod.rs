@@ -92,7 +92,12 @@ pub struct Store {
 struct Inner {
     dir: PathBuf,
     index: Mutex<Index>,
+    listed: Listed,
 }
+
+/// The manifests of the index, newest first. A node's status has the first, and must not wait for
+/// the disk as the index does.
+type Listed = Arc<Mutex<Vec<Arc<Manifest>>>>;
 
 /// The index of the files on disk. It stays locked while files are removed or replaced, so that no chunk disappears
 /// after a caller has found it here.
@@ -104,6 +109,7 @@ struct Index {
     /// Chunks that were removed from the index and whose files are still to be deleted.
     removing: BTreeSet<ChunkId>,
     manifests: BTreeMap<(Height, ManifestId), Arc<Manifest>>,
+    listed: Listed,
     target: Option<UntrustedManifest>,
     partial: Option<StoredPartial>,
     pins: BTreeMap<u64, Pinned>,
@@ -133,9 +139,12 @@ impl Store {
     /// Like [`Self::open`], for a caller that has checked the versions already.
     pub fn open_supported(folder: &SupportedFolder) -> Result<Self> {
         let dir = folder.0.as_path();
+        let index = Index::default();
+        let listed = Arc::clone(&index.listed);
         let inner = Arc::new(Inner {
             dir: dir.to_owned(),
-            index: Mutex::default(),
+            index: Mutex::new(index),
+            listed,
         });
         let store = Self { inner };
         for folder in FOLDERS {
@@ -267,7 +276,8 @@ impl Store {
 
     /// The manifests of all complete snapshots, newest first. These may be offered to peers.
     pub fn manifests(&self) -> Vec<Arc<Manifest>> {
-        self.index().manifests.values().rev().cloned().collect()
+        let listed = self.inner.listed.lock();
+        listed.unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Returns a manifest by its id.
@@ -365,6 +375,17 @@ impl Index {
     fn insert(&mut self, manifest: Arc<Manifest>) {
         let key = (manifest.height(), manifest.id());
         self.manifests.insert(key, manifest);
+        self.publish();
+    }
+
+    fn remove(&mut self, key: &(Height, ManifestId)) {
+        self.manifests.remove(key);
+        self.publish();
+    }
+
+    fn publish(&self) {
+        let newest_first = self.manifests.values().rev().cloned().collect();
+        *self.listed.lock().unwrap_or_else(PoisonError::into_inner) = newest_first;
     }
 
     fn report(&mut self, what: String) {

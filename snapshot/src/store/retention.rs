@@ -86,7 +86,7 @@ impl Store {
             .collect();
         for key in &old {
             // Stop offering it even if the file cannot be removed.
-            index.manifests.remove(key);
+            index.remove(key);
             remove_file(&self.manifest_path(&key.1))?;
         }
         // Necessary even if this call has removed no manifest, because an earlier one may have failed before its fsync.

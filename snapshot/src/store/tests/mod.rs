@@ -63,6 +63,17 @@ fn a_chunk_is_written_once() {
 }
 
 #[test]
+fn snapshots_are_listed_while_the_index_waits_for_the_disk() {
+    let (_dir, store) = open();
+    write(&store, &tree(10, 1), 7);
+    let (other, (answer, answered)) = (store.clone(), std::sync::mpsc::channel());
+    let _busy = store.index();
+    std::thread::spawn(move || answer.send(heights(&other)));
+    let patience = std::time::Duration::from_secs(60);
+    assert_eq!(answered.recv_timeout(patience), Ok(vec![7]));
+}
+
+#[test]
 fn retention_follows_from_the_manifests_that_are_kept() {
     let (dir, store) = open();
     let trees: Vec<Tree> = (0..5).map(|seed| tree(300, seed)).collect();
