@@ -193,14 +193,16 @@ def cold_blocks(settings: Settings) -> Result:
             chain.await_snapshot()
             await_key_order(chain.pids()[0])
             chain(f"program deploy vault {code}")
-            # The write waits for the block after the call's last one.
-            long, blocks = longest_block_ms(chain, [[reading(LONG_READS)], puts(1)])
             # Fifteen transactions leave a block just enough room for one that reads and writes.
             full = [[reading(SHORT_READS), *puts(63)] if number % 16 == 15 else puts(64) for number in range(81)]
+            # These come first, because a long call makes its sender's next one wait for fuel.
+            writes, _ = longest_block_ms(chain, full)
+            # The write waits for the block after the call's last one.
+            long, blocks = longest_block_ms(chain, [[reading(LONG_READS)], puts(1)])
             return {
                 "longest block of one long call, ms": long,
                 "blocks for that call": blocks,
-                "longest block of writes and a call, ms": longest_block_ms(chain, full)[0],
+                "longest block of writes and a call, ms": writes,
             }
 
     return settings.compare({f"protocol {version}": partial(measure, version) for version in (10, 9)}, runs=3)
