@@ -120,13 +120,12 @@ pub const OLDEST: u32 = RULES[0].version;
 /// The highest version that this program can execute. New chains begin with it.
 pub const NEWEST: u32 = RULES[RULES.len() - 1].version;
 
-/// From version 10 on, a block takes no further transaction of a user once it has read this many
+/// From version 10 on, a block runs no further operation of a user once it has read this many
 /// pieces of a large state. A validator may have to take each from disk, and must vote in time.
-pub const BLOCK_PIECES_MAX: usize = 1024;
-/// The pieces of a large state that the programs of one transaction may read in one block.
+pub const BLOCK_PIECES_MAX: usize = 768;
+/// The pieces of a large state that one transaction may read in one block.
 pub const STEP_PIECES_MAX: usize = 512;
-/// The blocks that wait for a long transaction after its first step. Its fuel buys reads for 19
-/// steps, and faulty proposers may make none.
+/// The blocks that wait for the next step of a long transaction. Faulty proposers may make none.
 pub const LONG_BLOCKS_MAX: u64 = 40;
 /// A state is large from this many entries or bytes on. A smaller one takes about as many reads
 /// as a whole, so its blocks are spared the counting.

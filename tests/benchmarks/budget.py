@@ -27,8 +27,9 @@ from tintype import Operation, call
 PROOFS = 1000
 WRITES = 64_000
 PIECE_BYTES, PIECES = 24 << 10, 2000
-# The fuel of a call suffices for these reads. The fewer ones fit into a block.
-LONG_READS, SHORT_READS = 7500, 500
+# The fuel of a call suffices for these reads.
+LONG_READS = 7500
+OPERATIONS_MAX = 4096
 DROP_SECONDS = 0.1
 # With 100 M entries, each node needs 40 GB of disk.
 JOINED_ENTRIES_MAX = 20_000_000
@@ -187,23 +188,28 @@ def cold_blocks(settings: Settings) -> Result:
         first = random.randrange(1 << 31)
         return call("vault", "count", {"space": "generated", "from": first, "to": first + reads})
 
-    def measure(protocol: int) -> Figures:
+    @contextmanager
+    def started(protocol: int, budget: str) -> Iterator[Chain]:
         options = f"--validators 1 --entries {entries} --snapshot-interval {NEVER} --protocol {protocol}"
-        with testnet(settings.program, f"{options} {option(entries)}") as chain:
+        with testnet(settings.program, f"{options} {budget}") as chain:
             chain.await_snapshot()
             await_key_order(chain.pids()[0])
+            yield chain
+
+    def measure(protocol: int) -> Figures:
+        with started(protocol, option(entries)) as chain:
             chain(f"program deploy vault {code}")
-            # Fifteen transactions leave a block just enough room for one that reads and writes.
-            full = [[reading(SHORT_READS), *puts(63)] if number % 16 == 15 else puts(64) for number in range(81)]
-            # These come first, because a long call makes its sender's next one wait for fuel.
-            writes, _ = longest_block_ms(chain, full)
-            # The write waits for the block after the call's last one.
-            long, blocks = longest_block_ms(chain, [[reading(LONG_READS)], puts(1)])
-            return {
-                "longest block of one long call, ms": long,
-                "blocks for that call": blocks,
-                "longest block of writes and a call, ms": writes,
-            }
+            # A transaction with one write is not read ahead in its block, just like a program.
+            figures = {"single writes, ms": longest_block_ms(chain, [puts(1) for _ in range(4000)])[0]}
+            figures["writes and calls, ms"] = longest_block_ms(chain, [[reading(250), *puts(63)] for _ in range(8)])[0]
+            # This comes last, because it makes its sender's next call wait for fuel. The write makes one more block.
+            long = longest_block_ms(chain, [[reading(LONG_READS)], puts(1)])
+            figures["one long call, ms"], figures["blocks for that call"] = long
+        with started(protocol, f"--state-memory {OPERATIONS_MAX * 80}KiB") as chain:
+            chain(f"tx parameter operations_max {OPERATIONS_MAX} transaction_bytes_max {1 << 20}")
+            long = longest_block_ms(chain, [puts(OPERATIONS_MAX), puts(1)])
+            figures["one transaction of 4,096 writes, ms"], figures["blocks for that transaction"] = long
+            return figures
 
     return settings.compare({f"protocol {version}": partial(measure, version) for version in (10, 9)}, runs=3)
 

@@ -28,7 +28,7 @@ SPACES, PROGRAMS = ("notes", "files"), ("vault", "safe")
 KEYS = (b"a", b"b", b"k" * 256, "größe/1 ü".encode(), b"\xff\x00")
 VALUE_BYTES = (0, 1, 20, 1024, 1025, 33_000, 65_536)
 NUMBERS = (1, -1, 2**53 + 1, 2**63, 2**64, -(2**64), 10**30, 2**127 - 1)
-# So many records of this size make a state large, and a call that reads them all takes two blocks.
+# So many records of this size make a state large, and a call that reads them all takes three blocks.
 SHELF, SHELF_RECORDS, SHELF_VALUE = "shelf", 525, bytes(33_000)
 
 
@@ -167,11 +167,21 @@ def long_call(world: World) -> None:
     """Makes the state large. From then on, other steps send long calls, too."""
     if SHELF not in world.chain.state.spaces:
         world.send(world.command_line(), "faucet", [[Transfer(world.address(TICKER), 10**8)]])
-        world.tick(CreateSpace(SHELF, ()))
+        world.tick(CreateSpace(SHELF, tuple(map(world.address, PEOPLE))))
         for first in range(0, SHELF_RECORDS, 7):
             world.tick(*(Put(SHELF, (first + more).to_bytes(4, "big"), SHELF_VALUE) for more in range(7)))
     program = world.random.choice(sorted(world.chain.state.programs))
     world.send(world.user(), somebody(world), [[a_long_call(program)]], world.random.choice((None, None, 1, 2)))
+    if world.random.random() < 0.5:
+        write_beside_the_shelf(world)
+
+
+def write_beside_the_shelf(world: World) -> None:
+    """A long transaction without programs."""
+    limit = 512 + world.chain.height
+    govern(world, "parameter", "operations_max", limit)
+    writes = [Put(SHELF, world.random.randbytes(8), b"") for _ in range(limit)]
+    world.send(world.user(), world.random.choice(PEOPLE), [writes])
 
 
 def send_a_burst(world: World, takes_snapshot: bool) -> None:

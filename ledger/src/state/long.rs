@@ -1,4 +1,4 @@
-//! A *long transaction* is one whose programs read more than a block has time for.
+//! A *long transaction* is one that reads more than a block has time for.
 //!
 //! From protocol 10 on, it takes several blocks. Each of them has a *step*: it runs the transaction
 //! from its beginning, stops it after [`STEP_PIECES_MAX`] further pieces, and keeps only the number

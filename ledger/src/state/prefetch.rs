@@ -1,7 +1,11 @@
 //! Fetches what transactions will need, so that executing them waits for no disk.
 
-use super::{Outcome, State, entries::Key, subjects::subjects};
-use crate::{protocol::BLOCK_PIECES_MAX, transaction::Transaction};
+use super::{State, entries::Key, subjects::add_subjects};
+use crate::{
+    protocol::BLOCK_PIECES_MAX,
+    transaction::{Operation, Transaction},
+};
+use std::collections::BTreeSet;
 
 /// The operations that are read ahead for a block. More would push each other out of the cache.
 pub(super) const PREFETCHED_OPERATIONS_MAX: usize = 2 * BLOCK_PIECES_MAX;
@@ -17,7 +21,7 @@ impl State {
             // Anybody can sign, so a stranger must not cause more than one read.
             let sender = Key::Account(transaction.account());
             if self.tree.contains(&sender.place()) {
-                self.read_ahead(transaction);
+                self.read_ahead(&transaction.operations);
             }
         }
     }
@@ -31,8 +35,10 @@ impl State {
         }));
     }
 
-    pub(super) fn read_ahead(&self, transaction: &Transaction) {
-        for key in subjects(transaction, &Outcome::APPLIED) {
+    pub(super) fn read_ahead(&self, operations: &[Operation]) {
+        let mut subjects = BTreeSet::new();
+        add_subjects(&mut subjects, operations);
+        for key in subjects {
             self.tree.read_ahead(&key.place());
         }
     }

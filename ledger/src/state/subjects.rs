@@ -9,7 +9,7 @@ use crate::{
         Action, address_of,
         receipt::{BlockReceipts, Receipt},
     },
-    transaction::{SPACE_NAME_BYTES_MAX, SignedTransaction, Transaction},
+    transaction::{Operation, SPACE_NAME_BYTES_MAX, SignedTransaction, Transaction},
 };
 use std::collections::BTreeSet;
 
@@ -28,7 +28,13 @@ pub fn subjects(transaction: &Transaction, outcome: &Outcome) -> BTreeSet<Key> {
         }
         return subjects;
     }
-    for operation in &transaction.operations {
+    add_subjects(&mut subjects, &transaction.operations);
+    subjects
+}
+
+/// Adds the entries that applied operations are about.
+pub(super) fn add_subjects(subjects: &mut BTreeSet<Key>, operations: &[Operation]) {
+    for operation in operations {
         match operation.meaning() {
             Meaning::Transfer { to: account, .. } | Meaning::ActAs { account } => {
                 subjects.insert(Key::Account(account));
@@ -55,7 +61,6 @@ pub fn subjects(transaction: &Transaction, outcome: &Outcome) -> BTreeSet<Key> {
             _ => {}
         }
     }
-    subjects
 }
 
 /// The subject of the failed transactions that call, deploy or renounce a program. It is no entry of

@@ -7,7 +7,7 @@ use ledger::{
     meaning::Meaning,
     protocol::{BLOCK_PIECES_MAX, LARGE_STATE_ENTRIES},
     state::{
-        Execution, InvalidBlock, Outcome, State,
+        Execution, InvalidBlock, Outcome, Progress, State,
         entries::Key,
         tree::{Change, Op, Place},
     },
@@ -77,7 +77,7 @@ fn payments(receivers: impl Iterator<Item = usize>, fail: bool) -> Vec<VerifiedT
 }
 
 #[test]
-fn a_block_takes_no_transaction_after_its_last_piece_even_if_those_before_failed() {
+fn a_block_runs_no_operation_after_its_last_piece_even_if_those_before_failed() {
     for fail in [false, true] {
         // The sender has a piece, too.
         let fitting = payments(0..BLOCK_PIECES_MAX - 2, fail);
@@ -85,7 +85,9 @@ fn a_block_takes_no_transaction_after_its_last_piece_even_if_those_before_failed
         assert_eq!(executed.failed_operations.is_empty(), !fail);
         let all = payments(0..BLOCK_PIECES_MAX - 1, fail);
         let refused = Execution::run_body(&state(10), &all).err();
-        assert_eq!(refused, all.last().map(|t| InvalidBlock::NoFuel(t.id())));
+        // The operation that would fail is one too many already.
+        let stopped = &all[all.len() - 1 - usize::from(fail)];
+        assert_eq!(refused, Some(InvalidBlock::NoFuel(stopped.id())));
         Execution::run_body(&state(9), &all).unwrap();
     }
 }
@@ -172,7 +174,8 @@ fn giving_a_space_away_counts_the_piece_of_its_records() {
         );
         execution.pieces_read()
     });
-    assert_eq!(given, written);
+    // The sender's piece, that of the space, and the record's, which counts twice.
+    assert_eq!((given, written), (4, 4));
 }
 
 #[test]
@@ -182,11 +185,14 @@ fn a_piece_counts_once() {
 }
 
 #[test]
-fn the_transaction_that_passes_the_limit_has_its_whole_effect() {
-    let mut all = payments(0..BLOCK_PIECES_MAX + 2, false);
-    all.pop();
-    let [old, new] = [9, 10].map(|version| Execution::run_body(&state(version), &all).unwrap());
-    assert_eq!(new.outcomes, old.outcomes);
-    assert!(new.failed_operations.is_empty());
-    assert_eq!(new.state.root(), old.state.root());
+fn the_transaction_that_would_pass_the_limit_waits_and_leaves_no_trace() {
+    let (state, all) = (state(10), payments(0..BLOCK_PIECES_MAX + 2, false));
+    let mut execution = Execution::new(&state);
+    let waits = |one| execution.offer(one) == Ok(Progress::Waits);
+    let (fitting, rest) = all.split_at(all.iter().position(waits).unwrap());
+    assert_eq!(execution.pieces_read(), BLOCK_PIECES_MAX);
+    let first = Execution::run_body(&state, fitting).unwrap();
+    assert_eq!(execution.finish().state.root(), first.state.root());
+    let second = Execution::run_body(&first.state, rest).unwrap();
+    assert!(first.failed_operations.is_empty() && second.failed_operations.is_empty());
 }

@@ -33,6 +33,10 @@ test('members, keys and owners are sentences', () => {
   assert.equal(say([put(`for/${ALICE}`)]), 'alice signed for alice');
 });
 
+test('a step names its long transaction', () => {
+  assert.match(say([{ kind: 'put', space: '', key: `step/${NODE}`, value: null, value_hex: 'ff' }]), /ran a step of the long transaction cccc/);
+});
+
 test('transactions are sentences', () => {
   const pay = { kind: 'transfer', to: BOB, amount: 9000n };
   const put = { kind: 'put', space: 'notes', key: 'hello', key_hex: '68656c6c6f', value: 'world', value_hex: '' };

@@ -258,7 +258,7 @@ pub(super) const fn outcome(code: Code) -> Option<(&'static str, &'static str)> 
         ),
         Code::TooManyChanges => (
             "too_many_changes",
-            "wait until the other validators approve one of them, or let another validator propose this",
+            "keep a large transaction valid for more blocks; a validator can wait until the others approve one of its changes, or let another one propose this",
         ),
         Code::NotTheImpersonator => (
             "not_the_impersonator",

@@ -35,7 +35,7 @@ pub(super) struct Attempt<'e, 'a> {
     pub records_added: Vec<(Place, i64)>,
     pub requests_snapshot: bool,
     pub run: ProgramRun,
-    /// `None` if nothing but fuel limits the reads of programs.
+    /// `None` if nothing but fuel limits its reads.
     pub step: Option<Step>,
     /// What the sender has paid before the first operation.
     pub prepaid: Amount,
@@ -58,7 +58,7 @@ pub(super) enum Abort {
     /// So has an operation on a program.
     Program(ProgramError),
     Unreadable(UnreadableEntry),
-    /// Its programs have read all that one step allows.
+    /// It has read all that its step or its block allows.
     StepEnded,
 }
 

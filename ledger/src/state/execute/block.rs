@@ -73,20 +73,20 @@ impl<'a> Execution<'a> {
         execution.changed.reserve(transactions.len());
         for transaction in transactions {
             let lacks_fuel = !execution.has_room_for_programs() && transaction.uses_programs();
-            let lacks_pieces = !execution.has_room_for_pieces() && transaction.report().is_none();
-            if lacks_fuel || lacks_pieces || execution.take(transaction)? != Progress::Applied {
+            if lacks_fuel || execution.progress_of(transaction)? != Progress::Applied {
                 return Err(InvalidBlock::NoFuel(transaction.id()));
             }
         }
         if let Some(long) = carried_by_step(pages)
-            && (execution.has_sent_transactions || execution.take(&long)? != Progress::Stepped)
+            && (execution.has_sent_transactions
+                || execution.progress_of(&long)? != Progress::Stepped)
         {
             return Err(InvalidBlock::Receipts);
         }
         Ok(execution.finish())
     }
 
-    fn take(&mut self, transaction: &VerifiedTransaction) -> Result<Progress, InvalidBlock> {
+    fn progress_of(&mut self, transaction: &VerifiedTransaction) -> Result<Progress, InvalidBlock> {
         let id = transaction.id();
         self.offer(transaction)
             .map_err(|why| InvalidBlock::Transaction { id, why })

@@ -232,22 +232,22 @@ impl<'a> Execution<'a> {
     }
 
     /// Applies one transaction. If it is inadmissible, nothing changes. The caller checks that the
-    /// block has room for it. Its programs may read all that their fuel buys, so a block for
+    /// block has room for it. It may read any number of pieces, so a block for
     /// consensus uses [`Self::offer`].
     pub fn apply(&mut self, transaction: &VerifiedTransaction) -> Result<Outcome, Inadmissible> {
         let applied = self.apply_within(transaction, None)?;
-        Ok(applied.unwrap_or_else(|_| unreachable!("there was no step to end")))
+        Ok(applied.unwrap_or_else(|| unreachable!("there was no step to end")))
     }
 
-    /// Returns the step if it ends before the transaction does. Then nothing changes.
+    /// Returns `None` if the step ends before the transaction does. Then nothing changes.
     fn apply_within(
         &mut self,
         transaction: &VerifiedTransaction,
         step: Option<Step>,
-    ) -> Result<Result<Outcome, Step>, Inadmissible> {
+    ) -> Result<Option<Outcome>, Inadmissible> {
         check_limits(transaction, self.rules, self.parent.parameters())?;
         if let Some(report) = transaction.report() {
-            return self.apply_report(transaction, report).map(Ok);
+            return self.apply_report(transaction, report).map(Some);
         }
         let sender = transaction.sender();
         let mut account: Account = self
@@ -258,10 +258,8 @@ impl<'a> Execution<'a> {
         account.nonce = account.nonce.next();
         let paid = Prepayment::of(self.parent, transaction, &self.sets.current);
         account.balance = paid.taken_from(account.balance)?;
-        self.read_ahead(transaction);
-        let mut done = match self.attempt(transaction, &account, paid, step)? {
-            Ok(done) => done,
-            Err(ended) => return Ok(Err(ended)),
+        let Some(mut done) = self.attempt(transaction, &account, paid, step)? else {
+            return Ok(None);
         };
         self.has_sent_transactions = true;
         let (fuel, outcome) = (done.run.usage.fuel, done.outcome);
@@ -283,7 +281,7 @@ impl<'a> Execution<'a> {
         self.movements
             .record(at, outcome.code, movements, done.shortfall);
         self.record(transaction, outcome);
-        Ok(Ok(outcome))
+        Ok(Some(outcome))
     }
 
     /// Applies all operations or none. The sender's account becomes `account` first, in any case.
@@ -293,18 +291,19 @@ impl<'a> Execution<'a> {
         account: &Account,
         paid: Prepayment,
         step: Option<Step>,
-    ) -> Result<Result<Attempted, Step>, UnreadableEntry> {
+    ) -> Result<Option<Attempted>, UnreadableEntry> {
         let sender = transaction.sender();
         let mut attempt = Attempt::new(self, sender);
         (attempt.prepaid, attempt.step) = (paid.total(), step);
         attempt.write(&sender, account);
         let mut operations = transaction.operations.iter().enumerate();
         let result = operations.try_for_each(|(position, operation)| {
-            attempt.operation(operation).map_err(|why| (position, why))
+            let ran = attempt.check_pieces().and_then(|()| {
+                self.read_ahead(&transaction.operations, position);
+                attempt.operation(operation)
+            });
+            ran.map_err(|why| (position, why))
         });
-        if let (Err((_, Abort::StepEnded)), Some(step)) = (&result, attempt.step) {
-            return Ok(Err(step));
-        }
         let mut done = Attempted {
             outcome: Outcome::APPLIED,
             run: attempt.run,
@@ -323,13 +322,13 @@ impl<'a> Execution<'a> {
             for proposal in proposals {
                 self.apply_approved(proposal);
             }
-            return Ok(Ok(done));
+            return Ok(Some(done));
         };
         (done.outcome, done.error) = match why {
             Abort::Failed(outcome) => (outcome, None),
             Abort::Program(error) => (Reason::Program.code().into(), Some(error)),
             Abort::Unreadable(entry) => return Err(entry),
-            Abort::StepEnded => unreachable!("there was no step to end"),
+            Abort::StepEnded => return Ok(None),
         };
         let of = transaction.own_operations().len();
         self.failed_operations
@@ -337,7 +336,7 @@ impl<'a> Execution<'a> {
         self.write(&sender, account);
         done.run.calls.clear();
         done.movements.clear();
-        Ok(Ok(done))
+        Ok(Some(done))
     }
 
     fn record(&mut self, transaction: &VerifiedTransaction, outcome: Outcome) {

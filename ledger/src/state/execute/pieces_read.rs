@@ -1,6 +1,6 @@
-//! Counts the pieces of its parent's state that a block reads.
+//! Counts the pieces of its parent's state that a block reads, and those of each transaction.
 //!
-//! The count decides whether a block is valid, so it must not depend on any cache or budget. A piece
+//! The counts decide whether a block is valid, so they must not depend on any cache or budget. A piece
 //! counts once, also if it lacks the entry or the transaction fails. Counting entries instead would
 //! cost a chain with many records and 20,000 accounts over a third of its rate.
 
@@ -13,77 +13,107 @@ use crate::{
         prefetch::PREFETCHED_OPERATIONS_MAX,
         tree::{EntryRef, Place, Totals},
     },
-    transaction::Transaction,
+    transaction::Operation,
 };
 use std::{
     cell::{Cell, RefCell},
-    collections::BTreeSet,
+    collections::BTreeMap,
 };
 
+/// The operations that are read ahead at once.
+const AHEAD_OPERATIONS: usize = 64;
+
 pub(super) struct PiecesRead {
-    /// At most [`BLOCK_PIECES_MAX`].
-    hashes: RefCell<BTreeSet<Hash>>,
+    /// Each piece, and the number of the last run that has read it.
+    runs: RefCell<BTreeMap<Hash, u64>>,
+    of_block: Cell<usize>,
+    run: Cell<Run>,
     counts: Cell<bool>,
-    operations_read_ahead: usize,
+    operations_read_ahead: Cell<usize>,
 }
 
-/// The reads of one run of a transaction's programs.
+/// The reads of one run of a transaction. They must not depend on the runs before it: a proposer
+/// also makes some that are not in its block.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Run {
+    number: u64,
+    /// The reads that earlier steps have made. They count for no piece.
+    repeated: u32,
+    pub reads: u32,
+    pub pieces: usize,
+}
+
+/// What limits the reads of a transaction in this block.
 pub(super) struct Step {
     /// As the steps before this one have left it.
     pub before: LongTransaction,
     /// Whether the transaction expires after this block.
     pub is_last: bool,
-    pub reads: u32,
-    /// Those of the reads that go beyond the earlier steps.
-    pub pieces: BTreeSet<Hash>,
+    pub uses_programs: bool,
 }
 
 impl PiecesRead {
     pub(super) fn of(parent: Totals) -> Self {
         let is_large = parent.entries >= LARGE_STATE_ENTRIES || parent.bytes >= LARGE_STATE_BYTES;
         Self {
-            hashes: RefCell::default(),
+            runs: RefCell::default(),
+            of_block: Cell::new(0),
+            run: Cell::default(),
             counts: Cell::new(is_large),
-            operations_read_ahead: 0,
+            operations_read_ahead: Cell::new(0),
         }
+    }
+
+    /// Ends the current run, and returns it. The next one repeats this many reads.
+    pub(super) fn next_run(&self, repeated: u32) -> Run {
+        self.run.replace(Run {
+            number: self.run.get().number + 1,
+            repeated,
+            ..Run::default()
+        })
+    }
+
+    pub(super) const fn of_run(&self) -> usize {
+        self.run.get().pieces
     }
 }
 
 impl Execution<'_> {
-    /// How many pieces of a large state the block has read, up to [`BLOCK_PIECES_MAX`].
-    pub fn pieces_read(&self) -> usize {
-        self.pieces_read.hashes.borrow().len()
+    /// How many pieces of a large state the block has read.
+    pub const fn pieces_read(&self) -> usize {
+        self.pieces_read.of_block.get()
     }
 
     /// Whether the block has read [`BLOCK_PIECES_MAX`] pieces of a large state, under any protocol.
-    pub fn has_read_many_pieces(&self) -> bool {
+    pub const fn has_read_many_pieces(&self) -> bool {
         self.pieces_read() >= BLOCK_PIECES_MAX
     }
 
-    /// Whether the pieces that the block has read allow it another transaction of a user.
-    pub fn has_room_for_pieces(&self) -> bool {
-        !self.rules.limits_pieces || !self.has_read_many_pieces()
-    }
-
     /// Whether the protocol limits the pieces of this block.
-    pub(super) fn limits_pieces(&self) -> bool {
+    pub(super) const fn limits_pieces(&self) -> bool {
         self.rules.limits_pieces && self.pieces_read.counts.get()
     }
 
     /// The system may have dropped what was prefetched, and a disk is faster with many reads at once.
     /// These reads need a bound of their own: a transaction may fail before it counts any of them.
-    pub(super) fn read_ahead(&mut self, transaction: &Transaction) {
-        let (count, done) = (
-            transaction.operations.len(),
-            &mut self.pieces_read.operations_read_ahead,
+    pub(super) fn read_ahead(&self, operations: &[Operation], position: usize) {
+        let (run, done) = (
+            self.pieces_read.run.get(),
+            &self.pieces_read.operations_read_ahead,
         );
-        if count > 2 && *done < PREFETCHED_OPERATIONS_MAX && self.parent.tree().memory().is_some() {
-            *done += count;
-            self.parent.read_ahead(transaction);
+        if operations.len() > 2
+            && position.is_multiple_of(AHEAD_OPERATIONS)
+            && run.reads >= run.repeated
+            && done.get() < PREFETCHED_OPERATIONS_MAX
+            && self.parent.tree().memory().is_some()
+        {
+            let end = operations.len().min(position + AHEAD_OPERATIONS);
+            done.set(done.get() + end - position);
+            self.parent.read_ahead(&operations[position..end]);
         }
     }
 
-    /// Runs reads that not every node makes. Fuel must bound them, or they must all lead to one piece.
+    /// Runs reads that not every node makes. Counted reads must bound them.
     pub(super) fn uncounted<R>(&self, read: impl FnOnce() -> R) -> R {
         let counted = self.pieces_read.counts.replace(false);
         let result = read();
@@ -96,10 +126,26 @@ impl Execution<'_> {
         place: &Place,
         read: impl FnOnce(Option<EntryRef<'_>>) -> R,
     ) -> R {
-        if self.pieces_read.counts.get() && !self.has_read_many_pieces() {
-            let piece = self.parent.tree().piece_of(place);
-            self.pieces_read.hashes.borrow_mut().extend(piece);
+        let (counted, tree) = (&self.pieces_read, self.parent.tree());
+        if !counted.counts.get() {
+            return tree.read(place, read);
         }
-        self.parent.tree().read(place, read)
+        let mut run = counted.run.get();
+        run.reads = run.reads.saturating_add(1);
+        if run.reads <= run.repeated {
+            counted.run.set(run);
+            return tree.read_and_keep(place, read);
+        }
+        if let Some((piece, weight)) = tree.piece_of(place) {
+            let last = counted.runs.borrow_mut().insert(piece, run.number);
+            if last.is_none() {
+                counted.of_block.set(counted.of_block.get() + weight);
+            }
+            if last != Some(run.number) {
+                run.pieces += weight;
+            }
+        }
+        counted.run.set(run);
+        tree.read(place, read)
     }
 }

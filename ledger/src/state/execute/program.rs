@@ -243,6 +243,10 @@ impl ProgramView<'_, '_, '_> {
         })
     }
 
+    fn check_pieces(&mut self) -> Result<(), Stop> {
+        self.or_stop(self.attempt.check_pieces())
+    }
+
     fn check_may_write(&self) -> Result<(), ProgramError> {
         match self.attempt.run.is_query {
             true => Err(Kind::Trap.because("a query cannot write or pay: call the method instead")),
@@ -253,9 +257,10 @@ impl ProgramView<'_, '_, '_> {
 
 impl Ledger for ProgramView<'_, '_, '_> {
     fn get(&mut self, space: &str, key: &[u8]) -> Result<Option<Vec<u8>>, Stop> {
+        self.check_pieces()?;
         let record = self
             .attempt
-            .read_for_program::<Record>(&(space.to_owned(), key.to_vec()));
+            .read::<Record>(&(space.to_owned(), key.to_vec()));
         Ok(self.or_stop(record)?.map(|record| record.value))
     }
 
@@ -269,6 +274,7 @@ impl Ledger for ProgramView<'_, '_, '_> {
                 format_args!("a key has 1 to {key_max} bytes, and a value up to {value_max}");
             return Err(Kind::Limit.because(message).into());
         }
+        self.check_pieces()?;
         let (name, caller) = ((self.name.to_owned(), key.into()), self.attempt.account);
         let changed = match value {
             Some(value) => self.attempt.put((self.address, caller), &name, value, None),
@@ -279,7 +285,8 @@ impl Ledger for ProgramView<'_, '_, '_> {
     }
 
     fn balance(&mut self, account: &Address) -> Result<Amount, Stop> {
-        let account = self.attempt.read_for_program::<Account>(account);
+        self.check_pieces()?;
+        let account = self.attempt.read::<Account>(account);
         Ok(self.or_stop(account)?.unwrap_or_default().balance)
     }
 

@@ -1,5 +1,4 @@
-//! Stops a transaction whose programs read too many pieces, and makes a [step](crate::state::long)
-//! of it.
+//! Stops a transaction that reads too many pieces, and makes a [step](crate::state::long) of it.
 
 use super::{
     Execution, Inadmissible,
@@ -10,23 +9,22 @@ use super::{
 use crate::{
     codec,
     meaning::Meaning,
+    outcome::Code,
     program::receipt::ProgramErrorKind,
     protocol::{LONG_BLOCKS_MAX, STEP_PIECES_MAX},
     state::{
         entries::{Entry, Record},
         long::LongTransaction,
-        read::decoded,
         reserved::{ReservedRecord, as_record},
     },
     transaction::{SignedTransaction, TRANSACTION_BYTES_MAX, VerifiedTransaction},
 };
-use std::collections::BTreeSet;
 
 /// The largest transaction does not fit into another one, so a step has up to two parts.
 const PART_BYTES: usize = TRANSACTION_BYTES_MAX / 2;
 
 /// Such a transaction fails, and pays. If it expired, anybody could make the chain wait for free.
-const EXPIRES: &str = "its programs read so much that it needs more blocks than it is valid for";
+const EXPIRES: &str = "it reads so much that it needs more blocks than it is valid for";
 
 /// What a block has done with a transaction that it was [offered](Execution::offer).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,12 +34,12 @@ pub enum Progress {
     Applied,
     /// The block ends with a step of it.
     Stepped,
-    /// Another transaction is under way, or this one is long and the block has others.
+    /// Another transaction is under way, or the block has others and lacks room for its reads.
     Waits,
 }
 
 impl Execution<'_> {
-    /// Like [`Self::apply`], but within the protocol's limit on the reads of programs. If the
+    /// Like [`Self::apply`], but within the protocol's limits on the pieces that are read. If the
     /// transaction is neither applied nor stepped, nothing changes.
     pub fn offer(&mut self, transaction: &VerifiedTransaction) -> Result<Progress, Inadmissible> {
         let is_limited = self.long.is_some() || self.limits_pieces();
@@ -52,10 +50,7 @@ impl Execution<'_> {
             id: transaction.id(),
             height: self.height,
             time: self.time,
-            last_height: transaction
-                .last_valid
-                .min(self.height.after(LONG_BLOCKS_MAX)),
-            reads: 0,
+            ..LongTransaction::default()
         };
         let before = self.long.unwrap_or(first);
         if before.id != first.id || !self.step.is_empty() {
@@ -64,17 +59,30 @@ impl Execution<'_> {
         let step = Step {
             before,
             is_last: transaction.last_valid <= self.height,
-            reads: 0,
-            pieces: BTreeSet::new(),
+            uses_programs: transaction.uses_programs(),
         };
-        let Err(Step { reads, .. }) = self.apply_within(transaction, Some(step))? else {
+        self.pieces_read.next_run(before.reads);
+        let outcome = self.apply_within(transaction, Some(step));
+        let reads = self.pieces_read.next_run(0).reads;
+        if outcome?.is_some() {
             self.end_long_transaction();
             return Ok(Progress::Applied);
-        };
+        }
         if self.has_sent_transactions {
             return Ok(Progress::Waits);
         }
-        self.add_step(transaction, LongTransaction { reads, ..before });
+        let last_height = self
+            .height
+            .after(LONG_BLOCKS_MAX)
+            .min(transaction.last_valid);
+        self.add_step(
+            transaction,
+            LongTransaction {
+                last_height,
+                reads,
+                ..before
+            },
+        );
         Ok(Progress::Stepped)
     }
 
@@ -113,31 +121,19 @@ pub(super) fn carried_by_step(block: &[VerifiedTransaction]) -> Option<VerifiedT
 }
 
 impl Attempt<'_, '_> {
-    /// Like [`Self::read`], for a read that a program has asked for. It may end the step.
-    pub(super) fn read_for_program<E: Entry>(
-        &mut self,
-        name: &E::Name,
-    ) -> Result<Option<E>, Abort> {
-        let execution = self.execution;
-        let Some(step) = &mut self.step else {
-            return Ok(self.read(name)?);
+    /// Comes before each operation, and before each use of the state by a program. One of these
+    /// reads only a few pieces.
+    pub(super) fn check_pieces(&self) -> Result<(), Abort> {
+        let (execution, Some(step)) = (self.execution, &self.step) else {
+            return Ok(());
         };
-        let (key, tree) = (execution.locate(&E::key(name)), execution.parent.tree());
-        if let Some(changed) = (self.changed.read(&key)).or_else(|| execution.changed.read(&key)) {
-            return Ok(changed?);
+        let is_long = execution.pieces_read.of_run() >= STEP_PIECES_MAX;
+        let lacks_room = execution.has_sent_transactions && execution.has_read_many_pieces();
+        match (is_long && step.is_last, step.uses_programs) {
+            (true, true) => Err(ProgramErrorKind::Limit.because(EXPIRES).into()),
+            (true, false) => Err(Code::TooManyChanges.into()),
+            _ if is_long || lacks_room => Err(Abort::StepEnded),
+            _ => Ok(()),
         }
-        if step.reads < step.before.reads {
-            step.reads += 1;
-            return Ok(tree.read_and_keep(&key.place, |entry| decoded(entry, &key))?);
-        }
-        step.pieces.extend(tree.piece_of(&key.place));
-        if step.pieces.len() > STEP_PIECES_MAX {
-            return Err(match step.is_last {
-                true => ProgramErrorKind::Limit.because(EXPIRES).into(),
-                false => Abort::StepEnded,
-            });
-        }
-        step.reads += 1;
-        Ok(execution.read_parent(&key.place, |entry| decoded(entry, &key))?)
     }
 }

@@ -23,18 +23,19 @@ impl Tree {
         self.read(place, |entry| entry.is_some())
     }
 
-    /// The hash of the piece that the path of a place leads to, whether or not this tree is cut.
-    pub(crate) fn piece_of(&self, place: &Place) -> Option<Hash> {
+    /// The hash of the piece that the path of a place leads to, whether or not this tree is cut,
+    /// and how often it counts: twice if it is one entry that is larger than other pieces.
+    pub(crate) fn piece_of(&self, place: &Place) -> Option<(Hash, usize)> {
         let mut subtree = self.top.as_ref()?;
         while subtree.totals().memory_bytes() > PIECE_BYTES_MAX {
             subtree = match subtree.inner_node() {
                 Some(InnerNode::Loaded(inner)) => inner.child(bit(&place.0, inner.bit)),
                 Some(InnerNode::Deferred(deferred)) => deferred.subtree(),
                 // Only with a single entry is a piece or a page this large.
-                Some(InnerNode::Piece(_)) | None => break,
+                Some(InnerNode::Piece(_)) | None => return Some((subtree.hash(), 2)),
             };
         }
-        Some(subtree.hash())
+        Some((subtree.hash(), 1))
     }
 
     /// Begins to fetch the piece of a place from disk, if it is there.

@@ -1,9 +1,10 @@
-//! Transactions whose programs read too much for one block.
+//! Transactions that read too much for one block.
 
 use super::chain::*;
 use ledger::{
     genesis::Generated,
     meaning::Role,
+    outcome::Code,
     protocol::{LARGE_STATE_ENTRIES, LONG_BLOCKS_MAX, STEP_PIECES_MAX},
     state::{ExecutedBlock, Execution, InvalidBlock, Outcome, Progress, State},
     test_chain,
@@ -30,6 +31,7 @@ const READS: u64 = 3_000;
 static LARGE: LazyLock<Chain> = LazyLock::new(|| {
     let mut chain = Chain::with_genesis(|genesis| {
         genesis.generated = Some(Generated::of(4 * LARGE_STATE_ENTRIES));
+        genesis.parameters.operations_max = 4_096;
         genesis.parameters.transaction_bytes_max = TRANSACTION_BYTES_MAX as u64;
     });
     chain.send(&alice(), vec![deploy("p", &module(READER))]);
@@ -43,6 +45,23 @@ fn reading(reads: u64) -> VerifiedTransaction {
 fn payment() -> VerifiedTransaction {
     let (to, amount) = (bob().address(), Amount(1));
     LARGE.sign(&alice(), 0, vec![Operation::Transfer { to, amount }])
+}
+
+/// Valid for this many blocks.
+fn signed(operations: Vec<Operation>, blocks: u64) -> VerifiedTransaction {
+    let last = LARGE.state.height().0 + blocks;
+    let signed = test_chain::signed(LARGE.id, &alice(), 1, last, operations);
+    Untrusted::new(signed).verify(&LARGE.id).unwrap()
+}
+
+fn writes(count: u32) -> Vec<Operation> {
+    let put = |number: u32| Operation::Put {
+        space: "generated".into(),
+        key: number.to_be_bytes().into(),
+        value: vec![1],
+        expected: None,
+    };
+    (0..count).map(put).collect()
 }
 
 fn under(protocol: u32, state: &State) -> State {
@@ -93,7 +112,7 @@ fn it_has_the_result_and_the_fuel_that_one_block_of_protocol_9_gives() {
         let old = validated(&under(9, &LARGE.state), std::slice::from_ref(&long)).unwrap();
         let blocks = blocks_of(&long);
         let (last, steps) = blocks.split_last().unwrap();
-        assert!((4..LONG_BLOCKS_MAX / 2).contains(&(steps.len() as u64)));
+        assert!((4..20).contains(&steps.len()));
         assert_eq!(old.outcomes[0].1 == Outcome::APPLIED, is_applied);
         assert_eq!(
             (last.outcomes[0], &last.receipts),
@@ -169,14 +188,7 @@ fn the_chain_goes_on_if_nobody_finishes_it_and_a_restored_one_at_once() {
 
 #[test]
 fn it_fails_and_pays_only_if_it_expires_before_its_last_step() {
-    let valid_for = |blocks: u64| {
-        let (last, operations) = (
-            LARGE.state.height().0 + blocks,
-            reading(READS).operations.clone(),
-        );
-        let signed = test_chain::signed(LARGE.id, &bob(), 0, last, operations);
-        blocks_of(&Untrusted::new(signed).verify(&LARGE.id).unwrap())
-    };
+    let valid_for = |blocks: u64| blocks_of(&signed(reading(READS).operations.clone(), blocks));
     let needed = valid_for(1_000).len() as u64;
     assert_eq!(valid_for(needed).pop().unwrap().receipts[0].error, None);
     for blocks in [1, needed - 1] {
@@ -186,9 +198,61 @@ fn it_fails_and_pays_only_if_it_expires_before_its_last_step() {
         let message = &receipts[0].error.as_ref().unwrap().message;
         assert!(message.contains("more blocks than it is valid for"));
         assert!(receipts[0].fuel > blocks * 1_000 * STEP_PIECES_MAX as u64);
-        assert_eq!(state.account(&bob().address()).unwrap().nonce.0, 1);
+        assert_eq!(state.account(&alice().address()).unwrap().nonce.0, 2);
         assert_eq!(state.long_transaction(), None);
     }
+}
+
+#[test]
+fn many_operations_take_steps_too() {
+    let long = signed(writes(4_096), 1_000);
+    let old = validated(&under(9, &LARGE.state), std::slice::from_ref(&long)).unwrap();
+    let mut blocks = blocks_of(&long);
+    assert!(blocks.len() >= 4_096 / 2 / STEP_PIECES_MAX);
+    let last = blocks.pop().unwrap();
+    assert_eq!(last.outcomes, [(long.id(), Outcome::APPLIED)]);
+    let [old, new] = [old, last].map(|block| {
+        let entries = block.state.tree().totals().entries;
+        (block.state.account(&alice().address()), entries)
+    });
+    assert_eq!(new, old);
+
+    let hurried = blocks_of(&signed(writes(4_096), 2)).pop().unwrap();
+    let (outcome, sender) = (
+        hurried.outcomes[0].1,
+        hurried.state.account(&alice().address()),
+    );
+    assert_eq!(
+        (outcome.code, sender.unwrap().nonce.0),
+        (Code::TooManyChanges, 2)
+    );
+    assert!(
+        outcome
+            .message()
+            .contains("more blocks than it is valid for")
+    );
+}
+
+#[test]
+fn operations_and_programs_share_the_limit() {
+    let (writes, reads) = (writes(400), reading(400).operations.clone());
+    let both = [writes.clone(), reads.clone()].concat();
+    let blocks = [writes, reads, both].map(|operations| blocks_of(&signed(operations, 9)).len());
+    assert_eq!(blocks, [1, 1, 2]);
+}
+
+#[test]
+fn each_step_gives_it_more_time() {
+    let long = reading(READS);
+    let mut state = LARGE.state.clone();
+    for _ in 0..2 {
+        state = offered(&state, &long).1.state;
+        for _ in 1..LONG_BLOCKS_MAX {
+            state = offered(&state, &payment()).1.state;
+        }
+    }
+    let first_step = state.long_transaction().map(|long| long.height);
+    assert_eq!(first_step, Some(LARGE.state.height().next()));
 }
 
 #[test]
