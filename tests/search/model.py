@@ -53,6 +53,7 @@ class Settings:
     """What validators can change. A change applies from the next block on."""
 
     entry_deposit: int
+    operations_max: int
     per_kib: int = 0
     per_million_fuel: int = 0
     collector: str = ""
@@ -148,7 +149,7 @@ class Model:
 
     @classmethod
     def first(cls, genesis: Any) -> "Model":
-        settings = Settings(genesis["parameters"]["entry_deposit"])
+        settings = Settings(genesis["parameters"]["entry_deposit"], genesis["parameters"]["operations_max"])
         access = Access("members" in genesis, frozenset(genesis.get("members", ())))
         return cls(genesis["protocol_version"], settings, settings, access=access).continued_by(genesis)
 
@@ -381,6 +382,7 @@ class Model:
         match operation:
             case Approve(ChangeParameters(parameters)):
                 settings = replace(settings, entry_deposit=parameters.entry_deposit)
+                settings = replace(settings, operations_max=parameters.operations_max)
             case Approve(ChangeValidator(public_key, power)):
                 powers[address_of(public_key)] = power
             case Put(key=b"fees", value=value):

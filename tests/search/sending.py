@@ -30,6 +30,7 @@ VALUE_BYTES = (0, 1, 20, 1024, 1025, 33_000, 65_536)
 NUMBERS = (1, -1, 2**53 + 1, 2**63, 2**64, -(2**64), 10**30, 2**127 - 1)
 # So many records of this size make a state large, and a call that reads them all takes three blocks.
 SHELF, SHELF_RECORDS, SHELF_VALUE = "shelf", 525, bytes(33_000)
+LONG_WRITES = 600
 
 
 def can_send(world: World) -> bool:
@@ -178,9 +179,9 @@ def long_call(world: World) -> None:
 
 def write_beside_the_shelf(world: World) -> None:
     """A long transaction without programs."""
-    limit = 512 + world.chain.height
-    govern(world, "parameter", "operations_max", limit)
-    writes = [Put(SHELF, world.random.randbytes(8), b"") for _ in range(limit)]
+    if world.chain.state.approved.operations_max < LONG_WRITES:
+        govern(world, "parameter", "operations_max", LONG_WRITES)
+    writes = [Put(SHELF, world.random.randbytes(8), b"") for _ in range(LONG_WRITES)]
     world.send(world.user(), world.random.choice(PEOPLE), [writes])
 
 
