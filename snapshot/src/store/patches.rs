@@ -88,8 +88,8 @@ impl PatchFile {
             .at("open", path)?;
         let len = file.metadata().at("read the size of", path)?.len();
         let mut records = Vec::new();
-        let mut end = 0;
-        while let Some(record) = record_at(&file, end, len).at("read", path)? {
+        let (mut reader, mut end) = (BufReader::new(&file), 0);
+        while let Some(record) = next_record(&mut reader, end, len).at("read", path)? {
             end += record.stored_bytes();
             records.push(record);
         }
@@ -211,14 +211,14 @@ pub(super) fn find_newer(file: File) -> Option<NewerData> {
     }
 }
 
-/// Reads the record at an offset. Returns `None` if it is incomplete or invalid.
-fn record_at(file: &File, at: u64, len: u64) -> io::Result<Option<Record>> {
+/// Passes the record at the reader's offset `at`. Returns `None` if it is incomplete or invalid.
+fn next_record(reader: &mut BufReader<&File>, at: u64, len: u64) -> io::Result<Option<Record>> {
     const READ: usize = HEAD_BYTES + BASE_BYTES;
     if len.saturating_sub(at) < (READ + CHECKSUM_BYTES) as u64 {
         return Ok(None);
     }
     let mut bytes = [0; READ];
-    file.read_exact_at(&mut bytes, at)?;
+    reader.read_exact(&mut bytes)?;
     let [id @ .., a, b, c, d] = *bytes
         .first_chunk::<HEAD_BYTES>()
         .unwrap_or(&[0; HEAD_BYTES]);
@@ -233,6 +233,10 @@ fn record_at(file: &File, at: u64, len: u64) -> io::Result<Option<Record>> {
     };
     let possible = BASE_BYTES..=chunk::ENCODED_BYTES_MAX;
     let whole = possible.contains(&(record.len as usize)) && record.stored_bytes() <= len - at;
+    if whole {
+        let rest = record.stored_bytes() - READ as u64;
+        reader.seek_relative(rest.cast_signed())?;
+    }
     Ok(whole.then_some(record))
 }
 

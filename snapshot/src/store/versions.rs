@@ -1,6 +1,6 @@
 //! Looks for files of a newer program in a store's folder, without changing anything.
 //!
-//! Only the first bytes of each manifest, chunk and patch are read. If they name a newer version,
+//! Only the first bytes of a manifest, chunk or patch are read. If they name a newer version,
 //! the checksum decides whether that is damage. Damage and failed reads are left to the store.
 
 use super::{
@@ -11,12 +11,16 @@ use super::{
 };
 use crate::{chunk::newer_form, manifest::newer_version};
 use ledger::{newer::NewerData, store::StoreError};
-use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
+use rayon::iter::{IndexedParallelIterator, IntoParallelRefIterator, ParallelIterator};
 use std::{
     fs::File,
     io::Read,
     path::{Path, PathBuf},
 };
+
+/// A large store has a hundred thousand chunks, and a start must not wait for a read of each. A later
+/// form of chunks shows in the format of their manifests, too.
+const CHECKED_FILES_MAX: usize = 4096;
 
 /// The folder of a store in which no file is too new for this program.
 #[derive(Debug)]
@@ -45,6 +49,7 @@ fn check_each(
     let files = hashes_in(folder).unwrap_or_default();
     files
         .par_iter()
+        .take(CHECKED_FILES_MAX)
         .try_for_each(|(_, path)| StoreError::refuse_newer(path, find(path)))
 }
 
