@@ -29,7 +29,7 @@ pub struct LongTransaction {
     pub time: TimestampMs,
     /// The last block that waits for it, in case no proposer has it.
     pub last_height: Height,
-    /// The reads that its steps have made.
+    /// How many different places its steps have read.
     pub reads: u32,
 }
 

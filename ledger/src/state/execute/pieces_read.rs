@@ -17,7 +17,7 @@ use crate::{
 };
 use std::{
     cell::{Cell, RefCell},
-    collections::BTreeMap,
+    collections::{BTreeMap, HashSet},
 };
 
 /// The operations that are read ahead at once.
@@ -28,6 +28,8 @@ pub(super) struct PiecesRead {
     runs: RefCell<BTreeMap<Hash, u64>>,
     of_block: Cell<usize>,
     run: Cell<Run>,
+    /// Those that the run has looked up.
+    places: RefCell<HashSet<Place, foldhash::fast::RandomState>>,
     counts: Cell<bool>,
     operations_read_ahead: Cell<usize>,
 }
@@ -35,12 +37,11 @@ pub(super) struct PiecesRead {
 /// The reads of one run of a transaction. They must not depend on the runs before it: a proposer
 /// also makes some that are not in its block.
 #[derive(Clone, Copy, Default)]
-pub(super) struct Run {
+struct Run {
     number: u64,
-    /// The reads that earlier steps have made. They count for no piece.
-    repeated: u32,
-    pub reads: u32,
-    pub pieces: usize,
+    /// The places that earlier steps have read. They count for no piece.
+    repeated: usize,
+    pieces: usize,
 }
 
 /// What limits the reads of a transaction in this block.
@@ -59,18 +60,21 @@ impl PiecesRead {
             runs: RefCell::default(),
             of_block: Cell::new(0),
             run: Cell::default(),
+            places: RefCell::default(),
             counts: Cell::new(is_large),
             operations_read_ahead: Cell::new(0),
         }
     }
 
-    /// Ends the current run, and returns it. The next one repeats this many reads.
-    pub(super) fn next_run(&self, repeated: u32) -> Run {
-        self.run.replace(Run {
+    /// Ends the current run, and returns how many places it has read. The next one repeats this many.
+    pub(super) fn next_run(&self, repeated: u32) -> u32 {
+        self.run.set(Run {
             number: self.run.get().number + 1,
-            repeated,
-            ..Run::default()
-        })
+            repeated: repeated as usize,
+            pieces: 0,
+        });
+        let reads = self.places.borrow_mut().drain().count();
+        u32::try_from(reads).unwrap_or(u32::MAX)
     }
 
     pub(super) const fn of_run(&self) -> usize {
@@ -103,7 +107,7 @@ impl Execution<'_> {
         );
         if operations.len() > 2
             && position.is_multiple_of(AHEAD_OPERATIONS)
-            && run.reads >= run.repeated
+            && self.pieces_read.places.borrow().len() >= run.repeated
             && done.get() < PREFETCHED_OPERATIONS_MAX
             && self.parent.tree().memory().is_some()
         {
@@ -130,13 +134,13 @@ impl Execution<'_> {
         if !counted.counts.get() {
             return tree.read(place, read);
         }
-        let mut run = counted.run.get();
-        run.reads = run.reads.saturating_add(1);
-        if run.reads <= run.repeated {
-            counted.run.set(run);
+        let (mut run, mut places) = (counted.run.get(), counted.places.borrow_mut());
+        let is_new = places.insert(*place) && places.len() > run.repeated;
+        drop(places);
+        if !is_new && run.repeated > 0 {
             return tree.read_and_keep(place, read);
         }
-        if let Some((piece, weight)) = tree.piece_of(place) {
+        if is_new && let Some((piece, weight)) = tree.piece_of(place) {
             let last = counted.runs.borrow_mut().insert(piece, run.number);
             if last.is_none() {
                 counted.of_block.set(counted.of_block.get() + weight);

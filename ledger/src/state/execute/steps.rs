@@ -63,7 +63,7 @@ impl Execution<'_> {
         };
         self.pieces_read.next_run(before.reads);
         let outcome = self.apply_within(transaction, Some(step));
-        let reads = self.pieces_read.next_run(0).reads;
+        let reads = self.pieces_read.next_run(0);
         if outcome?.is_some() {
             self.end_long_transaction();
             return Ok(Progress::Applied);
