@@ -24,6 +24,9 @@ const DEBT_MAX: u64 = TRANSACTION_FUEL_MAX;
 /// pay for that, and could otherwise close each block to the calls of others.
 const COMPILING_MAX: u64 = BLOCK_FUEL_MAX / 4;
 
+/// A transaction with no more operations, and without programs, is never long.
+const SHORT_OPERATIONS_MAX: usize = 64;
+
 /// Has only accounts that used fuel in the last second. A block's fuel bounds their number.
 #[derive(Debug, Default)]
 pub(super) struct FuelShares {
@@ -88,6 +91,11 @@ pub(super) struct BlockShares<'a> {
     total: u64,
 }
 
+/// Whether a transaction needs its sender's share. Steps count against that, too.
+pub(super) fn waits_for_fuel(transaction: &VerifiedTransaction) -> bool {
+    transaction.operations.len() > SHORT_OPERATIONS_MAX || transaction.uses_programs()
+}
+
 fn programs_of(transaction: &VerifiedTransaction) -> impl Iterator<Item = &str> {
     let operations = transaction.operations.iter();
     operations.filter_map(|operation| match operation.meaning() {
@@ -102,10 +110,11 @@ impl<'a> BlockShares<'a> {
         execution: &Execution<'_>,
         transaction: &VerifiedTransaction,
     ) -> bool {
-        if !transaction.uses_programs() {
-            return true;
-        }
         let sender = transaction.sender();
+        if !transaction.uses_programs() {
+            return !waits_for_fuel(transaction)
+                || self.shares.allows(&sender, execution.time(), 0);
+        }
         let (own, compiling) = self.used.get(&sender).copied().unwrap_or_default();
         let is_known = || programs_of(transaction).all(|name| self.programs.contains(name));
         execution.has_room_for_programs()

@@ -1,6 +1,6 @@
 //! Chooses the transactions of a block that this node proposes.
 
-use super::{Mempool, queue::PendingTransaction};
+use super::{Mempool, fuel::waits_for_fuel, queue::PendingTransaction};
 use crate::digest_map::DigestMap;
 use ledger::{
     block::Block,
@@ -86,7 +86,7 @@ impl Mempool {
                 queue.and_then(|queue| Some((queue.next, queue.pending.first_key_value()?)));
             if let Some((next, (nonce, first))) = first
                 && *nonce < next
-                && first.transaction.uses_programs()
+                && waits_for_fuel(&first.transaction)
             {
                 held += next.0 - nonce.0;
                 shortest_ms = Some(shortest_ms.map_or(ms, |other| other.min(ms)));

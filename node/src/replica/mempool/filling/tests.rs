@@ -2,6 +2,7 @@
 
 use crate::replica::mempool::{Limits, Mempool, Source};
 use ledger::{
+    block::Block,
     genesis::Generated,
     hash::ChainId,
     program::Action,
@@ -9,7 +10,7 @@ use ledger::{
     state::{Execution, State},
     test_chain::{self, key},
     transaction::{Operation, VerifiedTransaction},
-    units::{Amount, Height},
+    units::{Amount, Height, TimestampMs},
     untrusted::Untrusted,
 };
 
@@ -90,6 +91,7 @@ fn long_call() -> (State, VerifiedTransaction) {
     (accounts[1].name, accounts[2].name) = ("bob".into(), "carol".into());
     let mut genesis = test_chain::genesis("pool", &[key(9)], accounts.into());
     genesis.generated = Some(Generated::of(2 * LARGE_STATE_ENTRIES));
+    genesis.parameters.operations_max = 2_000;
     let text = r#"(module
         (import "tintype" "get" (func $get (param i32 i32 i32 i32) (result i32)))
         (memory (export "memory") 1) (data (i32.const 0) "generated")
@@ -136,6 +138,41 @@ fn a_long_transaction_keeps_its_turn_and_a_proposer_that_never_had_it_goes_on() 
         }
     }
     assert_eq!(committed, all);
+}
+
+#[test]
+fn a_call_passes_one_accounts_queue_of_long_transactions_without_programs() {
+    let (mut state, call) = long_call();
+    let put = |number: u16| Operation::Put {
+        space: "generated".into(),
+        key: number.to_be_bytes().into(),
+        value: vec![],
+        expected: None,
+    };
+    let [first, second] = [0, 1].map(|nonce| {
+        let signed = test_chain::signed(CHAIN, &key(1), nonce, 100, (0..2_000).map(put).collect());
+        Untrusted::new(signed).verify(&CHAIN).unwrap()
+    });
+    let call = sign(2, 0, call.operations[0].clone());
+    let mut pool = pool_with(&[first.clone(), second, call.clone()], &state);
+    let mut committed = Vec::new();
+    while committed.len() < 2 {
+        let mut execution = Execution::new(&state);
+        let block = pool.fill(&mut execution, 100);
+        let executed = execution.finish();
+        let logged = test_chain::committed_block(CHAIN, None, &executed, Vec::new(), &[key(9)]);
+        let mut empty = Block {
+            header: logged.block.header,
+            transactions: Vec::new(),
+            parent_certificate: None,
+        };
+        empty.header.time = TimestampMs(0);
+        pool.record_fuel(&empty, &executed);
+        state = executed.state;
+        pool.remove_committed(&block, &state);
+        committed.extend(block);
+    }
+    assert_eq!(committed, [first, call]);
 }
 
 #[test]
