@@ -103,7 +103,7 @@ impl Outcome {
                 "the sender's balance is below {found}, the amount plus the deposit for a new entry"
             ),
             Code::TooManyChanges if found == 0 => {
-                "the transaction changes so much that it needs more blocks than it is valid for"
+                "the transaction got no further, because it needs more blocks than it is valid for"
                     .into()
             }
             Code::TooManyChanges => format!(

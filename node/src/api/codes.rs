@@ -7,7 +7,7 @@ use axum::http::StatusCode;
 use ledger::{
     program::NEEDS_PROTOCOL,
     state::access::{NEEDS_PROTOCOL_10, WRONG_KEY},
-    state::{Code, Inadmissible},
+    state::{Code, Inadmissible, Outcome},
     transaction::TransactionError,
     upgrade::UpgradeError,
 };
@@ -216,8 +216,8 @@ pub(super) fn transaction(error: &TransactionError) -> ErrorCode {
 }
 
 /// The code and advice for a transaction that is in a block but failed. `None` if it was applied.
-pub(super) const fn outcome(code: Code) -> Option<(&'static str, &'static str)> {
-    Some(match code {
+pub(super) const fn outcome(outcome: Outcome) -> Option<(&'static str, &'static str)> {
+    Some(match outcome.code {
         Code::Applied => return None,
         Code::InsufficientBalance => (
             "insufficient_balance",
@@ -256,9 +256,13 @@ pub(super) const fn outcome(code: Code) -> Option<(&'static str, &'static str)> 
             "insufficient_for_deposit",
             "send less, or transfer something to the sender first; /v1/parameters shows the `entry_deposit`",
         ),
+        Code::TooManyChanges if outcome.found == 0 => (
+            "too_many_changes",
+            "send it again with a larger --valid-for, such as the default, or split it",
+        ),
         Code::TooManyChanges => (
             "too_many_changes",
-            "keep a large transaction valid for more blocks; a validator can wait until the others approve one of its changes, or let another one propose this",
+            "wait until the other validators approve one of them, or let another validator propose this",
         ),
         Code::NotTheImpersonator => (
             "not_the_impersonator",

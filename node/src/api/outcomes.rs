@@ -77,7 +77,7 @@ pub(super) fn in_block(
     failed: Option<FailedOperation>,
     operations: &[Operation],
 ) -> ExtendedAnswer {
-    let why = codes::outcome(committed.outcome.code);
+    let why = codes::outcome(committed.outcome);
     let status = match why {
         None => TransactionStatusKind::Committed,
         Some(_) => TransactionStatusKind::Failed,

@@ -168,10 +168,7 @@ async fn preview(
 }
 
 fn dry_run(id: TxId, preview: &Preview, operations: &[Operation]) -> ExtendedDryRun {
-    let (why, failed) = (
-        codes::outcome(preview.outcome.code),
-        preview.failed_operation,
-    );
+    let (why, failed) = (codes::outcome(preview.outcome), preview.failed_operation);
     let (message, position) = outcomes::explain(&preview.outcome, failed, operations);
     let lacking = preview.shortfall.map(|shortfall| shortfall.to_string());
     let message = lacking.map_or(message, |text| outcomes::at_operation(failed, text));

@@ -311,16 +311,16 @@ fn every_outcome_except_applied_has_its_own_code() {
     let all = (0..).map_while(Code::from_number);
     let (mut seen, mut count) = (BTreeSet::new(), 0);
     for code in all.skip(1) {
-        let (name, help) = codes::outcome(code).unwrap();
+        let (name, help) = codes::outcome(code.into()).unwrap();
         assert!(seen.insert(name) && !help.is_empty());
         let wire = serde_json::to_value(code).unwrap();
         assert_eq!(wire, name, "the code as the ledger writes it");
         assert!(!fake::outcome(code).message().is_empty());
         count += 1;
     }
-    assert_eq!((count, codes::outcome(Code::Applied)), (15, None));
+    assert_eq!((count, codes::outcome(Code::Applied.into())), (15, None));
     // The usual cause is an invalid key.
-    let (_, help) = codes::outcome(Code::UnsoundChange).unwrap();
+    let (_, help) = codes::outcome(Code::UnsoundChange.into()).unwrap();
     assert!(help.contains("public key"), "{help}");
 }
 
