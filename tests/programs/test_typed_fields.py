@@ -6,7 +6,7 @@ import json
 
 from interface import routes
 from program import BURNER, eventually, example, fetch, text_of
-from scene import Scene
+from scene import Backup, Scene
 
 import tintype
 
@@ -130,3 +130,18 @@ class LongTransaction(Scene):
         self.assertEqual((found.role, found.actions), ("step", (tintype.Step(id),)))
         self.assertEqual([one["id"] for one in self.program("query history alice")["transactions"]].count(id), 1)
         self.assert_has(self.program("verify ledger node0"), ok=True)
+
+    def test_a_backup_that_ends_between_steps_has_it_waiting(self):
+        raised = self.program.execute("tx parameter operations_max 1000")
+        self.assertIn(b"state.memory of at least 79MiB", raised.stderr)
+        backup = Backup(self.program, "backup --node node0")
+        backup.reach("snapshot", 1)
+        puts = [{"kind": "put", "space": "generated", "key": f"k{number}", "value": ""} for number in range(1000)]
+        self.program.write("puts.json", puts)
+        hurried = self.program("tx batch puts.json --valid-for 1", 3)
+        self.assertIn("--valid-for", json.dumps(hurried))
+        sent = self.program("tx batch puts.json")
+        backup.reach("blocks", sent["height"])
+        backup.kill()
+        report = self.program(f"restore backup --to-height {sent['height'] - 1} --in-flight keep --dry-run")
+        self.assertEqual([(one["id"], one["outcome"]) for one in report["transactions"]], [(sent["id"], "applied")])

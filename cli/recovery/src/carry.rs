@@ -47,6 +47,19 @@ impl Undecided {
         all
     }
 
+    /// Adds the long transaction that the last blocks have steps of. A backup has it nowhere else.
+    pub fn add_under_way(&mut self, state: &State) {
+        if let Some(long) = state.carried_transaction() {
+            let rivals = self
+                .by_nonce
+                .entry((long.sender(), long.nonce))
+                .or_default();
+            if !rivals.contains(long) {
+                rivals.push(long.clone());
+            }
+        }
+    }
+
     pub fn settle(&mut self, committed: &CommittedBlock) {
         let height = committed.block.header.height;
         let all = committed.block.transactions.iter().zip(&committed.outcomes);

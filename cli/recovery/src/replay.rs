@@ -99,6 +99,7 @@ pub fn recover(
     let (state, supply) = tip
         .checked_state()
         .map_err(|e| invalid_snapshot(&name, &e))?;
+    undecided.add_under_way(&state);
     let (state, later_access) = with_later_access(&mut sources, state, &tip.last)?;
     undecided.read_fates(&mut sources, &state)?;
     let (state, carried, outcomes) =
