@@ -199,8 +199,9 @@ def cold_blocks(settings: Settings) -> Result:
     def measure(protocol: int) -> Figures:
         with started(protocol, option(entries)) as chain:
             chain(f"program deploy vault {code}")
-            # A transaction with one write is not read ahead in its block, just like a program.
-            figures = {"single writes, ms": longest_block_ms(chain, [puts(1) for _ in range(4000)])[0]}
+            # With two warm writes, a transaction is not read ahead with its neighbours. Nor is a program's write.
+            warm = puts(1) * 2
+            figures = {"single writes, ms": longest_block_ms(chain, [puts(1) + warm for _ in range(2400)])[0]}
             figures["writes and calls, ms"] = longest_block_ms(chain, [[reading(250), *puts(63)] for _ in range(8)])[0]
             # This comes last, because it makes its sender's next call wait for fuel. The write makes one more block.
             long = longest_block_ms(chain, [[reading(LONG_READS)], puts(1)])

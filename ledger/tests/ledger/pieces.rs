@@ -140,6 +140,20 @@ fn operations_that_never_run_are_read_ahead_only_for_the_first_transactions() {
 }
 
 #[test]
+fn small_transactions_are_read_ahead_once_the_block_has_waited_for_the_disk() {
+    let memory = test_chain::state_memory(0);
+    let state = state(10).within(&memory);
+    let small = |number: usize| {
+        let (to, amount) = (receiver(number), Amount(1));
+        let pay = vec![Operation::Transfer { to, amount }];
+        let signed = test_chain::signed(CHAIN, &key(20), number as u64, 100, pay);
+        Untrusted::new(signed).verify(&CHAIN).unwrap()
+    };
+    Execution::run_body(&state, &Vec::from_iter((0..300).map(small))).unwrap();
+    assert!(memory.usage().reads_ahead >= 300 - 64);
+}
+
+#[test]
 fn giving_a_space_away_counts_the_piece_of_its_records() {
     let sign = |nonce, operations| {
         let signed = test_chain::signed(CHAIN, &key(20), nonce, 100, operations);

@@ -71,7 +71,8 @@ impl<'a> Execution<'a> {
             return Err(InvalidBlock::TooLarge { found, max });
         }
         execution.changed.reserve(transactions.len());
-        for transaction in transactions {
+        for (position, transaction) in transactions.iter().enumerate() {
+            execution.look_ahead(transactions[position..].iter());
             let lacks_fuel = !execution.has_room_for_programs() && transaction.uses_programs();
             if lacks_fuel || execution.progress_of(transaction)? != Progress::Applied {
                 return Err(InvalidBlock::NoFuel(transaction.id()));

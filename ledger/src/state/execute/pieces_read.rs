@@ -9,19 +9,24 @@ use crate::{
     hash::Hash,
     protocol::{BLOCK_PIECES_MAX, LARGE_STATE_BYTES, LARGE_STATE_ENTRIES},
     state::{
+        entries::Key,
         long::LongTransaction,
         prefetch::PREFETCHED_OPERATIONS_MAX,
         tree::{EntryRef, Place, Totals},
     },
-    transaction::Operation,
+    transaction::{Operation, VerifiedTransaction},
 };
 use std::{
     cell::{Cell, RefCell},
     collections::{BTreeMap, HashSet},
 };
 
-/// The operations that are read ahead at once.
+/// The operations, or small transactions, that are read ahead at once.
 const AHEAD_OPERATIONS: usize = 64;
+/// A larger transaction is read ahead by itself.
+const SMALL_OPERATIONS_MAX: usize = 2;
+/// With fewer reads of the scratch file for so many transactions, looking ahead costs more than it saves.
+const COLD_READS_MIN: u64 = 4;
 
 pub(super) struct PiecesRead {
     /// Each piece, and the number of the last run that has read it.
@@ -32,6 +37,8 @@ pub(super) struct PiecesRead {
     places: RefCell<HashSet<Place, foldhash::fast::RandomState>>,
     counts: Cell<bool>,
     operations_read_ahead: Cell<usize>,
+    /// Those of the scratch file, at the last [look ahead](Execution::look_ahead).
+    scratch_reads: Cell<u64>,
 }
 
 /// The reads of one run of a transaction. They must not depend on the runs before it: a proposer
@@ -63,6 +70,7 @@ impl PiecesRead {
             places: RefCell::default(),
             counts: Cell::new(is_large),
             operations_read_ahead: Cell::new(0),
+            scratch_reads: Cell::new(0),
         }
     }
 
@@ -105,7 +113,7 @@ impl Execution<'_> {
             self.pieces_read.run.get(),
             &self.pieces_read.operations_read_ahead,
         );
-        if operations.len() > 2
+        if operations.len() > SMALL_OPERATIONS_MAX
             && position.is_multiple_of(AHEAD_OPERATIONS)
             && self.pieces_read.places.borrow().len() >= run.repeated
             && done.get() < PREFETCHED_OPERATIONS_MAX
@@ -114,6 +122,29 @@ impl Execution<'_> {
             let end = operations.len().min(position + AHEAD_OPERATIONS);
             done.set(done.get() + end - position);
             self.parent.read_ahead(&operations[position..end]);
+        }
+    }
+
+    /// Has the disk fetch what the next small transactions name, if those before had to wait for
+    /// it. Call it before each transaction, with that one first. It changes no result.
+    pub fn look_ahead<'t>(&self, next: impl Iterator<Item = &'t VerifiedTransaction>) {
+        let (counted, tree) = (&self.pieces_read, self.parent.tree());
+        let is_due = self.outcomes.len().is_multiple_of(AHEAD_OPERATIONS)
+            && counted.operations_read_ahead.get() < PREFETCHED_OPERATIONS_MAX;
+        let Some(memory) = is_due.then(|| tree.memory()).flatten() else {
+            return;
+        };
+        let reads = memory.usage().reads;
+        if reads - counted.scratch_reads.replace(reads) < COLD_READS_MIN {
+            return;
+        }
+        let next = next.take(AHEAD_OPERATIONS);
+        for small in next.filter(|one| one.operations.len() <= SMALL_OPERATIONS_MAX) {
+            counted
+                .operations_read_ahead
+                .update(|done| done + small.operations.len());
+            tree.read_ahead(&Key::Account(small.sender()).place());
+            self.parent.read_ahead(&small.operations);
         }
     }
 

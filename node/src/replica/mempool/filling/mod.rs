@@ -59,7 +59,11 @@ impl Mempool {
                 too_large += usize::from(!fits);
                 let has_fuel = (takes_calls || !transaction.uses_programs())
                     && fuel.allows(execution, transaction);
-                match (fits && has_fuel).then(|| execution.offer(transaction)) {
+                let offer = || {
+                    execution.look_ahead(self.pending_from(*arrival));
+                    execution.offer(transaction)
+                };
+                match (fits && has_fuel).then(offer) {
                     Some(Ok(Progress::Applied)) => {}
                     // Those that came later must not keep a long one waiting.
                     Some(Ok(_)) => return taken,
@@ -75,6 +79,15 @@ impl Mempool {
             }
         }
         taken
+    }
+
+    /// This transaction, and those that arrived after it.
+    fn pending_from(&self, arrival: u64) -> impl Iterator<Item = &VerifiedTransaction> {
+        // Most callers never ask for the first one, so it is looked up only then.
+        let later = std::iter::once(arrival).flat_map(|first| self.by_arrival.range(first..));
+        later.filter_map(|(_, (sender, nonce))| {
+            Some(&self.senders.get(sender)?.pending.get(nonce)?.transaction)
+        })
     }
 
     /// If all ready transactions wait for fuel: the time until the first of them gets some.
