@@ -10,13 +10,12 @@ use crate::{
 };
 use std::collections::HashMap;
 
+/// Places are outputs of SHA-256, so a fast seeded hash is safe. Nothing may depend on their order.
+pub(super) type Seed = foldhash::fast::RandomState;
+
 /// Encoded keys and values by place. The value is `None` if the entry was removed.
-///
-/// Places are outputs of SHA-256, so a fast seeded hash is safe. Nothing depends on their order.
 #[derive(Default)]
-pub(super) struct Overlay(
-    HashMap<Place, (ShortBytes, Option<ShortBytes>), foldhash::fast::RandomState>,
-);
+pub(super) struct Overlay(HashMap<Place, (ShortBytes, Option<ShortBytes>), Seed>);
 
 impl Overlay {
     pub(super) fn reserve(&mut self, entries: usize) {

@@ -4,7 +4,7 @@
 //! counts once, also if it lacks the entry or the transaction fails. Counting entries instead would
 //! cost a chain with many records and 20,000 accounts over a third of its rate.
 
-use super::Execution;
+use super::{Execution, overlay::Seed};
 use crate::{
     hash::Hash,
     protocol::{BLOCK_PIECES_MAX, LARGE_STATE_BYTES, LARGE_STATE_ENTRIES},
@@ -34,7 +34,7 @@ pub(super) struct PiecesRead {
     of_block: Cell<usize>,
     run: Cell<Run>,
     /// Those that the run has looked up.
-    places: RefCell<HashSet<Place, foldhash::fast::RandomState>>,
+    places: RefCell<HashSet<Place, Seed>>,
     counts: Cell<bool>,
     operations_read_ahead: Cell<usize>,
     /// Those of the scratch file, at the last [look ahead](Execution::look_ahead).
