@@ -260,12 +260,15 @@ def within_budget(settings: Settings) -> Result:
     """transfers on one validator, if only the accounts in use fit the budget and if the whole state does"""
     entries = settings.large_state(1_000_000)
 
-    def measure(budget: str) -> Figures:
-        with testnet(settings.program, f"--validators 1 --entries {entries} {budget}") as chain:
+    def measure(program: Path, budget: str) -> Figures:
+        with testnet(program, f"--validators 1 --entries {entries} {budget}") as chain:
             chain.await_snapshot()
             rate = chain.load(settings.program, settings.seconds, f"--accounts {settings.accounts}").rate
             return {"transfers/s": rate, "peak memory, MB": peak_and_resident_bytes(chain.pids()[0])[0] / 1e6}
 
-    result = settings.compare({"with a budget": partial(measure, option(entries)), "without": partial(measure, "")}, 3)
+    sides = {"with a budget": (settings.program, option(entries)), "without": (settings.program, "")}
+    if settings.baseline:
+        sides[settings.baseline_commit or "baseline"] = (settings.baseline, "")
+    result = settings.compare({name: partial(measure, *side) for name, side in sides.items()}, 3)
     result.options += f" --accounts {settings.accounts}"
     return result
