@@ -47,8 +47,9 @@ def expect_wrong_key(world: World, order: Order) -> None:
 
 def send_with(world: World, user: User, key: str, operation: Operation) -> None:
     is_calm = world.is_calm() and world.has_caught_up()
-    world.send(user, key, [[operation]], a_validity(world))
-    if is_calm:
+    was_patient = world.send(user, key, [[operation]], a_validity(world))
+    # On a busy machine, a user in a hurry may give up before any node answers.
+    if is_calm and (was_patient or world.orders.all[-1].verdict.code != "timeout"):
         expect_wrong_key(world, world.orders.all[-1])
 
 

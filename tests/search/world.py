@@ -148,8 +148,8 @@ class World:
         state = self.chain.state
         return next((name for name, key in self.keys.items() if state.signs_for(key.public_key, account)), None)
 
-    def send(self, user: User, sender: str, group: Sequence[Sequence[Operation]], valid_for: int | None = None) -> None:
-        """Sends each list of operations as a transaction, all at once through one sender."""
+    def send(self, user: User, sender: str, group: Sequence[Sequence[Operation]], valid_for: int | None = None) -> bool:
+        """Sends each list of operations as a transaction, at once and with one sender. Returns whether it waited."""
         orders = [self.orders.add(self.draft(sender, operations)) for operations in group]
         is_calm = self.is_calm() and self.has_caught_up()
         waits = self.has_quorum() and self.random.random() < 0.8
@@ -160,6 +160,7 @@ class World:
             is_possible = all(state.can_pay(order.draft) and state.has_right_key(order.draft) for state in states)
             if order.verdict.height is None and is_late and is_possible:
                 expect(False, Promise.REFUSAL, f"nothing was wrong with {order}")
+        return waits
 
     def ask_to_send(self, user: User, sender: str, orders: list[Order], waits: bool, valid_for: int | None) -> Any:
         shown = "; ".join(f"{order.draft.operations!s:.110}" for order in orders)
