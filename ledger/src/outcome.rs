@@ -30,8 +30,7 @@ pub enum Code {
     UnsoundChange = 12,
     /// The sender has the amount, but not also the deposit for the new entry.
     InsufficientForDeposit = 13,
-    /// The sender has opened as many changes as a validator may. Or, with nothing `found`: a
-    /// [long transaction](crate::state::long) without programs is unfinished at its last valid height.
+    /// The sender has opened as many changes as a validator may.
     TooManyChanges = 14,
     /// The sender may not act as other accounts.
     NotTheImpersonator = 15,
@@ -102,10 +101,6 @@ impl Outcome {
             Code::InsufficientForDeposit => format!(
                 "the sender's balance is below {found}, the amount plus the deposit for a new entry"
             ),
-            Code::TooManyChanges if found == 0 => {
-                "the transaction got no further, because it needs more blocks than it is valid for"
-                    .into()
-            }
             Code::TooManyChanges => format!(
                 "the sender already has {found} open changes that wait for other approvals, the most allowed"
             ),

@@ -22,13 +22,14 @@ from settings import Settings
 from states import by_size, crate_bench, peer_bench, timed
 from writes import OPERATIONS_PER_REQUEST, puts, send, signed
 
-from tintype import Operation, call
+from tintype import Operation, Put, call
 
 PROOFS = 1000
 WRITES = 64_000
 PIECE_BYTES, PIECES = 24 << 10, 2000
 # The fuel of a call suffices for these reads.
 LONG_READS = 7500
+LARGE_READS, LARGE_VALUE = 2800, bytes(60_000)
 OPERATIONS_MAX = 4096
 DROP_SECONDS = 0.1
 # With 100 M entries, each node needs 40 GB of disk.
@@ -54,7 +55,8 @@ def without_page_cache(pid: int) -> Iterator[None]:
             while not done.wait(DROP_SECONDS):
                 os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
-        os.fdatasync(file.fileno())
+        # Any file that the system writes back meanwhile would keep the disk busy.
+        os.sync()
         os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
         (dropper := threading.Thread(target=drop)).start()
         try:
@@ -184,20 +186,20 @@ def cold_blocks(settings: Settings) -> Result:
     """the slowest blocks that cold keys can make on one validator, under protocols 10 and 9"""
     entries, code = settings.large_state(4_000_000), example("vault")
 
-    def reading(reads: int) -> Operation:
-        first = random.randrange(1 << 31)
+    def reading(reads: int, first: int | None = None) -> Operation:
+        first = first or random.randrange(1 << 31)
         return call("vault", "count", {"space": "generated", "from": first, "to": first + reads})
 
     @contextmanager
-    def started(protocol: int, budget: str) -> Iterator[Chain]:
+    def started(protocol: int) -> Iterator[Chain]:
         options = f"--validators 1 --entries {entries} --snapshot-interval {NEVER} --protocol {protocol}"
-        with testnet(settings.program, f"{options} {budget}") as chain:
+        with testnet(settings.program, f"{options} {option(entries)}") as chain:
             chain.await_snapshot()
             await_key_order(chain.pids()[0])
             yield chain
 
     def measure(protocol: int) -> Figures:
-        with started(protocol, option(entries)) as chain:
+        with started(protocol) as chain:
             chain(f"program deploy vault {code}")
             # With two warm writes, a transaction is not read ahead with its neighbours. Nor is a program's write.
             warm = puts(1) * 2
@@ -206,10 +208,16 @@ def cold_blocks(settings: Settings) -> Result:
             # This comes last, because it makes its sender's next call wait for fuel. The write makes one more block.
             long = longest_block_ms(chain, [[reading(LONG_READS)], puts(1)])
             figures["one long call, ms"], figures["blocks for that call"] = long
-        with started(protocol, f"--state-memory {OPERATIONS_MAX * 80}KiB") as chain:
+        with started(protocol) as chain:
             chain(f"tx parameter operations_max {OPERATIONS_MAX} transaction_bytes_max {1 << 20}")
             long = longest_block_ms(chain, [puts(OPERATIONS_MAX), puts(1)])
             figures["one transaction of 4,096 writes, ms"], figures["blocks for that transaction"] = long
+            chain(f"program deploy vault {code}")
+            chain("tx transfer faucet alice 100000000")
+            large = [Put("generated", (1 << 31 | n).to_bytes(4, "big"), LARGE_VALUE) for n in range(LARGE_READS)]
+            send(chain, signed(chain, (large[first : first + 8] for first in range(0, LARGE_READS, 8)), 1))
+            long = longest_block_ms(chain, [[reading(LARGE_READS, 1 << 31)], puts(1)])
+            figures["one call that reads 168 MB, ms"] = long[0]
             return figures
 
     return settings.compare({f"protocol {version}": partial(measure, version) for version in (10, 9)}, runs=3)

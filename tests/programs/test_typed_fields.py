@@ -132,14 +132,14 @@ class LongTransaction(Scene):
         self.assert_has(self.program("verify ledger node0"), ok=True)
 
     def test_a_backup_that_ends_between_steps_has_it_waiting(self):
-        raised = self.program.execute("tx parameter operations_max 1000")
-        self.assertIn(b"state.memory of at least 79MiB", raised.stderr)
+        self.program("tx parameter operations_max 1000")
         backup = Backup(self.program, "backup --node node0")
         backup.reach("snapshot", 1)
         puts = [{"kind": "put", "space": "generated", "key": f"k{number}", "value": ""} for number in range(1000)]
         self.program.write("puts.json", puts)
-        hurried = self.program("tx batch puts.json --valid-for 1", 3)
-        self.assertIn("--valid-for", json.dumps(hurried))
+        before = self.query("account alice", "testnet")["nonce"]
+        self.assertEqual(self.program("tx batch puts.json --valid-for 1", 3)["error"]["code"], "expired")
+        self.assertEqual(self.query("account alice", "testnet")["nonce"], before)
         sent = self.program("tx batch puts.json")
         backup.reach("blocks", sent["height"])
         backup.kill()

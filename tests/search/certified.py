@@ -169,14 +169,11 @@ class Chain:
         pages = (op for tx in block.transactions for op in tx.operations if isinstance(op, Put))
         receipts = [json.loads(page.value) for page in pages if (page.space, page.key) == ("", b"receipts")]
         fuel = {receipt["index"]: receipt["fuel"] for page in receipts for receipt in page}
-        limited = {one["index"] for page in receipts for one in page if (one["error"] or {}).get("kind") == "limit"}
         for index, (tx, outcome) in enumerate(zip(block.transactions, block.outcomes, strict=True)):
             if is_of_a_user(tx):
                 expect(state.has_right_key(tx), Promise.KEY, f"block {height} has {tx.id}, with another key")
                 expect(state.admits(tx), Promise.RULES, f"block {height} has {tx.id}, which is not admissible")
-                state.stops_long_call = index in limited and tx.last_valid == height
                 effect, code = state.execute(tx, fuel.get(index, 0)), OUTCOMES[outcome.code]
-                state.stops_long_call = False
                 expect(effect.outcome == code, Promise.RULES, f"{tx.id} has {code}, and not {effect.outcome}")
                 self.executed[tx.id] = Executed(tx, height, index, effect)
         self.blocks[height] = block

@@ -144,8 +144,6 @@ class Model:
     access: Access = field(default_factory=Access)
     # Those of the last transaction.
     movements: tuple[Movement, ...] = ()
-    # Whether the transaction is unfinished at its last valid height. The model counts no pieces.
-    stops_long_call: bool = False
 
     @classmethod
     def first(cls, genesis: Any) -> "Model":
@@ -357,7 +355,6 @@ class Model:
     def _run(self, caller: str, name: str, method: str, arguments: Any, effect: Effect) -> int:
         address = program_address(name)
         if method == "count":
-            require(not self.stops_long_call, PROGRAM_FAILED)
             keys = (number.to_bytes(4, "big") for number in range(arguments["from"], arguments["to"]))
             return sum((arguments["space"], key) in self.records for key in keys)
         if method == "add":

@@ -236,7 +236,7 @@ pub fn message_for(code: Code) -> String {
         Code::InsufficientForDeposit => {
             "the sender's balance did not cover the amount and the deposit for a new entry".into()
         }
-        Code::TooManyChanges => "the sender had too many open changes, or the transaction too many for the blocks that it was valid for".into(),
+        Code::TooManyChanges => "the sender has too many open changes".into(),
         Code::VersionMismatch => "the record had another version".into(),
         Code::TooManyEntries => "the owner of the space has too many entries".into(),
         other => Outcome::from(other).message(),

@@ -52,7 +52,7 @@ use crate::{
     validators::ValidatorSet,
 };
 use entries::{Account, Entry, Record, Space, ValidatorSets};
-use long::LongTransaction;
+use long::{HeldBySteps, LongTransaction};
 use read::read;
 use reserved::ReservedRecord;
 use std::sync::Arc;
@@ -78,6 +78,7 @@ pub struct State {
     long: Option<Arc<LongTransaction>>,
     /// Not in the tree: see [`Self::carried_transaction`].
     carried: Option<VerifiedTransaction>,
+    held: Option<HeldBySteps>,
 }
 
 /// Why this program cannot use a tree as a state.
@@ -158,6 +159,7 @@ impl State {
             copied_bytes: 0,
             long: None,
             carried: None,
+            held: None,
         })
     }
 
@@ -195,6 +197,7 @@ impl State {
             copied_bytes: 0,
             long: None,
             carried: None,
+            held: None,
         };
         state.long = state.reserved::<Option<_>>(&())?.map(Arc::new);
         state.reserved::<reserved::GivenNames>(&())?;

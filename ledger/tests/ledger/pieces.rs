@@ -210,3 +210,14 @@ fn the_transaction_that_would_pass_the_limit_waits_and_leaves_no_trace() {
     let second = Execution::run_body(&first.state, rest).unwrap();
     assert!(first.failed_operations.is_empty() && second.failed_operations.is_empty());
 }
+
+#[test]
+fn without_any_cache_a_piece_comes_from_the_disk_once() {
+    let memory = test_chain::state_memory(0);
+    let state = state(10).within(&memory);
+    let again_and_again = (0..3_000).map(|number| number % 100);
+    Execution::run_body(&state, &payments(again_and_again, true)).unwrap();
+    let usage = memory.usage();
+    assert!((100..120).contains(&usage.reads), "{usage:?}");
+    assert_eq!(usage.held, 0);
+}

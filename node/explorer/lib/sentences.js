@@ -30,7 +30,7 @@ const REASONS = {
   already_approved: 'it had approved this before',
   unsound_change: 'the network could not go on with this change',
   insufficient_for_deposit: 'the balance does not cover the deposit',
-  too_many_changes: 'these are too many changes at once',
+  too_many_changes: 'it has suggested too many changes',
   not_the_impersonator: 'the sender may not act as others',
   program_failed: 'the program failed',
 };

@@ -256,10 +256,6 @@ pub(super) const fn outcome(outcome: Outcome) -> Option<(&'static str, &'static 
             "insufficient_for_deposit",
             "send less, or transfer something to the sender first; /v1/parameters shows the `entry_deposit`",
         ),
-        Code::TooManyChanges if outcome.found == 0 => (
-            "too_many_changes",
-            "send it again with a larger --valid-for, such as the default, or split it",
-        ),
         Code::TooManyChanges => (
             "too_many_changes",
             "wait until the other validators approve one of them, or let another validator propose this",

@@ -16,16 +16,12 @@ use ledger::{
     keys::{PublicKey, SecretKey},
     meaning::Meaning,
     members::NetworkChange,
-    protocol::BLOCK_PIECES_MAX,
     transaction::{Operation, Transaction, TransactionError},
     units::{Height, Nonce, Power},
     untrusted::Untrusted,
 };
 use serde::Serialize;
 use std::time::{Duration, Instant};
-
-/// Half of a budget holds pieces, and an operation changes about one.
-const OPERATION_KIB: u32 = 80;
 
 /// What the user has allowed beforehand.
 #[derive(Clone, Copy, Debug, Default)]
@@ -127,7 +123,6 @@ impl Review<'_> {
                 | Meaning::ApproveNetwork(NetworkChange::AddMember(key)) => {
                     findings.has_unchecked |= self.is_unconfirmed_key(&key)?;
                 }
-                Meaning::ApproveParameters(new) => self.warn_of_memory(new.operations_max),
                 Meaning::ApproveValidator(change) => {
                     findings.has_unchecked |= self.is_unconfirmed_key(&change.public_key)?;
                     changes.extend(change.replaces.map(|old| (old.address(), Power(0))));
@@ -140,16 +135,6 @@ impl Review<'_> {
             quorum::check(self, &changes)?;
         }
         Ok(findings)
-    }
-
-    /// The last block of a long transaction writes all its pieces, and is slow if it must read them again.
-    fn warn_of_memory(&self, operations_max: u32) {
-        if operations_max as usize > BLOCK_PIECES_MAX {
-            let mib = operations_max.saturating_mul(OPERATION_KIB).div_ceil(1024);
-            self.context.out.note(&format!(
-                "warning: with {operations_max} operations in a transaction, each validator needs a state.memory of at least {mib}MiB, or blocks can be slow"
-            ));
-        }
     }
 
     /// Refuses a batch that exceeds the chain's limits, as the node would after the notes about

@@ -1,7 +1,7 @@
 //! Applies the operations of one transaction on top of the block's changes so far. The changes are kept only if no operation
 //! fails.
 
-use super::{Execution, Overlay, pieces_read::Step, program_use::ProgramRun};
+use super::{Execution, Overlay, program_use::ProgramRun};
 use crate::{
     codec::{self, ShortBytes},
     fees::Fees,
@@ -15,6 +15,7 @@ use crate::{
         APPROVAL_BLOCKS, Account, Approval, Approvals, Entry, Impersonator, Key, OPEN_CHANGES_MAX,
         OpenChanges, Record, Space,
     },
+    state::long::LongTransaction,
     state::read::UnreadableEntry,
     state::tree::Place,
     transaction::{Operation, Proposal},
@@ -35,8 +36,8 @@ pub(super) struct Attempt<'e, 'a> {
     pub records_added: Vec<(Place, i64)>,
     pub requests_snapshot: bool,
     pub run: ProgramRun,
-    /// `None` if nothing but fuel limits its reads.
-    pub step: Option<Step>,
+    /// The transaction as its earlier steps have left it. `None` if nothing but fuel limits its reads.
+    pub step: Option<LongTransaction>,
     /// What the sender has paid before the first operation.
     pub prepaid: Amount,
     pub movements: Vec<Movement>,

@@ -36,7 +36,7 @@ pub use trial::Trial;
 use super::{
     State, apply, check_limits,
     entries::{Account, Entry, Key, LocatedKey, ValidatorSets},
-    long::LongTransaction,
+    long::{HeldBySteps, LongTransaction},
     read::{UnreadableEntry, decoded},
     tree::{Change, Place},
 };
@@ -59,7 +59,7 @@ use crate::{
 use attempt::{Abort, ApprovedChange, Attempt};
 use fees::Prepayment;
 use overlay::Overlay;
-use pieces_read::{PiecesRead, Step};
+use pieces_read::PiecesRead;
 use program_use::{BlockPrograms, ProgramRun};
 use std::{cell::Cell, collections::BTreeMap, sync::Arc};
 
@@ -106,6 +106,7 @@ pub struct Execution<'a> {
     long: Option<LongTransaction>,
     carried: Option<VerifiedTransaction>,
     step: Vec<VerifiedTransaction>,
+    held: Option<HeldBySteps>,
     has_sent_transactions: bool,
     /// In the parent's state.
     may_have_replaced_keys: bool,
@@ -119,6 +120,13 @@ pub struct Execution<'a> {
     failed_operations: Vec<(usize, FailedOperation)>,
     movements: BlockMovements,
     programs: BlockPrograms,
+}
+
+/// How far a transaction has come.
+enum Ran<T> {
+    Whole(T),
+    /// Its step has ended first. These changes are not kept.
+    Stopped(Overlay),
 }
 
 /// What the operations of a transaction have done, besides their changes.
@@ -176,6 +184,7 @@ impl<'a> Execution<'a> {
             long: parent.long_transaction().copied(),
             carried: parent.carried.clone(),
             step: Vec::new(),
+            held: parent.long.as_ref().and(parent.held.clone()),
             has_sent_transactions: false,
             may_have_replaced_keys: parent.may_have_replaced_keys(),
             replaces_keys: Cell::new(false),
@@ -235,19 +244,20 @@ impl<'a> Execution<'a> {
     /// block has room for it. It may read any number of pieces, so a block for
     /// consensus uses [`Self::offer`].
     pub fn apply(&mut self, transaction: &VerifiedTransaction) -> Result<Outcome, Inadmissible> {
-        let applied = self.apply_within(transaction, None)?;
-        Ok(applied.unwrap_or_else(|| unreachable!("there was no step to end")))
+        match self.apply_within(transaction, None)? {
+            Ran::Whole(outcome) => Ok(outcome),
+            Ran::Stopped(_) => unreachable!("there was no step to end"),
+        }
     }
 
-    /// Returns `None` if the step ends before the transaction does. Then nothing changes.
     fn apply_within(
         &mut self,
         transaction: &VerifiedTransaction,
-        step: Option<Step>,
-    ) -> Result<Option<Outcome>, Inadmissible> {
+        step: Option<LongTransaction>,
+    ) -> Result<Ran<Outcome>, Inadmissible> {
         check_limits(transaction, self.rules, self.parent.parameters())?;
         if let Some(report) = transaction.report() {
-            return self.apply_report(transaction, report).map(Some);
+            return self.apply_report(transaction, report).map(Ran::Whole);
         }
         let sender = transaction.sender();
         let mut account: Account = self
@@ -258,8 +268,9 @@ impl<'a> Execution<'a> {
         account.nonce = account.nonce.next();
         let paid = Prepayment::of(self.parent, transaction, &self.sets.current);
         account.balance = paid.taken_from(account.balance)?;
-        let Some(mut done) = self.attempt(transaction, &account, paid, step)? else {
-            return Ok(None);
+        let mut done = match self.attempt(transaction, &account, paid, step)? {
+            Ran::Whole(done) => done,
+            Ran::Stopped(changed) => return Ok(Ran::Stopped(changed)),
         };
         self.has_sent_transactions = true;
         let (fuel, outcome) = (done.run.usage.fuel, done.outcome);
@@ -281,7 +292,7 @@ impl<'a> Execution<'a> {
         self.movements
             .record(at, outcome.code, movements, done.shortfall);
         self.record(transaction, outcome);
-        Ok(Some(outcome))
+        Ok(Ran::Whole(outcome))
     }
 
     /// Applies all operations or none. The sender's account becomes `account` first, in any case.
@@ -290,8 +301,8 @@ impl<'a> Execution<'a> {
         transaction: &VerifiedTransaction,
         account: &Account,
         paid: Prepayment,
-        step: Option<Step>,
-    ) -> Result<Option<Attempted>, UnreadableEntry> {
+        step: Option<LongTransaction>,
+    ) -> Result<Ran<Attempted>, UnreadableEntry> {
         let sender = transaction.sender();
         let mut attempt = Attempt::new(self, sender);
         (attempt.prepaid, attempt.step) = (paid.total(), step);
@@ -322,13 +333,13 @@ impl<'a> Execution<'a> {
             for proposal in proposals {
                 self.apply_approved(proposal);
             }
-            return Ok(Some(done));
+            return Ok(Ran::Whole(done));
         };
         (done.outcome, done.error) = match why {
             Abort::Failed(outcome) => (outcome, None),
             Abort::Program(error) => (Reason::Program.code().into(), Some(error)),
             Abort::Unreadable(entry) => return Err(entry),
-            Abort::StepEnded => return Ok(None),
+            Abort::StepEnded => return Ok(Ran::Stopped(changed)),
         };
         let of = transaction.own_operations().len();
         self.failed_operations
@@ -336,7 +347,7 @@ impl<'a> Execution<'a> {
         self.write(&sender, account);
         done.run.calls.clear();
         done.movements.clear();
-        Ok(Some(done))
+        Ok(Ran::Whole(done))
     }
 
     fn record(&mut self, transaction: &VerifiedTransaction, outcome: Outcome) {
@@ -355,6 +366,7 @@ impl<'a> Execution<'a> {
     /// Ends the block and computes the new state.
     pub fn finish(mut self) -> ExecutedBlock {
         self.write_settings();
+        self.parent.release_finished_steps();
         if (self.long).is_some_and(|long| long.last_height <= self.height) {
             self.end_long_transaction();
         }
@@ -372,6 +384,7 @@ impl<'a> Execution<'a> {
             snapshot_height,
             long: self.long.map(Arc::new),
             carried: self.carried,
+            held: self.held,
         };
         let mut pages = self.programs.pages.sign(self.programs.chain, self.height);
         pages.extend(self.step);

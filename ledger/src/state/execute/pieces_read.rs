@@ -4,21 +4,24 @@
 //! counts once, also if it lacks the entry or the transaction fails. Counting entries instead would
 //! cost a chain with many records and 20,000 accounts over a third of its rate.
 
-use super::{Execution, overlay::Seed};
+use super::{
+    Execution,
+    overlay::{Overlay, Seed},
+};
 use crate::{
     hash::Hash,
     protocol::{BLOCK_PIECES_MAX, LARGE_STATE_BYTES, LARGE_STATE_ENTRIES},
     state::{
         entries::Key,
-        long::LongTransaction,
+        long::HeldBySteps,
         prefetch::PREFETCHED_OPERATIONS_MAX,
-        tree::{EntryRef, Place, Totals},
+        tree::{EntryRef, Held, Place, Totals},
     },
     transaction::{Operation, VerifiedTransaction},
 };
 use std::{
     cell::{Cell, RefCell},
-    collections::{BTreeMap, HashSet},
+    collections::{HashMap, HashSet},
 };
 
 /// The operations, or small transactions, that are read ahead at once.
@@ -30,12 +33,14 @@ const COLD_READS_MIN: u64 = 4;
 
 pub(super) struct PiecesRead {
     /// Each piece, and the number of the last run that has read it.
-    runs: RefCell<BTreeMap<Hash, u64>>,
+    runs: RefCell<HashMap<Hash, u64, Seed>>,
     of_block: Cell<usize>,
     run: Cell<Run>,
     /// Those that the run has looked up.
     places: RefCell<HashSet<Place, Seed>>,
     counts: Cell<bool>,
+    /// `None` unless the protocol limits the pieces, and they may be on disk.
+    held: RefCell<Option<Held>>,
     operations_read_ahead: Cell<usize>,
     /// Those of the scratch file, at the last [look ahead](Execution::look_ahead).
     scratch_reads: Cell<u64>,
@@ -51,15 +56,6 @@ struct Run {
     pieces: usize,
 }
 
-/// What limits the reads of a transaction in this block.
-pub(super) struct Step {
-    /// As the steps before this one have left it.
-    pub before: LongTransaction,
-    /// Whether the transaction expires after this block.
-    pub is_last: bool,
-    pub uses_programs: bool,
-}
-
 impl PiecesRead {
     pub(super) fn of(parent: Totals) -> Self {
         let is_large = parent.entries >= LARGE_STATE_ENTRIES || parent.bytes >= LARGE_STATE_BYTES;
@@ -69,20 +65,25 @@ impl PiecesRead {
             run: Cell::default(),
             places: RefCell::default(),
             counts: Cell::new(is_large),
+            held: RefCell::default(),
             operations_read_ahead: Cell::new(0),
             scratch_reads: Cell::new(0),
         }
     }
 
-    /// Ends the current run, and returns how many places it has read. The next one repeats this many.
-    pub(super) fn next_run(&self, repeated: u32) -> u32 {
+    /// Begins a run that repeats this many reads.
+    pub(super) fn next_run(&self, repeated: u32) {
         self.run.set(Run {
             number: self.run.get().number + 1,
             repeated: repeated as usize,
             pieces: 0,
         });
-        let reads = self.places.borrow_mut().drain().count();
-        u32::try_from(reads).unwrap_or(u32::MAX)
+        self.places.borrow_mut().clear();
+    }
+
+    /// How many places the run has read.
+    pub(super) fn reads(&self) -> u32 {
+        u32::try_from(self.places.borrow().len()).unwrap_or(u32::MAX)
     }
 
     pub(super) const fn of_run(&self) -> usize {
@@ -102,8 +103,27 @@ impl Execution<'_> {
     }
 
     /// Whether the protocol limits the pieces of this block.
-    pub(super) const fn limits_pieces(&self) -> bool {
+    pub const fn limits_pieces(&self) -> bool {
         self.rules.limits_pieces && self.pieces_read.counts.get()
+    }
+
+    /// From now on, the block holds each piece that it counts.
+    pub(super) fn hold_pieces(&mut self) {
+        let held = self.pieces_read.held.get_mut();
+        if held.is_none() && self.parent.tree().memory().is_some() {
+            *held = Some(Held::default());
+        }
+    }
+
+    /// Holds what the run has read and changed for the later runs of its transaction.
+    pub(super) fn hold_run(&self, steps: &HeldBySteps, changed: &Overlay) {
+        let (mut held, tree) = (steps.lock(), self.parent.tree());
+        for (_, change) in changed.changes() {
+            held.add_changed(tree, &change.place);
+        }
+        for place in &*self.pieces_read.places.borrow() {
+            held.read(tree, place, |_| ());
+        }
     }
 
     /// The system may have dropped what was prefetched, and a disk is faster with many reads at once.
@@ -168,8 +188,11 @@ impl Execution<'_> {
         let (mut run, mut places) = (counted.run.get(), counted.places.borrow_mut());
         let is_new = places.insert(*place) && places.len() > run.repeated;
         drop(places);
-        if !is_new && run.repeated > 0 {
-            return tree.read_and_keep(place, read);
+        if let Some(steps) = self.held.as_ref().filter(|_| !is_new && run.repeated > 0) {
+            return steps.lock().read(tree, place, read);
+        }
+        if is_new && let Some(held) = &mut *counted.held.borrow_mut() {
+            held.add_piece(tree, place);
         }
         if is_new && let Some((piece, weight)) = tree.piece_of(place) {
             let last = counted.runs.borrow_mut().insert(piece, run.number);

@@ -78,7 +78,7 @@ impl Attempt<'_, '_> {
                 },
                 Some(program),
             ) => {
-                let first_step = self.step.as_ref().map(|step| &step.before);
+                let first_step = self.step.as_ref();
                 let call = Call {
                     program: name,
                     method,

@@ -1,16 +1,14 @@
 //! Stops a transaction that reads too many pieces, and makes a [step](crate::state::long) of it.
 
 use super::{
-    Execution, Inadmissible,
+    Execution, Inadmissible, Ran,
     attempt::{Abort, Attempt},
-    pieces_read::Step,
+    overlay::Overlay,
     program_use::page,
 };
 use crate::{
     codec,
     meaning::Meaning,
-    outcome::Code,
-    program::receipt::ProgramErrorKind,
     protocol::{LONG_BLOCKS_MAX, STEP_PIECES_MAX},
     state::{
         entries::{Entry, Record},
@@ -23,9 +21,6 @@ use crate::{
 /// The largest transaction does not fit into another one, so a step has up to two parts.
 const PART_BYTES: usize = TRANSACTION_BYTES_MAX / 2;
 
-/// Such a transaction fails, and pays. If it expired, anybody could make the chain wait for free.
-const EXPIRES: &str = "it reads so much that it needs more blocks than it is valid for";
-
 /// What a block has done with a transaction that it was [offered](Execution::offer).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -34,7 +29,8 @@ pub enum Progress {
     Applied,
     /// The block ends with a step of it.
     Stepped,
-    /// Another transaction is under way, or the block has others and lacks room for its reads.
+    /// Another transaction is under way, or it needs a further block and cannot have a step:
+    /// the block has others, or is the last one that it is valid for.
     Waits,
 }
 
@@ -56,37 +52,46 @@ impl Execution<'_> {
         if before.id != first.id || !self.step.is_empty() {
             return Ok(Progress::Waits);
         }
-        let step = Step {
-            before,
-            is_last: transaction.last_valid <= self.height,
-            uses_programs: transaction.uses_programs(),
-        };
+        self.hold_pieces();
+        if self.long.is_some() {
+            // A state from a snapshot holds nothing yet.
+            self.held.get_or_insert_default();
+        }
         self.pieces_read.next_run(before.reads);
-        let outcome = self.apply_within(transaction, Some(step));
-        let reads = self.pieces_read.next_run(0);
-        if outcome?.is_some() {
-            self.end_long_transaction();
-            return Ok(Progress::Applied);
-        }
-        if self.has_sent_transactions {
-            return Ok(Progress::Waits);
-        }
-        let last_height = self
-            .height
-            .after(LONG_BLOCKS_MAX)
-            .min(transaction.last_valid);
-        self.add_step(
-            transaction,
-            LongTransaction {
-                last_height,
-                reads,
-                ..before
-            },
-        );
-        Ok(Progress::Stepped)
+        let ran = self.apply_within(transaction, Some(before));
+        let progress = ran.map(|ran| match ran {
+            Ran::Whole(_) => {
+                self.end_long_transaction();
+                Progress::Applied
+            }
+            _ if self.has_sent_transactions || transaction.last_valid <= self.height => {
+                Progress::Waits
+            }
+            Ran::Stopped(changed) => {
+                self.add_step(transaction, before, &changed);
+                Progress::Stepped
+            }
+        });
+        self.pieces_read.next_run(0);
+        progress
     }
 
-    fn add_step(&mut self, transaction: &VerifiedTransaction, long: LongTransaction) {
+    fn add_step(
+        &mut self,
+        transaction: &VerifiedTransaction,
+        before: LongTransaction,
+        changed: &Overlay,
+    ) {
+        let long = LongTransaction {
+            last_height: self
+                .height
+                .after(LONG_BLOCKS_MAX)
+                .min(transaction.last_valid),
+            reads: self.pieces_read.reads(),
+            ..before
+        };
+        let held = self.held.get_or_insert_default().clone();
+        self.hold_run(&held, changed);
         (self.long, self.carried) = (Some(long), Some(transaction.clone()));
         let record = as_record(&self.long, transaction.sender(), self.height);
         self.write(&Option::<LongTransaction>::record_name(&()), &record);
@@ -124,16 +129,12 @@ impl Attempt<'_, '_> {
     /// Comes before each operation, and before each use of the state by a program. One of these
     /// reads only a few pieces.
     pub(super) fn check_pieces(&self) -> Result<(), Abort> {
-        let (execution, Some(step)) = (self.execution, &self.step) else {
-            return Ok(());
-        };
+        let execution = self.execution;
         let is_long = execution.pieces_read.of_run() >= STEP_PIECES_MAX;
         let lacks_room = execution.has_sent_transactions && execution.has_read_many_pieces();
-        match (is_long && step.is_last, step.uses_programs) {
-            (true, true) => Err(ProgramErrorKind::Limit.because(EXPIRES).into()),
-            (true, false) => Err(Code::TooManyChanges.into()),
-            _ if is_long || lacks_room => Err(Abort::StepEnded),
-            _ => Ok(()),
+        if self.step.is_some() && (is_long || lacks_room) {
+            return Err(Abort::StepEnded);
         }
+        Ok(())
     }
 }

@@ -81,6 +81,7 @@ mod tests;
 pub use build::{BuildError, JoinError};
 pub use changes::{Changes, Difference};
 pub use fold::{FoldError, FoldedTree, Part, fold, fold_split};
+pub(crate) use memory::Held;
 pub use memory::MemoryUsage;
 pub use node::{PartSource, Subtree};
 pub use partial::{NotStored, PartialTree};

@@ -45,19 +45,7 @@ impl Tree {
         }
     }
 
-    /// Like [`Self::read`], but the entry stays in memory when its piece leaves.
-    pub(crate) fn read_and_keep<T>(
-        &self,
-        place: &Place,
-        f: impl FnOnce(Option<EntryRef<'_>>) -> T,
-    ) -> T {
-        match self.stored_piece(place) {
-            Some(piece) => f(piece.memory.0.kept(piece.id, place).entry(*place)),
-            None => self.read(place, f),
-        }
-    }
-
-    fn stored_piece(&self, place: &Place) -> Option<&Piece> {
+    pub(super) fn stored_piece(&self, place: &Place) -> Option<&Piece> {
         let mut subtree = self.top.as_ref()?;
         loop {
             subtree = match subtree.inner_node()? {

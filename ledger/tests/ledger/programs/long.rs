@@ -4,7 +4,6 @@ use super::chain::*;
 use ledger::{
     genesis::Generated,
     meaning::Role,
-    outcome::Code,
     protocol::{LARGE_STATE_ENTRIES, LONG_BLOCKS_MAX, STEP_PIECES_MAX},
     state::{ExecutedBlock, Execution, InvalidBlock, Outcome, Progress, State},
     test_chain,
@@ -134,16 +133,47 @@ fn it_has_the_result_and_the_fuel_that_one_block_of_protocol_9_gives() {
 }
 
 #[test]
-fn no_step_reads_more_than_its_own_pieces_and_those_of_the_one_before() {
-    let memory = test_chain::state_memory(8 << 20);
-    let (mut state, long) = (LARGE.state.within(&memory), reading(READS));
-    for expected in blocks_of(&long) {
-        let before = memory.usage().reads;
-        state = offered(&state, &long).1.state;
-        assert_eq!(state.root(), expected.state.root());
-        let reads = usize::try_from(memory.usage().reads - before).unwrap();
-        assert!((1..3 * STEP_PIECES_MAX).contains(&reads), "{reads}");
+fn without_any_cache_a_block_reads_only_the_pieces_that_it_counts() {
+    for long in [reading(20_000), signed(writes(4_096), 1_000)] {
+        let memory = test_chain::state_memory(0);
+        let mut state = LARGE.state.within(&memory);
+        let mut recent = Vec::new();
+        for expected in blocks_of(&long) {
+            // The first round fails.
+            for _ in 0..2 {
+                let before = memory.usage().reads;
+                recent.push(offered(&state, &long).1.state);
+                let reads = usize::try_from(memory.usage().reads - before).unwrap();
+                assert!(reads < STEP_PIECES_MAX + 32, "{reads}");
+            }
+            recent.remove(recent.len() - 2);
+            state = recent.last().unwrap().clone();
+            assert_eq!(state.root(), expected.state.root());
+        }
+        assert!(memory.usage().held > 0);
+        let _ = Execution::new(&state).finish();
+        assert_eq!(memory.usage().held, 0);
     }
+}
+
+#[test]
+fn no_block_writes_all_the_pieces_that_it_has_changed() {
+    let memory = test_chain::state_memory(0);
+    let mut states = vec![LARGE.state.within(&memory)];
+    let first = memory.usage().writes;
+    // The second changes pieces that are not on disk yet.
+    let twice = [1, 2].map(|nonce| LARGE.sign(&alice(), nonce, writes(4_096)));
+    let mut pending = twice.iter().peekable();
+    for _ in 0..24 {
+        let before = memory.usage().writes;
+        let mut execution = Execution::new(states.last().unwrap());
+        pending.next_if(|long| execution.offer(long) == Ok(Progress::Applied));
+        states.push(execution.finish().state);
+        let writes = usize::try_from(memory.usage().writes - before).unwrap();
+        assert!(writes < 3 * STEP_PIECES_MAX, "{writes}");
+    }
+    assert!(memory.usage().writes - first > 4 * STEP_PIECES_MAX as u64);
+    assert!(memory.usage().memory_bytes < 8 << 20);
 }
 
 #[test]
@@ -187,19 +217,23 @@ fn the_chain_goes_on_if_nobody_finishes_it_and_a_restored_one_at_once() {
 }
 
 #[test]
-fn it_fails_and_pays_only_if_it_expires_before_its_last_step() {
-    let valid_for = |blocks: u64| blocks_of(&signed(reading(READS).operations.clone(), blocks));
-    let needed = valid_for(1_000).len() as u64;
-    assert_eq!(valid_for(needed).pop().unwrap().receipts[0].error, None);
-    for blocks in [1, needed - 1] {
-        let ExecutedBlock {
-            state, receipts, ..
-        } = valid_for(blocks).pop().unwrap();
-        let message = &receipts[0].error.as_ref().unwrap().message;
-        assert!(message.contains("more blocks than it is valid for"));
-        assert!(receipts[0].fuel > blocks * 1_000 * STEP_PIECES_MAX as u64);
-        assert_eq!(state.account(&alice().address()).unwrap().nonce.0, 2);
-        assert_eq!(state.long_transaction(), None);
+fn without_time_for_its_steps_it_expires_and_costs_nothing() {
+    for operations in [reading(READS).operations.clone(), writes(4_096)] {
+        let valid_for = |blocks: usize| signed(operations.clone(), blocks as u64);
+        let needed = blocks_of(&valid_for(1_000)).len();
+        let in_time = blocks_of(&valid_for(needed)).pop().unwrap();
+        assert_eq!(in_time.outcomes[0].1, Outcome::APPLIED);
+        for blocks in [1, needed - 1] {
+            let (mut state, long) = (LARGE.state.clone(), valid_for(blocks));
+            for _ in 1..blocks {
+                state = offered(&state, &long).1.state;
+            }
+            let refused = validated(&state, std::slice::from_ref(&long)).err();
+            assert_eq!(refused, Some(InvalidBlock::NoFuel(long.id())));
+            let (progress, last) = offered(&state, &long);
+            assert_eq!((progress, last.outcomes), (Progress::Waits, vec![]));
+            assert_eq!(last.state.root(), LARGE.state.root());
+        }
     }
 }
 
@@ -216,21 +250,6 @@ fn many_operations_take_steps_too() {
         (block.state.account(&alice().address()), entries)
     });
     assert_eq!(new, old);
-
-    let hurried = blocks_of(&signed(writes(4_096), 2)).pop().unwrap();
-    let (outcome, sender) = (
-        hurried.outcomes[0].1,
-        hurried.state.account(&alice().address()),
-    );
-    assert_eq!(
-        (outcome.code, sender.unwrap().nonce.0),
-        (Code::TooManyChanges, 2)
-    );
-    assert!(
-        outcome
-            .message()
-            .contains("more blocks than it is valid for")
-    );
 }
 
 #[test]

@@ -2,18 +2,19 @@
 //!
 //! A piece is written at most once, when it first leaves the cache. One that a later block replaces
 //! before that is never written.
+//!
+//! The cache grows by what is [held](super::held), so that the new versions of those pieces displace
+//! nothing. It shrinks again over the next batches, and none has to write thousands of pieces.
 
-use super::{
-    encoding::{decode, encode},
-    kept::{KeptEntries, KeptEntry},
-};
+use super::encoding::{decode, encode};
 use crate::{
+    protocol::STEP_PIECES_MAX,
     scratch::{Extent, Scratch},
-    state::tree::{Place, node::Subtree},
+    state::tree::{node::Subtree, summary::PIECE_BYTES_MAX},
 };
 use hashlink::LruCache;
 use std::{
-    collections::HashMap,
+    collections::{HashMap, hash_map::Entry},
     sync::{
         Mutex, MutexGuard, PoisonError,
         atomic::{AtomicU64, Ordering::Relaxed},
@@ -24,6 +25,8 @@ use std::{
 const SHARDS: usize = 16;
 /// The memory of a piece that is not cached: its node, the one above it, and its extent.
 const PIECE_OVERHEAD_BYTES: u64 = 432;
+/// How much a shard shrinks with each batch. A step makes it grow by no more than this.
+const SHRINK_BYTES: u64 = (STEP_PIECES_MAX / SHARDS) as u64 * PIECE_BYTES_MAX;
 
 /// How a budget is used, by all trees and versions together.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -40,13 +43,14 @@ pub struct MemoryUsage {
     pub reads_ahead: u64,
     /// How many pieces stay in memory outside the budget, because entries were borrowed from them.
     pub borrowed: u64,
+    /// How many pieces a block or a long transaction holds in memory.
+    pub held: u64,
 }
 
 pub(in crate::state::tree) struct Cache {
     pub budget: u64,
     scratch: Box<dyn Scratch>,
     shards: [Mutex<Shard>; SHARDS],
-    kept: Mutex<KeptEntries>,
     last_id: AtomicU64,
     pieces: AtomicU64,
     scratch_bytes: AtomicU64,
@@ -61,9 +65,19 @@ struct Shard {
     /// Versions of a piece share most nodes, and each counts them all.
     cached_bytes: u64,
     extents: HashMap<u64, Extent>,
+    /// The pieces that are [held](super::held), cached or not, each with the number of its holders.
+    held: HashMap<u64, (Subtree, usize)>,
+    held_bytes: u64,
+    /// What the shard may take beyond its share. At least `held_bytes`.
+    extra_bytes: u64,
 }
 
 impl Shard {
+    fn peek(&self, id: u64) -> Option<&Subtree> {
+        let held = || self.held.get(&id).map(|(subtree, _)| subtree);
+        self.cached.peek(&id).or_else(held)
+    }
+
     fn remove(&mut self, id: u64) -> Option<Subtree> {
         let subtree = self.cached.remove(&id)?;
         self.cached_bytes -= subtree.totals().memory_bytes();
@@ -77,12 +91,14 @@ impl Cache {
             cached: LruCache::new_unbounded(),
             cached_bytes: 0,
             extents: HashMap::new(),
+            held: HashMap::new(),
+            held_bytes: 0,
+            extra_bytes: 0,
         };
         Self {
             budget,
             scratch,
             shards: std::array::from_fn(shard).map(Mutex::new),
-            kept: Mutex::new(KeptEntries::new(budget / 8)),
             last_id: AtomicU64::new(0),
             pieces: AtomicU64::new(0),
             scratch_bytes: AtomicU64::new(0),
@@ -121,7 +137,7 @@ impl Cache {
     /// Returns a piece, and leaves the cache as it is.
     pub fn peek(&self, id: u64) -> Subtree {
         let shard = self.shard(id);
-        if let Some(subtree) = shard.cached.peek(&id) {
+        if let Some(subtree) = shard.peek(id) {
             return subtree.clone();
         }
         // The caller has the piece, so its extent is not freed meanwhile.
@@ -132,13 +148,46 @@ impl Cache {
         subtree.unwrap_or_else(|| unreachable!("a piece is in the cache, or was written"))
     }
 
-    /// Returns an entry of a piece, and keeps it apart from the piece.
-    pub fn kept(&self, id: u64, place: &Place) -> KeptEntry {
-        let known = lock(&self.kept).get(id, place);
-        known.unwrap_or_else(|| {
-            let piece = self.get(id);
-            lock(&self.kept).insert(id, place, piece.get(place))
-        })
+    /// Keeps a piece in memory until it is released as often as it was held.
+    pub fn hold(&self, id: u64) {
+        let subtree = self.peek(id);
+        let shard = &mut *self.shard(id);
+        let (subtree, holders) = shard.held.entry(id).or_insert((subtree, 0));
+        *holders += 1;
+        if *holders == 1 {
+            shard.held_bytes += subtree.totals().memory_bytes();
+            shard.extra_bytes = shard.extra_bytes.max(shard.held_bytes);
+            let subtree = subtree.clone();
+            self.add(shard, id, subtree);
+        }
+    }
+
+    pub fn release(&self, id: u64) {
+        let shard = &mut *self.shard(id);
+        if let Entry::Occupied(mut held) = shard.held.entry(id) {
+            held.get_mut().1 -= 1;
+            if held.get().1 == 0 {
+                shard.held_bytes -= held.remove().0.totals().memory_bytes();
+            }
+        }
+    }
+
+    /// Writes a held piece now, so that it can be [forgotten](Self::forget) later.
+    pub fn save(&self, id: u64) {
+        let shard = &mut *self.shard(id);
+        if let Some((subtree, _)) = shard.held.get(&id) {
+            let written = shard.extents.entry(id);
+            written.or_insert_with(|| self.write(subtree));
+        }
+    }
+
+    /// Gives back some of the room that held pieces have had.
+    pub fn shrink(&self) {
+        for mut shard in self.shards.iter().map(lock) {
+            let less = shard.extra_bytes.saturating_sub(SHRINK_BYTES);
+            shard.extra_bytes = less.max(shard.held_bytes);
+            self.evict(&mut shard);
+        }
     }
 
     /// Has the system fetch a piece from disk. In the cache, the pieces of a long queue of
@@ -146,7 +195,7 @@ impl Cache {
     pub fn read_ahead(&self, id: u64) {
         let shard = self.shard(id);
         let extent = shard.extents.get(&id).copied();
-        let extent = extent.filter(|_| !shard.cached.contains_key(&id));
+        let extent = extent.filter(|_| shard.peek(id).is_none());
         drop(shard);
         if let Some(extent) = extent {
             self.reads_ahead.fetch_add(1, Relaxed);
@@ -180,13 +229,19 @@ impl Cache {
         }
     }
 
+    pub fn reads(&self) -> u64 {
+        self.reads.load(Relaxed)
+    }
+
     pub fn usage(&self) -> MemoryUsage {
         let cached = self.shards.iter().map(|shard| lock(shard).cached_bytes);
+        let held = self.shards.iter().map(|shard| lock(shard).held.len());
         MemoryUsage {
+            held: held.sum::<usize>() as u64,
             budget_bytes: self.budget,
             memory_bytes: cached.sum::<u64>() + self.overhead_bytes(),
             scratch_bytes: self.scratch_bytes.load(Relaxed),
-            reads: self.reads.load(Relaxed),
+            reads: self.reads(),
             reads_ahead: self.reads_ahead.load(Relaxed),
             writes: self.writes.load(Relaxed),
             borrowed: self.borrowed.load(Relaxed),
@@ -194,15 +249,22 @@ impl Cache {
     }
 
     fn cache(&self, id: u64, subtree: Subtree) {
-        // Without any cache, each transfer would read its pieces several times.
-        let bytes_max = (self.budget / 2).saturating_sub(self.overhead_bytes());
-        let bytes_max = bytes_max.max(self.budget / 16) / SHARDS as u64;
-        let mut shard = self.shard(id);
+        self.add(&mut self.shard(id), id, subtree);
+    }
+
+    fn add(&self, shard: &mut Shard, id: u64, subtree: Subtree) {
         let bytes = subtree.totals().memory_bytes();
         if shard.cached.insert(id, subtree).is_none() {
             shard.cached_bytes += bytes;
         }
-        while shard.cached_bytes > bytes_max
+        self.evict(shard);
+    }
+
+    fn evict(&self, shard: &mut Shard) {
+        // Without any cache, each transfer would read its pieces several times.
+        let bytes_max = (self.budget / 2).saturating_sub(self.overhead_bytes());
+        let bytes_max = bytes_max.max(self.budget / 16) / SHARDS as u64;
+        while shard.cached_bytes > bytes_max + shard.extra_bytes
             && let Some((oldest, subtree)) = shard.cached.remove_lru()
         {
             shard.cached_bytes -= subtree.totals().memory_bytes();

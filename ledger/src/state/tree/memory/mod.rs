@@ -11,7 +11,7 @@
 //! | a half | the cache and the nodes above the pieces, or five eighths for a whole tree and its last snapshot |
 //! | a quarter | recent versions ([`StateMemory::versions_bytes_max`]) |
 //! | an eighth | sorted keys ([`StateMemory::keys_bytes_max`]) |
-//! | an eighth | single entries that a long transaction reads again (`kept`) |
+//! | an eighth | what a block and a long transaction have read (`held`). One transaction can need more |
 //!
 //! # Reading
 //! A borrowed entry must stay valid as long as its tree. So [`Tree::get`], [`Tree::iter`] and
@@ -21,10 +21,11 @@
 
 mod cache;
 mod encoding;
-mod kept;
+mod held;
 
 pub(super) use cache::Cache;
 pub use cache::MemoryUsage;
+pub(crate) use held::Held;
 
 use super::node::{Inner, InnerNode, Node, Piece, Storage, Subtree};
 use super::summary::{PIECE_BYTES_MAX, Totals};
@@ -35,8 +36,25 @@ use std::sync::{Arc, OnceLock};
 /// The most pieces that one batch creates besides those for its changes. A tree that has outgrown
 /// its budget is so converted over many blocks, and delays none.
 const CONVERTED_PIECES_MAX: usize = 4096;
+/// The most pieces that one batch reads to join them with neighbours that have shrunk. No block
+/// counts these reads. Later batches join the rest.
+const JOINED_PIECES_MAX: u64 = 128;
 /// What one change copies in a large tree: a page or the node of a piece, and some nodes above.
 const PATH_BYTES: u64 = 2 << 10;
+
+/// When cutting ends, though a tree has more that is not in pieces.
+struct Quota {
+    pieces: usize,
+    /// Of the cache's count of reads.
+    reads_max: u64,
+}
+
+impl Quota {
+    const fn unlimited() -> Self {
+        let (pieces, reads_max) = (usize::MAX, u64::MAX);
+        Self { pieces, reads_max }
+    }
+}
 
 static OF_PROCESS: OnceLock<StateMemory> = OnceLock::new();
 
@@ -84,34 +102,37 @@ impl StateMemory {
     /// The same subtree, with all entries in the scratch file. It and all later versions stay
     /// within this budget. Nothing is put into the cache.
     pub fn within(&self, subtree: &Subtree) -> Subtree {
-        self.cut(subtree, &mut { usize::MAX }, Cache::write_through)
+        self.cut(subtree, &mut Quota::unlimited(), Cache::write_through)
     }
 
     /// The same subtree as pieces in the cache.
     pub(super) fn cached(&self, subtree: &Subtree) -> Subtree {
-        self.cut(subtree, &mut { usize::MAX }, Cache::insert)
+        self.cut(subtree, &mut Quota::unlimited(), Cache::insert)
     }
 
-    /// Turns what is not in pieces yet into at most `count` of them. `add` returns a piece's id.
+    /// Turns what is not in pieces yet into pieces. `add` returns a piece's id.
     fn cut(
         &self,
         subtree: &Subtree,
-        count: &mut usize,
+        quota: &mut Quota,
         add: fn(&Cache, Subtree) -> u64,
     ) -> Subtree {
-        if *count == 0 || subtree.storage() == Storage::Pieces {
+        if quota.pieces == 0 || subtree.storage() == Storage::Pieces {
             return subtree.clone();
         }
         let totals = subtree.totals();
         let node = if totals.entries == 1 || totals.memory_bytes() <= PIECE_BYTES_MAX {
-            *count -= 1;
+            if subtree.storage() == Storage::Mixed && self.0.reads() >= quota.reads_max {
+                return subtree.clone();
+            }
+            quota.pieces -= 1;
             let id = add(&self.0, in_memory(subtree));
             InnerNode::Piece(Piece::new(subtree.prefix(), id, self.clone()))
         } else {
             let Some((left, right)) = subtree.children() else {
                 return subtree.clone();
             };
-            let (left, right) = (self.cut(&left, count, add), self.cut(&right, count, add));
+            let (left, right) = (self.cut(&left, quota, add), self.cut(&right, quota, add));
             let (at, bits) = (subtree.split_bit(), subtree.leading_bits());
             InnerNode::Loaded(Inner::new(at, bits, left, right))
         };
@@ -160,8 +181,12 @@ impl Tree {
             .memory()
             .or_else(|| StateMemory::needed_for(self.totals()));
         if let (Some(memory), Some(top)) = (memory, &self.top) {
-            let mut count = changes.saturating_add(CONVERTED_PIECES_MAX);
-            self.top = Some(memory.cut(top, &mut count, Cache::insert));
+            memory.0.shrink();
+            let mut quota = Quota {
+                pieces: changes.saturating_add(CONVERTED_PIECES_MAX),
+                reads_max: memory.0.reads() + JOINED_PIECES_MAX,
+            };
+            self.top = Some(memory.cut(top, &mut quota, Cache::insert));
         }
     }
 }

@@ -192,3 +192,33 @@ fn others_pass_a_queue_of_long_transactions_after_each() {
         Some(vec![first, other])
     );
 }
+
+#[test]
+fn after_one_long_transaction_has_expired_others_pass_those_that_may() {
+    let (mut state, long) = long_call();
+    let valid_to = |sender, nonce, last, operation: &Operation| {
+        let signed = test_chain::signed(CHAIN, &key(sender), nonce, last, vec![operation.clone()]);
+        Untrusted::new(signed).verify(&CHAIN).unwrap()
+    };
+    // Each would have two blocks, and needs three.
+    let [first, second] = [(1, 0, 3), (3, 1, 5)]
+        .map(|(sender, nonce, last)| valid_to(sender, nonce, last, &long.operations[0]));
+    let other = sign(2, 0, Operation::TakeSnapshot);
+    let short = valid_to(2, 1, 20, &Action::Renounce.operation("p"));
+    let in_time = valid_to(2, 2, 20, &long.operations[0]);
+    let mut pool = pool_with(
+        &[first, second, other.clone(), short.clone(), in_time.clone()],
+        &state,
+    );
+    let mut committed = Vec::new();
+    for _ in 0..12 {
+        let mut execution = Execution::new(&state);
+        let mut block = pool.fill(&mut execution, 100);
+        committed.extend(block.iter().map(|one| (state.height().0 + 1, one.clone())));
+        block.extend(execution.finish().pages);
+        state = Execution::run_body(&state, &block).unwrap().state;
+        pool.remove_committed(&block, &state);
+    }
+    let (heights, committed): (Vec<_>, Vec<_>) = committed.into_iter().unzip();
+    assert_eq!((heights[0], committed), (4, vec![other, short, in_time]));
+}
