@@ -155,7 +155,7 @@ fn inadmissible(reason: &Inadmissible) -> ErrorCode {
         Inadmissible::Expired { .. } => code(
             StatusCode::CONFLICT,
             "expired",
-            "sign it again with a later `last_valid` height",
+            "sign it again with a later `last_valid` height, or without --valid-for; a transaction that reads many records needs several blocks",
         ),
     }
 }

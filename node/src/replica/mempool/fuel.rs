@@ -3,15 +3,20 @@
 //! Every node executes every call, so an account that always burns the most would take half of each
 //! block's time. This is no rule of the protocol: the account's transactions only wait. All nodes
 //! count the same blocks, so changing the proposer gains nothing.
+//!
+//! A long transaction holds up the chain, and pays nothing if it expires between its steps. Only a
+//! *hurried* one can: it is valid for few blocks. So an account's hurried transactions also wait
+//! for the steps that it has not paid for.
 
 use ledger::{
+    block::Block,
     hash::Address,
     meaning::Meaning,
     program::limits::{BLOCK_FUEL_MAX, TRANSACTION_FUEL_MAX},
     sorting,
     state::Execution,
     transaction::VerifiedTransaction,
-    units::TimestampMs,
+    units::{Height, TimestampMs},
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,12 +32,21 @@ const COMPILING_MAX: u64 = BLOCK_FUEL_MAX / 4;
 /// A transaction with no more operations, and without programs, is never long.
 const SHORT_OPERATIONS_MAX: usize = 64;
 
-/// Has only accounts that used fuel in the last second. A block's fuel bounds their number.
+/// A transaction that is valid for this many blocks has time for all its steps.
+const STEPS_MAX: u64 = 200;
+/// About a hundred times as long as a step takes.
+const UNPAID_STEP_MS: u64 = 10_000;
+
 #[derive(Debug, Default)]
 pub(super) struct FuelShares {
+    /// Has only accounts that used fuel in the last second. A block's fuel bounds their number.
     debts: BTreeMap<Address, u64>,
-    /// The time of the last block.
+    /// Until when an account's hurried transactions wait. A block adds at most one.
+    unpaid_steps: BTreeMap<Address, TimestampMs>,
+    /// The time and the height of the last block, and whose long transaction it left under way.
     counted_at: TimestampMs,
+    height: Height,
+    under_way: Option<Address>,
 }
 
 impl FuelShares {
@@ -64,12 +78,52 @@ impl FuelShares {
         debt.saturating_sub(self.repaid_by(time)) + in_block < DEBT_MAX
     }
 
-    /// The accounts that must wait at this time, each with the milliseconds that are left.
-    pub(super) fn waiting(&self, time: TimestampMs) -> impl Iterator<Item = (&Address, u64)> {
-        let limit = self.repaid_by(time).saturating_add(DEBT_MAX);
-        self.debts.iter().filter_map(move |(sender, debt)| {
-            Some((sender, debt.checked_sub(limit)? / FUEL_PER_MS + 1))
-        })
+    /// `under_way` is the sender of the long transaction that the block leaves unfinished.
+    pub(super) fn record_steps(&mut self, block: &Block, under_way: Option<Address>) {
+        let time = block.header.time;
+        self.height = block.header.height;
+        self.unpaid_steps.retain(|_, until| *until > time);
+        // No other transaction of a user can come before the long one.
+        if let Some(sender) = std::mem::replace(&mut self.under_way, under_way)
+            && block.transactions.iter().any(|one| one.uses_nonce())
+        {
+            self.unpaid_steps.remove(&sender);
+        }
+        if let Some(sender) = under_way {
+            let until = self.unpaid_steps.entry(sender).or_insert(time);
+            until.0 = until.0.saturating_add(UNPAID_STEP_MS);
+        }
+    }
+
+    /// The accounts that may have to wait.
+    pub(super) fn debtors(&self) -> impl Iterator<Item = &Address> {
+        let others = self.unpaid_steps.keys();
+        let others = others.filter(|sender| !self.debts.contains_key(sender));
+        self.debts.keys().chain(others)
+    }
+
+    /// How long a transaction must wait from this time on, if at all.
+    pub(super) fn wait_ms(
+        &self,
+        transaction: &VerifiedTransaction,
+        time: TimestampMs,
+    ) -> Option<u64> {
+        if !may_be_long(transaction) {
+            return None;
+        }
+        let (sender, limit) = (
+            transaction.sender(),
+            self.repaid_by(time).saturating_add(DEBT_MAX),
+        );
+        let debt = self
+            .debts
+            .get(&sender)
+            .and_then(|debt| debt.checked_sub(limit));
+        let is_hurried = transaction.last_valid < self.height.after(STEPS_MAX);
+        let until = self.unpaid_steps.get(&sender);
+        let until = until.filter(|until| is_hurried && **until > time);
+        let for_fuel = debt.map(|debt| debt / FUEL_PER_MS + 1);
+        for_fuel.max(until.map(|until| until.0 - time.0))
     }
 
     pub(super) fn begin_block(&self) -> BlockShares<'_> {
@@ -91,8 +145,8 @@ pub(super) struct BlockShares<'a> {
     total: u64,
 }
 
-/// Whether a transaction needs its sender's share. Steps count against that, too.
-pub(super) fn waits_for_fuel(transaction: &VerifiedTransaction) -> bool {
+/// Such a transaction needs its sender's share. Steps count against that, too.
+fn may_be_long(transaction: &VerifiedTransaction) -> bool {
     transaction.operations.len() > SHORT_OPERATIONS_MAX || transaction.uses_programs()
 }
 
@@ -110,11 +164,11 @@ impl<'a> BlockShares<'a> {
         execution: &Execution<'_>,
         transaction: &VerifiedTransaction,
     ) -> bool {
-        let sender = transaction.sender();
-        if !transaction.uses_programs() {
-            return !waits_for_fuel(transaction)
-                || self.shares.allows(&sender, execution.time(), 0);
+        let has_turn = self.shares.wait_ms(transaction, execution.time()).is_none();
+        if !has_turn || !transaction.uses_programs() {
+            return has_turn;
         }
+        let sender = transaction.sender();
         let (own, compiling) = self.used.get(&sender).copied().unwrap_or_default();
         let is_known = || programs_of(transaction).all(|name| self.programs.contains(name));
         execution.has_room_for_programs()

@@ -122,8 +122,6 @@ pub struct Mempool {
     parameters: Option<(Parameters, Fees)>,
     nonces: Nonces,
     fuel: FuelShares,
-    /// Until this height, transactions that may expire between their steps come last in a block.
-    hurried_last_until: Height,
     /// Changes that [`Mempool::take_changes`] has not returned yet. The replica calls it after each input.
     changes: Vec<MempoolChange>,
 }

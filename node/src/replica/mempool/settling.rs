@@ -84,7 +84,6 @@ impl Mempool {
             // Remove the entry in any case, so that the loop ends.
             self.by_expiry.remove(&(last_valid, arrival));
             if let Some(transaction) = self.remove(arrival) {
-                self.note_expired(&transaction, height);
                 let why = Inadmissible::Expired { last_valid, height };
                 self.report_dropped(&transaction, why.into());
             }

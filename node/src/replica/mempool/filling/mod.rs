@@ -1,10 +1,6 @@
 //! Chooses the transactions of a block that this node proposes.
 
-use super::{
-    Mempool,
-    fuel::{BlockShares, waits_for_fuel},
-    queue::PendingTransaction,
-};
+use super::{Mempool, queue::PendingTransaction};
 use crate::digest_map::DigestMap;
 use ledger::{
     block::Block,
@@ -12,9 +8,9 @@ use ledger::{
     program::limits::TRANSACTION_FUEL_MAX,
     state::{ExecutedBlock, Execution, Progress},
     transaction::VerifiedTransaction,
-    units::{Height, Nonce, TimestampMs},
+    units::{Nonce, TimestampMs},
 };
-use std::{ops::ControlFlow, time::Duration};
+use std::time::Duration;
 
 /// A block is closed after this many accounts whose next transaction does not fit into it. Searching further would read the whole pool
 /// for a few bytes.
@@ -22,23 +18,8 @@ const TOO_LARGE_MAX: usize = 64;
 /// What a step counts against its sender's share of fuel. So one account's long transactions keep
 /// the others waiting for only a part of the time.
 const STEP_FUEL: u64 = TRANSACTION_FUEL_MAX / 2;
-/// More steps than any transaction needs. One that may be long and is valid for fewer blocks is *hurried*.
-const STEPS_MAX: u64 = 200;
-/// A hurried transaction may hold up the chain, and then expire without a fee. So for this many
-/// blocks after an expiry, all others go first.
-const HURRIED_LAST_BLOCKS: u64 = 5 * STEPS_MAX;
-
-/// A block that is being filled.
-struct Filling<'p> {
-    taken: Vec<VerifiedTransaction>,
-    max: usize,
-    too_large: usize,
-    fuel: BlockShares<'p>,
-    /// The next nonce of each account, or the highest if the block takes no more of it.
-    taken_to: DigestMap<Address, Nonce>,
-    /// While hurried transactions wait for the others: the first of each account.
-    hurried: Option<Vec<(Address, Nonce)>>,
-}
+/// A replica sets one timer at a time, and the next account may have a shorter wait.
+const WAIT_MS_MAX: u64 = 300;
 
 impl Mempool {
     /// Fills a block with at most `max` ready transactions: the oldest first, and those of each account in the order of their nonces. A
@@ -53,93 +34,53 @@ impl Mempool {
             let finished = known.filter(|one| execution.offer(one) == Ok(Progress::Applied));
             taken.extend(finished.cloned());
         }
-        taken.extend(self.reports.fill(execution));
-        let hurried_go_last =
-            parent.height() < self.hurried_last_until && execution.limits_pieces();
-        let mut block = Filling {
-            taken,
-            max,
-            too_large: 0,
-            fuel: self.fuel.begin_block(),
-            taken_to: DigestMap::default(),
-            hurried: hurried_go_last.then(Vec::new),
-        };
-        if self.add_oldest(&mut block, execution).is_continue()
-            && let Some(hurried) = block.hurried.take().filter(|all| !all.is_empty())
-        {
-            block.taken_to.extend(hurried);
-            let _ = self.add_oldest(&mut block, execution);
-        }
-        block.taken
-    }
-
-    /// Breaks if the block takes nothing more.
-    fn add_oldest<'p>(
-        &'p self,
-        block: &mut Filling<'p>,
-        execution: &mut Execution<'_>,
-    ) -> ControlFlow<()> {
         // The rest of a long transaction's last block is for those that pass all waiting calls.
-        let takes_calls = execution.parent().long_transaction().is_none();
-        let hurried_below = execution.parent().height().after(STEPS_MAX);
+        let takes_calls = parent.long_transaction().is_none();
+        taken.extend(self.reports.fill(execution));
+        let (mut too_large, mut fuel) = (0, self.fuel.begin_block());
+        let mut taken_to = DigestMap::<Address, Nonce>::default();
         for (arrival, (sender, nonce)) in &self.by_arrival {
             let Some(queue) = self.senders.get(sender) else {
                 continue;
             };
-            let from = block.taken_to.get(sender).copied().unwrap_or_default();
-            if *nonce < from || self.ahead.contains(arrival) {
+            let behind = taken_to.get(sender).is_some_and(|to| nonce < to);
+            if behind || self.ahead.contains(arrival) {
                 continue;
             }
             // Transactions may have arrived out of order, so each one also adds all its predecessors.
+            let from = taken_to.get(sender).copied().unwrap_or_default();
             for (nonce, PendingTransaction { transaction, .. }) in
                 queue.pending.range(from..=*nonce)
             {
                 // Only protocol 10 demands this, but validators need it under older ones, too.
                 let lacks_pieces = execution.has_read_many_pieces();
-                if block.taken.len() >= block.max
-                    || block.too_large >= TOO_LARGE_MAX
-                    || lacks_pieces
-                {
-                    return ControlFlow::Break(());
+                if taken.len() >= max || too_large >= TOO_LARGE_MAX || lacks_pieces {
+                    return taken;
                 }
                 let fits = transaction.encoded_bytes() <= execution.bytes_left();
-                block.too_large += usize::from(!fits);
-                let mut has_turn = (takes_calls || !transaction.uses_programs())
-                    && block.fuel.allows(execution, transaction);
-                if let Some(hurried) = &mut block.hurried
-                    && transaction.last_valid < hurried_below
-                    && waits_for_fuel(transaction)
-                {
-                    hurried.push((*sender, *nonce));
-                    has_turn = false;
-                }
+                too_large += usize::from(!fits);
+                let has_fuel = (takes_calls || !transaction.uses_programs())
+                    && fuel.allows(execution, transaction);
                 let offer = || {
                     execution.look_ahead(self.pending_from(*arrival));
                     execution.offer(transaction)
                 };
-                match (fits && has_turn).then(offer) {
+                match (fits && has_fuel).then(offer) {
                     Some(Ok(Progress::Applied)) => {}
                     // Those that came later must not keep a long one waiting.
-                    Some(Ok(_)) => return ControlFlow::Break(()),
-                    None | Some(Err(_)) => {
-                        // No later transaction of this sender can come next.
-                        block.taken_to.insert(*sender, Nonce(u64::MAX));
+                    Some(Ok(_)) if transaction.last_valid > parent.height().next() => return taken,
+                    _ => {
+                        // No later transaction of this sender can be in this block.
+                        taken_to.insert(*sender, Nonce(u64::MAX));
                         break;
                     }
                 }
-                block.fuel.count(execution, transaction);
-                block.taken_to.insert(*sender, nonce.next());
-                block.taken.push(transaction.clone());
+                fuel.count(execution, transaction);
+                taken_to.insert(*sender, nonce.next());
+                taken.push(transaction.clone());
             }
         }
-        ControlFlow::Continue(())
-    }
-
-    /// Call this for each transaction that is no longer valid at this height.
-    pub(super) fn note_expired(&mut self, transaction: &VerifiedTransaction, height: Height) {
-        if waits_for_fuel(transaction) {
-            self.hurried_last_until = height.after(HURRIED_LAST_BLOCKS);
-        }
+        taken
     }
 
     /// This transaction, and those that arrived after it.
@@ -154,16 +95,16 @@ impl Mempool {
     /// If all ready transactions wait for fuel: the time until the first of them gets some.
     pub fn wait_for_fuel(&self, now: TimestampMs) -> Option<Duration> {
         let (mut held, mut shortest_ms) = (0, None::<u64>);
-        for (sender, ms) in self.fuel.waiting(now) {
+        for sender in self.fuel.debtors() {
             let queue = self.senders.get(sender);
             let first =
                 queue.and_then(|queue| Some((queue.next, queue.pending.first_key_value()?)));
             if let Some((next, (nonce, first))) = first
                 && *nonce < next
-                && waits_for_fuel(&first.transaction)
+                && let Some(ms) = self.fuel.wait_ms(&first.transaction, now)
             {
                 held += next.0 - nonce.0;
-                shortest_ms = Some(shortest_ms.map_or(ms, |other| other.min(ms)));
+                shortest_ms = Some(shortest_ms.unwrap_or(WAIT_MS_MAX).min(ms));
             }
         }
         let ready = (self.by_arrival.len() - self.ahead.len()) as u64;
@@ -187,6 +128,8 @@ impl Mempool {
         let long = executed.state.carried_transaction();
         let step = long.map(|long| (long.sender(), STEP_FUEL));
         self.fuel.record_block(block.header.time, used.chain(step));
+        self.fuel
+            .record_steps(block, long.map(VerifiedTransaction::sender));
     }
 }
 

@@ -119,6 +119,24 @@ fn pool_with(all: &[VerifiedTransaction], state: &State) -> Mempool {
     pool
 }
 
+/// Makes the next block at this time, and returns what it has taken from the pool.
+fn commit(pool: &mut Mempool, state: &mut State, time: u64) -> Vec<VerifiedTransaction> {
+    let mut execution = Execution::new(state).at(TimestampMs(time));
+    let transactions = pool.fill(&mut execution, 100);
+    let executed = execution.finish();
+    let logged = test_chain::committed_block(CHAIN, None, &executed, Vec::new(), &[key(9)]);
+    let mut block = Block {
+        header: logged.block.header,
+        transactions,
+        parent_certificate: None,
+    };
+    (block.header.time, block.header.height) = (TimestampMs(time), executed.state.height());
+    pool.record_fuel(&block, &executed);
+    *state = executed.state;
+    pool.remove_committed(&block.transactions, state);
+    block.transactions
+}
+
 #[test]
 fn a_long_transaction_keeps_its_turn_and_a_proposer_that_never_had_it_goes_on() {
     let (mut state, long) = long_call();
@@ -157,20 +175,7 @@ fn a_call_passes_one_accounts_queue_of_long_transactions_without_programs() {
     let mut pool = pool_with(&[first.clone(), second, call.clone()], &state);
     let mut committed = Vec::new();
     while committed.len() < 2 {
-        let mut execution = Execution::new(&state);
-        let block = pool.fill(&mut execution, 100);
-        let executed = execution.finish();
-        let logged = test_chain::committed_block(CHAIN, None, &executed, Vec::new(), &[key(9)]);
-        let mut empty = Block {
-            header: logged.block.header,
-            transactions: Vec::new(),
-            parent_certificate: None,
-        };
-        empty.header.time = TimestampMs(0);
-        pool.record_fuel(&empty, &executed);
-        state = executed.state;
-        pool.remove_committed(&block, &state);
-        committed.extend(block);
+        committed.extend(commit(&mut pool, &mut state, 0));
     }
     assert_eq!(committed, [first, call]);
 }
@@ -193,32 +198,50 @@ fn others_pass_a_queue_of_long_transactions_after_each() {
     );
 }
 
+fn valid_until(last: u64, from: u8, nonce: u64, like: &VerifiedTransaction) -> VerifiedTransaction {
+    let signed = test_chain::signed(CHAIN, &key(from), nonce, last, like.operations.clone());
+    Untrusted::new(signed).verify(&CHAIN).unwrap()
+}
+
 #[test]
-fn after_one_long_transaction_has_expired_others_pass_those_that_may() {
-    let (mut state, long) = long_call();
-    let valid_to = |sender, nonce, last, operation: &Operation| {
-        let signed = test_chain::signed(CHAIN, &key(sender), nonce, last, vec![operation.clone()]);
-        Untrusted::new(signed).verify(&CHAIN).unwrap()
-    };
-    // Each would have two blocks, and needs three.
-    let [first, second] = [(1, 0, 3), (3, 1, 5)]
-        .map(|(sender, nonce, last)| valid_to(sender, nonce, last, &long.operations[0]));
-    let other = sign(2, 0, Operation::TakeSnapshot);
-    let short = valid_to(2, 1, 20, &Action::Renounce.operation("p"));
-    let in_time = valid_to(2, 2, 20, &long.operations[0]);
-    let mut pool = pool_with(
-        &[first, second, other.clone(), short.clone(), in_time.clone()],
-        &state,
-    );
-    let mut committed = Vec::new();
-    for _ in 0..12 {
-        let mut execution = Execution::new(&state);
-        let mut block = pool.fill(&mut execution, 100);
-        committed.extend(block.iter().map(|one| (state.height().0 + 1, one.clone())));
-        block.extend(execution.finish().pages);
-        state = Execution::run_body(&state, &block).unwrap().state;
-        pool.remove_committed(&block, &state);
+fn after_unpaid_steps_only_that_accounts_hurried_transactions_wait() {
+    // It needs three blocks.
+    let (first_state, long) = long_call();
+    for (next, time, is_taken) in [
+        (valid_until(50, 1, 0, &long), 5_000, false),
+        (valid_until(50, 1, 0, &long), 10_000, true),
+        (valid_until(500, 1, 0, &long), 5_000, true),
+        (valid_until(50, 2, 0, &long), 5_000, true),
+        (sign(1, 0, Operation::TakeSnapshot), 5_000, true),
+    ] {
+        let mut state = first_state.clone();
+        let mut pool = pool_with(&[valid_until(3, 1, 0, &long)], &state);
+        for _ in 0..2 {
+            assert_eq!(commit(&mut pool, &mut state, 0), []);
+        }
+        pool.add(next.clone(), Source::Client, &state).unwrap();
+        assert_eq!(pool.wait_for_fuel(TimestampMs(time)).is_none(), is_taken);
+        let taken = (0..5).flat_map(|_| commit(&mut pool, &mut state, time));
+        assert_eq!(
+            Vec::from_iter(taken),
+            Vec::from_iter(is_taken.then_some(next))
+        );
     }
-    let (heights, committed): (Vec<_>, Vec<_>) = committed.into_iter().unzip();
-    assert_eq!((heights[0], committed), (4, vec![other, short, in_time]));
+}
+
+#[test]
+fn steps_that_were_paid_for_delay_no_hurried_transaction() {
+    let (mut state, long) = long_call();
+    let both = [0, 1].map(|nonce| valid_until(50, 1, nonce, &long));
+    let mut pool = pool_with(&both, &state);
+    let taken = (0..10).flat_map(|block| commit(&mut pool, &mut state, block * 500));
+    assert_eq!(Vec::from_iter(taken), both);
+}
+
+#[test]
+fn a_long_transaction_in_its_last_valid_block_does_not_close_it() {
+    let (mut state, long) = long_call();
+    let other = sign(2, 0, Operation::TakeSnapshot);
+    let mut pool = pool_with(&[valid_until(2, 1, 0, &long), other.clone()], &state);
+    assert_eq!(commit(&mut pool, &mut state, 0), [other]);
 }
