@@ -16,6 +16,7 @@ from pathlib import Path
 
 import books
 import budget
+import budget_jobs
 import builds
 import cometbft
 import distance
@@ -40,6 +41,7 @@ OTHERS = (
     *(programs.calls, programs.burner, programs.worst_blocks, programs.latest_ten),
     *(books.pay, books.mirror, speed.signers),
     *(budget.cold, budget.cold_blocks, budget.budget_join, budget.nomt, budget.within_budget),
+    budget_jobs.budget_jobs,
 )
 SCENARIOS: dict[str, Callable[[Settings], Result]] = {one.__name__.replace("_", "-"): one for one in DEFAULT + OTHERS}
 
