@@ -162,7 +162,7 @@ fn no_block_writes_all_the_pieces_that_it_has_changed() {
     let mut states = vec![LARGE.state.within(&memory)];
     let first = memory.usage().writes;
     // The second changes pieces that are not on disk yet.
-    let twice = [1, 2].map(|nonce| LARGE.sign(&alice(), nonce, writes(4_096)));
+    let twice = [0, 1].map(|later| LARGE.sign(&alice(), later, writes(4_096)));
     let mut pending = twice.iter().peekable();
     for _ in 0..24 {
         let before = memory.usage().writes;
@@ -172,7 +172,7 @@ fn no_block_writes_all_the_pieces_that_it_has_changed() {
         let writes = usize::try_from(memory.usage().writes - before).unwrap();
         assert!(writes < 3 * STEP_PIECES_MAX, "{writes}");
     }
-    assert!(memory.usage().writes - first > 4 * STEP_PIECES_MAX as u64);
+    assert!(memory.usage().writes - first > 4_096);
     assert!(memory.usage().memory_bytes < 8 << 20);
 }
 
