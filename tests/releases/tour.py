@@ -22,6 +22,7 @@ Interface = dict[str, set[str]]
 VOLATILE = {"sync", "problems", "alarm", "stands_still_seconds", "votes_included", "in_flight", "missing", "samples"}
 VOLATILE |= {"absent_validators", "fault_tolerance"}
 TYPES = {dict: "object", list: "array", str: "string", bool: "boolean", int: "number", float: "number"}
+HISTORY_PAGE = 20
 
 WRITING = """
 keys add erin
@@ -216,6 +217,9 @@ class Tour:
         url = self.answers["url"] = program.url("testnet/node0")
         has_pictures = request(f"{url}/v1/pictures")[0] == 200
         self.answers["busy"] = busy_picture(program) if has_pictures else self.answers["second"] | {"waiting": ["none"]}
+        # However soon that picture came, the history of alice has a second page.
+        for _ in range(HISTORY_PAGE):
+            program("tx transfer bob alice 1")
         # Answers about a picture that has just begun have empty lists, so none may begin from here on.
         program("tx parameter snapshot_interval 1000")
         if has_pictures:
