@@ -54,13 +54,13 @@ def budget_jobs(settings: Settings) -> Result:
         options = f"--validators 1 --entries {entries} --snapshot-interval {NEVER} {budget}"
         with testnet(settings.program, options) as chain:
             chain.await_snapshot()
-            old = chain("snapshot take")["height"]
+            chain(f"snapshot export {chain('snapshot take')['height']} old {budget}")
             send(chain, signed(chain, (puts(64) for _ in range(CHANGES // 64)), 20))
             new = chain("snapshot take")["height"]
             await_key_order(chain.pids()[0])
             figures = {"`backup`": peak_of_backup(chain, budget)}
             for name, line in {
-                "snapshot diff": f"{old} {new}",
+                "snapshot diff": f"old {new}",
                 "query space": "generated --all --limit 10",
                 "snapshot export": f"{new} archive",
                 "backup verify": "backup",
