@@ -9,6 +9,7 @@ from budget import await_key_order, option
 from chains import NEVER, Chain, testnet
 from hosts import ENV
 from meter import peak_and_resident_bytes, processes_in, thread_seconds
+from program import eventually
 from results import Figures, Result
 from settings import Settings
 from states import by_size
@@ -35,6 +36,10 @@ def peak_of_node(chain: Chain, testnet_name: str) -> float:
     while "state-loader" in thread_seconds(pid):
         time.sleep(1)
     return peak_and_resident_bytes(pid)[0] / 1e6
+
+
+def await_list(chain: Chain, node: str) -> None:
+    eventually("the node has sorted its keys", lambda: chain(f"query space generated --limit 10 {node}"))
 
 
 def peak_of_backup(chain: Chain, budget: str) -> float:
@@ -72,11 +77,11 @@ def budget_jobs(settings: Settings) -> Result:
             figures["the node, from its genesis through all of these"] = peak_of_node(chain, "testnet")
             for name, line in {"restore": "restore backup", "fork": "testnet --detach --fork archive"}.items():
                 command = peak_of_command(chain, f"{line} --dir {name} --validators 1 {budget}")
-                chain(f"query space generated --limit 10 --dir {name}")
+                await_list(chain, f"--dir {name}")
                 figures[f"a {name}, or its node"] = max(command, peak_of_node(chain, name))
                 chain(f"testnet down --dir {name}")
             chain(f"testnet add --space generated --timeout 3600 {budget}")
-            chain("query space generated --limit 10 --node node1")
+            await_list(chain, "--node node1")
             figures["a node that follows the space"] = peak_of_node(chain, "testnet")
             return figures
 
