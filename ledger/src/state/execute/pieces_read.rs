@@ -103,7 +103,7 @@ impl Execution<'_> {
     }
 
     /// Whether the protocol limits the pieces of this block.
-    pub const fn limits_pieces(&self) -> bool {
+    pub(super) const fn limits_pieces(&self) -> bool {
         self.rules.limits_pieces && self.pieces_read.counts.get()
     }
 
