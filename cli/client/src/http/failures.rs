@@ -15,6 +15,18 @@ pub(super) fn is_before_connection(error: &ureq::Error) -> bool {
         )
 }
 
+/// Whether the other side has closed an open connection.
+pub(super) fn is_closed(error: &ureq::Error) -> bool {
+    use std::io::ErrorKind::{BrokenPipe, ConnectionAborted, ConnectionReset, UnexpectedEof};
+    let closed = [
+        BrokenPipe,
+        ConnectionAborted,
+        ConnectionReset,
+        UnexpectedEof,
+    ];
+    matches!(error, ureq::Error::Io(error) if closed.contains(&error.kind()))
+}
+
 /// The error for a request to `node` that got no answer.
 pub(super) fn unanswered(node: &str, proxy: Option<&Proxy>, error: &ureq::Error) -> Error {
     let through = proxy.map(|p| format!(" through the proxy {}:{}", p.host(), p.port()));

@@ -254,7 +254,7 @@ impl Client {
     /// as it does not fall silent.
     fn open(&self, path: &str, limit: Option<Duration>) -> Result<Response<Body>> {
         let (mut agent, mut url) = (self.agent.clone()?, format!("{}{path}", self.url));
-        let (started, mut redirects) = (Instant::now(), 0);
+        let (started, mut redirects, mut is_repeated) = (Instant::now(), 0, false);
         loop {
             let request = match url.starts_with(&format!("{}/", self.url)) {
                 true => self.credentials.add_to(agent.get(&url)),
@@ -265,8 +265,13 @@ impl Client {
                 .timeout_global(limit.map(|limit| limit.saturating_sub(started.elapsed())))
                 .timeout_per_read(limit.is_none().then_some(STREAM_SILENCE_MAX))
                 .build()
-                .call()
-                .map_err(|error| self.unanswered(&agent, &error))?;
+                .call();
+            // A node that starts over closes its idle connections, and a request may cross that.
+            if !is_repeated && response.as_ref().is_err_and(failures::is_closed) {
+                is_repeated = true;
+                continue;
+            }
+            let response = response.map_err(|error| self.unanswered(&agent, &error))?;
             let Some(redirect) = Redirect::of(&url, &response) else {
                 return Ok(response);
             };
@@ -447,6 +452,24 @@ mod tests {
             .unwrap_err();
         assert_eq!(error.kind, ErrorKind::Unreachable);
         assert!(error.message.contains("node0"), "{error}");
+    }
+
+    #[test]
+    fn a_read_is_repeated_once_if_the_node_closes_the_connection() {
+        use std::io::Write;
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let client = Client::new("n", &listener.local_addr().unwrap().to_string());
+        let server = std::thread::spawn(move || {
+            for answer in ["", "", "", "HTTP/1.1 200 OK\r\nContent-Length: 1\r\n\r\n7"] {
+                let (mut stream, _) = listener.accept().unwrap();
+                let mut lines = io::BufReader::new(&stream).lines();
+                lines.find(|line| line.as_ref().unwrap().is_empty());
+                stream.write_all(answer.as_bytes()).unwrap();
+            }
+        });
+        assert_eq!(client.get::<u8>("/x").unwrap_err().code, "unreachable");
+        assert_eq!(client.get::<u8>("/x").unwrap(), 7);
+        server.join().unwrap();
     }
 
     #[test]

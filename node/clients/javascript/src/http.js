@@ -61,6 +61,9 @@ export function unreachable(node, cause) {
 
 const REDIRECTS_MAX = 5;
 
+/** The codes of Node.js for a connection that the other side has closed. Browsers repeat such a read by themselves. */
+const CLOSED = ['UND_ERR_SOCKET', 'ECONNRESET', 'EPIPE'];
+
 /**
  * Fetches a URL, and follows only redirects that keep the host, TLS and the method. Browsers do not
  * show where a redirect leads, so there it follows none. With secrets it stays below the node's URL:
@@ -69,7 +72,10 @@ const REDIRECTS_MAX = 5;
  */
 async function fetchOnHost(node, url, options, redirects = 0) {
   const secrets = typeof node === 'string' ? {} : node.headers();
-  const response = await fetch(url, { ...options, headers: { ...options?.headers, ...secrets }, redirect: 'manual' }).catch((cause) => {
+  const send = () => fetch(url, { ...options, headers: { ...options?.headers, ...secrets }, redirect: 'manual' });
+  // A node that starts over closes its idle connections, and a request may cross that.
+  const sent = send().catch((error) => (!options?.body && CLOSED.includes(error?.cause?.code) ? send() : Promise.reject(error)));
+  const response = await sent.catch((cause) => {
     const error = unreachable(node, cause);
     if (/certificate/.test(error.message)) error.help = 'check its certificate; set NODE_EXTRA_CA_CERTS for a private authority';
     throw error;

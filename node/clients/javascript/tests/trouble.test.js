@@ -1,7 +1,10 @@
 // A client behind proxies that fail, with nodes that lag, and on a chain that goes back.
 
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
 import { after, before, test } from 'node:test';
+import { request } from '../src/http.js';
 import { Client, formatAddress, formatPublicKey, Key } from '../src/index.js';
 import { alterAnswers, interceptFetch } from './faults.js';
 import { startTestnet } from './testnet.js';
@@ -21,6 +24,16 @@ const verifying = () => new Client(testnet.urls, { trust: testnet.genesis });
 const newAddress = async () => (await Key.create()).address;
 const pay = (to, amount = 1) => ({ kind: 'transfer', to, amount });
 const error = (code, status, more) => Response.json({ error: { code, message: code }, ...more }, { status });
+
+test('a read is repeated once if the node closes the connection', async (t) => {
+  let requests = 0;
+  const server = createServer(({ socket }, response) => (++requests < 4 ? socket.end() : response.end('{"height":7}')));
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  t.after(() => server.close());
+  const url = `http://127.0.0.1:${/** @type {any} */ (server.address()).port}`;
+  await assert.rejects(request(url, '/v1/status'), { code: 'unreachable' });
+  assert.deepEqual(await request(url, '/v1/status'), { height: 7 });
+});
 
 test('the node reads the addresses that this client writes', async () => {
   const client = verifying();
