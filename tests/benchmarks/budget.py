@@ -1,6 +1,7 @@
 """Scenarios with a state that is larger than its budget of memory."""
 
 import json
+import mmap
 import os
 import random
 import threading
@@ -10,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
-from itertools import dropwhile, pairwise
+from itertools import dropwhile, islice, pairwise
 from pathlib import Path
 from statistics import harmonic_mean, quantiles
 
@@ -32,6 +33,9 @@ LONG_READS = 7500
 LARGE_READS, LARGE_VALUE = 2800, bytes(60_000)
 OPERATIONS_MAX = 4096
 DROP_SECONDS = 0.1
+# A disk is quiet after so many probes in a row without a stall.
+PROBE_SECONDS, QUIET_PROBES, STALL_MS = 0.01, 200, 20
+QUIET_WAIT_SECONDS = 60
 # With 100 M entries, each node needs 40 GB of disk.
 JOINED_ENTRIES_MAX = 20_000_000
 
@@ -64,6 +68,27 @@ def without_page_cache(pid: int) -> Iterator[None]:
         finally:
             done.set()
             dropper.join()
+
+
+@contextmanager
+def on_quiet_disk(pid: int, probes_ms: list[float]) -> Iterator[None]:
+    """Waits until the disk has got over earlier writes. Then it goes on timing single reads beside the node."""
+    [path], done = scratch_files(pid), threading.Event()
+    with open(os.open(path, os.O_RDONLY | os.O_DIRECT), "rb") as file, mmap.mmap(-1, mmap.PAGESIZE) as page:
+
+        def probe() -> Iterator[float]:
+            while not done.wait(PROBE_SECONDS):
+                yield 1e3 * timed(partial(os.preadv, file.fileno(), [page], random.randrange(PIECES) * mmap.PAGESIZE))
+
+        end = time.monotonic() + QUIET_WAIT_SECONDS
+        while max(islice(probe(), QUIET_PROBES)) > STALL_MS and time.monotonic() < end:
+            pass
+        (prober := threading.Thread(target=probes_ms.extend, args=[probe()])).start()
+        try:
+            yield
+        finally:
+            done.set()
+            prober.join()
 
 
 def bytes_from_disk(pid: int) -> int:
@@ -171,11 +196,11 @@ def cold(settings: Settings) -> Result:
     return replace(by_size(settings, measure, [4_000_000, 20_000_000]), options=f"--seconds {settings.seconds}")
 
 
-def longest_block_ms(chain: Chain, batches: list[list[Operation]]) -> tuple[float, int]:
+def longest_block_ms(chain: Chain, probes_ms: list[float], batches: list[list[Operation]]) -> tuple[float, int]:
     """Sends these transactions at once. Returns the longest time from one of their blocks to the next, and how many
     blocks they took. The last block has no successor, so it does not count."""
-    requests = signed(chain, batches, len(batches))
-    with without_page_cache(chain.pids()[0]):
+    requests, [pid] = signed(chain, batches, len(batches)), chain.pids()
+    with without_page_cache(pid), on_quiet_disk(pid, probes_ms):
         heights = range(int(chain.metrics("height")[0]) + 1, send(chain, requests) + 1)
     blocks = (json.loads(chain.get(f"/v1/blocks/{height}")) for height in heights)
     times = [block["time"] for block in dropwhile(lambda block: not block["transactions"], blocks)]
@@ -199,26 +224,32 @@ def cold_blocks(settings: Settings) -> Result:
             yield chain
 
     def measure(protocol: int) -> Figures:
+        probes_ms: list[float] = []
         with started(protocol) as chain:
+            longest = partial(longest_block_ms, chain, probes_ms)
             chain(f"program deploy vault {code}")
             # With two warm writes, a transaction is not read ahead with its neighbours. Nor is a program's write.
             warm = puts(1) * 2
-            figures = {"single writes, ms": longest_block_ms(chain, [puts(1) + warm for _ in range(2400)])[0]}
-            figures["writes and calls, ms"] = longest_block_ms(chain, [[reading(250), *puts(63)] for _ in range(8)])[0]
+            figures = {"single writes, ms": longest([puts(1) + warm for _ in range(2400)])[0]}
+            figures["writes and calls, ms"] = longest([[reading(250), *puts(63)] for _ in range(8)])[0]
             # This comes last, because it makes its sender's next call wait for fuel. The write makes one more block.
-            long = longest_block_ms(chain, [[reading(LONG_READS)], puts(1)])
+            long = longest([[reading(LONG_READS)], puts(1)])
             figures["one long call, ms"], figures["blocks for that call"] = long
         with started(protocol) as chain:
+            longest, [pid] = partial(longest_block_ms, chain, probes_ms), chain.pids()
             chain(f"tx parameter operations_max {OPERATIONS_MAX} transaction_bytes_max {1 << 20}")
-            long = longest_block_ms(chain, [puts(OPERATIONS_MAX), puts(1)])
+            long = longest([puts(OPERATIONS_MAX), puts(1)])
             figures["one transaction of 4,096 writes, ms"], figures["blocks for that transaction"] = long
             chain(f"program deploy vault {code}")
             chain("tx transfer faucet alice 100000000")
             large = [Put("generated", (1 << 31 | n).to_bytes(4, "big"), LARGE_VALUE) for n in range(LARGE_READS)]
             send(chain, signed(chain, (large[first : first + 8] for first in range(0, LARGE_READS, 8)), 1))
-            long = longest_block_ms(chain, [[reading(LARGE_READS, 1 << 31)], puts(1)])
-            figures["one call that reads 168 MB, ms"] = long[0]
-            return figures
+            # This sets the peak back.
+            Path(f"/proc/{pid}/clear_refs").write_text("5")
+            before = peak_and_resident_bytes(pid)[1]
+            figures["one call that reads 168 MB, ms"] = longest([[reading(LARGE_READS, 1 << 31)], puts(1)])[0]
+            figures["memory that this call adds, MB"] = (peak_and_resident_bytes(pid)[0] - before) / 1e6
+        return figures | {"the disk's longest stall beside these, ms": max(probes_ms)}
 
     return settings.compare({f"protocol {version}": partial(measure, version) for version in (10, 9)}, runs=3)
 

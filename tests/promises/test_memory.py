@@ -50,6 +50,14 @@ class LargerThanMemory(Scene):
         self.assert_within_budget("testnet/node0")
         self.assertEqual(metric(self.program, "testnet/roomy", "scratch_writes_total"), 0)
 
+    def test_a_node_says_once_that_its_budget_is_too_small(self):
+        def advice(node):
+            return re.findall(r"at least (\d+MiB)", (self.program.folder / f"testnet/{node}/node.log").read_text())
+
+        [least] = advice("node0")
+        self.assertEqual(advice("roomy"), [])
+        self.assertIn(int(least.removesuffix("MiB")), range(5, 20))
+
     def test_a_list_of_differences_ends_at_the_budget_and_says_so(self):
         line = f"snapshot diff {self.first} {self.second} --node node0"
         whole, cut = self.program(line), self.program(f"{line} --state-memory 20KB")

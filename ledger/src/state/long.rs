@@ -3,17 +3,23 @@
 //! From protocol 10 on, it takes several blocks. Each of them has a *step*: it runs the transaction
 //! from its beginning, stops it after [`STEP_PIECES_MAX`] further pieces, and keeps only the number
 //! of its reads. These blocks take no other transaction of a user, and its programs see the height
-//! and the time of the first. So each run repeats the reads of the one before, which a node holds in
-//! memory, and the last run has the result that the first block would have given.
+//! and the time of the first. So each run repeats the reads of the one before, of which a node has
+//! copies, and the last run has the result that the first block would have given.
 //!
 //! A step carries the whole transaction, so every validator can make the next one. Nothing of it
 //! counts until a block has the transaction itself. Like any other, it expires if none has it in time.
 
-use super::{State, reserved::ReservedRecord, tree::Held};
+use super::{
+    State,
+    reserved::ReservedRecord,
+    tree::{Held, PIECE_BYTES_MAX},
+};
 #[cfg(doc)]
 use crate::protocol::STEP_PIECES_MAX;
 use crate::{
     hash::TxId,
+    program::limits::WRITES_MAX,
+    protocol::BLOCK_PIECES_MAX,
     transaction::VerifiedTransaction,
     units::{Height, TimestampMs},
 };
@@ -52,7 +58,20 @@ impl HeldBySteps {
     }
 }
 
+/// One write can change a record that counts as two pieces, its space and its last writer.
+const PIECES_PER_WRITE: u64 = 4;
+
 impl State {
+    /// The least budget of memory that no block after this state exceeds. `None` if the state has
+    /// nothing on disk.
+    pub fn least_budget(&self) -> Option<u64> {
+        let writes = u64::from(self.parameters().operations_max) + WRITES_MAX as u64;
+        // A changed piece may be held outside the cache, while its room there is kept.
+        let pieces = BLOCK_PIECES_MAX as u64 + 2 * writes * PIECES_PER_WRITE;
+        let held_bytes = (pieces * PIECE_BYTES_MAX).min(2 * self.tree().totals().memory_bytes());
+        Some(self.tree().memory()?.least_budget(held_bytes))
+    }
+
     /// Call it for a block that follows this state. Until there is one, another round may execute
     /// the last block of a long transaction again.
     pub(super) fn release_finished_steps(&self) {

@@ -21,7 +21,7 @@ use crate::{
 };
 use std::{
     cell::{Cell, RefCell},
-    collections::{HashMap, HashSet},
+    collections::HashMap,
 };
 
 /// The operations, or small transactions, that are read ahead at once.
@@ -36,8 +36,8 @@ pub(super) struct PiecesRead {
     runs: RefCell<HashMap<Hash, u64, Seed>>,
     of_block: Cell<usize>,
     run: Cell<Run>,
-    /// Those that the run has looked up.
-    places: RefCell<HashSet<Place, Seed>>,
+    /// Those that the run has looked up, each with the number of those before it.
+    places: RefCell<HashMap<Place, usize, Seed>>,
     counts: Cell<bool>,
     /// `None` unless the protocol limits the pieces, and they may be on disk.
     held: RefCell<Option<Held>>,
@@ -121,7 +121,10 @@ impl Execution<'_> {
         for (_, change) in changed.changes() {
             held.add_changed(tree, &change.place);
         }
-        for place in &*self.pieces_read.places.borrow() {
+        let (places, run) = (self.pieces_read.places.borrow(), self.pieces_read.run.get());
+        let mut new: Vec<_> = places.iter().filter(|(_, n)| **n >= run.repeated).collect();
+        new.sort_unstable_by_key(|(_, number)| **number);
+        for (place, _) in new {
             held.read(tree, place, |_| ());
         }
     }
@@ -186,11 +189,13 @@ impl Execution<'_> {
             return tree.read(place, read);
         }
         let (mut run, mut places) = (counted.run.get(), counted.places.borrow_mut());
-        let is_new = places.insert(*place) && places.len() > run.repeated;
+        let next = places.len();
+        let number = *places.entry(*place).or_insert(next);
         drop(places);
-        if let Some(steps) = self.held.as_ref().filter(|_| !is_new && run.repeated > 0) {
+        if let Some(steps) = self.held.as_ref().filter(|_| number < run.repeated) {
             return steps.lock().read(tree, place, read);
         }
+        let is_new = number == next && number >= run.repeated;
         if is_new && let Some(held) = &mut *counted.held.borrow_mut() {
             held.add_piece(tree, place);
         }

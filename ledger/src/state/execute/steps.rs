@@ -55,7 +55,7 @@ impl Execution<'_> {
         self.hold_pieces();
         if self.long.is_some() {
             // A state from a snapshot holds nothing yet.
-            self.held.get_or_insert_default();
+            self.held.get_or_insert_default().lock().begin_run();
         }
         self.pieces_read.next_run(before.reads);
         let ran = self.apply_within(transaction, Some(before));

@@ -90,6 +90,7 @@ pub use proof::{Proof, ProofError};
 pub use range::{
     PageLimits, PlaceRange, ProvenRange, RANGE_PROOF_BYTES_MAX, RangeError, RangeProof,
 };
+pub(crate) use summary::PIECE_BYTES_MAX;
 pub use summary::{ENTRY_OVERHEAD_BYTES, Summary, Totals};
 pub use walk::Iter;
 

@@ -13,7 +13,7 @@ const ENTRY_MEMORY_BYTES: u64 = 136;
 /// The most memory that a [piece](super::memory) with several entries takes. Smaller pieces are read
 /// faster, but each keeps 432 bytes in memory. Protocol 10 counts the pieces that a block reads, so
 /// this number and [`ENTRY_MEMORY_BYTES`] are among its rules.
-pub(super) const PIECE_BYTES_MAX: u64 = 32 << 10;
+pub(crate) const PIECE_BYTES_MAX: u64 = 32 << 10;
 
 /// The size of a subtree.
 #[derive(

@@ -69,8 +69,13 @@ impl<'a> Health<'a> {
         if let Some(why) = self.before_genesis() {
             tracing::warn!("{why}");
         }
+        let mut has_warned_of_budget = false;
         loop {
             tokio::time::sleep(CHECK_EVERY).await;
+            if !has_warned_of_budget && let Some(why) = self.budget_too_small() {
+                tracing::warn!("{why}");
+                has_warned_of_budget = true;
+            }
             let head = self.services.head().map(|head| head.certificate.block);
             self.services.diagnostics.record_own_head(head);
             self.check_absence();
@@ -131,6 +136,21 @@ impl<'a> Health<'a> {
                 "waiting for the genesis time: the chain begins in {} s. If it should have begun, check this machine's clock and `time` in \
                  genesis.json",
                 left_ms.div_ceil(1000)
+            )
+        })
+    }
+
+    fn budget_too_small(&self) -> Option<String> {
+        let state = self.services.chain.newest_state()?;
+        let (least, budget) = (
+            state.least_budget()?,
+            state.tree().memory()?.usage().budget_bytes,
+        );
+        (budget < least).then(|| {
+            format!(
+                "state.memory is too small for the index of this state and the largest block, so the \
+                 node can exceed it: set it to at least {}MiB",
+                least.div_ceil(1 << 20)
             )
         })
     }

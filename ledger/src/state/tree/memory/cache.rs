@@ -3,8 +3,9 @@
 //! A piece is written at most once, when it first leaves the cache. One that a later block replaces
 //! before that is never written.
 //!
-//! The cache grows by what is [held](super::held), so that the new versions of those pieces displace
-//! nothing. It shrinks again over the next batches, and none has to write thousands of pieces.
+//! What is [held](super::held) displaces other pieces. A cache that is too small for it grows, so that
+//! the new versions of those pieces fit, and shrinks over the next batches. So none has to write
+//! thousands of pieces.
 
 use super::encoding::{decode, encode};
 use crate::{
@@ -33,7 +34,7 @@ const SHRINK_BYTES: u64 = (STEP_PIECES_MAX / SHARDS) as u64 * PIECE_BYTES_MAX;
 #[non_exhaustive]
 pub struct MemoryUsage {
     pub budget_bytes: u64,
-    /// An estimate of what the cache and the nodes above the pieces take.
+    /// An estimate of what the cache, the nodes above the pieces and a long transaction's copies take.
     pub memory_bytes: u64,
     pub scratch_bytes: u64,
     /// How many pieces were read from the scratch file, and written to it.
@@ -53,6 +54,7 @@ pub(in crate::state::tree) struct Cache {
     shards: [Mutex<Shard>; SHARDS],
     last_id: AtomicU64,
     pieces: AtomicU64,
+    copies_bytes: AtomicU64,
     scratch_bytes: AtomicU64,
     reads: AtomicU64,
     reads_ahead: AtomicU64,
@@ -68,7 +70,7 @@ struct Shard {
     /// The pieces that are [held](super::held), cached or not, each with the number of its holders.
     held: HashMap<u64, (Subtree, usize)>,
     held_bytes: u64,
-    /// What the shard may take beyond its share. At least `held_bytes`.
+    /// What the shard may take, however small its share is. At least `held_bytes`.
     extra_bytes: u64,
 }
 
@@ -101,6 +103,7 @@ impl Cache {
             shards: std::array::from_fn(shard).map(Mutex::new),
             last_id: AtomicU64::new(0),
             pieces: AtomicU64::new(0),
+            copies_bytes: AtomicU64::new(0),
             scratch_bytes: AtomicU64::new(0),
             reads: AtomicU64::new(0),
             reads_ahead: AtomicU64::new(0),
@@ -143,8 +146,7 @@ impl Cache {
         // The caller has the piece, so its extent is not freed meanwhile.
         let extent = shard.extents.get(&id).copied();
         drop(shard);
-        self.reads.fetch_add(1, Relaxed);
-        let subtree = extent.and_then(|extent| decode(&self.scratch.read(extent)));
+        let subtree = extent.and_then(|extent| decode(&self.read_bytes(extent)));
         subtree.unwrap_or_else(|| unreachable!("a piece is in the cache, or was written"))
     }
 
@@ -198,8 +200,7 @@ impl Cache {
         let extent = extent.filter(|_| shard.peek(id).is_none());
         drop(shard);
         if let Some(extent) = extent {
-            self.reads_ahead.fetch_add(1, Relaxed);
-            self.scratch.read_ahead(extent);
+            self.read_bytes_ahead(extent);
         }
     }
 
@@ -224,9 +225,40 @@ impl Cache {
         let (_cached, extent) = (shard.remove(id), shard.extents.remove(&id));
         drop(shard);
         if let Some(extent) = extent {
-            self.scratch_bytes.fetch_sub(extent.len.into(), Relaxed);
-            self.scratch.free(extent);
+            self.free_bytes(extent);
         }
+    }
+
+    /// Returns false if [copies](super::copies) have used up their share of the budget.
+    pub fn take_room_for_copies(&self, bytes: usize) -> bool {
+        let add = |all: u64| Some(all + bytes as u64).filter(|all| *all <= self.budget / 8);
+        (self.copies_bytes.fetch_update(Relaxed, Relaxed, add)).is_ok()
+    }
+
+    pub fn free_room_for_copies(&self, bytes: usize) {
+        self.copies_bytes.fetch_sub(bytes as u64, Relaxed);
+    }
+
+    pub fn write_bytes(&self, bytes: Vec<u8>) -> Extent {
+        let extent = self.scratch.write(bytes);
+        self.writes.fetch_add(1, Relaxed);
+        self.scratch_bytes.fetch_add(extent.len.into(), Relaxed);
+        extent
+    }
+
+    pub fn read_bytes(&self, extent: Extent) -> Vec<u8> {
+        self.reads.fetch_add(1, Relaxed);
+        self.scratch.read(extent)
+    }
+
+    pub fn read_bytes_ahead(&self, extent: Extent) {
+        self.reads_ahead.fetch_add(1, Relaxed);
+        self.scratch.read_ahead(extent);
+    }
+
+    pub fn free_bytes(&self, extent: Extent) {
+        self.scratch_bytes.fetch_sub(extent.len.into(), Relaxed);
+        self.scratch.free(extent);
     }
 
     pub fn reads(&self) -> u64 {
@@ -239,7 +271,9 @@ impl Cache {
         MemoryUsage {
             held: held.sum::<usize>() as u64,
             budget_bytes: self.budget,
-            memory_bytes: cached.sum::<u64>() + self.overhead_bytes(),
+            memory_bytes: cached.sum::<u64>()
+                + self.overhead_bytes()
+                + self.copies_bytes.load(Relaxed),
             scratch_bytes: self.scratch_bytes.load(Relaxed),
             reads: self.reads(),
             reads_ahead: self.reads_ahead.load(Relaxed),
@@ -261,10 +295,12 @@ impl Cache {
     }
 
     fn evict(&self, shard: &mut Shard) {
+        let share = (self.budget / 2).saturating_sub(self.overhead_bytes()) / SHARDS as u64;
         // Without any cache, each transfer would read its pieces several times.
-        let bytes_max = (self.budget / 2).saturating_sub(self.overhead_bytes());
-        let bytes_max = bytes_max.max(self.budget / 16) / SHARDS as u64;
-        while shard.cached_bytes > bytes_max + shard.extra_bytes
+        let least = self.budget / 16 / SHARDS as u64 + shard.extra_bytes;
+        // A held piece stays in memory when it leaves the cache.
+        let bytes_max = share.saturating_sub(shard.held_bytes).max(least);
+        while shard.cached_bytes > bytes_max
             && let Some((oldest, subtree)) = shard.cached.remove_lru()
         {
             shard.cached_bytes -= subtree.totals().memory_bytes();
@@ -274,10 +310,7 @@ impl Cache {
     }
 
     fn write(&self, subtree: &Subtree) -> Extent {
-        let extent = self.scratch.write(encode(subtree));
-        self.writes.fetch_add(1, Relaxed);
-        self.scratch_bytes.fetch_add(extent.len.into(), Relaxed);
-        extent
+        self.write_bytes(encode(subtree))
     }
 
     fn new_id(&self) -> u64 {
@@ -285,7 +318,7 @@ impl Cache {
         self.last_id.fetch_add(1, Relaxed)
     }
 
-    fn overhead_bytes(&self) -> u64 {
+    pub fn overhead_bytes(&self) -> u64 {
         self.pieces.load(Relaxed) * PIECE_OVERHEAD_BYTES
     }
 

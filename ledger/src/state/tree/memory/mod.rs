@@ -8,10 +8,10 @@
 //!
 //! | share of the budget | for |
 //! |---|---|
-//! | a half | the cache and the nodes above the pieces, or five eighths for a whole tree and its last snapshot |
+//! | a half | the cache, what is `held` and the nodes above the pieces, or five eighths for a whole tree and its last snapshot |
 //! | a quarter | recent versions ([`StateMemory::versions_bytes_max`]) |
 //! | an eighth | sorted keys ([`StateMemory::keys_bytes_max`]) |
-//! | an eighth | what a block and a long transaction have read (`held`). One transaction can need more |
+//! | an eighth | the entries that a long transaction has read (`copies`) |
 //!
 //! # Reading
 //! A borrowed entry must stay valid as long as its tree. So [`Tree::get`], [`Tree::iter`] and
@@ -20,6 +20,7 @@
 //! [differing parts](Tree::differing_parts).
 
 mod cache;
+mod copies;
 mod encoding;
 mod held;
 
@@ -93,6 +94,13 @@ impl StateMemory {
     /// What [sorted keys](crate::state::key_order) may take.
     pub fn keys_bytes_max(&self) -> u64 {
         self.0.budget / 8
+    }
+
+    /// The least budget that has room for the nodes above the pieces, and for this many bytes of
+    /// held pieces. A smaller one is exceeded.
+    pub(crate) fn least_budget(&self, held_bytes: u64) -> u64 {
+        // They share a half with the least cache, which takes a sixteenth.
+        (self.0.overhead_bytes() + held_bytes) * 16 / 7
     }
 
     pub fn usage(&self) -> MemoryUsage {
