@@ -99,11 +99,16 @@ def cold_proofs(chain: Chain, pid: int) -> Figures:
     """Each proves that a random key has no record, which needs its piece all the same."""
     urls = (f"{chain.url}/v1/spaces/generated/records/{os.urandom(16).hex()}?proof=true" for _ in range(PROOFS))
     curl = ["curl", "--silent", "--noproxy", "*", "--write-out", "%{http_code} %{time_total}\n"]
-    with without_page_cache(pid):
+    probes_ms: list[float] = []
+    with without_page_cache(pid), on_quiet_disk(pid, probes_ms):
         lines = output(chain.host, curl + [word for url in urls for word in ("-o", "/dev/null", url)]).splitlines()
     assert {line.split()[0] for line in lines} == {"404"}, f"a proof has failed: {set(lines)}"
     times = quantiles((1e3 * float(line.split()[1]) for line in lines), n=100)
-    return {"cold proof, p50, ms": times[49], "cold proof, p99, ms": times[98]}
+    return {
+        "cold proof, p50, ms": times[49],
+        "cold proof, p99, ms": times[98],
+        "the disk's longest stall beside these, ms": max(probes_ms),
+    }
 
 
 def disk_reads_per_second(pid: int) -> float:
