@@ -107,6 +107,29 @@ class LargerThanMemory(Scene):
             self.program(line)
 
 
+class BarelyFits(unittest.TestCase):
+    def test_an_old_state_that_a_client_reads_moves_to_disk_if_the_budget_has_no_room(self):
+        with sandbox(binary()) as program:
+            program.start_testnet(f"--validators 1 --entries {ENTRIES} --state-memory 36MB")
+            program("testnet add roomy --sync blocks --state-memory 1GB")
+            height = program("tx put generated key old --from alice")["height"]
+            line = f"query space generated --all --height {height}"
+            before = program(f"{line} --node node0")["records"]
+            eventually("it has the height", lambda: program(f"{line} --node roomy"))
+            self.assertEqual(metric(program, "testnet/node0", "scratch_bytes"), 0)
+            program("tx put generated key new --from alice")
+
+            def after_more_blocks():
+                program("bench --seconds 1 --rate 500")
+                is_on_disk = metric(program, "testnet/node0", "scratch_bytes") > 2_000_000
+                return is_on_disk, [program(f"{line} --node {node}")["records"] for node in ("node0", "roomy")]
+
+            eventually("the old state is on disk", lambda: after_more_blocks()[0])
+            self.assertTrue(after_more_blocks()[1] == [before, before])
+            self.assertEqual(metric(program, "testnet/node0", "pieces_borrowed_total"), 0)
+            self.assertEqual(metric(program, "testnet/roomy", "scratch_writes_total"), 0)
+
+
 class FailingDisk(unittest.TestCase):
     def test_a_damaged_scratch_file_ends_the_node_and_loses_nothing(self):
         with sandbox(binary()) as program:

@@ -3,8 +3,8 @@
 //! From protocol 10 on, it takes several blocks. Each of them has a *step*: it runs the transaction
 //! from its beginning, stops it after [`STEP_PIECES_MAX`] further pieces, and keeps only the number
 //! of its reads. These blocks take no other transaction of a user, and its programs see the height
-//! and the time of the first. So each run repeats the reads of the one before, of which a node has
-//! copies, and the last run has the result that the first block would have given.
+//! and the time of the first. So each run repeats the reads of the one before, which a node holds in
+//! memory, and the last run has the result that the first block would have given.
 //!
 //! A step carries the whole transaction, so every validator can make the next one. Nothing of it
 //! counts until a block has the transaction itself. Like any other, it expires if none has it in time.
@@ -18,7 +18,7 @@ use super::{
 use crate::protocol::STEP_PIECES_MAX;
 use crate::{
     hash::TxId,
-    program::limits::WRITES_MAX,
+    program::limits::{TRANSACTION_FUEL_MAX, WRITES_MAX, fuel},
     protocol::BLOCK_PIECES_MAX,
     transaction::VerifiedTransaction,
     units::{Height, TimestampMs},
@@ -68,7 +68,11 @@ impl State {
         let writes = u64::from(self.parameters().operations_max) + WRITES_MAX as u64;
         // A changed piece may be held outside the cache, while its room there is kept.
         let pieces = BLOCK_PIECES_MAX as u64 + 2 * writes * PIECES_PER_WRITE;
-        let held_bytes = (pieces * PIECE_BYTES_MAX).min(2 * self.tree().totals().memory_bytes());
+        let value = u64::from(self.parameters().value_bytes_max);
+        let reads = TRANSACTION_FUEL_MAX / (fuel::READ + value / u64::from(fuel::BYTES_PER_UNIT));
+        let state_bytes = self.tree().totals().memory_bytes();
+        let held_bytes =
+            (pieces * PIECE_BYTES_MAX).min(2 * state_bytes) + (reads * value).min(state_bytes);
         Some(self.tree().memory()?.least_budget(held_bytes))
     }
 

@@ -1,6 +1,6 @@
 //! Fetches what transactions will need, so that executing them waits for no disk.
 
-use super::{State, entries::Key, subjects::add_subjects};
+use super::{State, entries::Key, subjects::add_subjects, tree::Place};
 use crate::{
     protocol::BLOCK_PIECES_MAX,
     transaction::{Operation, Transaction},
@@ -21,7 +21,8 @@ impl State {
             // Anybody can sign, so a stranger must not cause more than one read.
             let sender = Key::Account(transaction.account());
             if self.tree.contains(&sender.place()) {
-                self.read_ahead(&transaction.operations);
+                named_places(&transaction.operations)
+                    .for_each(|place| self.tree.read_ahead(&place));
             }
         }
     }
@@ -34,12 +35,10 @@ impl State {
             operations <= PREFETCHED_OPERATIONS_MAX
         }));
     }
+}
 
-    pub(super) fn read_ahead(&self, operations: &[Operation]) {
-        let mut subjects = BTreeSet::new();
-        add_subjects(&mut subjects, operations);
-        for key in subjects {
-            self.tree.read_ahead(&key.place());
-        }
-    }
+pub(super) fn named_places(operations: &[Operation]) -> impl Iterator<Item = Place> {
+    let mut subjects = BTreeSet::new();
+    add_subjects(&mut subjects, operations);
+    subjects.into_iter().map(|key| key.place())
 }

@@ -1,7 +1,7 @@
 //! The scratch file: the pieces of a state that does not fit into memory.
 //!
-//! It is created at the first write and has no name, so it ends with the process. Nothing is synced
-//! or recovered: snapshots and the block log are the durable state. Each piece's checksum stays in
+//! It is created at the first write and has no name, so it ends with the process. Nothing is
+//! recovered: snapshots and the block log are the durable state. Each piece's checksum stays in
 //! memory, so a lost or misplaced write is noticed like any other damage. Freed space is joined
 //! with its neighbours and used again, and nothing is ever moved.
 
@@ -9,16 +9,34 @@ use super::{Result, StoreError, error::IoContext};
 use crate::scratch::{Extent, Scratch};
 use rand_core::{OsRng, RngCore};
 use std::{
+    cell::Cell,
     collections::{BTreeMap, BTreeSet},
     fs::{self, File},
     io,
     os::unix::fs::{FileExt, OpenOptionsExt},
     path::{Path, PathBuf},
     sync::{Mutex, MutexGuard, OnceLock, PoisonError},
+    thread,
+    time::Instant,
 };
 
 /// Writes cover whole pages, or the kernel would first read the rest of one.
 const PAGE_BYTES: u64 = 4096;
+
+/// What a [paced](pace_this_thread) thread writes before it waits for the disk.
+const PACED_BYTES: u64 = 8 << 20;
+
+thread_local! {
+    /// What a paced thread has written since it last waited.
+    static UNPACED_BYTES: Cell<Option<u64>> = const { Cell::new(None) };
+}
+
+/// Makes this thread's writes leave the disk free half of the time. It is for threads that write
+/// a whole state. The system would write their gigabytes in bursts, and blocks would wait seconds
+/// for their syncs.
+pub fn pace_this_thread() {
+    UNPACED_BYTES.set(Some(0));
+}
 
 /// Gets what went wrong, with the cause. It must end whatever uses the state.
 pub type OnScratchFailure = fn(&ScratchError) -> !;
@@ -39,6 +57,8 @@ pub struct ScratchFile {
     dir: PathBuf,
     file: OnceLock<File>,
     space: Mutex<FreeSpace>,
+    /// Paced threads wait for the disk one after the other.
+    pacing: Mutex<()>,
     on_failure: OnScratchFailure,
 }
 
@@ -49,6 +69,7 @@ impl ScratchFile {
             dir: dir.to_owned(),
             file: OnceLock::new(),
             space: Mutex::default(),
+            pacing: Mutex::default(),
             on_failure,
         }
     }
@@ -62,6 +83,20 @@ impl ScratchFile {
             let created = created.and_then(|file| fs::remove_file(&path).map(|()| file));
             self.or_fail(created.at("create the state's scratch file in", &self.dir))
         })
+    }
+
+    fn pace(&self, written: u64) -> io::Result<()> {
+        let Some(bytes) = UNPACED_BYTES.get().map(|before| before + written) else {
+            return Ok(());
+        };
+        UNPACED_BYTES.set(Some(bytes % PACED_BYTES));
+        if bytes >= PACED_BYTES {
+            let _turn = self.pacing.lock().unwrap_or_else(PoisonError::into_inner);
+            let begun = Instant::now();
+            self.file().sync_data()?;
+            thread::sleep(begun.elapsed());
+        }
+        Ok(())
     }
 
     fn or_fail<T>(&self, result: Result<T>) -> T {
@@ -88,6 +123,7 @@ impl Scratch for ScratchFile {
             };
             bytes.resize(usize::try_from(padded(len)).map_err(io::Error::other)?, 0);
             self.file().write_all_at(&bytes, extent.offset)?;
+            self.pace(padded(len))?;
             Ok(extent)
         });
         self.or_fail(written.at("write the state's scratch file in", &self.dir))
@@ -212,6 +248,21 @@ mod tests {
         let extent = file.write(vec![7; 5000]);
         file.file().write_all_at(&[8], 4999).unwrap();
         file.read(extent);
+    }
+
+    /// `/dev/null` takes writes, but refuses a sync.
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn only_a_paced_thread_waits_for_the_disk() {
+        let file = scratch(Path::new("folder"));
+        let null = File::options().write(true).open("/dev/null").unwrap();
+        file.file.set(null).unwrap();
+        file.pace(2 * PACED_BYTES).unwrap();
+        pace_this_thread();
+        file.write(vec![7]);
+        file.pace(PACED_BYTES - 2 * PAGE_BYTES).unwrap();
+        file.pace(PAGE_BYTES).unwrap_err();
+        file.pace(PAGE_BYTES).unwrap();
     }
 
     #[test]

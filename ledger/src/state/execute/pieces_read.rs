@@ -14,14 +14,14 @@ use crate::{
     state::{
         entries::Key,
         long::HeldBySteps,
-        prefetch::PREFETCHED_OPERATIONS_MAX,
+        prefetch::{PREFETCHED_OPERATIONS_MAX, named_places},
         tree::{EntryRef, Held, Place, Totals},
     },
     transaction::{Operation, VerifiedTransaction},
 };
 use std::{
     cell::{Cell, RefCell},
-    collections::HashMap,
+    collections::{HashMap, HashSet},
 };
 
 /// The operations, or small transactions, that are read ahead at once.
@@ -30,17 +30,21 @@ const AHEAD_OPERATIONS: usize = 64;
 const SMALL_OPERATIONS_MAX: usize = 2;
 /// With fewer reads of the scratch file for so many transactions, looking ahead costs more than it saves.
 const COLD_READS_MIN: u64 = 4;
+/// The chunks of its snapshot that a node loads for a block of its own. Each takes 1 to 3 ms.
+const PROPOSAL_LOADS_MAX: usize = 32;
 
 pub(super) struct PiecesRead {
     /// Each piece, and the number of the last run that has read it.
     runs: RefCell<HashMap<Hash, u64, Seed>>,
     of_block: Cell<usize>,
     run: Cell<Run>,
-    /// Those that the run has looked up, each with the number of those before it.
-    places: RefCell<HashMap<Place, usize, Seed>>,
+    /// Those that the run has looked up.
+    places: RefCell<HashSet<Place, Seed>>,
     counts: Cell<bool>,
     /// `None` unless the protocol limits the pieces, and they may be on disk.
     held: RefCell<Option<Held>>,
+    /// The chunks that it has loaded. `None` unless this node proposes the block.
+    loads: Cell<Option<usize>>,
     operations_read_ahead: Cell<usize>,
     /// Those of the scratch file, at the last [look ahead](Execution::look_ahead).
     scratch_reads: Cell<u64>,
@@ -66,6 +70,7 @@ impl PiecesRead {
             places: RefCell::default(),
             counts: Cell::new(is_large),
             held: RefCell::default(),
+            loads: Cell::new(None),
             operations_read_ahead: Cell::new(0),
             scratch_reads: Cell::new(0),
         }
@@ -102,6 +107,18 @@ impl Execution<'_> {
         self.pieces_read() >= BLOCK_PIECES_MAX
     }
 
+    /// Ends the block early if the state is still being loaded after a start. What has been loaded
+    /// stays, so a transaction that had to wait comes further in the next block. The result depends
+    /// on this node, so only a proposer may call this.
+    pub fn limit_loads(&mut self) {
+        self.pieces_read.loads.get_mut().get_or_insert(0);
+    }
+
+    /// Whether [`Self::limit_loads`] has ended the block.
+    pub fn has_loaded_many_chunks(&self) -> bool {
+        self.pieces_read.loads.get() >= Some(PROPOSAL_LOADS_MAX)
+    }
+
     /// Whether the protocol limits the pieces of this block.
     pub(super) const fn limits_pieces(&self) -> bool {
         self.rules.limits_pieces && self.pieces_read.counts.get()
@@ -121,10 +138,7 @@ impl Execution<'_> {
         for (_, change) in changed.changes() {
             held.add_changed(tree, &change.place);
         }
-        let (places, run) = (self.pieces_read.places.borrow(), self.pieces_read.run.get());
-        let mut new: Vec<_> = places.iter().filter(|(_, n)| **n >= run.repeated).collect();
-        new.sort_unstable_by_key(|(_, number)| **number);
-        for (place, _) in new {
+        for place in &*self.pieces_read.places.borrow() {
             held.read(tree, place, |_| ());
         }
     }
@@ -144,7 +158,7 @@ impl Execution<'_> {
         {
             let end = operations.len().min(position + AHEAD_OPERATIONS);
             done.set(done.get() + end - position);
-            self.parent.read_ahead(&operations[position..end]);
+            self.fetch(named_places(&operations[position..end]));
         }
     }
 
@@ -166,9 +180,16 @@ impl Execution<'_> {
             counted
                 .operations_read_ahead
                 .update(|done| done + small.operations.len());
-            tree.read_ahead(&Key::Account(small.sender()).place());
-            self.parent.read_ahead(&small.operations);
+            let sender = Key::Account(small.sender()).place();
+            self.fetch(named_places(&small.operations).chain([sender]));
         }
+    }
+
+    /// Loading a chunk earlier would gain nothing, and would not be counted.
+    fn fetch(&self, places: impl Iterator<Item = Place>) {
+        let tree = self.parent.tree();
+        let loaded = places.filter(|place| tree.is_loaded(place));
+        loaded.for_each(|place| tree.read_ahead(&place));
     }
 
     /// Runs reads that not every node makes. Counted reads must bound them.
@@ -189,13 +210,17 @@ impl Execution<'_> {
             return tree.read(place, read);
         }
         let (mut run, mut places) = (counted.run.get(), counted.places.borrow_mut());
-        let next = places.len();
-        let number = *places.entry(*place).or_insert(next);
+        let is_first = places.insert(*place);
+        let is_new = is_first && places.len() > run.repeated;
         drop(places);
-        if let Some(steps) = self.held.as_ref().filter(|_| number < run.repeated) {
+        if let Some(loads) = counted.loads.get().filter(|_| is_first) {
+            counted
+                .loads
+                .set(Some(loads + usize::from(!tree.is_loaded(place))));
+        }
+        if let Some(steps) = self.held.as_ref().filter(|_| !is_new && run.repeated > 0) {
             return steps.lock().read(tree, place, read);
         }
-        let is_new = number == next && number >= run.repeated;
         if is_new && let Some(held) = &mut *counted.held.borrow_mut() {
             held.add_piece(tree, place);
         }

@@ -30,7 +30,7 @@ pub enum Progress {
     /// The block ends with a step of it.
     Stepped,
     /// Another transaction is under way, or it needs a further block and cannot have a step:
-    /// the block has others, or is the last one that it is valid for.
+    /// the block has others, is the last one that it is valid for, or has [loaded](Execution::limit_loads) enough.
     Waits,
 }
 
@@ -55,18 +55,17 @@ impl Execution<'_> {
         self.hold_pieces();
         if self.long.is_some() {
             // A state from a snapshot holds nothing yet.
-            self.held.get_or_insert_default().lock().begin_run();
+            self.held.get_or_insert_default();
         }
         self.pieces_read.next_run(before.reads);
         let ran = self.apply_within(transaction, Some(before));
+        let ends_here = self.has_sent_transactions || self.has_loaded_many_chunks();
         let progress = ran.map(|ran| match ran {
             Ran::Whole(_) => {
                 self.end_long_transaction();
                 Progress::Applied
             }
-            _ if self.has_sent_transactions || transaction.last_valid <= self.height => {
-                Progress::Waits
-            }
+            _ if ends_here || transaction.last_valid <= self.height => Progress::Waits,
             Ran::Stopped(changed) => {
                 self.add_step(transaction, before, &changed);
                 Progress::Stepped
@@ -132,7 +131,7 @@ impl Attempt<'_, '_> {
         let execution = self.execution;
         let is_long = execution.pieces_read.of_run() >= STEP_PIECES_MAX;
         let lacks_room = execution.has_sent_transactions && execution.has_read_many_pieces();
-        if self.step.is_some() && (is_long || lacks_room) {
+        if self.step.is_some() && (is_long || lacks_room || execution.has_loaded_many_chunks()) {
             return Err(Abort::StepEnded);
         }
         Ok(())

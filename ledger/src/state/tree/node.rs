@@ -176,6 +176,10 @@ impl Deferred {
         &self.part
     }
 
+    pub(super) fn is_loaded(&self) -> bool {
+        self.loaded.get().is_some()
+    }
+
     /// The loaded node, if there is one.
     pub(super) fn into_node(self) -> Option<Node> {
         Some(self.loaded.into_inner()?.node)
@@ -315,7 +319,7 @@ impl Subtree {
         };
         match &**inner {
             InnerNode::Loaded(_) | InnerNode::Piece(_) => false,
-            InnerNode::Deferred(deferred) => deferred.loaded.get().is_none() && !inner.is_unique(),
+            InnerNode::Deferred(deferred) => !deferred.is_loaded() && !inner.is_unique(),
         }
     }
 

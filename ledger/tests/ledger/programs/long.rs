@@ -157,73 +157,49 @@ fn without_any_cache_a_block_reads_only_the_pieces_that_it_counts() {
 }
 
 #[test]
-fn values_that_exceed_the_budget_are_read_again_from_the_disk_in_their_order() {
-    // It reads the records 0 to 1,999, and stores a checksum of their last bytes.
-    const SUMMER: &str = r#"
+fn what_a_long_transaction_holds_displaces_the_cache() {
+    // It reads the records 0 to 1,999.
+    const READER: &str = r#"
         (data (i32.const 32) "generated")
         (func (export "run") (local $i i32)
             (loop $again
                 (i32.store8 (i32.const 82) (i32.shr_u (local.get $i) (i32.const 8)))
                 (i32.store8 (i32.const 83) (local.get $i))
                 (drop (call $get (i32.const 32) (i32.const 9) (i32.const 80) (i32.const 4)))
-                (call $take (i32.const 1000))
-                (i64.store (i32.const 64)
-                    (i64.add (i64.mul (i64.load (i32.const 64)) (i64.const 31)) (i64.load (i32.const 4992))))
                 (local.set $i (i32.add (local.get $i) (i32.const 1)))
-                (br_if $again (i32.lt_u (local.get $i) (i32.const 2000))))
-            (call $put (i32.const 0) (i32.const 3) (i32.const 64) (i32.const 8)))"#;
-    const BUDGET: u64 = 8 << 20;
+                (br_if $again (i32.lt_u (local.get $i) (i32.const 2000)))))"#;
+    const BUDGET: u64 = 96 << 20;
     let mut chain = Chain {
         state: under(9, &LARGE.state),
         id: LARGE.id,
         validators: Vec::new(),
     };
-    chain.send(&alice(), vec![deploy("sum", &module(SUMMER))]);
+    chain.send(&alice(), vec![deploy("large", &module(READER))]);
     let put = |number: u32| Operation::Put {
         space: "generated".into(),
         key: number.to_be_bytes().into(),
-        value: number.to_be_bytes().repeat(1_000),
+        value: vec![7; 16_000],
         expected: None,
     };
-    for first in (0..2_000).step_by(200) {
-        chain.send(&alice(), (first..first + 200).map(put).collect());
+    for first in (0..2_000).step_by(50) {
+        chain.send(&alice(), (first..first + 50).map(put).collect());
     }
-    let long = chain.sign(&bob(), 0, vec![call("sum", "run", 0, b"")]);
-    let expected = validated(&chain.state, std::slice::from_ref(&long)).unwrap();
-    assert_eq!(expected.outcomes[0].1, Outcome::APPLIED);
-
+    let long = chain.sign(&bob(), 0, vec![call("large", "run", 0, b"")]);
     let memory = test_chain::state_memory(BUDGET);
     let mut state = under(10, &chain.state).within(&memory);
-    let first = memory.usage();
-    let (mut before, mut progress) = (first, Progress::Stepped);
-    while progress == Progress::Stepped {
-        before = memory.usage();
-        let block;
-        (progress, block) = offered(&state, &long);
-        state = block.state;
+    // This fills the cache.
+    for part in state.tree().scan() {
+        assert!(part.iter().all(|entry| state.tree().contains(&entry.place)));
     }
-    let sum = |state: &State| state.record("sum", b"key").unwrap().value;
-    assert_eq!(sum(&state), sum(&expected.state));
-    // The values take 8 MB, and a pack has seven of them.
-    let last = memory.usage();
-    assert!(last.scratch_bytes > first.scratch_bytes + (4 << 20));
-    assert!(last.reads - before.reads < STEP_PIECES_MAX as u64 + 2_000 / 7);
-    assert!(last.reads_ahead - before.reads_ahead > 150);
-    let _ = Execution::new(&state).finish();
-    assert!(memory.usage().scratch_bytes < first.scratch_bytes + (1 << 20));
-}
-
-#[test]
-fn held_pieces_displace_others_and_do_not_grow_the_cache() {
-    const BUDGET: u64 = 64 << 20;
-    let memory = test_chain::state_memory(BUDGET);
-    let (mut state, long) = (LARGE.state.within(&memory), reading(READS));
-    for _ in 0..4 {
+    let mut used = vec![memory.usage().memory_bytes];
+    while used.len() == 1 || state.long_transaction().is_some() {
         state = offered(&state, &long).1.state;
-        let bytes = memory.usage().memory_bytes;
-        assert!(bytes <= BUDGET / 2, "{bytes}");
+        used.push(memory.usage().memory_bytes);
     }
-    assert!(memory.usage().reads * (20 << 10) > BUDGET / 2);
+    let most = *used.iter().max().unwrap();
+    assert!((BUDGET / 2..=BUDGET / 8 * 5).contains(&most), "{used:?}");
+    let _ = Execution::new(&state).finish();
+    assert!(memory.usage().memory_bytes < used.last().unwrap() - (20 << 20));
 }
 
 #[test]

@@ -25,6 +25,7 @@ use super::{
 use crate::{
     handle::{HistoryPage, Position, ReadError},
     replica::{Alarm, Committed, Start},
+    tasks,
 };
 use attestations::Attestations;
 use failed_operations::FailedOperations;
@@ -38,8 +39,8 @@ use ledger::{
     genesis::Genesis,
     hash::{StateRoot, TxId, ValidatorSetHash},
     keys::PublicKey,
-    state::{FailedOperation, State, StateView, entries::Key},
-    store::{BlockRecord, Index, LogReader, StoreError},
+    state::{FailedOperation, State, StateView, entries::Key, tree::StateMemory},
+    store::{BlockRecord, Index, LogReader, StoreError, scratch::pace_this_thread},
     transaction::VerifiedTransaction,
     units::Height,
     validators::ValidatorSet,
@@ -71,7 +72,7 @@ pub struct ChainView {
     pub kept_headers: KeptHeaders,
     pub movements: MovementLog,
     pub fetched_blocks: FetchedBlocks,
-    recent: Mutex<RecentStates>,
+    recent: Arc<Mutex<RecentStates>>,
     failed_operations: Mutex<FailedOperations>,
     attestations: Mutex<Attestations>,
     state_dropper: StateDropper,
@@ -119,7 +120,7 @@ impl ChainView {
             validator_sets: ValidatorSetStore::new(validators_dir, validators, jobs),
             kept_headers: KeptHeaders::new(validators_dir),
             fetched_blocks: FetchedBlocks::default(),
-            recent: Mutex::new(RecentStates::new(init.state, init.head)),
+            recent: Arc::new(Mutex::new(RecentStates::new(init.state, init.head))),
             failed_operations: Mutex::new(init.failed_operations),
             attestations: Mutex::default(),
             state_dropper,
@@ -156,11 +157,30 @@ impl ChainView {
             history.notify(block.header.height);
         }
         self.state_dropper.drop_in_background(old);
+        self.move_outgrown_states_to_disk();
         let transactions = block.transactions.iter();
         let sent = transactions.filter(|transaction| !transaction.is_made_by_node());
         self.transactions_total
             .fetch_add(sent.count() as u64, Ordering::Relaxed);
         self.has_committed.store(true, Ordering::Relaxed);
+    }
+
+    fn move_outgrown_states_to_disk(&self) {
+        let Some(memory) = StateMemory::of_process() else {
+            return;
+        };
+        let outgrown = lock(&self.recent).outgrown(memory);
+        for state in outgrown {
+            let recent = Arc::clone(&self.recent);
+            let moved = move || {
+                pace_this_thread();
+                let on_disk = state.within(memory);
+                lock(&recent).replace_for_reader(&on_disk);
+            };
+            if let Err(error) = tasks::spawn_thread("old-state", moved) {
+                tracing::warn!(%error, "an old state that a client reads stays in memory");
+            }
+        }
     }
 
     pub fn drop_in_background(&self, state: State) {
@@ -207,8 +227,8 @@ impl ChainView {
     /// How many transactions of a recent block users have sent.
     pub fn sent_transactions(&self, height: Height) -> Option<u64> {
         let blocks = lock(&self.recent).last_blocks();
-        let found = blocks.iter().find(|b| b.block.header.height == height)?;
-        let sent = found.block.transactions.iter();
+        let found = blocks.iter().find(|b| b.header.height == height)?;
+        let sent = found.transactions.iter();
         Some(sent.filter(|t| !t.is_made_by_node()).count() as u64)
     }
 
@@ -342,7 +362,7 @@ impl ChainView {
         // Search without the lock: checking votes needs it too.
         let blocks = lock(&self.recent).last_blocks();
         let wanted: HashSet<&TxId> = ids.iter().collect();
-        let transactions = blocks.iter().flat_map(|c| &c.block.transactions);
+        let transactions = blocks.iter().flat_map(|block| &block.transactions);
         transactions
             .filter(|t| wanted.contains(&t.id()))
             .cloned()

@@ -3,7 +3,7 @@
 //! # Bounds
 //! At most [`READ_MAX`] states are kept: those that were read last, since a client that lists a space sends many requests a second. A
 //! state is dropped when no page is read for [`PAUSE_MAX`], and after [`READING_MAX`] in any case. It costs at most the memory of what
-//! has changed since.
+//! has changed since, and moves to the scratch file if the budget has no room for that.
 
 use ledger::units::Height;
 use std::{
@@ -12,7 +12,7 @@ use std::{
 };
 
 /// States that are kept for readers.
-const READ_MAX: usize = 4;
+pub const READ_MAX: usize = 4;
 /// The longest pause between two pages.
 const PAUSE_MAX: Duration = Duration::from_secs(60);
 /// The longest time to read a state. Listing a million records takes 10 to 50 seconds, depending on the machine's load.
@@ -83,6 +83,10 @@ impl<T> PagedReads<T> {
     /// An old state that is still being read.
     pub fn get(&self, height: Height) -> Option<&T> {
         self.kept.get(&height)
+    }
+
+    pub fn all_mut(&mut self) -> impl Iterator<Item = &mut T> {
+        self.kept.values_mut()
     }
 
     /// Removes and returns the states that nobody reads any more.

@@ -1,9 +1,12 @@
 //! The states and blocks of the last heights.
 
-use super::{disputed::Disputed, paged_reads::PagedReads};
+use super::{
+    disputed::Disputed,
+    paged_reads::{PagedReads, READ_MAX},
+};
 use crate::replica::{Committed, Start};
 use ledger::{
-    block::CertifiedHeader,
+    block::{Block, CertifiedHeader},
     hash::StateRoot,
     sorting,
     state::{State, tree::StateMemory},
@@ -17,14 +20,13 @@ use std::{
 
 /// States that are kept in memory, for queries about recent heights.
 const STATES_MAX: usize = 64;
-/// However small the budget is, clients must have the time to ask for the height that they saw.
-const STATES_MIN: usize = 8;
+const STATES_MIN: usize = StateMemory::VERSIONS_MIN;
 const STATES_BYTES_MIN: u64 = 32 << 20;
 /// Blocks whose transactions are kept for peers that still need them to complete a proposal.
 const BLOCKS_MAX: usize = 16;
 
 /// States and a block that are no longer kept. The caller drops them without holding the lock.
-pub type OldStates = (Vec<State>, Option<Arc<Committed>>);
+pub type OldStates = (Vec<State>, Option<Arc<Block>>);
 
 pub struct RecentStates {
     states: VecDeque<State>,
@@ -34,11 +36,18 @@ pub struct RecentStates {
     pub last_block_transactions: u64,
     /// When a block last became final here, or the node was started.
     pub committed_at: Instant,
-    blocks: VecDeque<Arc<Committed>>,
+    blocks: VecDeque<Arc<Block>>,
     /// The roots of the states that are kept, and of the one this node started from.
     roots: BTreeMap<Height, StateRoot>,
     disputed: Option<Disputed>,
-    paged_reads: PagedReads<State>,
+    paged_reads: PagedReads<ReadState>,
+}
+
+/// An old state that a client still reads.
+struct ReadState {
+    state: State,
+    /// The memory that it no longer shares with the recent states. `None` once it is on disk, or on its way there.
+    own_bytes: Option<u64>,
 }
 
 impl RecentStates {
@@ -68,13 +77,13 @@ impl RecentStates {
     }
 
     /// Adds a block with the state after it. Returns what is no longer kept.
-    pub fn push(&mut self, committed: &Arc<Committed>, now: Instant) -> OldStates {
+    pub fn push(&mut self, committed: &Committed, now: Instant) -> OldStates {
         let Committed {
             block,
             certificate,
             executed,
             ..
-        } = &**committed;
+        } = committed;
         self.head = Some(CertifiedHeader {
             header: block.header.clone(),
             certificate: certificate.clone(),
@@ -82,7 +91,7 @@ impl RecentStates {
         self.last_block_transactions = block.transactions.len() as u64;
         self.committed_at = now;
         let mut old_states = self.push_state(executed.state.clone(), now);
-        self.blocks.push_back(Arc::clone(committed));
+        self.blocks.push_back(Arc::clone(block));
         let old_block = (self.blocks.len() > BLOCKS_MAX)
             .then(|| self.blocks.pop_front())
             .flatten();
@@ -100,12 +109,45 @@ impl RecentStates {
         while are_too_many(self.states.iter().map(State::copied_bytes), bytes_max)
             && let Some(oldest) = self.states.pop_front()
         {
-            old.extend(self.paged_reads.keep(oldest.height(), oldest, now));
+            let own_bytes = oldest.tree().memory().is_none().then_some(0);
+            let (height, state) = (oldest.height(), oldest);
+            old.extend(
+                self.paged_reads
+                    .keep(height, ReadState { state, own_bytes }, now),
+            );
+            let copied = self.states.front().map_or(0, State::copied_bytes);
+            for ReadState { state, own_bytes } in self.paged_reads.all_mut() {
+                let all = state.tree().totals().memory_bytes();
+                *own_bytes = own_bytes.map(|bytes| all.min(bytes + copied));
+            }
         }
+        let old: Vec<State> = old.into_iter().map(|read| read.state).collect();
         for state in &old {
             self.roots.remove(&state.height());
         }
         old
+    }
+
+    /// The states of readers that the budget has no more room for. Each is returned once, and stays
+    /// here until it is [replaced](Self::replace_for_reader).
+    pub fn outgrown(&mut self, memory: &StateMemory) -> Vec<State> {
+        let spare = self
+            .newest()
+            .and_then(|newest| memory.spare_bytes(newest.tree().totals()));
+        let bytes_max = spare.unwrap_or(0) / READ_MAX as u64;
+        let outgrown = |read: &mut ReadState| {
+            read.own_bytes.take_if(|bytes| *bytes > bytes_max)?;
+            Some(read.state.clone())
+        };
+        self.paged_reads.all_mut().filter_map(outgrown).collect()
+    }
+
+    /// Puts a copy in place of a reader's state, if that is still kept.
+    pub fn replace_for_reader(&mut self, copy: &State) {
+        let mut all = self.paged_reads.all_mut();
+        if let Some(read) = all.find(|read| read.state.height() == copy.height()) {
+            read.state = copy.clone();
+        }
     }
 
     pub fn newest(&self) -> Option<&State> {
@@ -120,7 +162,7 @@ impl RecentStates {
     /// The state of a height, if it is kept.
     pub fn state(&self, height: Height) -> Option<&State> {
         let recent = self.states.iter().find(|state| state.height() == height);
-        recent.or_else(|| self.paged_reads.get(height))
+        recent.or_else(|| Some(&self.paged_reads.get(height)?.state))
     }
 
     pub fn root(&self, height: Height) -> Option<StateRoot> {
@@ -128,7 +170,7 @@ impl RecentStates {
     }
 
     /// The last blocks, newest first.
-    pub fn last_blocks(&self) -> Vec<Arc<Committed>> {
+    pub fn last_blocks(&self) -> Vec<Arc<Block>> {
         self.blocks.iter().rev().cloned().collect()
     }
 

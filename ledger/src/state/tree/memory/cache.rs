@@ -34,7 +34,7 @@ const SHRINK_BYTES: u64 = (STEP_PIECES_MAX / SHARDS) as u64 * PIECE_BYTES_MAX;
 #[non_exhaustive]
 pub struct MemoryUsage {
     pub budget_bytes: u64,
-    /// An estimate of what the cache, the nodes above the pieces and a long transaction's copies take.
+    /// An estimate of what the cache, the nodes above the pieces and the held entries take.
     pub memory_bytes: u64,
     pub scratch_bytes: u64,
     /// How many pieces were read from the scratch file, and written to it.
@@ -54,7 +54,7 @@ pub(in crate::state::tree) struct Cache {
     shards: [Mutex<Shard>; SHARDS],
     last_id: AtomicU64,
     pieces: AtomicU64,
-    copies_bytes: AtomicU64,
+    held_entries_bytes: AtomicU64,
     scratch_bytes: AtomicU64,
     reads: AtomicU64,
     reads_ahead: AtomicU64,
@@ -103,7 +103,7 @@ impl Cache {
             shards: std::array::from_fn(shard).map(Mutex::new),
             last_id: AtomicU64::new(0),
             pieces: AtomicU64::new(0),
-            copies_bytes: AtomicU64::new(0),
+            held_entries_bytes: AtomicU64::new(0),
             scratch_bytes: AtomicU64::new(0),
             reads: AtomicU64::new(0),
             reads_ahead: AtomicU64::new(0),
@@ -146,7 +146,8 @@ impl Cache {
         // The caller has the piece, so its extent is not freed meanwhile.
         let extent = shard.extents.get(&id).copied();
         drop(shard);
-        let subtree = extent.and_then(|extent| decode(&self.read_bytes(extent)));
+        self.reads.fetch_add(1, Relaxed);
+        let subtree = extent.and_then(|extent| decode(&self.scratch.read(extent)));
         subtree.unwrap_or_else(|| unreachable!("a piece is in the cache, or was written"))
     }
 
@@ -172,6 +173,14 @@ impl Cache {
                 shard.held_bytes -= held.remove().0.totals().memory_bytes();
             }
         }
+    }
+
+    pub fn hold_entry(&self, bytes: usize) {
+        self.held_entries_bytes.fetch_add(bytes as u64, Relaxed);
+    }
+
+    pub fn release_entry(&self, bytes: usize) {
+        self.held_entries_bytes.fetch_sub(bytes as u64, Relaxed);
     }
 
     /// Writes a held piece now, so that it can be [forgotten](Self::forget) later.
@@ -200,7 +209,8 @@ impl Cache {
         let extent = extent.filter(|_| shard.peek(id).is_none());
         drop(shard);
         if let Some(extent) = extent {
-            self.read_bytes_ahead(extent);
+            self.reads_ahead.fetch_add(1, Relaxed);
+            self.scratch.read_ahead(extent);
         }
     }
 
@@ -225,40 +235,9 @@ impl Cache {
         let (_cached, extent) = (shard.remove(id), shard.extents.remove(&id));
         drop(shard);
         if let Some(extent) = extent {
-            self.free_bytes(extent);
+            self.scratch_bytes.fetch_sub(extent.len.into(), Relaxed);
+            self.scratch.free(extent);
         }
-    }
-
-    /// Returns false if [copies](super::copies) have used up their share of the budget.
-    pub fn take_room_for_copies(&self, bytes: usize) -> bool {
-        let add = |all: u64| Some(all + bytes as u64).filter(|all| *all <= self.budget / 8);
-        (self.copies_bytes.fetch_update(Relaxed, Relaxed, add)).is_ok()
-    }
-
-    pub fn free_room_for_copies(&self, bytes: usize) {
-        self.copies_bytes.fetch_sub(bytes as u64, Relaxed);
-    }
-
-    pub fn write_bytes(&self, bytes: Vec<u8>) -> Extent {
-        let extent = self.scratch.write(bytes);
-        self.writes.fetch_add(1, Relaxed);
-        self.scratch_bytes.fetch_add(extent.len.into(), Relaxed);
-        extent
-    }
-
-    pub fn read_bytes(&self, extent: Extent) -> Vec<u8> {
-        self.reads.fetch_add(1, Relaxed);
-        self.scratch.read(extent)
-    }
-
-    pub fn read_bytes_ahead(&self, extent: Extent) {
-        self.reads_ahead.fetch_add(1, Relaxed);
-        self.scratch.read_ahead(extent);
-    }
-
-    pub fn free_bytes(&self, extent: Extent) {
-        self.scratch_bytes.fetch_sub(extent.len.into(), Relaxed);
-        self.scratch.free(extent);
     }
 
     pub fn reads(&self) -> u64 {
@@ -268,12 +247,11 @@ impl Cache {
     pub fn usage(&self) -> MemoryUsage {
         let cached = self.shards.iter().map(|shard| lock(shard).cached_bytes);
         let held = self.shards.iter().map(|shard| lock(shard).held.len());
+        let held_entries = self.held_entries_bytes.load(Relaxed);
         MemoryUsage {
             held: held.sum::<usize>() as u64,
             budget_bytes: self.budget,
-            memory_bytes: cached.sum::<u64>()
-                + self.overhead_bytes()
-                + self.copies_bytes.load(Relaxed),
+            memory_bytes: cached.sum::<u64>() + self.overhead_bytes() + held_entries,
             scratch_bytes: self.scratch_bytes.load(Relaxed),
             reads: self.reads(),
             reads_ahead: self.reads_ahead.load(Relaxed),
@@ -295,7 +273,9 @@ impl Cache {
     }
 
     fn evict(&self, shard: &mut Shard) {
-        let share = (self.budget / 2).saturating_sub(self.overhead_bytes()) / SHARDS as u64;
+        let held_entries = self.held_entries_bytes.load(Relaxed);
+        let taken = self.overhead_bytes() + held_entries.saturating_sub(self.budget / 8);
+        let share = (self.budget / 2).saturating_sub(taken) / SHARDS as u64;
         // Without any cache, each transfer would read its pieces several times.
         let least = self.budget / 16 / SHARDS as u64 + shard.extra_bytes;
         // A held piece stays in memory when it leaves the cache.
@@ -310,7 +290,10 @@ impl Cache {
     }
 
     fn write(&self, subtree: &Subtree) -> Extent {
-        self.write_bytes(encode(subtree))
+        let extent = self.scratch.write(encode(subtree));
+        self.writes.fetch_add(1, Relaxed);
+        self.scratch_bytes.fetch_add(extent.len.into(), Relaxed);
+        extent
     }
 
     fn new_id(&self) -> u64 {

@@ -1,9 +1,8 @@
-//! What a block or a [long transaction](crate::state::long) holds, however small the cache is. So
-//! each of their pieces comes from the disk only once.
+//! What a block or a [long transaction](crate::state::long) holds in memory, however small the
+//! cache is. So each of their pieces comes from the disk only once.
 //!
 //! A piece never changes, and no other gets its id. So nothing here is ever out of date.
 
-use super::copies::{Copied, Copies};
 use crate::state::tree::{EntryRef, Place, StateMemory, Tree};
 use std::collections::BTreeMap;
 
@@ -11,9 +10,30 @@ use std::collections::BTreeMap;
 #[derive(Debug, Default)]
 pub(crate) struct Held {
     pieces: BTreeMap<u64, HeldPiece>,
-    /// The entry, if any, by piece and place. Their pieces may take a hundred times as much.
-    entries: BTreeMap<(u64, Place), Option<Copied>>,
-    copies: Option<Copies>,
+    /// The key and the value, if any, by piece and place. Their pieces may take a hundred times as much.
+    entries: BTreeMap<(u64, Place), Option<HeldEntry>>,
+}
+
+#[derive(Debug)]
+struct HeldEntry {
+    memory: StateMemory,
+    key: Vec<u8>,
+    value: Vec<u8>,
+}
+
+impl HeldEntry {
+    fn new(memory: StateMemory, entry: EntryRef<'_>) -> Self {
+        let (key, value) = (entry.key.to_vec(), entry.value.to_vec());
+        memory.0.hold_entry(key.len() + value.len());
+        Self { memory, key, value }
+    }
+}
+
+impl Drop for HeldEntry {
+    fn drop(&mut self) {
+        let bytes = self.key.len() + self.value.len();
+        self.memory.0.release_entry(bytes);
+    }
 }
 
 #[derive(Debug)]
@@ -31,6 +51,7 @@ impl Held {
     pub fn add_changed(&mut self, tree: &Tree, place: &Place) {
         self.add_piece(tree, place);
         if let Some(piece) = tree.stored_piece(place) {
+            self.entries.remove(&(piece.id, *place));
             piece.memory.0.save(piece.id);
         }
     }
@@ -56,14 +77,12 @@ impl Held {
         let Some(piece) = piece.filter(|piece| !self.pieces.contains_key(&piece.id)) else {
             return tree.read(place, f);
         };
-        let copies = (self.copies).get_or_insert_with(|| Copies::new(piece.memory.clone()));
-        let copy = || tree.read(place, |entry| entry.map(|entry| copies.add(entry)));
-        let copied = *self.entries.entry((piece.id, *place)).or_insert_with(copy);
-        f(copied.map(|copied| copies.get(copied, *place)))
-    }
-
-    /// Call it before the reads are repeated.
-    pub fn begin_run(&mut self) {
-        self.copies.iter_mut().for_each(Copies::begin_run);
+        let copy = |entry: EntryRef<'_>| HeldEntry::new(piece.memory.clone(), entry);
+        let held = self.entries.entry((piece.id, *place));
+        let held = held.or_insert_with(|| tree.read(place, |entry| entry.map(copy)));
+        let place = *place;
+        f(held
+            .as_ref()
+            .map(|HeldEntry { key, value, .. }| EntryRef { place, key, value }))
     }
 }

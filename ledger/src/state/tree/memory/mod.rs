@@ -8,10 +8,10 @@
 //!
 //! | share of the budget | for |
 //! |---|---|
-//! | a half | the cache, what is `held` and the nodes above the pieces, or five eighths for a whole tree and its last snapshot |
+//! | a half | the cache, the pieces that are `held` and the nodes above the pieces, or five eighths for a whole tree and its last snapshot |
 //! | a quarter | recent versions ([`StateMemory::versions_bytes_max`]) |
 //! | an eighth | sorted keys ([`StateMemory::keys_bytes_max`]) |
-//! | an eighth | the entries that a long transaction has read (`copies`) |
+//! | an eighth | the entries that a long transaction holds. More of them displace pieces |
 //!
 //! # Reading
 //! A borrowed entry must stay valid as long as its tree. So [`Tree::get`], [`Tree::iter`] and
@@ -20,7 +20,6 @@
 //! [differing parts](Tree::differing_parts).
 
 mod cache;
-mod copies;
 mod encoding;
 mod held;
 
@@ -41,7 +40,9 @@ const CONVERTED_PIECES_MAX: usize = 4096;
 /// counts these reads. Later batches join the rest.
 const JOINED_PIECES_MAX: u64 = 128;
 /// What one change copies in a large tree: a page or the node of a piece, and some nodes above.
-const PATH_BYTES: u64 = 2 << 10;
+const PATH_BYTES: u64 = 5 << 10;
+/// What one block copies at most under protocol 10: the pieces that it may read, and its values.
+const BLOCK_COPIED_BYTES_MAX: u64 = 32 << 20;
 
 /// When cutting ends, though a tree has more that is not in pieces.
 struct Quota {
@@ -60,6 +61,10 @@ impl Quota {
 static OF_PROCESS: OnceLock<StateMemory> = OnceLock::new();
 
 impl StateMemory {
+    /// The versions that a node keeps however small its budget is. Clients must have the time to
+    /// ask for the height that they saw.
+    pub const VERSIONS_MIN: usize = 8;
+
     /// A budget of `bytes` for all trees that are put [within](Self::within) it.
     pub fn new(bytes: u64, scratch: Box<dyn Scratch>) -> Self {
         Self(Arc::new(Cache::new(bytes, scratch)))
@@ -75,10 +80,19 @@ impl StateMemory {
         OF_PROCESS.get()
     }
 
-    /// The budget of the process, if a tree of this size does not fit into it. It must fit twice,
-    /// because after many writes it shares nothing with its last snapshot.
+    /// The budget of the process, if a tree of this size does not fit into it.
     pub fn needed_for(totals: Totals) -> Option<&'static Self> {
-        Self::of_process().filter(|memory| totals.memory_bytes() > memory.0.budget / 16 * 5)
+        Self::of_process().filter(|memory| memory.spare_bytes(totals).is_none())
+    }
+
+    /// What is left of the budget if a tree of this size stays in memory. `None` if it does not fit.
+    /// It must fit twice, because after many writes it shares nothing with its last snapshot.
+    pub fn spare_bytes(&self, totals: Totals) -> Option<u64> {
+        let bytes = totals.memory_bytes();
+        let versions = (Self::VERSIONS_MIN as u64 - 1) * bytes.min(BLOCK_COPIED_BYTES_MAX);
+        let others = versions.max(self.versions_bytes_max()) + self.keys_bytes_max();
+        let needed = bytes.saturating_mul(2).saturating_add(others);
+        self.0.budget.checked_sub(needed)
     }
 
     /// Like [`Self::needed_for`], for an old state that is read beside the current one.
@@ -96,11 +110,10 @@ impl StateMemory {
         self.0.budget / 8
     }
 
-    /// The least budget that has room for the nodes above the pieces, and for this many bytes of
-    /// held pieces. A smaller one is exceeded.
+    /// The least budget that has room for the nodes above the pieces, and for this many held bytes.
     pub(crate) fn least_budget(&self, held_bytes: u64) -> u64 {
-        // They share a half with the least cache, which takes a sixteenth.
-        (self.0.overhead_bytes() + held_bytes) * 16 / 7
+        // They share five eighths with the least cache, which takes a sixteenth.
+        (self.0.overhead_bytes() + held_bytes) * 16 / 9
     }
 
     pub fn usage(&self) -> MemoryUsage {

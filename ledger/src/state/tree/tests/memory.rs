@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::state::tree::{
-    PageLimits, Part, PartSource, PartialTree, PlaceRange, Prefix, StateMemory, Subtree,
+    PageLimits, Part, PartSource, PartialTree, PlaceRange, Prefix, StateMemory, Subtree, Totals,
 };
 use crate::test_chain::state_memory;
 use std::sync::Arc;
@@ -205,4 +205,18 @@ fn a_batch_reads_few_neighbours_of_what_has_shrunk_and_later_ones_join_the_rest(
         apply(&mut tree, &[]);
     }
     assert_eq!(memory.usage().reads, 500 + 2 * 500);
+}
+
+#[test]
+fn a_tree_fits_only_with_its_snapshot_and_the_versions_that_a_node_must_keep() {
+    let largest_mib = |budget_mib: u64| {
+        let memory = state_memory(budget_mib << 20);
+        let of_size = |mib: u64| Totals {
+            entries: 0,
+            bytes: mib << 20,
+        };
+        let fits = |mib: &u64| memory.spare_bytes(of_size(*mib)).is_some();
+        (0..).take_while(fits).last().unwrap()
+    };
+    assert_eq!([64, 260, 896, 1_600].map(largest_mib), [6, 25, 280, 500]);
 }

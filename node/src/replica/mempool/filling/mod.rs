@@ -27,6 +27,7 @@ impl Mempool {
     /// wait for fuel.
     pub fn fill(&self, execution: &mut Execution<'_>, max: usize) -> Vec<VerifiedTransaction> {
         let (mut taken, parent) = (Vec::new(), execution.parent());
+        execution.limit_loads();
         if let Some(long) = parent.long_transaction() {
             let known = parent
                 .carried_transaction()
@@ -53,7 +54,8 @@ impl Mempool {
                 queue.pending.range(from..=*nonce)
             {
                 // Only protocol 10 demands this, but validators need it under older ones, too.
-                let lacks_pieces = execution.has_read_many_pieces();
+                let lacks_pieces =
+                    execution.has_read_many_pieces() || execution.has_loaded_many_chunks();
                 if taken.len() >= max || too_large >= TOO_LARGE_MAX || lacks_pieces {
                     return taken;
                 }

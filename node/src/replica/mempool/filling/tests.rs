@@ -7,11 +7,18 @@ use ledger::{
     hash::ChainId,
     program::Action,
     protocol::LARGE_STATE_ENTRIES,
-    state::{Execution, State},
+    state::{
+        Execution, State,
+        tree::{Part, PartSource, Subtree, Tree},
+    },
     test_chain::{self, key},
     transaction::{Operation, VerifiedTransaction},
     units::{Amount, Height, TimestampMs},
     untrusted::Untrusted,
+};
+use std::sync::{
+    Arc,
+    atomic::{AtomicUsize, Ordering::Relaxed},
 };
 
 const CHAIN: ChainId = ChainId([0; 32]);
@@ -156,6 +163,42 @@ fn a_long_transaction_keeps_its_turn_and_a_proposer_that_never_had_it_goes_on() 
         }
     }
     assert_eq!(committed, all);
+}
+
+#[test]
+fn a_proposer_that_is_still_loading_its_state_loads_only_a_part_for_each_block() {
+    struct Snapshot(Tree, AtomicUsize);
+    impl PartSource for Snapshot {
+        fn load(&self, part: &Part, _: &dyn Fn() -> bool) -> Option<Subtree> {
+            self.1.fetch_add(1, Relaxed);
+            self.0.subtree(&part.prefix)
+        }
+    }
+    let (mut loaded, call) = long_call();
+    let snapshot = Arc::new(Snapshot(loaded.tree().clone(), 0.into()));
+    let memory = test_chain::state_memory(0);
+    let defer = |chunk: Subtree| {
+        Subtree::deferred_within(chunk.part(), snapshot.clone(), Some(&memory)).unwrap_or(chunk)
+    };
+    let chunks = Vec::from_iter(loaded.tree().split_by_size(32 << 10).into_iter().map(defer));
+    let mut state = State::from_parts(10, loaded.height(), Tree::join(&chunks).unwrap()).unwrap();
+    let (pool, mut taken) = (pool_with(std::slice::from_ref(&call), &loaded), Vec::new());
+    let mut loads = Vec::new();
+    while taken.is_empty() {
+        let mut execution = Execution::new(&state);
+        taken = pool.fill(&mut execution, 100);
+        let executed = execution.finish();
+        loads.push(snapshot.1.swap(0, Relaxed));
+        let block = [taken.clone(), executed.pages].concat();
+        (state, loaded) = (
+            executed.state,
+            Execution::run_body(&loaded, &block).unwrap().state,
+        );
+        assert_eq!(state.root(), loaded.root());
+    }
+    assert_eq!(taken, [call]);
+    assert!(loads.iter().sum::<usize>() > 500, "{loads:?}");
+    assert!(loads.iter().all(|loads| *loads < 48), "{loads:?}");
 }
 
 #[test]

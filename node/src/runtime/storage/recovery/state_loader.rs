@@ -5,7 +5,10 @@ use ::snapshot::{
     manifest::Manifest,
     store::{DeferredChunks, Store, StoreError},
 };
-use ledger::{state::tree::Tree, store::scratch::ScratchError};
+use ledger::{
+    state::tree::Tree,
+    store::scratch::{ScratchError, pace_this_thread},
+};
 use std::{thread::JoinHandle, time::Instant};
 
 /// Smaller states are loaded at once, which takes about a tenth of a second.
@@ -33,7 +36,10 @@ fn load_all(chunks: DeferredChunks) {
     // The shared thread pool also executes blocks, which must not wait.
     let pool = rayon::ThreadPoolBuilder::new()
         .thread_name(|_| "state-loader".into())
-        .start_handler(|_| background::lower_priority(NICENESS))
+        .start_handler(|_| {
+            background::lower_priority(NICENESS);
+            pace_this_thread();
+        })
         .build();
     match pool {
         Ok(pool) => pool.install(|| chunks.load_all()),
