@@ -13,7 +13,7 @@ from dataclasses import replace
 from functools import partial
 from itertools import dropwhile, islice, pairwise
 from pathlib import Path
-from statistics import harmonic_mean, quantiles
+from statistics import harmonic_mean, median, quantiles
 
 from chains import NEVER, Chain, fetch_seconds, stopped_testnet, testnet
 from meter import output, peak_and_resident_bytes, thread_seconds
@@ -71,7 +71,7 @@ def without_page_cache(pid: int) -> Iterator[None]:
 
 
 @contextmanager
-def on_quiet_disk(pid: int, probes_ms: list[float]) -> Iterator[None]:
+def on_quiet_disk(pid: int, probes_ms: list[float], wait_seconds: int = QUIET_WAIT_SECONDS) -> Iterator[None]:
     """Waits until the disk has got over earlier writes. Then it goes on timing single reads beside the node."""
     [path], done = scratch_files(pid), threading.Event()
     with open(os.open(path, os.O_RDONLY | os.O_DIRECT), "rb") as file, mmap.mmap(-1, mmap.PAGESIZE) as page:
@@ -80,8 +80,8 @@ def on_quiet_disk(pid: int, probes_ms: list[float]) -> Iterator[None]:
             while not done.wait(PROBE_SECONDS):
                 yield 1e3 * timed(partial(os.preadv, file.fileno(), [page], random.randrange(PIECES) * mmap.PAGESIZE))
 
-        end = time.monotonic() + QUIET_WAIT_SECONDS
-        while max(islice(probe(), QUIET_PROBES)) > STALL_MS and time.monotonic() < end:
+        end = time.monotonic() + wait_seconds
+        while time.monotonic() < end and max(islice(probe(), QUIET_PROBES)) > STALL_MS:
             pass
         (prober := threading.Thread(target=probes_ms.extend, args=[probe()])).start()
         try:
@@ -161,8 +161,36 @@ def latest_ten_ms(chain: Chain) -> float:
     return 1e3 * float(output(chain.host, curl))
 
 
+def reading(reads: int, first: int | None = None) -> Operation:
+    first = first or random.randrange(1 << 31)
+    return call("vault", "count", {"space": "generated", "from": first, "to": first + reads})
+
+
+def blocks_ms(chain: Chain, batches: list[list[Operation]]) -> list[float]:
+    """Sends these transactions at once. Returns the time from each of their blocks to the next. The last block has no
+    successor, so it does not count."""
+    requests = signed(chain, batches, len(batches))
+    heights = range(int(chain.metrics("height")[0]) + 1, send(chain, requests) + 1)
+    blocks = (json.loads(chain.get(f"/v1/blocks/{height}")) for height in heights)
+    times = [block["time"] for block in dropwhile(lambda block: not block["transactions"], blocks)]
+    return [after - before for before, after in pairwise(times)]
+
+
+def while_loading(chain: Chain, pid: int) -> Figures:
+    probes_ms: list[float] = []
+    with on_quiet_disk(pid, probes_ms, wait_seconds=0):
+        times = blocks_ms(chain, [[reading(LONG_READS)], puts(1)])
+    return {
+        "restart: blocks for a long call": len(times),
+        "restart: their median, ms": median(times),
+        "restart: the longest, ms": max(times),
+        "restart: the disk's longest stall beside them, ms": max(probes_ms, default=0),
+    }
+
+
 def cold(settings: Settings) -> Result:
     """one validator whose budget is a twentieth of its state: cold reads and writes, restart and join"""
+    code = example("vault")
 
     def measure(entries: int) -> Figures:
         with stopped_testnet(settings.program) as chain:
@@ -177,6 +205,7 @@ def cold(settings: Settings) -> Result:
             figures["the disk: pieces/s, one at a time"] = disk_reads_per_second(pid)
             # For the deposits.
             chain("tx transfer faucet alice 100000000")
+            chain(f"program deploy vault {code}")
             figures |= cold_proofs(chain, pid) | cold_writes(chain, pid, 1)
             figures |= load_with_snapshots(chain, pid, settings.seconds)
             chain("snapshot take")
@@ -186,9 +215,10 @@ def cold(settings: Settings) -> Result:
             pay = partial(eventually, "it takes a transfer", partial(chain, "tx transfer alice bob 1"))
             figures["restart: first transfer, s"] = timed(lambda: (chain("testnet start node0"), pay()))
             figures["restart: the latest ten, ms"] = latest_ten_ms(chain)
+            [pid] = chain.pids()
+            figures |= while_loading(chain, pid)
             if entries > JOINED_ENTRIES_MAX:
                 return figures
-            [pid] = chain.pids()
             while "state-loader" in thread_seconds(pid):
                 time.sleep(1)
             chain("testnet add --sync snapshot --timeout 3600")
@@ -201,24 +231,16 @@ def cold(settings: Settings) -> Result:
     return replace(by_size(settings, measure, [4_000_000, 20_000_000]), options=f"--seconds {settings.seconds}")
 
 
-def longest_block_ms(chain: Chain, probes_ms: list[float], batches: list[list[Operation]]) -> tuple[float, int]:
-    """Sends these transactions at once. Returns the longest time from one of their blocks to the next, and how many
-    blocks they took. The last block has no successor, so it does not count."""
-    requests, [pid] = signed(chain, batches, len(batches)), chain.pids()
+def longest_cold_block_ms(chain: Chain, probes_ms: list[float], batches: list[list[Operation]]) -> tuple[float, int]:
+    [pid] = chain.pids()
     with without_page_cache(pid), on_quiet_disk(pid, probes_ms):
-        heights = range(int(chain.metrics("height")[0]) + 1, send(chain, requests) + 1)
-    blocks = (json.loads(chain.get(f"/v1/blocks/{height}")) for height in heights)
-    times = [block["time"] for block in dropwhile(lambda block: not block["transactions"], blocks)]
-    return max(after - before for before, after in pairwise(times)), len(times) - 1
+        times = blocks_ms(chain, batches)
+    return max(times), len(times)
 
 
 def cold_blocks(settings: Settings) -> Result:
     """the slowest blocks that cold keys can make on one validator, under protocols 10 and 9"""
     entries, code = settings.large_state(4_000_000), example("vault")
-
-    def reading(reads: int, first: int | None = None) -> Operation:
-        first = first or random.randrange(1 << 31)
-        return call("vault", "count", {"space": "generated", "from": first, "to": first + reads})
 
     @contextmanager
     def started(protocol: int) -> Iterator[Chain]:
@@ -231,7 +253,7 @@ def cold_blocks(settings: Settings) -> Result:
     def measure(protocol: int) -> Figures:
         probes_ms: list[float] = []
         with started(protocol) as chain:
-            longest = partial(longest_block_ms, chain, probes_ms)
+            longest = partial(longest_cold_block_ms, chain, probes_ms)
             chain(f"program deploy vault {code}")
             # With two warm writes, a transaction is not read ahead with its neighbours. Nor is a program's write.
             warm = puts(1) * 2
@@ -241,7 +263,7 @@ def cold_blocks(settings: Settings) -> Result:
             long = longest([[reading(LONG_READS)], puts(1)])
             figures["one long call, ms"], figures["blocks for that call"] = long
         with started(protocol) as chain:
-            longest, [pid] = partial(longest_block_ms, chain, probes_ms), chain.pids()
+            longest, [pid] = partial(longest_cold_block_ms, chain, probes_ms), chain.pids()
             chain(f"tx parameter operations_max {OPERATIONS_MAX} transaction_bytes_max {1 << 20}")
             long = longest([puts(OPERATIONS_MAX), puts(1)])
             figures["one transaction of 4,096 writes, ms"], figures["blocks for that transaction"] = long
