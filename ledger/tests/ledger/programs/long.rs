@@ -168,7 +168,7 @@ fn what_a_long_transaction_holds_displaces_the_cache() {
                 (drop (call $get (i32.const 32) (i32.const 9) (i32.const 80) (i32.const 4)))
                 (local.set $i (i32.add (local.get $i) (i32.const 1)))
                 (br_if $again (i32.lt_u (local.get $i) (i32.const 2000)))))"#;
-    const BUDGET: u64 = 96 << 20;
+    const BUDGET: u64 = 128 << 20;
     let mut chain = Chain {
         state: under(9, &LARGE.state),
         id: LARGE.id,
@@ -178,11 +178,11 @@ fn what_a_long_transaction_holds_displaces_the_cache() {
     let put = |number: u32| Operation::Put {
         space: "generated".into(),
         key: number.to_be_bytes().into(),
-        value: vec![7; 16_000],
+        value: vec![7; 30_000],
         expected: None,
     };
-    for first in (0..2_000).step_by(50) {
-        chain.send(&alice(), (first..first + 50).map(put).collect());
+    for first in (0..2_000).step_by(25) {
+        chain.send(&alice(), (first..first + 25).map(put).collect());
     }
     let long = chain.sign(&bob(), 0, vec![call("large", "run", 0, b"")]);
     let memory = test_chain::state_memory(BUDGET);
