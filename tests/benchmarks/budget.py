@@ -7,7 +7,7 @@ import random
 import threading
 import time
 from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
@@ -178,13 +178,19 @@ def blocks_ms(chain: Chain, batches: list[list[Operation]]) -> list[float]:
 
 def while_loading(chain: Chain, pid: int) -> Figures:
     probes_ms: list[float] = []
-    with on_quiet_disk(pid, probes_ms, wait_seconds=0):
-        times = blocks_ms(chain, [[reading(LONG_READS)], puts(1)])
+    syncs_ms = [0.0]
+    probe = (chain.host.folder / "probe").open("wb", buffering=0)
+    with probe, ThreadPoolExecutor() as pool, on_quiet_disk(pid, probes_ms, wait_seconds=0):
+        blocks = pool.submit(blocks_ms, chain, [[reading(LONG_READS)], puts(1)])
+        while not wait([blocks], DROP_SECONDS).done:
+            syncs_ms.append(1e3 * timed(lambda: (probe.write(b"x"), os.fdatasync(probe))))
+    times = blocks.result()
     return {
         "restart: blocks for a long call": len(times),
         "restart: their median, ms": median(times),
         "restart: the longest, ms": max(times),
         "restart: the disk's longest stall beside them, ms": max(probes_ms, default=0),
+        "restart: its longest sync of another file, ms": max(syncs_ms),
     }
 
 
@@ -263,7 +269,7 @@ def cold_blocks(settings: Settings) -> Result:
             long = longest([[reading(LONG_READS)], puts(1)])
             figures["one long call, ms"], figures["blocks for that call"] = long
         with started(protocol) as chain:
-            longest, [pid] = partial(longest_cold_block_ms, chain, probes_ms), chain.pids()
+            longest = partial(longest_cold_block_ms, chain, probes_ms)
             chain(f"tx parameter operations_max {OPERATIONS_MAX} transaction_bytes_max {1 << 20}")
             long = longest([puts(OPERATIONS_MAX), puts(1)])
             figures["one transaction of 4,096 writes, ms"], figures["blocks for that transaction"] = long
@@ -271,11 +277,7 @@ def cold_blocks(settings: Settings) -> Result:
             chain("tx transfer faucet alice 100000000")
             large = [Put("generated", (1 << 31 | n).to_bytes(4, "big"), LARGE_VALUE) for n in range(LARGE_READS)]
             send(chain, signed(chain, (large[first : first + 8] for first in range(0, LARGE_READS, 8)), 1))
-            # This sets the peak back.
-            Path(f"/proc/{pid}/clear_refs").write_text("5")
-            before = peak_and_resident_bytes(pid)[1]
             figures["one call that reads 168 MB, ms"] = longest([[reading(LARGE_READS, 1 << 31)], puts(1)])[0]
-            figures["memory that this call adds, MB"] = (peak_and_resident_bytes(pid)[0] - before) / 1e6
         return figures | {"the disk's longest stall beside these, ms": max(probes_ms)}
 
     return settings.compare({f"protocol {version}": partial(measure, version) for version in (10, 9)}, runs=3)
