@@ -183,7 +183,8 @@ def while_loading(chain: Chain, pid: int) -> Figures:
     with probe, ThreadPoolExecutor() as pool, on_quiet_disk(pid, probes_ms, wait_seconds=0):
         blocks = pool.submit(blocks_ms, chain, [[reading(LONG_READS)], puts(1)])
         while not wait([blocks], DROP_SECONDS).done:
-            syncs_ms.append(1e3 * timed(lambda: (probe.write(b"x"), os.fdatasync(probe))))
+            probe.write(b"x")
+            syncs_ms.append(1e3 * timed(partial(os.fdatasync, probe)))
     times = blocks.result()
     return {
         "restart: blocks for a long call": len(times),
