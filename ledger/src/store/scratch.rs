@@ -32,8 +32,8 @@ thread_local! {
 }
 
 /// Makes this thread's writes leave the disk free half of the time. It is for threads that write
-/// a whole state. The system would write their gigabytes in bursts, and blocks would wait seconds
-/// for their syncs.
+/// a whole state. The system would write their gigabytes in bursts, and each block's sync would
+/// wait behind them.
 pub fn pace_this_thread() {
     UNPACED_BYTES.set(Some(0));
 }

@@ -30,7 +30,7 @@ const AHEAD_OPERATIONS: usize = 64;
 const SMALL_OPERATIONS_MAX: usize = 2;
 /// With fewer reads of the scratch file for so many transactions, looking ahead costs more than it saves.
 const COLD_READS_MIN: u64 = 4;
-/// The chunks of its snapshot that a node loads for a block of its own. Each takes 1 to 3 ms.
+/// The most chunks of its snapshot that a node loads for a block of its own. One takes milliseconds.
 const PROPOSAL_LOADS_MAX: usize = 32;
 
 pub(super) struct PiecesRead {
@@ -108,7 +108,7 @@ impl Execution<'_> {
     }
 
     /// Ends the block early if the state is still being loaded after a start. What has been loaded
-    /// stays, so a transaction that had to wait comes further in the next block. The result depends
+    /// stays, so a transaction that had to wait gets further in the next block. The result depends
     /// on this node, so only a proposer may call this.
     pub fn limit_loads(&mut self) {
         self.pieces_read.loads.get_mut().get_or_insert(0);

@@ -30,7 +30,8 @@ pub enum Progress {
     /// The block ends with a step of it.
     Stepped,
     /// Another transaction is under way, or it needs a further block and cannot have a step:
-    /// the block has others, is the last one that it is valid for, or has [loaded](Execution::limit_loads) enough.
+    /// the block has others, is the last one that it is valid for, or has reached its
+    /// [limit of loaded chunks](Execution::limit_loads).
     Waits,
 }
 

@@ -61,8 +61,8 @@ impl Quota {
 static OF_PROCESS: OnceLock<StateMemory> = OnceLock::new();
 
 impl StateMemory {
-    /// The versions that a node keeps however small its budget is. Clients must have the time to
-    /// ask for the height that they saw.
+    /// The versions of a tree that a node keeps however small its budget is. Clients must have the
+    /// time to ask for the height that they saw.
     pub const VERSIONS_MIN: usize = 8;
 
     /// A budget of `bytes` for all trees that are put [within](Self::within) it.
