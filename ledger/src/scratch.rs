@@ -1,10 +1,12 @@
 //! What a state needs of a disk when it is larger than memory. `store::scratch` provides it.
 
+use std::any::Any;
+
 /// Where pieces go that do not fit into memory. Nothing in it has to survive the process.
 ///
 /// The tree has no answer without its entries. So a method that fails must not return: it ends the
 /// process or panics.
-pub trait Scratch: Send + Sync {
+pub trait Scratch: Any + Send + Sync {
     fn write(&self, bytes: Vec<u8>) -> Extent;
     /// Returns exactly the bytes that were written.
     fn read(&self, extent: Extent) -> Vec<u8>;
@@ -14,7 +16,7 @@ pub trait Scratch: Send + Sync {
 }
 
 /// What a [`Scratch`] needs to find a piece again. Only it gives the fields a meaning.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Extent {
     pub offset: u64,
     pub len: u32,

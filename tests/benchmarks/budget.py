@@ -7,7 +7,7 @@ import random
 import threading
 import time
 from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor, wait
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
@@ -46,7 +46,7 @@ def option(entries: int) -> str:
 
 
 def scratch_files(pid: int) -> list[Path]:
-    return [file for file in Path(f"/proc/{pid}/fd").iterdir() if "/scratch-" in os.path.realpath(file)]
+    return [file for file in Path(f"/proc/{pid}/fd").iterdir() if "/scratch/pieces" in os.path.realpath(file)]
 
 
 @contextmanager
@@ -124,8 +124,10 @@ def cold_writes(chain: Chain, pid: int, per_transaction: int) -> Figures:
     with without_page_cache(pid):
         [reads, height], read_bytes = chain.metrics("state_scratch_reads_total", "height"), bytes_from_disk(pid)
         seconds = timed(lambda: send(chain, requests))
+        times = gaps_ms(chain, range(int(height) + 1, int(chain.metrics("height")[0]) + 1))
         return {
             "cold transactions/s": WRITES / per_transaction / seconds,
+            "the longest of their blocks, ms": max(times),
             "cold writes a block": WRITES / (chain.metrics("height")[0] - height),
             "pieces read for each": (chain.metrics("state_scratch_reads_total")[0] - reads) / WRITES,
             "KB from the disk for each": (bytes_from_disk(pid) - read_bytes) / WRITES / 1e3,
@@ -134,16 +136,17 @@ def cold_writes(chain: Chain, pid: int, per_transaction: int) -> Figures:
 
 def load_with_snapshots(chain: Chain, pid: int, seconds: int) -> Figures:
     """Rounds of cold writes, each beside a snapshot of the round before."""
-    end, rates, snapshots = time.monotonic() + seconds, [], []
+    end, rounds, snapshots = time.monotonic() + seconds, [], []
     with ThreadPoolExecutor() as pool:
         while time.monotonic() < end:
             snapshot = pool.submit(timed, partial(chain, "snapshot take --from bob --node node0"))
-            rates.append(64 * cold_writes(chain, pid, 64)["cold transactions/s"])
+            rounds.append(cold_writes(chain, pid, 64))
             snapshots.append(snapshot.result())
     return {
-        "with snapshots: rounds": len(rates),
-        "with snapshots: cold writes/s in a round": harmonic_mean(rates),
-        "with snapshots: the longest one, s": max(snapshots),
+        "with snapshots: rounds": len(rounds),
+        "with snapshots: cold writes/s in a round": 64 * harmonic_mean(one["cold transactions/s"] for one in rounds),
+        "with snapshots: the longest block, ms": max(one["the longest of their blocks, ms"] for one in rounds),
+        "with snapshots: the longest snapshot, s": max(snapshots),
         "with snapshots: scratch file, MB": scratch_files(pid)[0].stat().st_size / 1e6,
     }
 
@@ -167,31 +170,27 @@ def reading(reads: int, first: int | None = None) -> Operation:
 
 
 def blocks_ms(chain: Chain, batches: list[list[Operation]]) -> list[float]:
-    """Sends these transactions at once. Returns the time from each of their blocks to the next. The last block has no
-    successor, so it does not count."""
+    """Sends these transactions at once. Returns the time from each of their blocks to the next."""
     requests = signed(chain, batches, len(batches))
-    heights = range(int(chain.metrics("height")[0]) + 1, send(chain, requests) + 1)
+    return gaps_ms(chain, range(int(chain.metrics("height")[0]) + 1, send(chain, requests) + 1))
+
+
+def gaps_ms(chain: Chain, heights: range) -> list[float]:
+    """The last block has no successor, so it does not count. Nor do empty ones before the first transaction."""
     blocks = (json.loads(chain.get(f"/v1/blocks/{height}")) for height in heights)
     times = [block["time"] for block in dropwhile(lambda block: not block["transactions"], blocks)]
     return [after - before for before, after in pairwise(times)]
 
 
-def while_loading(chain: Chain, pid: int) -> Figures:
+def after_restart(chain: Chain, pid: int) -> Figures:
     probes_ms: list[float] = []
-    syncs_ms = [0.0]
-    probe = (chain.host.folder / "probe").open("wb", buffering=0)
-    with probe, ThreadPoolExecutor() as pool, on_quiet_disk(pid, probes_ms, wait_seconds=0):
-        blocks = pool.submit(blocks_ms, chain, [[reading(LONG_READS)], puts(1)])
-        while not wait([blocks], DROP_SECONDS).done:
-            probe.write(b"x")
-            syncs_ms.append(1e3 * timed(partial(os.fdatasync, probe)))
-    times = blocks.result()
+    with without_page_cache(pid), on_quiet_disk(pid, probes_ms, wait_seconds=0):
+        times = blocks_ms(chain, [[reading(LONG_READS)], puts(1)])
     return {
         "restart: blocks for a long call": len(times),
         "restart: their median, ms": median(times),
         "restart: the longest, ms": max(times),
         "restart: the disk's longest stall beside them, ms": max(probes_ms, default=0),
-        "restart: its longest sync of another file, ms": max(syncs_ms),
     }
 
 
@@ -223,11 +222,9 @@ def cold(settings: Settings) -> Result:
             figures["restart: first transfer, s"] = timed(lambda: (chain("testnet start node0"), pay()))
             figures["restart: the latest ten, ms"] = latest_ten_ms(chain)
             [pid] = chain.pids()
-            figures |= while_loading(chain, pid)
+            figures |= after_restart(chain, pid)
             if entries > JOINED_ENTRIES_MAX:
                 return figures
-            while "state-loader" in thread_seconds(pid):
-                time.sleep(1)
             chain("testnet add --sync snapshot --timeout 3600")
             fetch = fetch_seconds(chain.host.folder / "testnet/node1/node.log")
             assert fetch, "the new node fetched no snapshot"

@@ -1,8 +1,8 @@
 """Every job works on a state that is larger than its budget, and gives what it gives without one."""
 
 import re
+import shutil
 import unittest
-from pathlib import Path
 
 from program import binary, eventually, request, sandbox
 from scene import Scene
@@ -86,6 +86,7 @@ class LargerThanMemory(Scene):
                 self.program(f"testnet kill {node}")
                 self.program(f"testnet start {node}")
                 eventually("it serves", lambda node=node: self.program(f"query space generated --node {node}"))
+        self.assertNotIn("filling the scratch file", (self.program.folder / "testnet/joined/node.log").read_text())
 
     def test_commands_restore_verify_and_mirror(self):
         self.program(f"snapshot export {self.second} archive {BUDGET}")
@@ -130,13 +131,44 @@ class BarelyFits(unittest.TestCase):
             self.assertEqual(metric(program, "testnet/roomy", "scratch_writes_total"), 0)
 
 
+class Restart(unittest.TestCase):
+    def test_a_start_fills_the_scratch_file_only_if_it_lacks_the_newest_snapshot(self):
+        with sandbox(binary()) as program:
+            program.start_testnet(f"--validators 1 --entries {ENTRIES} {BUDGET}")
+            node, sent = program.folder / "testnet/node0", {}
+
+            def fillings_after_a_kill(change=lambda: None):
+                key = f"key{len(sent)}"
+                sent[key] = f"of {key}"
+                program(f"tx put generated {key} '{sent[key]}' --from alice")
+                program("testnet kill node0")
+                change()
+                program("testnet start node0")
+                records = eventually("it serves", lambda: program("query space generated --all"))["records"]
+                self.assertEqual(len(records), ENTRIES + len(sent))
+                self.assertEqual({key: program(f"query record generated {key}")["value"] for key in sent}, sent)
+                return (node / "node.log").read_text().count("filling the scratch file")
+
+            for _ in range(2):
+                program("snapshot take")
+                self.assertEqual([fillings_after_a_kill(), fillings_after_a_kill()], [0, 0])
+                self.assertLess(metric(program, "testnet/node0", "scratch_writes_total"), 20)
+                self.assertEqual(len(list((node / "scratch").iterdir())), 2)
+            self.assertEqual(fillings_after_a_kill(lambda: shutil.rmtree(node / "scratch")), 1)
+            self.assertEqual(fillings_after_a_kill(), 1)
+            settings = node / "tintype.toml"
+            roomy = re.sub(r"(?m)^memory = .*", 'memory = "1GB"', settings.read_text())
+            self.assertEqual(fillings_after_a_kill(lambda: settings.write_text(roomy)), 1)
+            self.assertEqual(list((node / "scratch").iterdir()), [])
+
+
 class FailingDisk(unittest.TestCase):
     def test_a_damaged_scratch_file_ends_the_node_and_loses_nothing(self):
         with sandbox(binary()) as program:
             program.start_testnet(f"--validators 1 --entries {ENTRIES} {BUDGET}")
+            program("snapshot take")
             before = program("query space generated --limit 1000")["records"]
-            files = Path(f"/proc/{program.read('testnet/node0/run.json')['pid']}/fd").iterdir()
-            [scratch] = [file for file in files if "/scratch-" in str(file.resolve())]
+            scratch = program.folder / "testnet/node0/scratch/pieces"
             with scratch.open("r+b") as file:
                 file.write(bytes(scratch.stat().st_size))
             self.assertNotEqual(program.run("query space generated --all")[0], 0)

@@ -5,7 +5,7 @@
 //! |[`log`] | `ledger/` | yes: everything else follows from it | [`Log::set_aside_damage`] keeps the blocks before it |
 //! |[`wal`] | `wal/` | yes: a validator must not forget what it has signed | the validator counts as wiped |
 //! |[`index`] | `index/` | no: derived from the log | rebuilt |
-//! |[`scratch`] | none | no: it ends with the process | the process ends |
+//! |[`scratch`] | `scratch/` | no: derived from a snapshot | the process ends, and the next one rebuilds it |
 //!
 //! The log and the WAL consist of record files ([`records`]). Only that module writes, scans, checks and truncates them.
 //!

@@ -62,6 +62,8 @@ layout! {
     /// The times in which validators were absent.
     outages: "outages.json",
     snapshots: "snapshots",
+    /// The part of the state that is not in memory. It can be rebuilt.
+    scratch: "scratch",
     /// Proofs against validators that signed two conflicting messages.
     evidence: "evidence",
     /// Exists while this node knows that the chain has left its branch.

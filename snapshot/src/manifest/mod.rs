@@ -170,6 +170,16 @@ impl UntrustedManifest {
         self.0.header.height
     }
 
+    /// What the state would take in memory, which is not verified.
+    pub fn memory_bytes_claimed(&self) -> u64 {
+        let chunks = self
+            .0
+            .chunks
+            .iter()
+            .map(|chunk| chunk.totals.memory_bytes());
+        chunks.fold(0, u64::saturating_add)
+    }
+
     pub const fn chain_claimed(&self) -> ChainId {
         self.0.header.chain
     }

@@ -26,7 +26,7 @@ pub type OnLostChunk = fn(&Store, &StoreError) -> !;
 const READS_MAX: u32 = 10;
 const READ_INTERVAL: Duration = Duration::from_millis(200);
 /// The most bytes that are checked before a start, which takes a few seconds. Damage in the rest of
-/// a larger snapshot shows when its chunk is loaded.
+/// a larger snapshot shows when its chunk is read.
 const CHECKED_BYTES_MAX: u64 = 1 << 30;
 
 /// The chunks of a snapshot of which some may not be loaded yet. Their files are kept while this exists.
@@ -79,7 +79,18 @@ impl PartSource for StoredChunks {
 }
 
 impl Store {
-    /// Checks the files of a snapshot's first GiB, and returns its state before the entries are
+    /// Checks the files of a snapshot's first GiB.
+    pub fn check_first_chunks(&self, manifest: &Manifest) -> Result<()> {
+        let mut bytes = 0;
+        let first = manifest.chunks().iter().take_while(|chunk| {
+            bytes += chunk.totals.bytes;
+            bytes <= CHECKED_BYTES_MAX
+        });
+        let first: Vec<&Part> = first.collect();
+        first.par_iter().try_for_each(|c| self.check_chunk(c))
+    }
+
+    /// [Checks](Self::check_first_chunks) a snapshot, and returns its state before the entries are
     /// loaded. Reading an entry loads its chunk.
     pub fn load_deferred(
         &self,
@@ -87,13 +98,7 @@ impl Store {
         on_lost_chunk: OnLostChunk,
     ) -> Result<(Tree, DeferredChunks)> {
         let pin = self.pin(manifest.chunk_ids());
-        let mut bytes = 0;
-        let first = manifest.chunks().iter().take_while(|chunk| {
-            bytes += chunk.totals.bytes;
-            bytes <= CHECKED_BYTES_MAX
-        });
-        let first: Vec<&Part> = first.collect();
-        first.par_iter().try_for_each(|c| self.check_chunk(c))?;
+        self.check_first_chunks(manifest)?;
         let source = self.chunk_source(manifest, on_lost_chunk, None);
         let memory = StateMemory::needed_for(manifest.totals());
         let (tree, chunks) = self.join_deferred(&source, memory)?;

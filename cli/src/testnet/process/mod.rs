@@ -10,7 +10,9 @@ use node::{
     platform::{self, Process},
 };
 use rustix::process::Signal;
+use snapshot::store::Inspector;
 use std::{
+    cell::LazyCell,
     fs::{self, OpenOptions},
     io::{Read, Seek, SeekFrom},
     os::unix::process::CommandExt,
@@ -24,6 +26,8 @@ pub const STOP_TIMEOUT: Duration = Duration::from_secs(15);
 const START_TIMEOUT: Duration = Duration::from_secs(120);
 /// A node creates at least this many generated genesis records per second, even on a small machine shared with other nodes.
 const GENESIS_ENTRIES_PER_S: u64 = 50_000;
+/// It writes at least this much of a state to its scratch file, in the same conditions.
+const LOADED_BYTES_PER_S: u64 = 10 << 20;
 /// How long a killed node may wait for the disk.
 const KILL_TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
@@ -124,8 +128,9 @@ pub fn wait_started(
     is_interrupted: &dyn Fn() -> bool,
 ) -> Result {
     let name = &member.name;
-    let limit = with_genesis_time(START_TIMEOUT, member);
-    let deadline = Instant::now() + limit;
+    let begun = Instant::now();
+    // Reading a large genesis or manifest would delay every start.
+    let limit = LazyCell::new(|| with_genesis_time(START_TIMEOUT, member) + loading_time(member));
     loop {
         if member.dir.running().map(|info| info.pid) == Some(child.id()) {
             return Ok(());
@@ -136,7 +141,7 @@ pub fn wait_started(
         if is_interrupted() {
             return Err(interrupted());
         }
-        if Instant::now() > deadline {
+        if begun.elapsed() > START_TIMEOUT && begun.elapsed() > *limit {
             let message = format!("{name} did not start within {} s", limit.as_secs());
             return Err(Failure::failed("timeout", message));
         }
@@ -160,6 +165,14 @@ pub fn with_genesis_time(limit: Duration, member: &Member) -> Duration {
     let generated = member.dir.genesis().ok().and_then(|g| g.generated);
     let count = generated.map_or(0, |g| g.count);
     limit + Duration::from_secs(count / GENESIS_ENTRIES_PER_S)
+}
+
+/// The time that a node may need to fill its scratch file from a snapshot.
+fn loading_time(member: &Member) -> Duration {
+    let stored = Inspector::new(&member.dir.snapshots()).manifests();
+    let newest = stored.unwrap_or_default().manifests.pop();
+    let bytes = newest.map_or(0, |manifest| manifest.memory_bytes_claimed());
+    Duration::from_secs(bytes / LOADED_BYTES_PER_S)
 }
 
 pub fn interrupted() -> Failure {

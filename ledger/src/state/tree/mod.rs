@@ -83,6 +83,8 @@ pub use changes::{Changes, Difference};
 pub use fold::{FoldError, FoldedTree, Part, fold, fold_split};
 pub(crate) use memory::Held;
 pub use memory::MemoryUsage;
+#[cfg(feature = "store")]
+pub(crate) use memory::saved::{PieceList, SavedTree};
 pub use node::{PartSource, Subtree};
 pub use partial::{NotStored, PartialTree};
 pub use place::{PLACE_BITS, Place, Prefix, PrefixError};

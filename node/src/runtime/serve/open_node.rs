@@ -340,8 +340,7 @@ fn start_snapshots(
     events: &Sender<Event>,
     jobs: &Jobs,
 ) -> Result<(Arc<SnapshotService>, JoinHandle<()>), NodeError> {
-    let written = dir.snapshots().join("written.json");
-    SnapshotService::start(store, written, config.snapshots, last, events.clone(), jobs)
+    SnapshotService::start(store, dir, config.snapshots, last, events.clone(), jobs)
         .map_err(NodeError::os("cannot start the snapshots' thread"))
 }
 

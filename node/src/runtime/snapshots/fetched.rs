@@ -50,6 +50,8 @@ impl SnapshotService {
     pub fn add_fetched(&self, snapshot: LoadedSnapshot, bytes: u64) -> Result<(), StoreError> {
         self.store.put_manifest(&snapshot.manifest)?;
         self.record_size(&snapshot.manifest, bytes);
+        // Only now, because the writer's thread frees what the newest snapshot does not need.
+        self.save_pieces(&snapshot.tree)?;
         self.set_loaded(snapshot);
         Ok(())
     }

@@ -22,10 +22,11 @@ use super::{
         metrics::SnapshotFigures,
     },
     movement_log::MovementLog,
+    storage::recovery::state_loader::scratch_of,
     threads::background,
 };
 use crate::{
-    config::Snapshots as Limits,
+    config::{NodeDir, Snapshots as Limits},
     handle::{Event, FailedSnapshot, ReadError, Snapshot},
     key_order::KeyOrders,
 };
@@ -39,8 +40,11 @@ use leases::Leases;
 use ledger::{
     block::CertifiedHeader,
     hash::Hash,
-    state::{State, tree::StateMemory},
-    store::disk::write_atomic,
+    state::{
+        State,
+        tree::{StateMemory, Tree},
+    },
+    store::{disk::write_atomic, scratch::ScratchFolder},
     units::Height,
 };
 use old_states::OldStates;
@@ -90,6 +94,7 @@ pub struct SnapshotService {
     leases: Mutex<Leases<Holder>>,
     old_states: OldStates,
     keys: KeySaver,
+    scratch: Option<&'static ScratchFolder>,
     events: broadcast::Sender<Event>,
     /// Whether an early snapshot was requested since the start.
     has_taken_early: AtomicBool,
@@ -129,12 +134,13 @@ impl SnapshotService {
     /// service is dropped and the snapshot being written is complete. The store must not be opened again before that.
     pub fn start(
         store: Store,
-        written_file: PathBuf,
+        dir: &NodeDir,
         limits: Limits,
         loaded: Option<LoadedSnapshot>,
         events: broadcast::Sender<Event>,
         jobs: &Jobs,
     ) -> std::io::Result<(Arc<Self>, JoinHandle<()>)> {
+        let written_file = dir.snapshots().join("written.json");
         // If the file is missing or unreadable, only the sizes are unknown.
         let written = std::fs::read(&written_file)
             .ok()
@@ -142,8 +148,8 @@ impl SnapshotService {
             .unwrap_or_default();
         let (orders, queue) = OrderQueue::new();
         let state = loaded.as_ref().map(|l| l.tree.clone()).unwrap_or_default();
-        let dir = written_file.with_file_name("key-order");
-        let keys = KeyOrders::open(dir, &state, StateMemory::of_process());
+        let keys = dir.snapshots().join("key-order");
+        let keys = KeyOrders::open(keys, &state, StateMemory::of_process());
         let (keys, key_saver) = KeySaver::start(keys, jobs)?;
         keys.save(&state);
         let snapshots = Arc::new(Self {
@@ -158,6 +164,7 @@ impl SnapshotService {
             leases: Mutex::default(),
             old_states: OldStates::default(),
             keys,
+            scratch: scratch_of(dir),
             events,
             has_taken_early: AtomicBool::new(false),
             skipped_total: AtomicU64::new(0),
@@ -205,6 +212,11 @@ impl SnapshotService {
         let previous = loaded.replace(snapshot);
         drop(loaded);
         drop(previous);
+    }
+
+    /// Saves the state of a snapshot in the scratch file, for the next start.
+    fn save_pieces(&self, tree: &Tree) -> Result<(), StoreError> {
+        Ok(self.scratch.map_or(Ok(()), |folder| folder.save(tree))?)
     }
 
     /// Returns true once if a first snapshot should be taken early: there is none, and the next start would be slow without one.
@@ -296,6 +308,8 @@ impl SnapshotService {
         }
         let begun = Instant::now();
         self.movements.get().inspect(|movements| movements.sync());
+        // First, so that no crash leaves the snapshot without them.
+        self.save_pieces(state.tree())?;
         let report = write_snapshot(
             &self.store,
             state.tree(),
@@ -356,8 +370,13 @@ impl SnapshotService {
     }
 
     fn retain(&self) {
+        let newest = self.store.manifests().first().map(|newest| newest.root());
+        let freed = self
+            .scratch
+            .map_or(Ok(()), |folder| folder.keep_only(newest));
         let leased = self.leases().leased(Instant::now());
         let removed = self.store.retain(self.kept_count(), &leased);
+        let removed = freed.map_err(StoreError::from).and(removed);
         if let Ok(removed) = self.jobs.record(Job::RemoveSnapshots, removed)
             && removed != RemovalReport::default()
         {

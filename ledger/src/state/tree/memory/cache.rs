@@ -1,7 +1,7 @@
 //! Knows where each piece is, and keeps the most recently used ones in memory.
 //!
-//! A piece is written at most once, when it first leaves the cache. One that a later block replaces
-//! before that is never written.
+//! A piece is written at most once, when it first leaves the cache or is saved. One that a later
+//! block replaces before that is never written.
 //!
 //! What is [held](super::held) displaces other pieces. A cache that is too small for it grows, so that
 //! the new versions of those pieces fit, and shrinks over the next batches. So none has to write
@@ -50,7 +50,7 @@ pub struct MemoryUsage {
 
 pub(in crate::state::tree) struct Cache {
     pub budget: u64,
-    scratch: Box<dyn Scratch>,
+    pub scratch: Box<dyn Scratch>,
     shards: [Mutex<Shard>; SHARDS],
     last_id: AtomicU64,
     pieces: AtomicU64,
@@ -127,6 +127,15 @@ impl Cache {
         id
     }
 
+    /// Adds a piece that is in the scratch file already, and returns its id.
+    #[cfg(feature = "store")]
+    pub fn adopt(&self, extent: Extent) -> u64 {
+        let id = self.new_id();
+        self.scratch_bytes.fetch_add(extent.len.into(), Relaxed);
+        self.shard(id).extents.insert(id, extent);
+        id
+    }
+
     /// Returns a piece, which is likely to be needed again.
     pub fn get(&self, id: u64) -> Subtree {
         if let Some(subtree) = self.shard(id).cached.get(&id) {
@@ -183,13 +192,18 @@ impl Cache {
         self.held_entries_bytes.fetch_sub(bytes as u64, Relaxed);
     }
 
-    /// Writes a held piece now, so that it can be [forgotten](Self::forget) later.
-    pub fn save(&self, id: u64) {
-        let shard = &mut *self.shard(id);
-        if let Some((subtree, _)) = shard.held.get(&id) {
-            let written = shard.extents.entry(id);
-            written.or_insert_with(|| self.write(subtree));
+    /// Writes a piece now, unless the file has it. It can then be [forgotten](Self::forget).
+    pub fn save(&self, id: u64) -> Extent {
+        if let Some(extent) = self.shard(id).extents.get(&id) {
+            return *extent;
         }
+        // A paced write may sleep, so it must not have the lock.
+        let written = self.write(&self.peek(id));
+        let extent = *self.shard(id).extents.entry(id).or_insert(written);
+        if extent != written {
+            self.free_extent(written);
+        }
+        extent
     }
 
     /// Gives back some of the room that held pieces have had.
@@ -235,9 +249,13 @@ impl Cache {
         let (_cached, extent) = (shard.remove(id), shard.extents.remove(&id));
         drop(shard);
         if let Some(extent) = extent {
-            self.scratch_bytes.fetch_sub(extent.len.into(), Relaxed);
-            self.scratch.free(extent);
+            self.free_extent(extent);
         }
+    }
+
+    fn free_extent(&self, extent: Extent) {
+        self.scratch_bytes.fetch_sub(extent.len.into(), Relaxed);
+        self.scratch.free(extent);
     }
 
     pub fn reads(&self) -> u64 {

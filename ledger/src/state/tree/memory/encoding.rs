@@ -1,5 +1,5 @@
-//! The bytes of a piece in the scratch file. They have all hashes, so reading computes none. Only
-//! the process that wrote them reads them, so this is no format.
+//! The bytes of a piece in the scratch file. They have all hashes, so reading computes none. A
+//! program with another encoding discards the file, so a change needs a new version of it.
 //!
 //! ```text
 //! subtree = hash 32 ‖ 0 u32 ‖ subtree ‖ subtree        an inner node

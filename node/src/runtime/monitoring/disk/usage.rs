@@ -9,7 +9,7 @@ use std::{
 };
 
 /// The folders that are measured one by one. Each may be on a volume of its own.
-const FOLDERS: [&str; 7] = [
+const FOLDERS: [&str; 8] = [
     "ledger",
     "index",
     "history",
@@ -17,6 +17,7 @@ const FOLDERS: [&str; 7] = [
     "snapshots",
     "wal",
     "past",
+    "scratch",
 ];
 /// Files that a node has set aside and never reads again.
 const SET_ASIDE: &str = "set_aside";

@@ -7,13 +7,13 @@
 //!
 //! Data of a newer program is refused before anything changes ([`versions`]).
 //!
-//! The entries of a large state are loaded in the background (`state_loader`). One that is needed earlier is loaded on demand.
+//! A large state is loaded in the background, or is still in the scratch file (`state_loader`).
 //!
 //! Nothing in the folder is trusted unchecked: chunks must hash to the state root that a certificate signs, and each block must execute
-//! to the roots in its header.
+//! to the roots in its header. The pieces of the scratch file have only checksums.
 
 pub mod resync;
-mod state_loader;
+pub(in crate::runtime) mod state_loader;
 pub mod wal;
 
 use super::journal::DiskJournal;
@@ -45,7 +45,7 @@ use ledger::{
     hash::{BlockHash, ChainId},
     keys::SecretKey,
     state::{ExecutedBlock, Execution, State},
-    store::{DirLock, IndexFolder, Log, LogReader, StoreError, disk},
+    store::{DirLock, IndexFolder, Log, LogReader, StoreError, disk, scratch::ScratchFolder},
     units::Height,
 };
 use std::{path::Path, thread::JoinHandle, time::Instant};
@@ -108,6 +108,7 @@ pub fn recover(dir: NodeDir) -> Result<RecoveredNode, NodeError> {
     let history = history.transpose()?;
     let approvals = upgrades::file::read(&dir.approvals(), &genesis.chain_id())?;
     let snapshots = Store::open_supported(&snapshots)?;
+    state_loader::open_scratch(&dir, &snapshots)?;
     let jobs = Jobs::default();
     let (log, movements, rebuilt, index) =
         replay_log(&dir, index, &snapshots, &genesis, config.ledger, &jobs)?;
@@ -192,7 +193,7 @@ fn replay_log(
         let movements = MovementLog::open(&dir.movements(), log.reader(), jobs)?;
         let rebuilt = rebuild(
             (&mut log, &movements),
-            snapshots,
+            (snapshots, state_loader::scratch_of(dir)),
             genesis,
             retention,
             &keep_headers,
@@ -292,14 +293,14 @@ fn check_chain(log: &Log, expected: ChainId) -> Result<(), NodeError> {
 /// Builds the state after the last block of the log.
 fn rebuild(
     (log, movements): (&mut Log, &MovementLog),
-    snapshots: &Store,
+    stored: (&Store, Option<&ScratchFolder>),
     genesis: &Genesis,
     retention: Retention,
     keep_headers: &dyn Fn(&LogReader) -> Result<(), NodeError>,
 ) -> Result<Rebuilt, NodeError> {
     check_chain(log, genesis.chain_id())?;
     let begun = Instant::now();
-    let mut rebuilt = load_newest_snapshot(log, snapshots, genesis)?;
+    let mut rebuilt = load_newest_snapshot(log, stored, genesis)?;
     let from = rebuilt.height();
     let next = from.next();
     if log.last().is_some_and(|last| last < from) {
@@ -389,7 +390,7 @@ fn continue_log_after(
 /// Loads the newest snapshot that is complete, belongs to this chain, and does not contradict the log. No block after it is executed yet.
 fn load_newest_snapshot(
     log: &Log,
-    snapshots: &Store,
+    (snapshots, scratch): (&Store, Option<&ScratchFolder>),
     genesis: &Genesis,
 ) -> Result<Rebuilt, NodeError> {
     let chain = genesis.chain_id();
@@ -400,7 +401,7 @@ fn load_newest_snapshot(
             tracing::warn!(%height, "a snapshot does not belong to the block log and is not used");
             continue;
         }
-        let state = state_loader::load(snapshots, &manifest)
+        let state = state_loader::load(snapshots, &manifest, scratch)
             .map_err(|e| e.to_string())
             .and_then(|(tree, loader)| {
                 let state = State::after(manifest.header(), tree).map_err(|e| e.to_string())?;

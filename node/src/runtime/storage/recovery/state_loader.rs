@@ -1,26 +1,61 @@
-//! Loads a state from a snapshot. The entries of a large one follow in the background, so that the node starts at once.
+//! Loads a state from a snapshot.
+//!
+//! The entries of a large state that fits into memory follow in the background, so that the node
+//! starts at once. One that does not fit is in the scratch file of the last run. If it is not, the
+//! node loads all of it first: on demand, a block could need hundreds of chunks from the disk, each
+//! with dozens of patches.
 
-use crate::{runtime::threads::background, tasks};
+use crate::{
+    config::NodeDir,
+    runtime::{NodeError, threads::background},
+    tasks,
+};
 use ::snapshot::{
     manifest::Manifest,
     store::{DeferredChunks, Store, StoreError},
 };
 use ledger::{
-    state::tree::Tree,
-    store::scratch::{ScratchError, pace_this_thread},
+    state::tree::{StateMemory, Tree},
+    store::scratch::{ScratchError, ScratchFolder},
 };
-use std::{thread::JoinHandle, time::Instant};
+use std::{sync::OnceLock, thread::JoinHandle, time::Instant};
 
 /// Smaller states are loaded at once, which takes about a tenth of a second.
 const DEFERRED_BYTES_MIN: u64 = 16 << 20;
 /// With this niceness, the threads get a tenth of the time of one that commits blocks.
 const NICENESS: i32 = 10;
 
-/// Loads the state of a snapshot. If it is large, also returns the thread that loads its entries.
+/// Like the budget, it belongs to the process, and stays when the node starts over.
+static SCRATCH: OnceLock<ScratchFolder> = OnceLock::new();
+
+/// Keeps the scratch file of the process in the locked folder of its first node.
+pub fn open_scratch(dir: &NodeDir, store: &Store) -> Result<(), NodeError> {
+    let newest = store.manifests().into_iter().next();
+    let newest = newest.filter(|manifest| StateMemory::needed_for(manifest.totals()).is_some());
+    if let Some(memory) = StateMemory::of_process()
+        && let Some(folder) = ScratchFolder::open(&dir.scratch(), memory, newest.map(|m| m.root()))?
+    {
+        SCRATCH.get_or_init(|| folder);
+    }
+    Ok(())
+}
+
+/// `None` if it is another node's.
+pub fn scratch_of(dir: &NodeDir) -> Option<&'static ScratchFolder> {
+    SCRATCH
+        .get()
+        .filter(|folder| folder.path() == dir.scratch())
+}
+
+/// Loads the state of a snapshot. If that goes on in the background, also returns the thread.
 pub fn load(
     store: &Store,
     manifest: &Manifest,
+    scratch: Option<&ScratchFolder>,
 ) -> Result<(Tree, Option<JoinHandle<()>>), StoreError> {
+    if StateMemory::needed_for(manifest.totals()).is_some() {
+        return Ok((load_to_disk(store, manifest, scratch)?, None));
+    }
     if manifest.totals().bytes < DEFERRED_BYTES_MIN {
         return Ok((store.load(manifest)?, None));
     }
@@ -31,15 +66,33 @@ pub fn load(
     }
 }
 
+fn load_to_disk(
+    store: &Store,
+    manifest: &Manifest,
+    scratch: Option<&ScratchFolder>,
+) -> Result<Tree, StoreError> {
+    if let Some(tree) = scratch.and_then(|folder| folder.tree(manifest.root())) {
+        return store.check_first_chunks(manifest).map(|()| tree);
+    }
+    tracing::info!(
+        height = %manifest.height(), entries = manifest.totals().entries,
+        "filling the scratch file from a snapshot, which can take minutes; later starts use it again"
+    );
+    let tree = store.load(manifest)?;
+    if let Some(folder) = scratch
+        && let Err(error) = folder.save(&tree)
+    {
+        tracing::warn!(%error, "the next start may have to fill the scratch file again");
+    }
+    Ok(tree)
+}
+
 fn load_all(chunks: DeferredChunks) {
     let begun = Instant::now();
     // The shared thread pool also executes blocks, which must not wait.
     let pool = rayon::ThreadPoolBuilder::new()
         .thread_name(|_| "state-loader".into())
-        .start_handler(|_| {
-            background::lower_priority(NICENESS);
-            pace_this_thread();
-        })
+        .start_handler(|_| background::lower_priority(NICENESS))
         .build();
     match pool {
         Ok(pool) => pool.install(|| chunks.load_all()),

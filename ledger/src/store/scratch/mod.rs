@@ -1,0 +1,193 @@
+//! The scratch file: the pieces of a state that does not fit into memory.
+//!
+//! It is created at the first write. Unless it is in a [`ScratchFolder`], it has no name and ends
+//! with the process. Nothing depends on it: snapshots and the block log are the durable state. Each
+//! piece's checksum stays in memory, so a lost or misplaced write is noticed like any other damage.
+
+mod folder;
+mod free_space;
+
+#[cfg(test)]
+mod tests;
+
+pub use folder::ScratchFolder;
+
+use super::{Result, StoreError, disk, error::IoContext};
+use crate::scratch::{Extent, Scratch};
+use free_space::FreeSpace;
+use rand_core::{OsRng, RngCore};
+use std::{
+    cell::Cell,
+    fs::{self, File},
+    io,
+    os::unix::fs::{FileExt, OpenOptionsExt},
+    path::{Path, PathBuf},
+    sync::{Mutex, MutexGuard, OnceLock, PoisonError},
+    thread,
+    time::Instant,
+};
+
+/// Writes cover whole pages, or the kernel would first read the rest of one.
+const PAGE_BYTES: u64 = 4096;
+
+/// What a [paced](pace_this_thread) thread writes before it waits for the disk.
+const PACED_BYTES: u64 = 8 << 20;
+
+thread_local! {
+    /// What a paced thread has written since it last waited.
+    static UNPACED_BYTES: Cell<Option<u64>> = const { Cell::new(None) };
+}
+
+/// Makes this thread's writes leave the disk free half of the time. It is for threads that write
+/// a whole state. The system would write their gigabytes in bursts, and each block's sync would
+/// wait behind them.
+pub fn pace_this_thread() {
+    UNPACED_BYTES.set(Some(0));
+}
+
+/// Gets what went wrong, with the cause. It must end whatever uses the state.
+pub type OnScratchFailure = fn(&ScratchError) -> !;
+
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct ScratchError(StoreError);
+
+impl ScratchError {
+    /// `disk_full` or `disk_error`.
+    pub fn code(&self) -> &'static str {
+        self.0.code()
+    }
+}
+
+#[derive(Debug)]
+pub struct ScratchFile {
+    dir: PathBuf,
+    /// The path of its [`ScratchFolder`].
+    kept_in: OnceLock<PathBuf>,
+    file: OnceLock<File>,
+    space: Mutex<FreeSpace>,
+    /// Paced threads wait for the disk one after the other.
+    pacing: Mutex<()>,
+    on_failure: OnScratchFailure,
+}
+
+impl ScratchFile {
+    /// A file on the volume of the folder `dir`.
+    pub fn new(dir: &Path, on_failure: OnScratchFailure) -> Self {
+        Self {
+            dir: dir.to_owned(),
+            kept_in: OnceLock::new(),
+            file: OnceLock::new(),
+            space: Mutex::default(),
+            pacing: Mutex::default(),
+            on_failure,
+        }
+    }
+
+    fn file(&self) -> &File {
+        self.file.get_or_init(|| self.or_fail(self.create()))
+    }
+
+    fn create(&self) -> Result<File> {
+        let mut options = File::options();
+        let options = options.read(true).write(true).create_new(true).mode(0o600);
+        let created = if let Some(dir) = self.kept_in.get() {
+            let path = dir.join(folder::PIECES);
+            disk::create_dir(dir)?;
+            disk::remove_file(&path)?;
+            let created = options.open(path);
+            created.and_then(|file| file.lock().map(|()| file))
+        } else {
+            let path = self.dir.join(format!("scratch-{:x}", OsRng.next_u64()));
+            let created = options.open(&path);
+            created.and_then(|file| fs::remove_file(&path).map(|()| file))
+        };
+        created.at("create the state's scratch file in", self.folder())
+    }
+
+    fn folder(&self) -> &Path {
+        self.kept_in.get().unwrap_or(&self.dir)
+    }
+
+    fn pace(&self, written: u64) -> io::Result<()> {
+        let Some(bytes) = UNPACED_BYTES.get().map(|before| before + written) else {
+            return Ok(());
+        };
+        UNPACED_BYTES.set(Some(bytes % PACED_BYTES));
+        if bytes >= PACED_BYTES {
+            let _turn = self.pacing.lock().unwrap_or_else(PoisonError::into_inner);
+            let begun = Instant::now();
+            self.file().sync_data()?;
+            thread::sleep(begun.elapsed());
+        }
+        Ok(())
+    }
+
+    fn or_fail<T>(&self, result: Result<T>) -> T {
+        result.unwrap_or_else(|error| (self.on_failure)(&ScratchError(error)))
+    }
+
+    fn space(&self) -> MutexGuard<'_, FreeSpace> {
+        self.space.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+fn padded(len: u32) -> u64 {
+    u64::from(len).next_multiple_of(PAGE_BYTES)
+}
+
+fn read_checked(file: &File, extent: Extent) -> io::Result<Vec<u8>> {
+    let mut bytes = vec![0; extent.len as usize];
+    file.read_exact_at(&mut bytes, extent.offset)?;
+    match crc32fast::hash(&bytes) == extent.checksum {
+        true => Ok(bytes),
+        false => Err(io::Error::other("it is damaged")),
+    }
+}
+
+impl Scratch for ScratchFile {
+    fn write(&self, mut bytes: Vec<u8>) -> Extent {
+        let written = u32::try_from(bytes.len()).map_err(io::Error::other);
+        let written = written.and_then(|len| {
+            let extent = Extent {
+                checksum: crc32fast::hash(&bytes),
+                offset: self.space().take(padded(len)),
+                len,
+            };
+            bytes.resize(usize::try_from(padded(len)).map_err(io::Error::other)?, 0);
+            self.file().write_all_at(&bytes, extent.offset)?;
+            self.pace(padded(len))?;
+            Ok(extent)
+        });
+        self.or_fail(written.at("write the state's scratch file in", self.folder()))
+    }
+
+    fn read(&self, extent: Extent) -> Vec<u8> {
+        let read = read_checked(self.file(), extent);
+        if let (Err(_), Some(dir)) = (&read, self.kept_in.get()) {
+            // Or the next start would fail in the same way.
+            let _ = fs::remove_file(dir.join(folder::PIECES));
+        }
+        self.or_fail(read.at("read the state's scratch file in", self.folder()))
+    }
+
+    #[cfg(target_os = "linux")]
+    fn read_ahead(&self, extent: Extent) {
+        let (len, advice) = (
+            u64::from(extent.len).try_into(),
+            rustix::fs::Advice::WillNeed,
+        );
+        // The read itself reports a failing disk.
+        let _ = rustix::fs::fadvise(self.file(), extent.offset, len.ok(), advice);
+    }
+
+    /// Other systems take no such advice, so the caller waits.
+    #[cfg(not(target_os = "linux"))]
+    fn read_ahead(&self, extent: Extent) {
+        self.read(extent);
+    }
+
+    fn free(&self, extent: Extent) {
+        self.space().give_back(extent.offset, padded(extent.len));
+    }
+}
