@@ -136,16 +136,21 @@ def cold_writes(chain: Chain, pid: int, per_transaction: int) -> Figures:
 
 def load_with_snapshots(chain: Chain, pid: int, seconds: int) -> Figures:
     """Rounds of cold writes, each beside a snapshot of the round before."""
-    end, rounds, snapshots = time.monotonic() + seconds, [], []
-    with ThreadPoolExecutor() as pool:
+    probes_ms: list[float] = []
+    rounds, snapshots = [], []
+    with ThreadPoolExecutor() as pool, on_quiet_disk(pid, probes_ms):
+        end = time.monotonic() + seconds
         while time.monotonic() < end:
             snapshot = pool.submit(timed, partial(chain, "snapshot take --from bob --node node0"))
             rounds.append(cold_writes(chain, pid, 64))
             snapshots.append(snapshot.result())
+    longest = [one["the longest of their blocks, ms"] for one in rounds]
     return {
         "with snapshots: rounds": len(rounds),
         "with snapshots: cold writes/s in a round": 64 * harmonic_mean(one["cold transactions/s"] for one in rounds),
-        "with snapshots: the longest block, ms": max(one["the longest of their blocks, ms"] for one in rounds),
+        "with snapshots: a round's longest block, median, ms": median(longest),
+        "with snapshots: the longest block, ms": max(longest),
+        "with snapshots: the disk's longest stall, ms": max(probes_ms),
         "with snapshots: the longest snapshot, s": max(snapshots),
         "with snapshots: scratch file, MB": scratch_files(pid)[0].stat().st_size / 1e6,
     }

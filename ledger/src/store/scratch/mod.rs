@@ -22,7 +22,11 @@ use std::{
     io,
     os::unix::fs::{FileExt, OpenOptionsExt},
     path::{Path, PathBuf},
-    sync::{Mutex, MutexGuard, OnceLock, PoisonError},
+    sync::{
+        Mutex, MutexGuard, OnceLock, PoisonError,
+        atomic::{AtomicU64, Ordering::Relaxed},
+        mpsc::{SyncSender, sync_channel},
+    },
     thread,
     time::Instant,
 };
@@ -30,7 +34,8 @@ use std::{
 /// Writes cover whole pages, or the kernel would first read the rest of one.
 const PAGE_BYTES: u64 = 4096;
 
-/// What a [paced](pace_this_thread) thread writes before it waits for the disk.
+/// What a node writes between two syncs of the file, and what a [paced](pace_this_thread) thread
+/// writes before it waits for one.
 const PACED_BYTES: u64 = 8 << 20;
 
 thread_local! {
@@ -66,6 +71,9 @@ pub struct ScratchFile {
     kept_in: OnceLock<PathBuf>,
     file: OnceLock<File>,
     space: Mutex<FreeSpace>,
+    written_bytes: AtomicU64,
+    /// Wakes the thread that syncs the file of a node.
+    syncer: OnceLock<SyncSender<()>>,
     /// Paced threads wait for the disk one after the other.
     pacing: Mutex<()>,
     on_failure: OnScratchFailure,
@@ -79,6 +87,8 @@ impl ScratchFile {
             kept_in: OnceLock::new(),
             file: OnceLock::new(),
             space: Mutex::default(),
+            written_bytes: AtomicU64::new(0),
+            syncer: OnceLock::new(),
             pacing: Mutex::default(),
             on_failure,
         }
@@ -107,6 +117,27 @@ impl ScratchFile {
 
     fn folder(&self) -> &Path {
         self.kept_in.get().unwrap_or(&self.dir)
+    }
+
+    /// Keeps the disk up with a node's writes. The system would collect gigabytes and write them in
+    /// one burst, and a block's sync would wait behind that for most of a second.
+    fn sync_in_background(&self, written: u64) {
+        let is_due =
+            self.written_bytes.fetch_add(written, Relaxed) % PACED_BYTES + written >= PACED_BYTES;
+        let Some(dir) = self.kept_in.get().filter(|_| is_due) else {
+            return;
+        };
+        let start = || {
+            let (wake, woken) = sync_channel(1);
+            // Each handle is told of a failed write once, and that of `ScratchFolder` must be.
+            let file = File::open(dir.join(folder::PIECES));
+            let sync =
+                move || while woken.recv().is_ok() && file.iter().all(|f| f.sync_data().is_ok()) {};
+            // Without the thread, only the bursts return.
+            let _ = thread::Builder::new().name("scratch".into()).spawn(sync);
+            wake
+        };
+        let _ = self.syncer.get_or_init(start).try_send(());
     }
 
     fn pace(&self, written: u64) -> io::Result<()> {
@@ -156,6 +187,7 @@ impl Scratch for ScratchFile {
             };
             bytes.resize(usize::try_from(padded(len)).map_err(io::Error::other)?, 0);
             self.file().write_all_at(&bytes, extent.offset)?;
+            self.sync_in_background(padded(len));
             self.pace(padded(len))?;
             Ok(extent)
         });

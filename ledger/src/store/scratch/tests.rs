@@ -165,6 +165,23 @@ fn saving_a_small_change_writes_one_piece_and_one_list() {
 }
 
 #[test]
+fn only_the_file_of_a_node_is_synced_in_the_background() {
+    let dir = tempfile::tempdir().unwrap();
+    let ((memory, _), unnamed) = (start(dir.path(), None), scratch(dir.path()));
+    let files = [folder::file_of(&memory).unwrap(), &unnamed];
+    let write_half = || {
+        files.map(|file| {
+            file.write(vec![7; usize::try_from(PACED_BYTES / 2).unwrap()]);
+            file.syncer.get().is_some()
+        })
+    };
+    assert_eq!(
+        [write_half(), write_half()],
+        [[false, false], [true, false]]
+    );
+}
+
+#[test]
 fn no_index_names_pieces_that_are_not_durable() {
     let dir = tempfile::tempdir().unwrap();
     let (_, folder) = start(dir.path(), None);
@@ -227,5 +244,8 @@ fn the_bytes_change_only_with_the_version() {
     start(dir.path(), None).1.save(&tree).unwrap();
     let checksum = |name: String| crc32fast::hash(&fs::read(dir.path().join(name)).unwrap());
     let found = [tree.root().to_string(), folder::PIECES.into()].map(checksum);
-    assert_eq!((folder::VERSION, found), (1, [2_576_496_634, 1_922_361_698]));
+    assert_eq!(
+        (folder::VERSION, found),
+        (1, [2_576_496_634, 1_922_361_698])
+    );
 }
