@@ -180,6 +180,10 @@ impl Scratch for ScratchInMemory {
         self.0.lock().unwrap()[&extent.offset].clone()
     }
 
+    fn reject(&self) -> ! {
+        unreachable!("no other process has written here")
+    }
+
     fn free(&self, extent: Extent) {
         self.0.lock().unwrap().remove(&extent.offset).unwrap();
     }

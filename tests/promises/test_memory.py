@@ -86,7 +86,10 @@ class LargerThanMemory(Scene):
                 self.program(f"testnet kill {node}")
                 self.program(f"testnet start {node}")
                 eventually("it serves", lambda node=node: self.program(f"query space generated --node {node}"))
-        self.assertNotIn("filling the scratch file", (self.program.folder / "testnet/joined/node.log").read_text())
+        log = self.program.folder / "testnet/joined/node.log"
+        self.assertNotIn("filling the scratch file", log.read_text())
+        self.program("testnet resync joined")
+        self.assertIn("filling the scratch file", log.read_text())
 
     def test_commands_restore_verify_and_mirror(self):
         self.program(f"snapshot export {self.second} archive {BUDGET}")
@@ -160,6 +163,10 @@ class Restart(unittest.TestCase):
             roomy = re.sub(r"(?m)^memory = .*", 'memory = "1GB"', settings.read_text())
             self.assertEqual(fillings_after_a_kill(lambda: settings.write_text(roomy)), 1)
             self.assertEqual(list((node / "scratch").iterdir()), [])
+            program("testnet kill node0")
+            (node / "scratch").rmdir()
+            (node / "scratch").symlink_to("missing")
+            self.assertIn("a link that leads nowhere", program("testnet start node0", 1)["error"]["message"])
 
 
 class FailingDisk(unittest.TestCase):

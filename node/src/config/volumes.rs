@@ -24,7 +24,8 @@ impl NodeDir {
     /// Names the folder whose volume is missing.
     pub fn check_volumes(&self) -> Result<(), StoreError> {
         let known = self.known_volumes()?;
-        for (name, folder) in self.guarded_folders() {
+        let scratch = ("scratch", self.scratch());
+        for (name, folder) in self.guarded_folders().into_iter().chain([scratch]) {
             if folder.is_symlink() && !folder.exists() {
                 return Err(missing(folder, "it is a link that leads nowhere".into()));
             }

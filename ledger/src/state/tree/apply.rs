@@ -238,7 +238,7 @@ fn update_storage(inner: &mut Inner) {
 fn update_stored(subtree: &mut Subtree, edits: &mut [Edit<'_>]) -> Update {
     let (mut content, piece) = match subtree.inner_node() {
         Some(InnerNode::Deferred(deferred)) => (deferred.subtree().clone(), None),
-        Some(InnerNode::Piece(piece)) => (piece.memory.0.peek(piece.id), Some(piece)),
+        Some(InnerNode::Piece(piece)) => (piece.memory.0.peek(piece), Some(piece)),
         None | Some(InnerNode::Loaded(_)) => unreachable!("the caller handles nodes in memory"),
     };
     let result = update(&mut content, edits);

@@ -1,7 +1,7 @@
 //! Checks a tree in memory against its hashes.
 //!
-//! A batch trusts the hashes of the nodes that it does not change, so a wrong one would stay unnoticed. Tests use this to
-//! find wrong hashes.
+//! A batch trusts the hashes of the nodes that it does not change, so a wrong one would stay unnoticed. This checks
+//! the pieces that an earlier process has written, and the trees of tests.
 
 use super::digest;
 use super::node::{Loaded, Subtree};
@@ -12,14 +12,14 @@ use super::summary::Summary;
 /// The tree in memory does not match its hashes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the state in memory is damaged below {prefix}")]
-pub struct Damage {
+pub(crate) struct Damage {
     /// The smallest subtree that does not match its hash.
     pub prefix: Prefix,
 }
 
 impl Subtree {
     /// Recomputes the hashes of all entries and inner nodes, and checks that all entries are at the right position.
-    pub fn audit(&self) -> Result<(), Damage> {
+    pub(crate) fn audit(&self) -> Result<(), Damage> {
         let sound = match self.node.loaded() {
             Loaded::Page(page) => is_sound(page, &self.sum),
             Loaded::Inner(inner) => {

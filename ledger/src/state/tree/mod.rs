@@ -54,7 +54,6 @@
 //! which return errors. No recursion is deeper than [`PLACE_BITS`].
 
 mod apply;
-#[cfg(test)]
 mod audit;
 mod build;
 mod changes;
@@ -84,7 +83,7 @@ pub use fold::{FoldError, FoldedTree, Part, fold, fold_split};
 pub(crate) use memory::Held;
 pub use memory::MemoryUsage;
 #[cfg(feature = "store")]
-pub(crate) use memory::saved::{PieceList, SavedTree};
+pub(crate) use memory::saved::{PieceList, PieceLists, SavedTree};
 pub use node::{PartSource, Subtree};
 pub use partial::{NotStored, PartialTree};
 pub use place::{PLACE_BITS, Place, Prefix, PrefixError};

@@ -16,6 +16,7 @@ use super::summary::{PIECE_BYTES_MAX, Summary, Totals};
 use super::{EntryRef, Part, StateMemory};
 use crate::hash::Hash;
 use std::borrow::Cow;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{self, OnceLock};
 use triomphe::Arc;
 
@@ -49,6 +50,10 @@ pub(super) struct Piece {
     pub memory: StateMemory,
     /// The subtree, once an entry was borrowed from it.
     borrowed: OnceLock<Subtree>,
+    /// The hash that its entries must have, if an earlier process wrote them. It is trusted no more
+    /// than a snapshot: a restart must repair what a bug or bad memory has done.
+    pub listed_hash: Option<Hash>,
+    is_audited: AtomicBool,
 }
 
 impl Piece {
@@ -58,7 +63,19 @@ impl Piece {
             id,
             memory,
             borrowed: OnceLock::new(),
+            listed_hash: None,
+            is_audited: AtomicBool::new(false),
         }
+    }
+
+    /// Whether what was read for it has its listed hash. Only the first read computes that.
+    pub(super) fn accepts(&self, read: &Subtree) -> bool {
+        let Some(hash) = self.listed_hash.filter(|_| !self.is_audited.load(Relaxed)) else {
+            return true;
+        };
+        let is_sound = read.hash() == hash && read.prefix() == self.prefix && read.audit().is_ok();
+        self.is_audited.store(is_sound, Relaxed);
+        is_sound
     }
 }
 
@@ -118,9 +135,7 @@ impl InnerNode {
         let subtree = match self {
             Self::Loaded(inner) => return Loaded::Inner(inner),
             Self::Deferred(deferred) => deferred.subtree(),
-            Self::Piece(piece) => piece
-                .borrowed
-                .get_or_init(|| piece.memory.0.borrow(piece.id)),
+            Self::Piece(piece) => piece.borrowed.get_or_init(|| piece.memory.0.borrow(piece)),
         };
         subtree.node.loaded()
     }
@@ -288,7 +303,7 @@ impl Subtree {
         match self.inner_node() {
             None | Some(InnerNode::Loaded(_)) => Cow::Borrowed(self),
             Some(InnerNode::Deferred(deferred)) => deferred.subtree().opened(),
-            Some(InnerNode::Piece(piece)) => Cow::Owned(piece.memory.0.peek(piece.id)),
+            Some(InnerNode::Piece(piece)) => Cow::Owned(piece.memory.0.peek(piece)),
         }
     }
 
@@ -387,7 +402,7 @@ impl Subtree {
                 Some(InnerNode::Loaded(inner)) => inner.child(bit(&place.0, inner.bit)),
                 Some(InnerNode::Deferred(deferred)) => deferred.subtree(),
                 Some(InnerNode::Piece(piece)) if piece.prefix.contains(place) => {
-                    return f(piece.memory.0.get(piece.id).get(place));
+                    return f(piece.memory.0.get(piece).get(place));
                 }
                 Some(InnerNode::Piece(_)) => return f(None),
                 None => return f(subtree.get(place)),

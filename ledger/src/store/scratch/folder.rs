@@ -6,14 +6,15 @@
 //! ```
 //! An index is written when all that it names is durable. It is durably removed before any of that
 //! space is used again. So a crash leaves each index usable. One that is not, for any reason, is
-//! removed: the snapshot has the same state. A piece is checked when it is read, as in any run.
+//! removed: the snapshot has the same state. The lists must fold to its root, and a piece must
+//! have its listed hash when it is first read.
 
 use super::{FreeSpace, ScratchFile, UNPACED_BYTES, read_checked};
 use crate::{
     codec,
     hash::StateRoot,
     scratch::Extent,
-    state::tree::{PieceList, SavedTree, StateMemory, Tree, fold},
+    state::tree::{PieceList, PieceLists, SavedTree, StateMemory, Tree, fold},
     store::{Result, disk, error::IoContext, frames, volume},
 };
 use std::{
@@ -138,7 +139,7 @@ fn remove_indexes(dir: &Path, kept: Option<StateRoot>) -> Result<()> {
 }
 
 /// The file, its free space and the lists of a saved state. `None` if anything is wrong with them.
-fn read_saved(dir: &Path, root: StateRoot) -> Option<(File, FreeSpace, Vec<(Extent, PieceList)>)> {
+fn read_saved(dir: &Path, root: StateRoot) -> Option<(File, FreeSpace, PieceLists)> {
     let mut index = File::open(dir.join(root.to_string())).ok()?;
     let (VERSION, lists): (u32, Vec<Extent>) = frames::read(&mut index).ok()? else {
         return None;

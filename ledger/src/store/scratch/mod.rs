@@ -130,9 +130,11 @@ impl ScratchFile {
         let start = || {
             let (wake, woken) = sync_channel(1);
             // Each handle is told of a failed write once, and that of `ScratchFolder` must be.
-            let file = File::open(dir.join(folder::PIECES));
-            let sync =
-                move || while woken.recv().is_ok() && file.iter().all(|f| f.sync_data().is_ok()) {};
+            let opened = File::open(dir.join(folder::PIECES));
+            let sync = move || -> io::Result<()> {
+                let file = opened?;
+                woken.iter().try_for_each(|()| file.sync_data())
+            };
             // Without the thread, only the bursts return.
             let _ = thread::Builder::new().name("scratch".into()).spawn(sync);
             wake
@@ -152,6 +154,18 @@ impl ScratchFile {
             thread::sleep(begun.elapsed());
         }
         Ok(())
+    }
+
+    /// Fails after a read. The next start must not fail in the same way.
+    fn discard(&self, source: io::Error) -> ! {
+        if let Some(dir) = self.kept_in.get() {
+            let _ = fs::remove_file(dir.join(folder::PIECES));
+        }
+        (self.on_failure)(&ScratchError(StoreError::Io {
+            doing: "read the state's scratch file in",
+            path: self.folder().to_owned(),
+            source,
+        }))
     }
 
     fn or_fail<T>(&self, result: Result<T>) -> T {
@@ -195,12 +209,13 @@ impl Scratch for ScratchFile {
     }
 
     fn read(&self, extent: Extent) -> Vec<u8> {
-        let read = read_checked(self.file(), extent);
-        if let (Err(_), Some(dir)) = (&read, self.kept_in.get()) {
-            // Or the next start would fail in the same way.
-            let _ = fs::remove_file(dir.join(folder::PIECES));
-        }
-        self.or_fail(read.at("read the state's scratch file in", self.folder()))
+        read_checked(self.file(), extent).unwrap_or_else(|error| self.discard(error))
+    }
+
+    fn reject(&self) -> ! {
+        self.discard(io::Error::other(
+            "it is damaged: entries do not match their hash",
+        ))
     }
 
     #[cfg(target_os = "linux")]

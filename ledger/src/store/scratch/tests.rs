@@ -226,15 +226,20 @@ fn a_start_removes_what_it_cannot_use_and_no_file_of_others() {
 
 #[test]
 fn a_damaged_piece_ends_only_one_run() {
-    let dir = tempfile::tempdir().unwrap();
-    let root = saved_in(dir.path());
-    let pieces = File::options()
-        .write(true)
-        .open(dir.path().join(folder::PIECES));
-    pieces.unwrap().write_all_at(&[8], 5000).unwrap();
-    let tree = start(dir.path(), Some(root)).1.tree(root).unwrap();
-    catch_unwind(AssertUnwindSafe(move || tree.view().iter().count())).unwrap_err();
-    assert!(start(dir.path(), Some(root)).1.tree(root).is_none());
+    // The second keeps the checksum, like bytes that were wrong before they were written.
+    for flipped in [[1, 0, 0, 0, 0], [0x41, 0x06, 0x71, 0xdb, 0x01]] {
+        let dir = tempfile::tempdir().unwrap();
+        let (root, path) = (saved_in(dir.path()), dir.path().join(folder::PIECES));
+        let pieces = File::options().write(true).open(path).unwrap();
+        pieces
+            .write_all_at(&flipped.map(|bits| 7 ^ bits), 5000)
+            .unwrap();
+        let tree = start(dir.path(), Some(root)).1.tree(root).unwrap();
+        let failure = catch_unwind(AssertUnwindSafe(move || tree.view().iter().count()));
+        let message: Box<String> = failure.unwrap_err().downcast().unwrap();
+        assert_eq!(message.contains("their hash"), flipped[1] != 0, "{message}");
+        assert!(start(dir.path(), Some(root)).1.tree(root).is_none());
+    }
 }
 
 #[test]

@@ -11,7 +11,10 @@ use super::encoding::{decode, encode};
 use crate::{
     protocol::STEP_PIECES_MAX,
     scratch::{Extent, Scratch},
-    state::tree::{node::Subtree, summary::PIECE_BYTES_MAX},
+    state::tree::{
+        node::{Piece, Subtree},
+        summary::PIECE_BYTES_MAX,
+    },
 };
 use hashlink::LruCache;
 use std::{
@@ -137,18 +140,19 @@ impl Cache {
     }
 
     /// Returns a piece, which is likely to be needed again.
-    pub fn get(&self, id: u64) -> Subtree {
+    pub fn get(&self, piece: &Piece) -> Subtree {
+        let id = piece.id;
         if let Some(subtree) = self.shard(id).cached.get(&id) {
             return subtree.clone();
         }
-        let subtree = self.peek(id);
+        let subtree = self.peek(piece);
         self.cache(id, subtree.clone());
         subtree
     }
 
     /// Returns a piece, and leaves the cache as it is.
-    pub fn peek(&self, id: u64) -> Subtree {
-        let shard = self.shard(id);
+    pub fn peek(&self, piece: &Piece) -> Subtree {
+        let (id, shard) = (piece.id, self.shard(piece.id));
         if let Some(subtree) = shard.peek(id) {
             return subtree.clone();
         }
@@ -156,13 +160,14 @@ impl Cache {
         let extent = shard.extents.get(&id).copied();
         drop(shard);
         self.reads.fetch_add(1, Relaxed);
-        let subtree = extent.and_then(|extent| decode(&self.scratch.read(extent)));
-        subtree.unwrap_or_else(|| unreachable!("a piece is in the cache, or was written"))
+        let extent = extent.unwrap_or_else(|| unreachable!("a piece is cached, or was written"));
+        let subtree = decode(&self.scratch.read(extent)).filter(|read| piece.accepts(read));
+        subtree.unwrap_or_else(|| self.scratch.reject())
     }
 
     /// Keeps a piece in memory until it is released as often as it was held.
-    pub fn hold(&self, id: u64) {
-        let subtree = self.peek(id);
+    pub fn hold(&self, piece: &Piece) {
+        let (id, subtree) = (piece.id, self.peek(piece));
         let shard = &mut *self.shard(id);
         let (subtree, holders) = shard.held.entry(id).or_insert((subtree, 0));
         *holders += 1;
@@ -193,12 +198,13 @@ impl Cache {
     }
 
     /// Writes a piece now, unless the file has it. It can then be [forgotten](Self::forget).
-    pub fn save(&self, id: u64) -> Extent {
+    pub fn save(&self, piece: &Piece) -> Extent {
+        let id = piece.id;
         if let Some(extent) = self.shard(id).extents.get(&id) {
             return *extent;
         }
         // A paced write may sleep, so it must not have the lock.
-        let written = self.write(&self.peek(id));
+        let written = self.write(&self.peek(piece));
         let extent = *self.shard(id).extents.entry(id).or_insert(written);
         if extent != written {
             self.free_extent(written);
@@ -229,9 +235,9 @@ impl Cache {
     }
 
     /// Like [`Self::peek`], for a caller that keeps the result as long as the piece.
-    pub fn borrow(&self, id: u64) -> Subtree {
+    pub fn borrow(&self, piece: &Piece) -> Subtree {
         self.borrowed.fetch_add(1, Relaxed);
-        self.peek(id)
+        self.peek(piece)
     }
 
     /// Takes a piece that has a newer version out of the cache, if that needs no write.

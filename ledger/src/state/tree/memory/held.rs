@@ -52,7 +52,7 @@ impl Held {
         self.add_piece(tree, place);
         if let Some(piece) = tree.stored_piece(place) {
             self.entries.remove(&(piece.id, *place));
-            piece.memory.0.save(piece.id);
+            piece.memory.0.save(piece);
         }
     }
 
@@ -60,7 +60,7 @@ impl Held {
     pub fn add_piece(&mut self, tree: &Tree, place: &Place) {
         if let Some(piece) = tree.stored_piece(place) {
             self.pieces.entry(piece.id).or_insert_with(|| {
-                piece.memory.0.hold(piece.id);
+                piece.memory.0.hold(piece);
                 HeldPiece(piece.memory.clone(), piece.id)
             });
         }

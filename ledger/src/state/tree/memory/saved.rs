@@ -20,6 +20,8 @@ const LISTED_BYTES_MAX: u64 = 4 << 20;
 
 /// The pieces of one subtree, sorted by prefix.
 pub(crate) type PieceList = Vec<(Part, Extent)>;
+/// The lists of a tree, each with its own extent.
+pub(crate) type PieceLists = Vec<(Extent, PieceList)>;
 
 /// A tree whose pieces are all in the scratch file. Their space stays taken while this exists.
 pub(crate) struct SavedTree {
@@ -84,7 +86,7 @@ impl StateMemory {
             match next.inner_node() {
                 Some(InnerNode::Loaded(inner)) => pending.extend([&inner.right, &inner.left]),
                 Some(InnerNode::Deferred(deferred)) => pending.push(deferred.subtree()),
-                Some(InnerNode::Piece(piece)) => pieces.push((next.part(), self.0.save(piece.id))),
+                Some(InnerNode::Piece(piece)) => pieces.push((next.part(), self.0.save(piece))),
                 None => unreachable!("it was cut into pieces"),
             }
         }
@@ -102,9 +104,10 @@ impl StateMemory {
 
     /// The tree of these lists, whose space the scratch file has reserved. It reads no piece.
     /// Returns `None` if they are not the parts of a tree.
-    pub(crate) fn reopen(&self, lists: Vec<(Extent, PieceList)>) -> Option<SavedTree> {
+    pub(crate) fn reopen(&self, lists: PieceLists) -> Option<SavedTree> {
         let piece = |(part, extent): (Part, Extent)| {
-            let piece = Piece::new(part.prefix, self.0.adopt(extent), self.clone());
+            let mut piece = Piece::new(part.prefix, self.0.adopt(extent), self.clone());
+            piece.listed_hash = Some(part.hash);
             Subtree {
                 sum: part.summary(),
                 node: Node::Inner(triomphe::Arc::new(InnerNode::Piece(piece))),

@@ -9,8 +9,8 @@
 //!
 //! A large state is loaded in the background, or is still in the scratch file (`state_loader`).
 //!
-//! Nothing in the folder is trusted unchecked: chunks must hash to the state root that a certificate signs, and each block must execute
-//! to the roots in its header. The pieces of the scratch file have only checksums.
+//! Nothing in the folder is trusted unchecked: chunks and pieces must hash to the state root that a certificate signs, and each block must execute
+//! to the roots in its header.
 
 pub mod resync;
 pub(in crate::runtime) mod state_loader;

@@ -23,6 +23,8 @@ pub fn set_blocks_aside(dir: &NodeDir) -> Result<Option<PathBuf>, StoreError> {
     volume::clear(&dir.history())?;
     // They may come from the wrong state.
     volume::clear(&dir.movements())?;
+    // So the next start verifies the whole snapshot.
+    volume::clear(&dir.scratch())?;
     let log = dir.ledger();
     // Earlier releases kept these headers only when they pruned. A resync must work on any log.
     if let (Ok((blocks, ..)), Ok(genesis)) = (LogReader::open_to_damage(&log), dir.genesis())

@@ -117,7 +117,7 @@ fn end_process(store: &Store, error: &StoreError) -> ! {
 pub fn end_without_scratch(error: &ScratchError) -> ! {
     tracing::error!(
         %error, code = error.code(),
-        "the node ends, because its state does not fit into state.memory and the disk fails; nothing is lost: the next start loads the state from its snapshot"
+        "the node ends, because its state does not fit into state.memory and the disk fails; nothing is lost: its snapshot and blocks have the state"
     );
     std::process::exit(1)
 }
