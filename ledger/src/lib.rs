@@ -30,6 +30,8 @@ pub mod picture;
 pub mod program;
 pub mod protocol;
 pub mod scratch;
+#[cfg(feature = "store")]
+pub mod scratch_folder;
 pub mod sorting;
 pub mod state;
 #[cfg(feature = "store")]

@@ -11,7 +11,7 @@ use crate::{
 const ORDERS: [(&str, &str); 7] = [
     (
         "ledger/src",
-        "test_chain > light > state > {block, envelope, movement, upgrade} > meaning > {fees, program, validator_change} > transaction > {certificate, picture} > genesis > {members, validators} > {keys, store}",
+        "test_chain > {light, scratch_folder} > state > {block, envelope, movement, upgrade} > meaning > {fees, program, validator_change} > transaction > {certificate, picture} > genesis > {members, validators} > {keys, store}",
     ),
     (
         "snapshot/src",

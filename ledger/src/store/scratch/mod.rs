@@ -1,6 +1,6 @@
 //! The scratch file: the pieces of a state that does not fit into memory.
 //!
-//! It is created at the first write. Unless it is in a [`ScratchFolder`], it has no name and ends
+//! It is created at the first write. Unless it is in a node's folder, it has no name and ends
 //! with the process. Nothing depends on it: snapshots and the block log are the durable state. Each
 //! piece's checksum stays in memory, so a lost or misplaced write is noticed like any other damage.
 
@@ -10,7 +10,7 @@ mod free_space;
 #[cfg(test)]
 mod tests;
 
-pub use folder::ScratchFolder;
+pub(crate) use folder::{EarlierFile, paced};
 
 use super::{Result, StoreError, disk, error::IoContext};
 use crate::scratch::{Extent, Scratch};
@@ -67,7 +67,7 @@ impl ScratchError {
 #[derive(Debug)]
 pub struct ScratchFile {
     dir: PathBuf,
-    /// The path of its [`ScratchFolder`].
+    /// The folder in which it has a name.
     kept_in: OnceLock<PathBuf>,
     file: OnceLock<File>,
     space: Mutex<FreeSpace>,
@@ -129,7 +129,7 @@ impl ScratchFile {
         };
         let start = || {
             let (wake, woken) = sync_channel(1);
-            // Each handle is told of a failed write once, and that of `ScratchFolder` must be.
+            // Each handle is told of a failed write once, and `write_index` must be.
             let opened = File::open(dir.join(folder::PIECES));
             let sync = move || -> io::Result<()> {
                 let file = opened?;

@@ -3,6 +3,7 @@
 use super::*;
 use crate::{
     hash::StateRoot,
+    scratch_folder::{ScratchFolder, file_of},
     state::tree::{Change, Op, Place, StateMemory, Tree},
     store::{disk::fault, frames},
 };
@@ -144,7 +145,7 @@ proptest! {
         assert_same(&folder.tree(root).unwrap(), &expected);
         folder.keep_only(None).unwrap();
         prop_assert_eq!(disk::names(dir.path()).unwrap(), [folder::PIECES]);
-        prop_assert_eq!(&*folder::file_of(&memory).unwrap().space(), &FreeSpace::default());
+        prop_assert_eq!(&*file_of(&memory).unwrap().space(), &FreeSpace::default());
     }
 }
 
@@ -168,7 +169,7 @@ fn saving_a_small_change_writes_one_piece_and_one_list() {
 fn only_the_file_of_a_node_is_synced_in_the_background() {
     let dir = tempfile::tempdir().unwrap();
     let ((memory, _), unnamed) = (start(dir.path(), None), scratch(dir.path()));
-    let files = [folder::file_of(&memory).unwrap(), &unnamed];
+    let files = [file_of(&memory).unwrap(), &unnamed];
     let write_half = || {
         files.map(|file| {
             file.write(vec![7; usize::try_from(PACED_BYTES / 2).unwrap()]);

@@ -13,6 +13,7 @@ mod key_saver;
 mod leases;
 mod old_states;
 mod queue;
+pub mod scratch;
 mod serving;
 
 use super::{
@@ -22,7 +23,6 @@ use super::{
         metrics::SnapshotFigures,
     },
     movement_log::MovementLog,
-    storage::recovery::state_loader::scratch_of,
     threads::background,
 };
 use crate::{
@@ -40,11 +40,12 @@ use leases::Leases;
 use ledger::{
     block::CertifiedHeader,
     hash::Hash,
+    scratch_folder::ScratchFolder,
     state::{
         State,
         tree::{StateMemory, Tree},
     },
-    store::{disk::write_atomic, scratch::ScratchFolder},
+    store::disk::write_atomic,
     units::Height,
 };
 use old_states::OldStates;
@@ -164,7 +165,7 @@ impl SnapshotService {
             leases: Mutex::default(),
             old_states: OldStates::default(),
             keys,
-            scratch: scratch_of(dir),
+            scratch: scratch::folder_of(dir),
             events,
             has_taken_early: AtomicBool::new(false),
             skipped_total: AtomicU64::new(0),

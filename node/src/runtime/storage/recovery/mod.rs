@@ -13,7 +13,7 @@
 //! to the roots in its header.
 
 pub mod resync;
-pub(in crate::runtime) mod state_loader;
+mod state_loader;
 pub mod wal;
 
 use super::journal::DiskJournal;
@@ -28,6 +28,7 @@ use crate::{
         },
         monitoring::jobs::Jobs,
         movement_log::MovementLog,
+        snapshots::scratch,
         upgrades,
     },
     versions,
@@ -44,8 +45,9 @@ use ledger::{
     genesis::Genesis,
     hash::{BlockHash, ChainId},
     keys::SecretKey,
+    scratch_folder::ScratchFolder,
     state::{ExecutedBlock, Execution, State},
-    store::{DirLock, IndexFolder, Log, LogReader, StoreError, disk, scratch::ScratchFolder},
+    store::{DirLock, IndexFolder, Log, LogReader, StoreError, disk},
     units::Height,
 };
 use std::{path::Path, thread::JoinHandle, time::Instant};
@@ -108,7 +110,7 @@ pub fn recover(dir: NodeDir) -> Result<RecoveredNode, NodeError> {
     let history = history.transpose()?;
     let approvals = upgrades::file::read(&dir.approvals(), &genesis.chain_id())?;
     let snapshots = Store::open_supported(&snapshots)?;
-    state_loader::open_scratch(&dir, &snapshots)?;
+    scratch::open(&dir, &snapshots)?;
     let jobs = Jobs::default();
     let (log, movements, rebuilt, index) =
         replay_log(&dir, index, &snapshots, &genesis, config.ledger, &jobs)?;
@@ -193,7 +195,7 @@ fn replay_log(
         let movements = MovementLog::open(&dir.movements(), log.reader(), jobs)?;
         let rebuilt = rebuild(
             (&mut log, &movements),
-            (snapshots, state_loader::scratch_of(dir)),
+            (snapshots, scratch::folder_of(dir)),
             genesis,
             retention,
             &keep_headers,

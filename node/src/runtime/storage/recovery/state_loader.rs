@@ -5,47 +5,22 @@
 //! node loads all of it first: on demand, a block could need hundreds of chunks from the disk, each
 //! with dozens of patches.
 
-use crate::{
-    config::NodeDir,
-    runtime::{NodeError, threads::background},
-    tasks,
-};
+use crate::{runtime::threads::background, tasks};
 use ::snapshot::{
     manifest::Manifest,
     store::{DeferredChunks, Store, StoreError},
 };
 use ledger::{
+    scratch_folder::ScratchFolder,
     state::tree::{StateMemory, Tree},
-    store::scratch::{ScratchError, ScratchFolder},
+    store::scratch::ScratchError,
 };
-use std::{sync::OnceLock, thread::JoinHandle, time::Instant};
+use std::{thread::JoinHandle, time::Instant};
 
 /// Smaller states are loaded at once, which takes about a tenth of a second.
 const DEFERRED_BYTES_MIN: u64 = 16 << 20;
 /// With this niceness, the threads get a tenth of the time of one that commits blocks.
 const NICENESS: i32 = 10;
-
-/// Like the budget, it belongs to the process, and stays when the node starts over.
-static SCRATCH: OnceLock<ScratchFolder> = OnceLock::new();
-
-/// Keeps the scratch file of the process in the locked folder of its first node.
-pub fn open_scratch(dir: &NodeDir, store: &Store) -> Result<(), NodeError> {
-    let newest = store.manifests().into_iter().next();
-    let newest = newest.filter(|manifest| StateMemory::needed_for(manifest.totals()).is_some());
-    if let Some(memory) = StateMemory::of_process()
-        && let Some(folder) = ScratchFolder::open(&dir.scratch(), memory, newest.map(|m| m.root()))?
-    {
-        SCRATCH.get_or_init(|| folder);
-    }
-    Ok(())
-}
-
-/// `None` if it is another node's.
-pub fn scratch_of(dir: &NodeDir) -> Option<&'static ScratchFolder> {
-    SCRATCH
-        .get()
-        .filter(|folder| folder.path() == dir.scratch())
-}
 
 /// Loads the state of a snapshot. If that goes on in the background, also returns the thread.
 pub fn load(
