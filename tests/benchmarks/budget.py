@@ -45,14 +45,15 @@ def option(entries: int) -> str:
     return f"--state-memory {max(64 << 20, entries * 15)}"
 
 
-def scratch_files(pid: int) -> list[Path]:
-    return [file for file in Path(f"/proc/{pid}/fd").iterdir() if "/scratch/pieces" in os.path.realpath(file)]
+def scratch_file(pid: int) -> Path:
+    files = Path(f"/proc/{pid}/fd").iterdir()
+    return next(file for file in files if os.path.realpath(file).endswith("/scratch/pieces"))
 
 
 @contextmanager
 def without_page_cache(pid: int) -> Iterator[None]:
     """Drops the pages of a node's scratch file again and again."""
-    [path], done = scratch_files(pid), threading.Event()
+    path, done = scratch_file(pid), threading.Event()
     with path.open("rb") as file:
 
         def drop() -> None:
@@ -73,7 +74,7 @@ def without_page_cache(pid: int) -> Iterator[None]:
 @contextmanager
 def on_quiet_disk(pid: int, probes_ms: list[float], wait_seconds: int = QUIET_WAIT_SECONDS) -> Iterator[None]:
     """Waits until the disk has got over earlier writes. Then it goes on timing single reads beside the node."""
-    [path], done = scratch_files(pid), threading.Event()
+    path, done = scratch_file(pid), threading.Event()
     with open(os.open(path, os.O_RDONLY | os.O_DIRECT), "rb") as file, mmap.mmap(-1, mmap.PAGESIZE) as page:
 
         def probe() -> Iterator[float]:
@@ -112,7 +113,7 @@ def cold_proofs(chain: Chain, pid: int) -> Figures:
 
 
 def disk_reads_per_second(pid: int) -> float:
-    [path] = scratch_files(pid)
+    path = scratch_file(pid)
     with without_page_cache(pid), path.open("rb") as file:
         offsets = random.sample(range(0, os.fstat(file.fileno()).st_size, 4096), PIECES)
         return PIECES / timed(lambda: [os.pread(file.fileno(), PIECE_BYTES, offset) for offset in offsets])
@@ -152,7 +153,7 @@ def load_with_snapshots(chain: Chain, pid: int, seconds: int) -> Figures:
         "with snapshots: the longest block, ms": max(longest),
         "with snapshots: the disk's longest stall, ms": max(probes_ms),
         "with snapshots: the longest snapshot, s": max(snapshots),
-        "with snapshots: scratch file, MB": scratch_files(pid)[0].stat().st_size / 1e6,
+        "with snapshots: scratch file, MB": scratch_file(pid).stat().st_size / 1e6,
     }
 
 
