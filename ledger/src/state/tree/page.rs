@@ -130,9 +130,14 @@ impl Page {
         Self(Arc::from(page))
     }
 
-    /// The page whose [`Self::bytes`] these are.
-    pub(super) fn from_bytes(bytes: &[u8]) -> Self {
-        Self(Arc::from(bytes))
+    /// The page whose [`Self::bytes`] these are. `None` if its entries would not lie within them.
+    pub(super) fn from_bytes(bytes: &[u8]) -> Option<Self> {
+        let n = usize::from(*bytes.first()?);
+        let (head, payload) = bytes.split_at_checked(head_bytes(n))?;
+        let starts = head[head.len() - n * 4..].as_chunks().0.iter();
+        let starts = starts.map(|start| usize::from(u16::from_be_bytes(*start)));
+        ((1..=PAGE_ENTRIES_MAX).contains(&n) && starts.chain([payload.len()]).is_sorted())
+            .then(|| Self(Arc::from(bytes)))
     }
 
     pub(super) fn bytes(&self) -> &[u8] {

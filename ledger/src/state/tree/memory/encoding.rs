@@ -9,8 +9,8 @@
 use crate::hash::Hash;
 use crate::state::tree::{
     node::{Loaded, Subtree},
-    page::Page,
-    place::first_difference,
+    page::{self, Page},
+    place::{PLACE_BITS, first_difference},
 };
 
 pub(super) fn encode(subtree: &Subtree) -> Vec<u8> {
@@ -36,23 +36,61 @@ fn append(subtree: &Subtree, bytes: &mut Vec<u8>) {
     }
 }
 
+/// Checks only so much that the result can be [audited](Subtree::audit).
 pub(super) fn decode(mut bytes: &[u8]) -> Option<Subtree> {
-    take(&mut bytes).filter(|_| bytes.is_empty())
+    take(&mut bytes, PLACE_BITS).filter(|_| bytes.is_empty())
 }
 
-fn take(bytes: &mut &[u8]) -> Option<Subtree> {
+fn take(bytes: &mut &[u8], levels_max: u16) -> Option<Subtree> {
     let (hash, rest) = bytes.split_first_chunk()?;
     let (len, rest) = rest.split_first_chunk()?;
     let (page, rest) = rest.split_at_checked(u32::from_be_bytes(*len) as usize)?;
     *bytes = rest;
     let mut subtree = if page.is_empty() {
-        let (left, right) = (take(bytes)?, take(bytes)?);
+        let below = levels_max.checked_sub(1)?;
+        let (left, right) = (take(bytes, below)?, take(bytes, below)?);
         let bits = *left.leading_bits();
         let at = first_difference(&bits, right.leading_bits());
+        let totals = left.totals().plus(right.totals());
+        if at >= left.split_bit().min(right.split_bit()) || page::fits(totals) {
+            return None;
+        }
         Subtree::from_children(at, &bits, left, right)
     } else {
-        Subtree::unsealed(Page::from_bytes(page))
+        Subtree::unsealed(Page::from_bytes(page)?)
     };
     subtree.sum.hash = Hash(*hash);
     Some(subtree)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::state::tree::{Change, Op, Place, Tree};
+
+    #[test]
+    fn changed_bytes_are_refused_or_give_the_same_entries() {
+        let (key, value) = (b"key", b"value");
+        let put = |number: u8| Change {
+            place: Place([number * 19; 32]),
+            op: Op::Put { key, value },
+        };
+        let mut tree = Tree::default();
+        tree.apply(&Vec::from_iter((0..12).map(put))).unwrap();
+        let bytes = encode(tree.top().unwrap());
+        let accepted = |bytes: &[u8]| {
+            let is_sound = |read: &Subtree| read.part() == tree.top().unwrap().part();
+            decode(bytes).filter(|read| is_sound(read) && read.audit().is_ok())
+        };
+        assert!(accepted(&bytes).is_some());
+        for at in 0..bytes.len() {
+            for bits in [1, 4, 7, 0x80] {
+                let mut changed = bytes.clone();
+                changed[at] ^= bits;
+                let read = accepted(&changed).map(Tree::from);
+                assert!(read.is_none_or(|read| read.iter().eq(tree.iter())), "{at}");
+            }
+        }
+        assert!(decode(&vec![0; 1 << 20]).is_none());
+    }
 }
