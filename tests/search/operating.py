@@ -1,6 +1,7 @@
 """Steps in which nodes fail, return, join and prune, and in which the operator checks them."""
 
 import json
+import os
 import re
 import shutil
 from pathlib import Path
@@ -87,12 +88,16 @@ def heal(world: World) -> None:
 
 @step(1.5, lambda world: world.running())
 def restart(world: World) -> None:
-    """Kills one running node or all, and starts them again."""
+    """Kills one running node or all, and starts them again. Some lose their scratch file meanwhile."""
     nodes = world.random.choice((world.running(), [a_node(world, "running")]))
     world.note(f"kill and start {', '.join(node.name for node in nodes)}")
     for node in nodes:
         world.net.end(node, "kill")
     for node in nodes:
+        if (files := sorted(node.folder.glob("scratch/*"))) and world.random.random() < 0.5:
+            file, is_deleted = world.random.choice(files), world.random.random() < 0.5
+            world.note(f"{'delete' if is_deleted else 'cut'} scratch/{file.name} of {node.name}")
+            file.unlink() if is_deleted else os.truncate(file, file.stat().st_size // 2)
         world.net.start(node)
 
 
