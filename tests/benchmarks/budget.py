@@ -33,11 +33,26 @@ LONG_READS = 7500
 LARGE_READS, LARGE_VALUE = 2800, bytes(60_000)
 OPERATIONS_MAX = 4096
 DROP_SECONDS = 0.1
+# Half of the default proposal timeout.
+BLOCK_MS_MAX = 250
 # A disk is quiet after so many probes in a row without a stall.
 PROBE_SECONDS, QUIET_PROBES, STALL_MS = 0.01, 200, 20
 QUIET_WAIT_SECONDS = 60
 # With 100 M entries, each node needs 40 GB of disk.
 JOINED_ENTRIES_MAX = 20_000_000
+
+# When something began and when it ended, in milliseconds since 1970.
+Span = tuple[float, float]
+
+
+def lengths(spans: list[Span]) -> list[float]:
+    return [end - start for start, end in spans]
+
+
+def without_stalls(blocks: list[Span], probes: list[Span]) -> list[float]:
+    """The time of each block, less the part in which a single read beside it was stalled."""
+    stalls = [(start, end) for start, end in probes if end - start > STALL_MS]
+    return [end - start - sum(max(0, min(end, to) - max(start, at)) for at, to in stalls) for start, end in blocks]
 
 
 def option(entries: int) -> str:
@@ -72,19 +87,21 @@ def without_page_cache(pid: int) -> Iterator[None]:
 
 
 @contextmanager
-def on_quiet_disk(pid: int, probes_ms: list[float], wait_seconds: int = QUIET_WAIT_SECONDS) -> Iterator[None]:
+def on_quiet_disk(pid: int, probes: list[Span], wait_seconds: int = QUIET_WAIT_SECONDS) -> Iterator[None]:
     """Waits until the disk has got over earlier writes. Then it goes on timing single reads beside the node."""
     path, done = scratch_file(pid), threading.Event()
     with open(os.open(path, os.O_RDONLY | os.O_DIRECT), "rb") as file, mmap.mmap(-1, mmap.PAGESIZE) as page:
 
-        def probe() -> Iterator[float]:
+        def probe() -> Iterator[Span]:
             while not done.wait(PROBE_SECONDS):
-                yield 1e3 * timed(partial(os.preadv, file.fileno(), [page], random.randrange(PIECES) * mmap.PAGESIZE))
+                start = time.time()
+                os.preadv(file.fileno(), [page], random.randrange(PIECES) * mmap.PAGESIZE)
+                yield 1e3 * start, 1e3 * time.time()
 
         end = time.monotonic() + wait_seconds
-        while time.monotonic() < end and max(islice(probe(), QUIET_PROBES)) > STALL_MS:
+        while time.monotonic() < end and max(lengths(list(islice(probe(), QUIET_PROBES)))) > STALL_MS:
             pass
-        (prober := threading.Thread(target=probes_ms.extend, args=[probe()])).start()
+        (prober := threading.Thread(target=probes.extend, args=[probe()])).start()
         try:
             yield
         finally:
@@ -100,15 +117,15 @@ def cold_proofs(chain: Chain, pid: int) -> Figures:
     """Each proves that a random key has no record, which needs its piece all the same."""
     urls = (f"{chain.url}/v1/spaces/generated/records/{os.urandom(16).hex()}?proof=true" for _ in range(PROOFS))
     curl = ["curl", "--silent", "--noproxy", "*", "--write-out", "%{http_code} %{time_total}\n"]
-    probes_ms: list[float] = []
-    with without_page_cache(pid), on_quiet_disk(pid, probes_ms):
+    probes: list[Span] = []
+    with without_page_cache(pid), on_quiet_disk(pid, probes):
         lines = output(chain.host, curl + [word for url in urls for word in ("-o", "/dev/null", url)]).splitlines()
     assert {line.split()[0] for line in lines} == {"404"}, f"a proof has failed: {set(lines)}"
     times = quantiles((1e3 * float(line.split()[1]) for line in lines), n=100)
     return {
         "cold proof, p50, ms": times[49],
         "cold proof, p99, ms": times[98],
-        "the disk's longest stall beside these, ms": max(probes_ms),
+        "the disk's longest stall beside these, ms": max(lengths(probes)),
     }
 
 
@@ -119,16 +136,18 @@ def disk_reads_per_second(pid: int) -> float:
         return PIECES / timed(lambda: [os.pread(file.fileno(), PIECE_BYTES, offset) for offset in offsets])
 
 
-def cold_writes(chain: Chain, pid: int, per_transaction: int) -> Figures:
+def cold_writes(chain: Chain, pid: int, per_transaction: int, blocks: list[Span]) -> Figures:
+    """Adds its blocks to `blocks`."""
     batches = (puts(per_transaction) for _ in range(WRITES // per_transaction))
     requests = signed(chain, batches, OPERATIONS_PER_REQUEST // per_transaction)
     with without_page_cache(pid):
         [reads, height], read_bytes = chain.metrics("state_scratch_reads_total", "height"), bytes_from_disk(pid)
         seconds = timed(lambda: send(chain, requests))
-        times = gaps_ms(chain, range(int(height) + 1, int(chain.metrics("height")[0]) + 1))
+        spans = block_spans(chain, range(int(height) + 1, int(chain.metrics("height")[0]) + 1))
+        blocks += spans
         return {
             "cold transactions/s": WRITES / per_transaction / seconds,
-            "the longest of their blocks, ms": max(times),
+            "the longest of their blocks, ms": max(lengths(spans)),
             "cold writes a block": WRITES / (chain.metrics("height")[0] - height),
             "pieces read for each": (chain.metrics("state_scratch_reads_total")[0] - reads) / WRITES,
             "KB from the disk for each": (bytes_from_disk(pid) - read_bytes) / WRITES / 1e3,
@@ -137,21 +156,25 @@ def cold_writes(chain: Chain, pid: int, per_transaction: int) -> Figures:
 
 def load_with_snapshots(chain: Chain, pid: int, seconds: int) -> Figures:
     """Rounds of cold writes, each beside a snapshot of the round before."""
-    probes_ms: list[float] = []
+    probes: list[Span] = []
+    blocks: list[Span] = []
     rounds, snapshots = [], []
-    with ThreadPoolExecutor() as pool, on_quiet_disk(pid, probes_ms):
+    with ThreadPoolExecutor() as pool, on_quiet_disk(pid, probes):
         end = time.monotonic() + seconds
         while time.monotonic() < end:
             snapshot = pool.submit(timed, partial(chain, "snapshot take --from bob --node node0"))
-            rounds.append(cold_writes(chain, pid, 64))
+            rounds.append(cold_writes(chain, pid, 64, blocks))
             snapshots.append(snapshot.result())
-    longest = [one["the longest of their blocks, ms"] for one in rounds]
+    times = lengths(blocks)
     return {
         "with snapshots: rounds": len(rounds),
         "with snapshots: cold writes/s in a round": 64 * harmonic_mean(one["cold transactions/s"] for one in rounds),
-        "with snapshots: a round's longest block, median, ms": median(longest),
-        "with snapshots: the longest block, ms": max(longest),
-        "with snapshots: the disk's longest stall, ms": max(probes_ms),
+        "with snapshots: blocks": len(times),
+        "with snapshots: their median, ms": median(times),
+        f"with snapshots: those over {BLOCK_MS_MAX} ms": sum(ms > BLOCK_MS_MAX for ms in times),
+        "with snapshots: the longest, ms": max(times),
+        "with snapshots: the longest without the disk's stalls, ms": max(without_stalls(blocks, probes)),
+        "with snapshots: the disk's longest stall, ms": max(lengths(probes)),
         "with snapshots: the longest snapshot, s": max(snapshots),
         "with snapshots: scratch file, MB": scratch_file(pid).stat().st_size / 1e6,
     }
@@ -178,25 +201,25 @@ def reading(reads: int, first: int | None = None) -> Operation:
 def blocks_ms(chain: Chain, batches: list[list[Operation]]) -> list[float]:
     """Sends these transactions at once. Returns the time from each of their blocks to the next."""
     requests = signed(chain, batches, len(batches))
-    return gaps_ms(chain, range(int(chain.metrics("height")[0]) + 1, send(chain, requests) + 1))
+    return lengths(block_spans(chain, range(int(chain.metrics("height")[0]) + 1, send(chain, requests) + 1)))
 
 
-def gaps_ms(chain: Chain, heights: range) -> list[float]:
+def block_spans(chain: Chain, heights: range) -> list[Span]:
     """The last block has no successor, so it does not count. Nor do empty ones before the first transaction."""
     blocks = (json.loads(chain.get(f"/v1/blocks/{height}")) for height in heights)
     times = [block["time"] for block in dropwhile(lambda block: not block["transactions"], blocks)]
-    return [after - before for before, after in pairwise(times)]
+    return list(pairwise(times))
 
 
 def after_restart(chain: Chain, pid: int) -> Figures:
-    probes_ms: list[float] = []
-    with without_page_cache(pid), on_quiet_disk(pid, probes_ms, wait_seconds=0):
+    probes: list[Span] = []
+    with without_page_cache(pid), on_quiet_disk(pid, probes, wait_seconds=0):
         times = blocks_ms(chain, [[reading(LONG_READS)], puts(1)])
     return {
         "restart: blocks for a long call": len(times),
         "restart: their median, ms": median(times),
         "restart: the longest, ms": max(times),
-        "restart: the disk's longest stall beside them, ms": max(probes_ms, default=0),
+        "restart: the disk's longest stall beside them, ms": max(lengths(probes), default=0),
     }
 
 
@@ -218,7 +241,7 @@ def cold(settings: Settings) -> Result:
             # For the deposits.
             chain("tx transfer faucet alice 100000000")
             chain(f"program deploy vault {code}")
-            figures |= cold_proofs(chain, pid) | cold_writes(chain, pid, 1)
+            figures |= cold_proofs(chain, pid) | cold_writes(chain, pid, 1, [])
             figures |= load_with_snapshots(chain, pid, settings.seconds)
             chain("snapshot take")
             figures["peak memory, MB"] = peak_and_resident_bytes(pid)[0] / 1e6
@@ -241,9 +264,9 @@ def cold(settings: Settings) -> Result:
     return replace(by_size(settings, measure, [4_000_000, 20_000_000]), options=f"--seconds {settings.seconds}")
 
 
-def longest_cold_block_ms(chain: Chain, probes_ms: list[float], batches: list[list[Operation]]) -> tuple[float, int]:
+def longest_cold_block_ms(chain: Chain, probes: list[Span], batches: list[list[Operation]]) -> tuple[float, int]:
     [pid] = chain.pids()
-    with without_page_cache(pid), on_quiet_disk(pid, probes_ms):
+    with without_page_cache(pid), on_quiet_disk(pid, probes):
         times = blocks_ms(chain, batches)
     return max(times), len(times)
 
@@ -261,9 +284,9 @@ def cold_blocks(settings: Settings) -> Result:
             yield chain
 
     def measure(protocol: int) -> Figures:
-        probes_ms: list[float] = []
+        probes: list[Span] = []
         with started(protocol) as chain:
-            longest = partial(longest_cold_block_ms, chain, probes_ms)
+            longest = partial(longest_cold_block_ms, chain, probes)
             chain(f"program deploy vault {code}")
             # With two warm writes, a transaction is not read ahead with its neighbours. Nor is a program's write.
             warm = puts(1) * 2
@@ -273,7 +296,7 @@ def cold_blocks(settings: Settings) -> Result:
             long = longest([[reading(LONG_READS)], puts(1)])
             figures["one long call, ms"], figures["blocks for that call"] = long
         with started(protocol) as chain:
-            longest = partial(longest_cold_block_ms, chain, probes_ms)
+            longest = partial(longest_cold_block_ms, chain, probes)
             chain(f"tx parameter operations_max {OPERATIONS_MAX} transaction_bytes_max {1 << 20}")
             long = longest([puts(OPERATIONS_MAX), puts(1)])
             figures["one transaction of 4,096 writes, ms"], figures["blocks for that transaction"] = long
@@ -282,7 +305,7 @@ def cold_blocks(settings: Settings) -> Result:
             large = [Put("generated", (1 << 31 | n).to_bytes(4, "big"), LARGE_VALUE) for n in range(LARGE_READS)]
             send(chain, signed(chain, (large[first : first + 8] for first in range(0, LARGE_READS, 8)), 1))
             figures["one call that reads 168 MB, ms"] = longest([[reading(LARGE_READS, 1 << 31)], puts(1)])[0]
-        return figures | {"the disk's longest stall beside these, ms": max(probes_ms)}
+        return figures | {"the disk's longest stall beside these, ms": max(lengths(probes))}
 
     return settings.compare({f"protocol {version}": partial(measure, version) for version in (10, 9)}, runs=3)
 

@@ -12,6 +12,7 @@ from pathlib import Path
 from unittest.mock import Mock, patch
 
 import benchmark
+from budget import without_stalls
 from builds import by_group
 from cometbft import configured
 from flame import folded, shares, shares_across
@@ -26,6 +27,12 @@ def tool(*words):
 
 def sample(second, blocks, transactions):
     return Counters(second, blocks, transactions, second / 2, 1000 * blocks, blocks, {"replica": second / 4})
+
+
+class Stalls(unittest.TestCase):
+    def test_a_block_loses_only_the_part_of_a_stall_that_lies_within_it(self):
+        blocks, probes = [(0, 100), (100, 400), (400, 450)], [(10, 15), (80, 200), (210, 260)]
+        self.assertEqual(without_stalls(blocks, probes), [80, 150, 50])
 
 
 class Comparisons(unittest.TestCase):
