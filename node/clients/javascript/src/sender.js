@@ -64,9 +64,9 @@ const REQUEST_DIGITS_MAX = 480_000;
 const TRANSACTION_DIGITS_MAX = 2 ** 21;
 /**
  * For how many blocks a transaction is valid, in addition to a random number. If a key cannot salt
- * its signatures, only that number tells two equal payments apart.
+ * its signatures, only that number tells two equal payments apart. The longest transaction needs 200.
  */
-const VALID_BLOCKS = 100;
+const VALID_BLOCKS = 300;
 const TIMEOUT_MS = 60_000;
 /** A timer for a longer time fires at once. */
 const TIMER_MAX_MS = 2 ** 31 - 1;

@@ -67,7 +67,8 @@ from .transactions import Operation, Transaction, Transfer, checked_operations
 
 # A transaction stays valid for this many blocks, and for a random number of further ones. If a key
 # has its own way to sign, and so no salt, only that number tells two equal payments apart.
-VALID_BLOCKS_MIN = 100
+# The longest transaction needs 200 blocks.
+VALID_BLOCKS_MIN = 300
 VALID_BLOCKS_SPREAD = 16_384
 UNDECIDED_MAX = 2000
 # Below the 1 MiB that nginx passes on by default.
