@@ -122,9 +122,10 @@ pub const NEWEST: u32 = RULES[RULES.len() - 1].version;
 
 /// From version 10 on, a block runs no further operation of a user once it has read this many
 /// pieces of a large state. A validator may have to take each from disk, and must vote in time.
-pub const BLOCK_PIECES_MAX: usize = 768;
-/// The pieces of a large state that one transaction may read in one block.
-pub const STEP_PIECES_MAX: usize = 512;
+/// `just benchmark cold` times full blocks. 20,000 accounts lie in about 256 pieces.
+pub const BLOCK_PIECES_MAX: usize = 320;
+/// The pieces of a large state that one transaction may read in one block. 64 writes always fit.
+pub const STEP_PIECES_MAX: usize = 288;
 /// The blocks that wait for the next step of a long transaction. Faulty proposers may make none.
 pub const LONG_BLOCKS_MAX: u64 = 40;
 /// A state is large from this many entries or bytes on. A smaller one takes about as many reads

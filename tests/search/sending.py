@@ -28,7 +28,7 @@ SPACES, PROGRAMS = ("notes", "files"), ("vault", "safe")
 KEYS = (b"a", b"b", b"k" * 256, "größe/1 ü".encode(), b"\xff\x00")
 VALUE_BYTES = (0, 1, 20, 1024, 1025, 33_000, 65_536)
 NUMBERS = (1, -1, 2**53 + 1, 2**63, 2**64, -(2**64), 10**30, 2**127 - 1)
-# So many records of this size make a state large, and a call that reads them all takes three blocks.
+# So many records of this size make a state large, and a call that reads them all takes four blocks.
 SHELF, SHELF_RECORDS, SHELF_VALUE = "shelf", 525, bytes(33_000)
 LONG_WRITES = 600
 

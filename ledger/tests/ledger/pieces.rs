@@ -110,7 +110,7 @@ fn many_accounts_in_few_pieces_fill_a_block() {
     let mut genesis = test_chain::genesis("pieces", &[key(1)], accounts);
     genesis.generated = Some(Generated::of(LARGE_STATE_ENTRIES));
     let mut state = State::genesis(&genesis).unwrap();
-    let mut all = payments((0..10_000).chain(0..10_000), false);
+    let mut all = payments((0..20_000).chain(0..20_000), false);
     let again = all.split_off(all.len() / 2);
     for block in [all, again] {
         let executed = Execution::run_body(&state, &block).unwrap();

@@ -32,6 +32,9 @@ const SMALL_OPERATIONS_MAX: usize = 2;
 const COLD_READS_MIN: u64 = 4;
 /// The most chunks of its snapshot that a node loads for a block of its own. One takes milliseconds.
 const PROPOSAL_LOADS_MAX: usize = 32;
+/// Where a proposer ends its block before protocol 10. It leaves 100,000 accounts large blocks, and
+/// keeps a block within the budget of the other nodes.
+const PROPOSAL_PIECES_MAX: usize = 768;
 
 pub(super) struct PiecesRead {
     /// Each piece, and the number of the last run that has read it.
@@ -102,9 +105,14 @@ impl Execution<'_> {
         self.pieces_read.of_block.get()
     }
 
-    /// Whether the block has read [`BLOCK_PIECES_MAX`] pieces of a large state, under any protocol.
+    /// Whether the block has read so many pieces of a large state that it should end:
+    /// [`BLOCK_PIECES_MAX`], or more under a protocol without that rule.
     pub const fn has_read_many_pieces(&self) -> bool {
-        self.pieces_read() >= BLOCK_PIECES_MAX
+        if self.rules.limits_pieces {
+            self.pieces_read() >= BLOCK_PIECES_MAX
+        } else {
+            self.pieces_read() >= PROPOSAL_PIECES_MAX
+        }
     }
 
     /// Ends the block early if the state is still being loaded after a start. What has been loaded

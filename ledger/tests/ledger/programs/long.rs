@@ -111,7 +111,7 @@ fn it_has_the_result_and_the_fuel_that_one_block_of_protocol_9_gives() {
         let old = validated(&under(9, &LARGE.state), std::slice::from_ref(&long)).unwrap();
         let blocks = blocks_of(&long);
         let (last, steps) = blocks.split_last().unwrap();
-        assert!((4..20).contains(&steps.len()));
+        assert!((8..40).contains(&steps.len()));
         assert_eq!(old.outcomes[0].1 == Outcome::APPLIED, is_applied);
         assert_eq!(
             (last.outcomes[0], &last.receipts),
@@ -210,7 +210,7 @@ fn no_block_writes_all_the_pieces_that_it_has_changed() {
     // The second changes pieces that are not on disk yet.
     let twice = [0, 1].map(|later| LARGE.sign(&alice(), later, writes(4_096)));
     let mut pending = twice.iter().peekable();
-    for _ in 0..24 {
+    for _ in 0..40 {
         let before = memory.usage().writes;
         let mut execution = Execution::new(states.last().unwrap());
         pending.next_if(|long| execution.offer(long) == Ok(Progress::Applied));
@@ -300,7 +300,7 @@ fn many_operations_take_steps_too() {
 
 #[test]
 fn operations_and_programs_share_the_limit() {
-    let (writes, reads) = (writes(400), reading(400).operations.clone());
+    let (writes, reads) = (writes(200), reading(200).operations.clone());
     let both = [writes.clone(), reads.clone()].concat();
     let blocks = [writes, reads, both].map(|operations| blocks_of(&signed(operations, 9)).len());
     assert_eq!(blocks, [1, 1, 2]);

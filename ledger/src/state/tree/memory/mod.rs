@@ -43,7 +43,7 @@ const CONVERTED_PIECES_MAX: usize = 4096;
 const JOINED_PIECES_MAX: u64 = 128;
 /// What one change copies in a large tree: a page or the node of a piece, and some nodes above.
 const PATH_BYTES: u64 = 5 << 10;
-/// What one block copies at most under protocol 10: the pieces that it may read, and its values.
+/// What a block of an honest proposer copies at most: the pieces that it may read, and its values.
 const BLOCK_COPIED_BYTES_MAX: u64 = 32 << 20;
 
 /// When cutting ends, though a tree has more that is not in pieces.

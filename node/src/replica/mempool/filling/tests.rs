@@ -90,9 +90,13 @@ fn a_proposer_ends_its_block_where_the_limit_of_pieces_does() {
     assert!(block.len() < all.len());
     Execution::run_body(&state, &block).unwrap();
     Execution::run_body(&state, &all[..=block.len()]).unwrap_err();
+
+    let older = State::from_parts(9, state.height(), state.tree().clone()).unwrap();
+    let taken = pool.fill(&mut Execution::new(&older), 100).len();
+    assert!((2 * block.len()..all.len()).contains(&taken), "{taken}");
 }
 
-/// A large state whose program `p` reads 2,000 records, and a call of it.
+/// A large state whose program `p` reads 800 records, and a call of it.
 fn long_call() -> (State, VerifiedTransaction) {
     let mut accounts = [1, 2, 3].map(|n| test_chain::alice(&key(n), 10_000));
     (accounts[1].name, accounts[2].name) = ("bob".into(), "carol".into());
@@ -105,7 +109,7 @@ fn long_call() -> (State, VerifiedTransaction) {
         (func (export "run") (local $i i32) (loop $again
             (i32.store (i32.const 16) (local.tee $i (i32.add (local.get $i) (i32.const 1))))
             (drop (call $get (i32.const 0) (i32.const 9) (i32.const 16) (i32.const 4)))
-            (br_if $again (i32.lt_u (local.get $i) (i32.const 2000))))))"#;
+            (br_if $again (i32.lt_u (local.get $i) (i32.const 800))))))"#;
     let code = &wat::parse_str(text).unwrap();
     let deployment = sign(3, 0, Action::Deploy { code }.operation("p"));
     let executed = Execution::run_body(&State::genesis(&genesis).unwrap(), &[deployment]);
