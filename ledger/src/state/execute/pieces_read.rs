@@ -32,8 +32,8 @@ const SMALL_OPERATIONS_MAX: usize = 2;
 const COLD_READS_MIN: u64 = 4;
 /// The most chunks of its snapshot that a node loads for a block of its own. One takes milliseconds.
 const PROPOSAL_LOADS_MAX: usize = 32;
-/// Where a proposer ends its block before protocol 10. It leaves 100,000 accounts large blocks, and
-/// keeps a block within the budget of the other nodes.
+/// Before protocol 10, a proposer ends its block after this many pieces, so that the block fits the
+/// budgets of other nodes. The lower limit of protocol 10 would slow existing chains.
 const PROPOSAL_PIECES_MAX: usize = 768;
 
 pub(super) struct PiecesRead {

@@ -64,7 +64,7 @@ const REQUEST_DIGITS_MAX = 480_000;
 const TRANSACTION_DIGITS_MAX = 2 ** 21;
 /**
  * For how many blocks a transaction is valid, in addition to a random number. If a key cannot salt
- * its signatures, only that number tells two equal payments apart. The longest transaction needs 200.
+ * its signatures, only that number tells two equal payments apart. This covers all steps of a long transaction.
  */
 const VALID_BLOCKS = 300;
 const TIMEOUT_MS = 60_000;

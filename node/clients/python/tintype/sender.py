@@ -65,9 +65,8 @@ from .receipts import Receipt
 from .submission import BARRED, WRONG_KEY, Future, Submission, given_up_error
 from .transactions import Operation, Transaction, Transfer, checked_operations
 
-# A transaction stays valid for this many blocks, and for a random number of further ones. If a key
-# has its own way to sign, and so no salt, only that number tells two equal payments apart.
-# The longest transaction needs 200 blocks.
+# A transaction stays valid for this many blocks, enough for the longest, and for a random number of further
+# ones. If a key has its own way to sign, and so no salt, only that number tells two equal payments apart.
 VALID_BLOCKS_MIN = 300
 VALID_BLOCKS_SPREAD = 16_384
 UNDECIDED_MAX = 2000

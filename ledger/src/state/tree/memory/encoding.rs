@@ -38,17 +38,18 @@ fn append(subtree: &Subtree, bytes: &mut Vec<u8>) {
 
 /// Checks only so much that the result can be [audited](Subtree::audit).
 pub(super) fn decode(mut bytes: &[u8]) -> Option<Subtree> {
-    take(&mut bytes, PLACE_BITS).filter(|_| bytes.is_empty())
+    decode_subtree(&mut bytes, PLACE_BITS).filter(|_| bytes.is_empty())
 }
 
-fn take(bytes: &mut &[u8], levels_max: u16) -> Option<Subtree> {
+/// Decodes the subtree at the start of `bytes`, and moves past it.
+fn decode_subtree(bytes: &mut &[u8], levels_max: u16) -> Option<Subtree> {
     let (hash, rest) = bytes.split_first_chunk()?;
     let (len, rest) = rest.split_first_chunk()?;
     let (page, rest) = rest.split_at_checked(u32::from_be_bytes(*len) as usize)?;
     *bytes = rest;
     let mut subtree = if page.is_empty() {
         let below = levels_max.checked_sub(1)?;
-        let (left, right) = (take(bytes, below)?, take(bytes, below)?);
+        let (left, right) = (decode_subtree(bytes, below)?, decode_subtree(bytes, below)?);
         let bits = *left.leading_bits();
         let at = first_difference(&bits, right.leading_bits());
         let totals = left.totals().plus(right.totals());
@@ -79,8 +80,8 @@ mod tests {
         tree.apply(&Vec::from_iter((0..12).map(put))).unwrap();
         let bytes = encode(tree.top().unwrap());
         let accepted = |bytes: &[u8]| {
-            let is_sound = |read: &Subtree| read.part() == tree.top().unwrap().part();
-            decode(bytes).filter(|read| is_sound(read) && read.audit().is_ok())
+            let has_listed_hash = |read: &Subtree| read.part() == tree.top().unwrap().part();
+            decode(bytes).filter(|read| has_listed_hash(read) && read.audit().is_ok())
         };
         assert!(accepted(&bytes).is_some());
         for at in 0..bytes.len() {
