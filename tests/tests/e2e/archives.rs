@@ -201,6 +201,8 @@ fn a_resynced_node_fetches_only_the_damaged_chunk() {
     let net = up();
     let height = transfer_until_snapshot(&net, "node1", 10);
     transfer_until_snapshot(&net, "node0", height);
+    // A running node may find the damage itself, and set the snapshot aside.
+    net.ok("testnet stop node1");
     let chunks = net.dir().join("node1").join("snapshots").join("chunks");
     let mut chunks = fs::read_dir(chunks).unwrap();
     let chunk = chunks.next().unwrap().unwrap().path();
