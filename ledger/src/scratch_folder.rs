@@ -1,8 +1,8 @@
 //! Keeps a node's scratch file for its next start, which then need not load the state's snapshot.
 //!
-//! What an earlier process has left is trusted no more than a snapshot. Its lists must fold to the
-//! wanted root, and a piece must have its listed hash when it is first read. A file that cannot be
-//! used, for any reason, is removed: the snapshot has the same state.
+//! The lists that an earlier process has left must fold to the wanted root, and a piece must have its
+//! listed hash when it is first read. Only a block that reads many relies on their checksums. A file
+//! that cannot be used, for any reason, is removed: the snapshot has the same state.
 
 use crate::{
     codec,
@@ -87,6 +87,11 @@ impl ScratchFolder {
             all.retain(is_kept);
         }
         Ok(())
+    }
+
+    /// Makes the next start load its state from the snapshot. This process keeps its pieces.
+    pub fn discard(&self) {
+        file_of(&self.memory).inspect(|file| file.remove_name());
     }
 
     fn saved(&self) -> MutexGuard<'_, Vec<SavedTree>> {

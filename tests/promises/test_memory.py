@@ -3,9 +3,12 @@
 import re
 import shutil
 import unittest
+from functools import partial
 
 from program import binary, eventually, request, sandbox
 from scene import Scene
+
+from tintype.entries import record_key
 
 # They take about 3 MB.
 ENTRIES, BUDGET = 10_000, "--state-memory 1MB"
@@ -182,3 +185,42 @@ class FailingDisk(unittest.TestCase):
             self.assertIn("scratch file", (program.folder / "testnet/node0/node.log").read_text())
             eventually("it starts again", lambda: program("testnet start node0"))
             self.assertEqual(program("query space generated --limit 1000")["records"], before)
+
+    def test_a_restart_repairs_a_wrong_piece_that_a_block_has_not_audited(self):
+        with sandbox(binary()) as program:
+            program.start_testnet(f"--validators 1 --entries 100000 --snapshot-interval 10000 {BUDGET}")
+            program("tx parameter operations_max 256")
+            program("tx put generated last old --from alice")
+            program("snapshot take")
+            program(f"testnet add --sync snapshot {BUDGET}")
+            height = program("snapshot take")["height"]
+            eventually("both have it", lambda: program(f"snapshot show {height} --node node1"))
+            # Sorting the keys after a start would audit all pieces.
+            eventually("its keys are sorted", (program.folder / "testnet/node1/snapshots/key-order/spaces-1").exists)
+
+            def spoil(node):
+                program(f"testnet stop {node}")
+                file = program.folder / f"testnet/{node}/scratch/pieces"
+                place = record_key("generated", b"last").place
+                # These bits keep the checksum, like bytes that were wrong before they were written.
+                wrong = (int.from_bytes(place, "big") ^ 0x410671DB01).to_bytes(32, "big")
+                file.write_bytes(file.read_bytes().replace(place, wrong))
+
+            def assert_repaired(node):
+                program(f"testnet start {node}")
+                record = partial(program, f"query record generated last --node {node}")
+                eventually("it has the new value", lambda: record()["value"] == "new")
+
+            spoil("node1")
+            program("testnet start node1")
+            # The block runs more than once, and each run audits some more of its pieces.
+            keys = [*map(str, range(200)), "last"]
+            program.write("puts.json", [{"kind": "put", "space": "generated", "key": k, "value": "new"} for k in keys])
+            program("tx batch puts.json --node node0")
+            eventually("it has diverged", lambda: program.status("testnet/node1")["alarm"])
+            program("testnet stop node1")
+            assert_repaired("node1")
+
+            spoil("node0")
+            self.assertIn("the ledger at height", program("testnet start node0", 1)["error"]["message"])
+            assert_repaired("node0")

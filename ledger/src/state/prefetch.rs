@@ -17,14 +17,12 @@ impl State {
         if self.tree.memory().is_none() {
             return;
         }
-        for transaction in transactions {
-            // Anybody can sign, so a stranger must not cause more than one read.
-            let sender = Key::Account(transaction.account());
-            if self.tree.contains(&sender.place()) {
-                named_places(&transaction.operations)
-                    .for_each(|place| self.tree.read_ahead(&place));
-            }
-        }
+        // Anybody can sign, so a stranger must not cause more than one read.
+        let has_account =
+            |one: &&Transaction| self.tree.contains(&Key::Account(one.account()).place());
+        let known = transactions.into_iter().filter(has_account);
+        self.tree
+            .prefetch(known.flat_map(|one| named_places(&one.operations)));
     }
 
     /// Like [`Self::prefetch`], but only for the first transactions of a block or of several.

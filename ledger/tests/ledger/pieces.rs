@@ -140,6 +140,18 @@ fn operations_that_never_run_are_read_ahead_only_for_the_first_transactions() {
 }
 
 #[test]
+fn a_prefetch_waits_for_some_of_its_reads() {
+    let memory = test_chain::state_memory(0);
+    let state = state(10).within(&memory);
+    let (before, paying) = (memory.usage(), payments(0..64, false));
+    state.prefetch(paying.iter().map(|verified| &**verified));
+    let usage = memory.usage();
+    assert!(usage.reads_ahead - before.reads_ahead >= 64);
+    let waited = usage.reads - before.reads - paying.len() as u64;
+    assert!((4..8).contains(&waited), "{waited}");
+}
+
+#[test]
 fn small_transactions_are_read_ahead_once_the_block_has_waited_for_the_disk() {
     let memory = test_chain::state_memory(0);
     let state = state(10).within(&memory);

@@ -50,8 +50,8 @@ pub(super) struct Piece {
     pub memory: StateMemory,
     /// The subtree, once an entry was borrowed from it.
     borrowed: OnceLock<Subtree>,
-    /// The hash that its entries must have, if an earlier process wrote them. It is trusted no more
-    /// than a snapshot: a restart must repair what a bug or bad memory has done.
+    /// The hash that its entries must have, if an earlier process wrote them. A restart must repair
+    /// what a bug or bad memory has done, which no checksum shows.
     pub listed_hash: Option<Hash>,
     is_audited: AtomicBool,
 }
@@ -68,12 +68,18 @@ impl Piece {
         }
     }
 
-    /// Whether what was read for it has its listed hash. Only the first read computes that.
-    pub(super) fn accepts(&self, read: &Subtree) -> bool {
+    /// Whether what was read for it has its listed hash. The first read that has an audit left
+    /// computes that hash. Until then, the stored one counts.
+    pub(super) fn accepts(&self, read: &Subtree, audits_left: &mut usize) -> bool {
         let Some(hash) = self.listed_hash.filter(|_| !self.is_audited.load(Relaxed)) else {
             return true;
         };
-        let is_sound = read.hash() == hash && read.prefix() == self.prefix && read.audit().is_ok();
+        let is_listed = read.hash() == hash && read.prefix() == self.prefix;
+        if !is_listed || *audits_left == 0 {
+            return is_listed;
+        }
+        *audits_left -= 1;
+        let is_sound = read.audit().is_ok();
         self.is_audited.store(is_sound, Relaxed);
         is_sound
     }

@@ -9,6 +9,8 @@ use std::sync::Arc;
 
 /// The most bytes of a tree that a scan or a comparison has in memory at a time.
 const SCANNED_BYTES_MAX: u64 = 256 << 10;
+/// The most reads that a [prefetch](Tree::prefetch) has waiting for the disk.
+const PREFETCH_DEPTH: usize = 16;
 
 impl Tree {
     /// Calls `f` with the entry at `place`, if there is one.
@@ -54,6 +56,18 @@ impl Tree {
     pub fn read_ahead(&self, place: &Place) {
         if let Some(piece) = self.stored_piece(place) {
             piece.memory.0.read_ahead(piece.id);
+        }
+    }
+
+    /// Like [`Self::read_ahead`] for a later block. It keeps the disk's queue short, because the reads
+    /// of the running block wait behind it.
+    pub(crate) fn prefetch(&self, places: impl Iterator<Item = Place>) {
+        let pieces = places.filter_map(|place| self.stored_piece(&place));
+        let fetched = pieces.filter(|piece| piece.memory.0.read_ahead(piece.id));
+        for (piece, count) in fetched.zip(1_usize..) {
+            if count.is_multiple_of(PREFETCH_DEPTH) {
+                piece.memory.0.peek(piece);
+            }
         }
     }
 

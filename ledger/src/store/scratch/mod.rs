@@ -156,11 +156,16 @@ impl ScratchFile {
         Ok(())
     }
 
-    /// Fails after a read. The next start must not fail in the same way.
-    fn discard(&self, source: io::Error) -> ! {
+    /// Lets the file end with the process.
+    pub(crate) fn remove_name(&self) {
         if let Some(dir) = self.kept_in.get() {
             let _ = fs::remove_file(dir.join(folder::PIECES));
         }
+    }
+
+    /// Fails after a read. The next start must not fail in the same way.
+    fn discard(&self, source: io::Error) -> ! {
+        self.remove_name();
         (self.on_failure)(&ScratchError(StoreError::Io {
             doing: "read the state's scratch file in",
             path: self.folder().to_owned(),

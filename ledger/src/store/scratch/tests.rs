@@ -4,7 +4,7 @@ use super::*;
 use crate::{
     hash::StateRoot,
     scratch_folder::{ScratchFolder, file_of},
-    state::tree::{Change, Op, Place, StateMemory, Tree},
+    state::tree::{Change, Held, Op, Place, StateMemory, Tree},
     store::{disk::fault, frames},
 };
 use proptest::{collection::vec, prelude::*};
@@ -225,16 +225,64 @@ fn a_start_removes_what_it_cannot_use_and_no_file_of_others() {
     }
 }
 
+fn flip(dir: &Path, bits: [u8; 5]) {
+    let pieces = File::options().write(true).open(dir.join(folder::PIECES));
+    let bytes = bits.map(|bits| 7 ^ bits);
+    pieces.unwrap().write_all_at(&bytes, 5000).unwrap();
+}
+
+/// These keep the checksum, like bytes that were wrong before they were written.
+const UNNOTICED_BITS: [u8; 5] = [0x41, 0x06, 0x71, 0xdb, 0x01];
+
+#[test]
+fn a_block_audits_only_its_first_pieces_and_checks_all_checksums() {
+    let places = Vec::from_iter(large().iter().map(|entry| entry.place));
+    // The damage is in the first piece.
+    let is_noticed = |bits, is_read_last: bool| {
+        let dir = tempfile::tempdir().unwrap();
+        let root = saved_in(dir.path());
+        flip(dir.path(), bits);
+        let tree = start(dir.path(), Some(root)).1.tree(root).unwrap();
+        let (mut held, mut places) = (Held::default(), places.clone());
+        if is_read_last {
+            places.reverse();
+        }
+        let read = || places.iter().for_each(|place| held.add_piece(&tree, place));
+        catch_unwind(AssertUnwindSafe(read)).is_err()
+    };
+    assert!(is_noticed(UNNOTICED_BITS, false));
+    assert!(!is_noticed(UNNOTICED_BITS, true));
+    assert!(is_noticed([1, 0, 0, 0, 0], true));
+}
+
+#[test]
+#[should_panic(expected = "their hash")]
+fn a_snapshot_audits_what_a_block_has_changed_without_an_audit() {
+    let dir = tempfile::tempdir().unwrap();
+    let root = saved_in(dir.path());
+    flip(dir.path(), UNNOTICED_BITS);
+    let old = start(dir.path(), Some(root)).1.tree(root).unwrap();
+    let block = || {
+        let mut held = Held::default();
+        let places = Vec::from_iter(large().iter().map(|entry| entry.place));
+        places
+            .iter()
+            .rev()
+            .for_each(|place| held.add_piece(&old, place));
+        changed(&old, 0..1000, 9_999)
+    };
+    let new = catch_unwind(AssertUnwindSafe(block)).expect("the block notices nothing");
+    for (old, new) in old.differing_parts(&new) {
+        assert!(old.changes(&new).count() > 0);
+    }
+}
+
 #[test]
 fn a_damaged_piece_ends_only_one_run() {
-    // The second keeps the checksum, like bytes that were wrong before they were written.
-    for flipped in [[1, 0, 0, 0, 0], [0x41, 0x06, 0x71, 0xdb, 0x01]] {
+    for flipped in [[1, 0, 0, 0, 0], UNNOTICED_BITS] {
         let dir = tempfile::tempdir().unwrap();
-        let (root, path) = (saved_in(dir.path()), dir.path().join(folder::PIECES));
-        let pieces = File::options().write(true).open(path).unwrap();
-        pieces
-            .write_all_at(&flipped.map(|bits| 7 ^ bits), 5000)
-            .unwrap();
+        let root = saved_in(dir.path());
+        flip(dir.path(), flipped);
         let tree = start(dir.path(), Some(root)).1.tree(root).unwrap();
         let failure = catch_unwind(AssertUnwindSafe(move || tree.view().iter().count()));
         let message: Box<String> = failure.unwrap_err().downcast().unwrap();

@@ -1,9 +1,11 @@
 //! Drops old states on a background thread. Freeing a large tree takes milliseconds, and the replica must not wait for it.
+//! For the same reason, this thread makes room for the next block's pieces of a state on disk.
 //!
 //! A state of which a page is just being answered outlives this, and is freed in rayon's pool.
 
 use super::recent_states::OldStates;
 use crate::runtime::{monitoring::jobs::Jobs, threads::background};
+use ledger::state::tree::StateMemory;
 use std::sync::mpsc::{SyncSender, sync_channel};
 
 /// Old states that may wait to be dropped. If there are more, the caller drops them itself.
@@ -17,7 +19,13 @@ impl StateDropper {
         let (sender, old) = sync_channel::<OldStates>(WAITING_MAX);
         jobs.spawn("state-dropper", move || {
             background::leave_thread_pool();
-            old.into_iter().for_each(drop);
+            for states in &old {
+                drop(states);
+                old.try_iter().for_each(drop);
+                if let Some(memory) = StateMemory::of_process() {
+                    memory.make_room();
+                }
+            }
         })?;
         Ok(Self(sender))
     }

@@ -221,6 +221,9 @@ impl EffectHandler {
     }
 
     fn alarm(&self, alarm: Alarm) {
+        if matches!(alarm, Alarm::Diverged { .. }) {
+            self.services.snapshots.discard_scratch();
+        }
         if let Alarm::Diverged {
             height,
             own_root: Some(root),

@@ -295,6 +295,11 @@ impl SnapshotService {
         self.store.manifests().first().map(|m| self.info(m))
     }
 
+    /// Makes the next start build its state from the snapshot, and use no piece of this process.
+    pub fn discard_scratch(&self) {
+        self.scratch.inspect(|folder| folder.discard());
+    }
+
     fn info(&self, manifest: &Manifest) -> Snapshot {
         let written = self.written().get(&manifest.id().0).copied();
         let new_bytes = written.unwrap_or_else(|| self.store.new_bytes(manifest));

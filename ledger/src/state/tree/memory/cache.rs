@@ -9,7 +9,7 @@
 
 use super::encoding::{decode, encode};
 use crate::{
-    protocol::STEP_PIECES_MAX,
+    protocol::{BLOCK_PIECES_MAX, STEP_PIECES_MAX},
     scratch::{Extent, Scratch},
     state::tree::{
         node::{Piece, Subtree},
@@ -31,6 +31,9 @@ const SHARDS: usize = 16;
 const PIECE_OVERHEAD_BYTES: u64 = 432;
 /// How much a shard shrinks with each batch. A step makes it grow by no more than this.
 const SHRINK_BYTES: u64 = (STEP_PIECES_MAX / SHARDS) as u64 * PIECE_BYTES_MAX;
+/// The pieces for which a shard [makes room](Cache::make_room). One that a block holds counts
+/// twice, and gets a new version.
+const ROOM_PIECES: usize = 3 * BLOCK_PIECES_MAX / SHARDS;
 
 /// How a budget is used, by all trees and versions together.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -152,6 +155,10 @@ impl Cache {
 
     /// Returns a piece, and leaves the cache as it is.
     pub fn peek(&self, piece: &Piece) -> Subtree {
+        self.load(piece, &mut 1)
+    }
+
+    fn load(&self, piece: &Piece, audits_left: &mut usize) -> Subtree {
         let (id, shard) = (piece.id, self.shard(piece.id));
         if let Some(subtree) = shard.peek(id) {
             return subtree.clone();
@@ -161,13 +168,14 @@ impl Cache {
         drop(shard);
         self.reads.fetch_add(1, Relaxed);
         let extent = extent.unwrap_or_else(|| unreachable!("a piece is cached, or was written"));
-        let subtree = decode(&self.scratch.read(extent)).filter(|read| piece.accepts(read));
+        let subtree =
+            decode(&self.scratch.read(extent)).filter(|read| piece.accepts(read, audits_left));
         subtree.unwrap_or_else(|| self.scratch.reject())
     }
 
     /// Keeps a piece in memory until it is released as often as it was held.
-    pub fn hold(&self, piece: &Piece) {
-        let (id, subtree) = (piece.id, self.peek(piece));
+    pub fn hold(&self, piece: &Piece, audits_left: &mut usize) {
+        let (id, subtree) = (piece.id, self.load(piece, audits_left));
         let shard = &mut *self.shard(id);
         let (subtree, holders) = shard.held.entry(id).or_insert((subtree, 0));
         *holders += 1;
@@ -221,9 +229,46 @@ impl Cache {
         }
     }
 
+    /// Frees room for a block, but at most a quarter of the cache. It has no lock while it writes.
+    pub fn make_room(&self) {
+        for _ in 0..ROOM_PIECES {
+            let evicted = self.shards.iter().filter(|shard| self.evict_early(shard));
+            if evicted.count() == 0 {
+                return;
+            }
+        }
+    }
+
+    /// Evicts the oldest piece of a shard. Returns false if the shard has room enough.
+    fn evict_early(&self, mutex: &Mutex<Shard>) -> bool {
+        let mut shard = lock(mutex);
+        let bytes_max = self.bytes_max(&shard);
+        let room = (ROOM_PIECES as u64 * PIECE_BYTES_MAX).min(bytes_max / 4);
+        let is_full = shard.cached_bytes + room > bytes_max;
+        let Some((&id, subtree)) = shard.cached.iter().next().filter(|_| is_full) else {
+            return false;
+        };
+        let subtree = subtree.clone();
+        if !shard.extents.contains_key(&id) {
+            drop(shard);
+            let written = self.write(&subtree);
+            shard = lock(mutex);
+            // Meanwhile, another thread may have freed or written the piece.
+            if !shard.cached.contains_key(&id)
+                || *shard.extents.entry(id).or_insert(written) != written
+            {
+                self.free_extent(written);
+            }
+        }
+        shard.remove(id);
+        // The entries are freed without the lock.
+        drop(shard);
+        true
+    }
+
     /// Has the system fetch a piece from disk. In the cache, the pieces of a long queue of
-    /// transactions would displace those of the next block.
-    pub fn read_ahead(&self, id: u64) {
+    /// transactions would displace those of the next block. Returns false if it is in memory.
+    pub fn read_ahead(&self, id: u64) -> bool {
         let shard = self.shard(id);
         let extent = shard.extents.get(&id).copied();
         let extent = extent.filter(|_| shard.peek(id).is_none());
@@ -232,6 +277,7 @@ impl Cache {
             self.reads_ahead.fetch_add(1, Relaxed);
             self.scratch.read_ahead(extent);
         }
+        extent.is_some()
     }
 
     /// Like [`Self::peek`], for a caller that keeps the result as long as the piece.
@@ -296,14 +342,18 @@ impl Cache {
         self.evict(shard);
     }
 
-    fn evict(&self, shard: &mut Shard) {
+    fn bytes_max(&self, shard: &Shard) -> u64 {
         let held_entries = self.held_entries_bytes.load(Relaxed);
         let taken = self.overhead_bytes() + held_entries.saturating_sub(self.budget / 8);
         let share = (self.budget / 2).saturating_sub(taken) / SHARDS as u64;
         // Without any cache, each transfer would read its pieces several times.
         let least = self.budget / 16 / SHARDS as u64 + shard.extra_bytes;
         // A held piece stays in memory when it leaves the cache.
-        let bytes_max = share.saturating_sub(shard.held_bytes).max(least);
+        share.saturating_sub(shard.held_bytes).max(least)
+    }
+
+    fn evict(&self, shard: &mut Shard) {
+        let bytes_max = self.bytes_max(shard);
         while shard.cached_bytes > bytes_max
             && let Some((oldest, subtree)) = shard.cached.remove_lru()
         {

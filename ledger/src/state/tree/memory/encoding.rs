@@ -36,7 +36,7 @@ fn append(subtree: &Subtree, bytes: &mut Vec<u8>) {
     }
 }
 
-/// Checks only so much that the result can be [audited](Subtree::audit).
+/// Checks only so much that the result can be read and [audited](Subtree::audit).
 pub(super) fn decode(mut bytes: &[u8]) -> Option<Subtree> {
     decode_subtree(&mut bytes, PLACE_BITS).filter(|_| bytes.is_empty())
 }

@@ -6,12 +6,28 @@
 use crate::state::tree::{EntryRef, Place, StateMemory, Tree};
 use std::collections::BTreeMap;
 
+/// The most pieces of an earlier process that one holder audits. Without instructions for SHA-256,
+/// auditing all would take longer than the rest of a full block. The others have their checksums,
+/// like those of this process, and a snapshot audits the ones that the block changes.
+const AUDITS_MAX: usize = 32;
+
 /// It lets go when it is dropped. A tree that is in memory adds nothing to it.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Held {
     pieces: BTreeMap<u64, HeldPiece>,
     /// The key and the value, if any, by piece and place. Their pieces may take a hundred times as much.
     entries: BTreeMap<(u64, Place), Option<HeldEntry>>,
+    audits_left: usize,
+}
+
+impl Default for Held {
+    fn default() -> Self {
+        Self {
+            pieces: BTreeMap::new(),
+            entries: BTreeMap::new(),
+            audits_left: AUDITS_MAX,
+        }
+    }
 }
 
 #[derive(Debug)]
@@ -60,7 +76,7 @@ impl Held {
     pub fn add_piece(&mut self, tree: &Tree, place: &Place) {
         if let Some(piece) = tree.stored_piece(place) {
             self.pieces.entry(piece.id).or_insert_with(|| {
-                piece.memory.0.hold(piece);
+                piece.memory.0.hold(piece, &mut self.audits_left);
                 HeldPiece(piece.memory.clone(), piece.id)
             });
         }

@@ -122,6 +122,12 @@ impl StateMemory {
         self.0.usage()
     }
 
+    /// Moves the least recently used pieces out of a full cache. If another thread does this after
+    /// each block, the next one seldom has to write any.
+    pub fn make_room(&self) {
+        self.0.make_room();
+    }
+
     /// The same subtree, with all entries in the scratch file. It and all later versions stay
     /// within this budget. Nothing is put into the cache.
     pub fn within(&self, subtree: &Subtree) -> Subtree {

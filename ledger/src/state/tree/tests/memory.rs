@@ -170,6 +170,50 @@ fn a_read_is_cached_and_a_scan_is_not() {
 }
 
 #[test]
+fn after_making_room_a_batch_writes_nothing() {
+    let (memory, mut whole) = (state_memory(16 << 20), large(80_000));
+    let mut tree = within(&memory, &whole);
+    let mut writes = |numbers: std::ops::Range<u64>| {
+        let (before, edits) = (memory.usage(), numbers.map(|n| hashed_entry(n, n + 1)));
+        let edits = Vec::from_iter(edits);
+        apply(&mut tree, &edits);
+        apply(&mut whole, &edits);
+        assert_eq!(tree.root(), whole.root());
+        memory.usage().writes - before.writes
+    };
+    writes(0..16);
+    let unused = memory.usage();
+    memory.make_room();
+    assert_eq!(memory.usage(), unused, "this cache has room");
+    assert!(writes(16..4_000) > 0 && writes(4_000..4_016) > 0);
+    memory.make_room();
+    assert_eq!(writes(4_016..4_032), 0);
+    assert!(tree.view().iter().eq(whole.iter()));
+}
+
+#[test]
+fn making_room_beside_batches_loses_no_piece_and_no_space() {
+    let (memory, mut whole) = (state_memory(1 << 20), large(5_000));
+    let mut tree = within(&memory, &whole);
+    std::thread::scope(|scope| {
+        let batches = scope.spawn(|| {
+            for batch in 0..200 {
+                let edits = Vec::from_iter((0..20).map(|n| hashed_entry(n + batch % 3, batch)));
+                apply(&mut tree, &edits);
+                apply(&mut whole, &edits);
+            }
+        });
+        while !batches.is_finished() {
+            memory.make_room();
+        }
+    });
+    assert!(tree.view().iter().eq(whole.iter()));
+    drop(tree);
+    let usage = memory.usage();
+    assert_eq!((usage.memory_bytes, usage.scratch_bytes), (0, 0));
+}
+
+#[test]
 fn what_is_beside_the_pieces_joins_them_with_the_next_batch() {
     let (memory, whole) = (state_memory(0), large(5_000));
     let mut halves = whole.split_by_size(whole.totals().bytes - 1);

@@ -9,8 +9,8 @@
 //!
 //! A large state is loaded in the background, or is still in the scratch file (`state_loader`).
 //!
-//! Nothing in the folder is trusted unchecked: chunks and pieces must hash to the state root that a certificate signs, and each block must execute
-//! to the roots in its header.
+//! Nothing in the folder is trusted unchecked: chunks and the lists of pieces must hash to the state root that a certificate signs, and each block
+//! must execute to the roots in its header.
 
 pub mod resync;
 mod state_loader;
@@ -323,9 +323,15 @@ fn rebuild(
         rebuilt.replayed += 1;
         let record = record?;
         let (block, certificate, executed) =
-            replay(&state, &record.payload).map_err(|why| NodeError::Log {
-                height: record.height,
-                why,
+            replay(&state, &record.payload).map_err(|mut why| {
+                if let Some(scratch) = stored.1.filter(|_| state.tree().memory().is_some()) {
+                    scratch.discard();
+                    why.push_str(
+                        "; the next start fills a new scratch file, which may repair this",
+                    );
+                }
+                let height = record.height;
+                NodeError::Log { height, why }
             })?;
         rebuilt.failed_operations.record(&executed);
         movements.record(&block.header, &executed.movements);
