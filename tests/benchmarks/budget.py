@@ -113,6 +113,11 @@ def bytes_from_disk(pid: int) -> int:
     return int(dict(line.split(": ") for line in Path(f"/proc/{pid}/io").read_text().splitlines())["read_bytes"])
 
 
+def stolen_seconds() -> float:
+    """How long the host of this virtual machine has kept an average core waiting."""
+    return int(Path("/proc/stat").read_text().split()[8]) / os.sysconf("SC_CLK_TCK") / (os.cpu_count() or 1)
+
+
 def cold_proofs(chain: Chain, pid: int) -> Figures:
     """Each proves that a random key has no record, which needs its piece all the same."""
     urls = (f"{chain.url}/v1/spaces/generated/records/{os.urandom(16).hex()}?proof=true" for _ in range(PROOFS))
@@ -160,12 +165,12 @@ def load_with_snapshots(chain: Chain, pid: int, seconds: int) -> Figures:
     blocks: list[Span] = []
     rounds, snapshots = [], []
     with ThreadPoolExecutor() as pool, on_quiet_disk(pid, probes):
-        end = time.monotonic() + seconds
-        while time.monotonic() < end:
+        start, stolen = time.monotonic(), stolen_seconds()
+        while time.monotonic() < start + seconds:
             snapshot = pool.submit(timed, partial(chain, "snapshot take --from bob --node node0"))
             rounds.append(cold_writes(chain, pid, 64, blocks))
             snapshots.append(snapshot.result())
-    times = lengths(blocks)
+    times, stolen = lengths(blocks), (stolen_seconds() - stolen) / (time.monotonic() - start)
     return {
         "with snapshots: rounds": len(rounds),
         "with snapshots: cold writes/s in a round": 64 * harmonic_mean(one["cold transactions/s"] for one in rounds),
@@ -175,6 +180,7 @@ def load_with_snapshots(chain: Chain, pid: int, seconds: int) -> Figures:
         "with snapshots: the longest, ms": max(times),
         "with snapshots: the longest without the disk's stalls, ms": max(without_stalls(blocks, probes)),
         "with snapshots: the disk's longest stall, ms": max(lengths(probes)),
+        "with snapshots: the processor's steal time, %": 100 * stolen,
         "with snapshots: the longest snapshot, s": max(snapshots),
         "with snapshots: scratch file, MB": scratch_file(pid).stat().st_size / 1e6,
     }
