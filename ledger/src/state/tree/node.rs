@@ -68,8 +68,8 @@ impl Piece {
         }
     }
 
-    /// Whether what was read for it has its listed hash. The first read that has an audit left
-    /// computes that hash. Until then, the stored one counts.
+    /// Whether what was read for it has its listed hash. Computing the hash takes one of
+    /// `audits_left`, once for each piece. With none left, this compares the hash stored in `read`.
     pub(super) fn accepts(&self, read: &Subtree, audits_left: &mut usize) -> bool {
         let Some(hash) = self.listed_hash.filter(|_| !self.is_audited.load(Relaxed)) else {
             return true;

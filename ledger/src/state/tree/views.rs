@@ -66,6 +66,7 @@ impl Tree {
         let fetched = pieces.filter(|piece| piece.memory.0.read_ahead(piece.id));
         for (piece, count) in fetched.zip(1_usize..) {
             if count.is_multiple_of(PREFETCH_DEPTH) {
+                // Waiting for this read lets the disk finish the earlier ones.
                 piece.memory.0.peek(piece);
             }
         }

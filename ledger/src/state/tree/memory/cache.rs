@@ -158,6 +158,7 @@ impl Cache {
         self.load(piece, &mut 1)
     }
 
+    /// Like [`Self::peek`], but it audits a piece of an earlier process only if an audit is left.
     fn load(&self, piece: &Piece, audits_left: &mut usize) -> Subtree {
         let (id, shard) = (piece.id, self.shard(piece.id));
         if let Some(subtree) = shard.peek(id) {
@@ -229,7 +230,7 @@ impl Cache {
         }
     }
 
-    /// Frees room for a block, but at most a quarter of the cache. It has no lock while it writes.
+    /// Frees room for a block, but at most a quarter of the cache. It holds no lock while it writes.
     pub fn make_room(&self) {
         for _ in 0..ROOM_PIECES {
             let evicted = self.shards.iter().filter(|shard| self.evict_early(shard));

@@ -1,11 +1,12 @@
 //! Tests that a tree within a budget behaves like one in memory, and keeps to the budget.
 
 use super::*;
+use crate::scratch::{Extent, Scratch};
 use crate::state::tree::{
     PageLimits, Part, PartSource, PartialTree, PlaceRange, Prefix, StateMemory, Subtree, Totals,
 };
 use crate::test_chain::state_memory;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 fn within(memory: &StateMemory, tree: &Tree) -> Tree {
     let top = tree.top().map(|top| memory.within(top));
@@ -191,24 +192,39 @@ fn after_making_room_a_batch_writes_nothing() {
     assert!(tree.view().iter().eq(whole.iter()));
 }
 
-#[test]
-fn making_room_beside_batches_loses_no_piece_and_no_space() {
-    let (memory, mut whole) = (state_memory(1 << 20), large(5_000));
-    let mut tree = within(&memory, &whole);
-    std::thread::scope(|scope| {
-        let batches = scope.spawn(|| {
-            for batch in 0..200 {
-                let edits = Vec::from_iter((0..20).map(|n| hashed_entry(n + batch % 3, batch)));
-                apply(&mut tree, &edits);
-                apply(&mut whole, &edits);
-            }
-        });
-        while !batches.is_finished() {
-            memory.make_room();
+/// Drops its tree in the middle of a write, as another thread might.
+struct DropsTree(Arc<Mutex<Option<Tree>>>);
+
+impl Scratch for DropsTree {
+    fn write(&self, bytes: Vec<u8>) -> Extent {
+        drop(self.0.lock().unwrap().take());
+        let (offset, len, checksum) = (0, bytes.len().try_into().unwrap(), 0);
+        Extent {
+            offset,
+            len,
+            checksum,
         }
-    });
-    assert!(tree.view().iter().eq(whole.iter()));
-    drop(tree);
+    }
+
+    fn read(&self, _: Extent) -> Vec<u8> {
+        unreachable!("the test reads nothing")
+    }
+
+    fn reject(&self) -> ! {
+        unreachable!("the test reads nothing")
+    }
+
+    fn free(&self, _: Extent) {}
+}
+
+#[test]
+fn a_piece_that_is_freed_while_it_is_written_keeps_no_space() {
+    let tree = Arc::new(Mutex::new(None));
+    let memory = StateMemory::new(2 << 20, Box::new(DropsTree(tree.clone())));
+    let cached = memory.cached(large(10_000).top().unwrap());
+    *tree.lock().unwrap() = Some(Tree::from(cached));
+    memory.make_room();
+    assert!(tree.lock().unwrap().is_none());
     let usage = memory.usage();
     assert_eq!((usage.memory_bytes, usage.scratch_bytes), (0, 0));
 }
