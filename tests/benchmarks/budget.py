@@ -1,7 +1,6 @@
 """Scenarios with a state that is larger than its budget of memory."""
 
 import json
-import mmap
 import os
 import random
 import threading
@@ -11,11 +10,12 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
-from itertools import dropwhile, islice, pairwise
+from itertools import cycle, dropwhile, islice, pairwise
 from pathlib import Path
-from statistics import harmonic_mean, median, quantiles
+from statistics import harmonic_mean, mean, median, quantiles
 
 from chains import NEVER, Chain, fetch_seconds, stopped_testnet, testnet
+from delays import Delays, Span, lengths
 from meter import output, peak_and_resident_bytes, thread_seconds
 from program import eventually, example
 from results import Figures, Result
@@ -27,6 +27,8 @@ from tintype import Operation, Put, call
 
 PROOFS = 1000
 WRITES = 64_000
+# They fill two blocks, and fit the smallest budget.
+WARM_KEYS = 640
 PIECE_BYTES, PIECES = 24 << 10, 2000
 # The fuel of a call suffices for these reads.
 LONG_READS = 7500
@@ -35,24 +37,8 @@ OPERATIONS_MAX = 4096
 DROP_SECONDS = 0.1
 # Half of the default proposal timeout.
 BLOCK_MS_MAX = 250
-# A disk is quiet after so many probes in a row without a stall.
-PROBE_SECONDS, QUIET_PROBES, STALL_MS = 0.01, 200, 20
-QUIET_WAIT_SECONDS = 60
 # With 100 M entries, each node needs 40 GB of disk.
 JOINED_ENTRIES_MAX = 20_000_000
-
-# When something began and when it ended, in milliseconds since 1970.
-Span = tuple[float, float]
-
-
-def lengths(spans: list[Span]) -> list[float]:
-    return [end - start for start, end in spans]
-
-
-def without_stalls(blocks: list[Span], probes: list[Span]) -> list[float]:
-    """The time of each block, less the part in which a single read beside it was stalled."""
-    stalls = [(start, end) for start, end in probes if end - start > STALL_MS]
-    return [end - start - sum(max(0, min(end, to) - max(start, at)) for at, to in stalls) for start, end in blocks]
 
 
 def option(entries: int) -> str:
@@ -86,51 +72,23 @@ def without_page_cache(pid: int) -> Iterator[None]:
             dropper.join()
 
 
-@contextmanager
-def on_quiet_disk(pid: int, probes: list[Span], wait_seconds: int = QUIET_WAIT_SECONDS) -> Iterator[None]:
-    """Waits until the disk has got over earlier writes. Then it goes on timing single reads beside the node."""
-    path, done = scratch_file(pid), threading.Event()
-    with open(os.open(path, os.O_RDONLY | os.O_DIRECT), "rb") as file, mmap.mmap(-1, mmap.PAGESIZE) as page:
-
-        def probe() -> Iterator[Span]:
-            while not done.wait(PROBE_SECONDS):
-                start = time.time()
-                os.preadv(file.fileno(), [page], random.randrange(PIECES) * mmap.PAGESIZE)
-                yield 1e3 * start, 1e3 * time.time()
-
-        end = time.monotonic() + wait_seconds
-        while time.monotonic() < end and max(lengths(list(islice(probe(), QUIET_PROBES)))) > STALL_MS:
-            pass
-        (prober := threading.Thread(target=probes.extend, args=[probe()])).start()
-        try:
-            yield
-        finally:
-            done.set()
-            prober.join()
-
-
 def bytes_from_disk(pid: int) -> int:
     return int(dict(line.split(": ") for line in Path(f"/proc/{pid}/io").read_text().splitlines())["read_bytes"])
-
-
-def stolen_seconds() -> float:
-    """How long the host of this virtual machine has kept an average core waiting."""
-    return int(Path("/proc/stat").read_text().split()[8]) / os.sysconf("SC_CLK_TCK") / (os.cpu_count() or 1)
 
 
 def cold_proofs(chain: Chain, pid: int) -> Figures:
     """Each proves that a random key has no record, which needs its piece all the same."""
     urls = (f"{chain.url}/v1/spaces/generated/records/{os.urandom(16).hex()}?proof=true" for _ in range(PROOFS))
     curl = ["curl", "--silent", "--noproxy", "*", "--write-out", "%{http_code} %{time_total}\n"]
-    probes: list[Span] = []
-    with without_page_cache(pid), on_quiet_disk(pid, probes):
+    delays = Delays()
+    with without_page_cache(pid), delays.measured(scratch_file(pid)):
         lines = output(chain.host, curl + [word for url in urls for word in ("-o", "/dev/null", url)]).splitlines()
     assert {line.split()[0] for line in lines} == {"404"}, f"a proof has failed: {set(lines)}"
     times = quantiles((1e3 * float(line.split()[1]) for line in lines), n=100)
     return {
         "cold proof, p50, ms": times[49],
         "cold proof, p99, ms": times[98],
-        "the disk's longest stall beside these, ms": max(lengths(probes)),
+        "the disk's longest stall beside these, ms": delays.longest_stall_ms(),
     }
 
 
@@ -159,30 +117,48 @@ def cold_writes(chain: Chain, pid: int, per_transaction: int, blocks: list[Span]
         }
 
 
+def warm_blocks(chain: Chain, writes: list[list[Operation]]) -> list[Span]:
+    """Blocks of as many pieces as cold ones have, which an earlier pass has brought into memory."""
+    per_request = OPERATIONS_PER_REQUEST // 64
+    first = send(chain, signed(chain, writes, per_request)) + 1
+    last = send(chain, signed(chain, islice(cycle(writes), WRITES // 64), per_request))
+    return block_spans(chain, range(first, last + 1))
+
+
+def block_times(name: str, blocks: list[Span], delays: Delays) -> Figures:
+    times, own = lengths(blocks), delays.deducted_from(blocks)
+    stolen = sum(mean(delays.stolen_within(block)) for block in blocks)
+    return {
+        name: len(times),
+        f"{name}: median, ms": median(times),
+        f"{name}: over {BLOCK_MS_MAX} ms": sum(ms > BLOCK_MS_MAX for ms in times),
+        f"{name}: the longest, ms": max(times),
+        f"{name}: steal time, %": 100 * stolen / sum(times),
+        f"{name}: the longest without stalls and steal time, ms": max(own),
+    }
+
+
 def load_with_snapshots(chain: Chain, pid: int, seconds: int) -> Figures:
-    """Rounds of cold writes, each beside a snapshot of the round before."""
-    probes: list[Span] = []
-    blocks: list[Span] = []
+    """Rounds of cold writes and then warm ones, each beside a snapshot of the round before."""
+    delays, warm_writes = Delays(), [puts(64) for _ in range(WARM_KEYS // 64)]
+    cold: list[Span] = []
+    warm: list[Span] = []
     rounds, snapshots = [], []
-    with ThreadPoolExecutor() as pool, on_quiet_disk(pid, probes):
-        start, stolen = time.monotonic(), stolen_seconds()
+    with ThreadPoolExecutor() as pool, delays.measured(scratch_file(pid)):
+        start = time.monotonic()
         while time.monotonic() < start + seconds:
             snapshot = pool.submit(timed, partial(chain, "snapshot take --from bob --node node0"))
-            rounds.append(cold_writes(chain, pid, 64, blocks))
+            rounds.append(cold_writes(chain, pid, 64, cold))
+            warm += warm_blocks(chain, warm_writes)
             snapshots.append(snapshot.result())
-    times, stolen = lengths(blocks), (stolen_seconds() - stolen) / (time.monotonic() - start)
     return {
-        "with snapshots: rounds": len(rounds),
-        "with snapshots: cold writes/s in a round": 64 * harmonic_mean(one["cold transactions/s"] for one in rounds),
-        "with snapshots: blocks": len(times),
-        "with snapshots: their median, ms": median(times),
-        f"with snapshots: those over {BLOCK_MS_MAX} ms": sum(ms > BLOCK_MS_MAX for ms in times),
-        "with snapshots: the longest, ms": max(times),
-        "with snapshots: the longest without the disk's stalls, ms": max(without_stalls(blocks, probes)),
-        "with snapshots: the disk's longest stall, ms": max(lengths(probes)),
-        "with snapshots: the processor's steal time, %": 100 * stolen,
-        "with snapshots: the longest snapshot, s": max(snapshots),
-        "with snapshots: scratch file, MB": scratch_file(pid).stat().st_size / 1e6,
+        "rounds": len(rounds),
+        "cold writes/s in a round": 64 * harmonic_mean(one["cold transactions/s"] for one in rounds),
+        **block_times("cold blocks", cold, delays),
+        **block_times("warm blocks", warm, delays),
+        "rounds: the disk's longest stall, ms": delays.longest_stall_ms(),
+        "rounds: the longest snapshot, s": max(snapshots),
+        "rounds: scratch file, MB": scratch_file(pid).stat().st_size / 1e6,
     }
 
 
@@ -218,14 +194,14 @@ def block_spans(chain: Chain, heights: range) -> list[Span]:
 
 
 def after_restart(chain: Chain, pid: int) -> Figures:
-    probes: list[Span] = []
-    with without_page_cache(pid), on_quiet_disk(pid, probes, wait_seconds=0):
+    delays = Delays()
+    with without_page_cache(pid), delays.measured(scratch_file(pid), wait_seconds=0):
         times = blocks_ms(chain, [[reading(LONG_READS)], puts(1)])
     return {
         "restart: blocks for a long call": len(times),
         "restart: their median, ms": median(times),
         "restart: the longest, ms": max(times),
-        "restart: the disk's longest stall beside them, ms": max(lengths(probes), default=0),
+        "restart: the disk's longest stall beside them, ms": delays.longest_stall_ms(),
     }
 
 
@@ -270,9 +246,9 @@ def cold(settings: Settings) -> Result:
     return replace(by_size(settings, measure, [4_000_000, 20_000_000]), options=f"--seconds {settings.seconds}")
 
 
-def longest_cold_block_ms(chain: Chain, probes: list[Span], batches: list[list[Operation]]) -> tuple[float, int]:
+def longest_cold_block_ms(chain: Chain, delays: Delays, batches: list[list[Operation]]) -> tuple[float, int]:
     [pid] = chain.pids()
-    with without_page_cache(pid), on_quiet_disk(pid, probes):
+    with without_page_cache(pid), delays.measured(scratch_file(pid)):
         times = blocks_ms(chain, batches)
     return max(times), len(times)
 
@@ -290,9 +266,9 @@ def cold_blocks(settings: Settings) -> Result:
             yield chain
 
     def measure(protocol: int) -> Figures:
-        probes: list[Span] = []
+        delays = Delays()
         with started(protocol) as chain:
-            longest = partial(longest_cold_block_ms, chain, probes)
+            longest = partial(longest_cold_block_ms, chain, delays)
             chain(f"program deploy vault {code}")
             # With two warm writes, a transaction is not read ahead with its neighbours. Nor is a program's write.
             warm = puts(1) * 2
@@ -302,7 +278,7 @@ def cold_blocks(settings: Settings) -> Result:
             long = longest([[reading(LONG_READS)], puts(1)])
             figures["one long call, ms"], figures["blocks for that call"] = long
         with started(protocol) as chain:
-            longest = partial(longest_cold_block_ms, chain, probes)
+            longest = partial(longest_cold_block_ms, chain, delays)
             chain(f"tx parameter operations_max {OPERATIONS_MAX} transaction_bytes_max {1 << 20}")
             long = longest([puts(OPERATIONS_MAX), puts(1)])
             figures["one transaction of 4,096 writes, ms"], figures["blocks for that transaction"] = long
@@ -311,7 +287,7 @@ def cold_blocks(settings: Settings) -> Result:
             large = [Put("generated", (1 << 31 | n).to_bytes(4, "big"), LARGE_VALUE) for n in range(LARGE_READS)]
             send(chain, signed(chain, (large[first : first + 8] for first in range(0, LARGE_READS, 8)), 1))
             figures["one call that reads 168 MB, ms"] = longest([[reading(LARGE_READS, 1 << 31)], puts(1)])[0]
-        return figures | {"the disk's longest stall beside these, ms": max(lengths(probes))}
+        return figures | {"the disk's longest stall beside these, ms": delays.longest_stall_ms()}
 
     return settings.compare({f"protocol {version}": partial(measure, version) for version in (10, 9)}, runs=3)
 

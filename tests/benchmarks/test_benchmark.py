@@ -12,9 +12,9 @@ from pathlib import Path
 from unittest.mock import Mock, patch
 
 import benchmark
-from budget import without_stalls
 from builds import by_group
 from cometbft import configured
+from delays import Delays
 from flame import folded, shares, shares_across
 from meter import Counters, under_load
 from program import binary
@@ -32,7 +32,12 @@ def sample(second, blocks, transactions):
 class Stalls(unittest.TestCase):
     def test_a_block_loses_only_the_part_of_a_stall_that_lies_within_it(self):
         blocks, probes = [(0, 100), (100, 400), (400, 450)], [(10, 15), (80, 200), (210, 260)]
-        self.assertEqual(without_stalls(blocks, probes), [80, 150, 50])
+        self.assertEqual(Delays(probes, [[0, 0]] * 3).deducted_from(blocks), [80, 150, 50])
+
+    def test_steal_time_counts_for_one_core_and_not_on_top_of_a_stall(self):
+        blocks, probes = [(0, 100), (100, 400)], [(0, 0), (100, 100), (150, 250), (400, 400), (500, 500)]
+        stolen = [[500, 0], [530, 20], [600, 20], [600, 50], [700, 150]]
+        self.assertEqual(Delays(probes, stolen).deducted_from(blocks), [70, 200])
 
 
 class Comparisons(unittest.TestCase):
