@@ -200,6 +200,8 @@ impl State {
             held: None,
         };
         state.long = state.reserved::<Option<_>>(&())?.map(Arc::new);
+        // If the next step takes several rounds, only the first repeats the earlier reads.
+        state.held = state.long.is_some().then(HeldBySteps::default);
         state.reserved::<reserved::GivenNames>(&())?;
         state.reserved::<Members>(&())?;
         Ok(state)

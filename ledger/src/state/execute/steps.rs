@@ -54,10 +54,6 @@ impl Execution<'_> {
             return Ok(Progress::Waits);
         }
         self.hold_pieces();
-        if self.long.is_some() {
-            // A state from a snapshot holds nothing yet.
-            self.held.get_or_insert_default();
-        }
         self.pieces_read.next_run(before.reads);
         let ran = self.apply_within(transaction, Some(before));
         let ends_here = self.has_sent_transactions || self.has_loaded_many_chunks();

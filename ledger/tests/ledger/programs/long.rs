@@ -157,6 +157,23 @@ fn without_any_cache_a_block_reads_only_the_pieces_that_it_counts() {
 }
 
 #[test]
+fn a_state_from_a_snapshot_repeats_the_earlier_reads_in_one_round_only() {
+    let long = reading(READS);
+    let blocks = blocks_of(&long);
+    for pair in [&blocks[3..5], &blocks[blocks.len() - 2..]] {
+        let memory = test_chain::state_memory(0);
+        let state = under(10, &pair[0].state.within(&memory));
+        let [first, second] = [(); 2].map(|()| {
+            let before = memory.usage().reads;
+            assert_eq!(offered(&state, &long).1.state.root(), pair[1].state.root());
+            usize::try_from(memory.usage().reads - before).unwrap()
+        });
+        assert!(first > 2 * STEP_PIECES_MAX, "{first}");
+        assert!(second < STEP_PIECES_MAX + 32, "{second}");
+    }
+}
+
+#[test]
 fn what_a_long_transaction_holds_displaces_the_cache() {
     // It reads the records 0 to 1,999.
     const READER: &str = r#"
