@@ -27,7 +27,7 @@ from tintype import Operation, Put, call
 
 PROOFS = 1000
 WRITES = 64_000
-# They fill two blocks, and fit the smallest budget.
+# They fill two blocks.
 WARM_KEYS = 640
 PIECE_BYTES, PIECES = 24 << 10, 2000
 # The fuel of a call suffices for these reads.
