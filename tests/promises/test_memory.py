@@ -171,6 +171,31 @@ class Restart(unittest.TestCase):
             (node / "scratch").symlink_to("missing")
             self.assertIn("a link that leads nowhere", program("testnet start node0", 1)["error"]["message"])
 
+    def test_a_chain_that_stopped_at_a_snapshot_between_two_steps_finishes_the_transaction(self):
+        with sandbox(binary()) as program:
+            program.start_testnet(f"--entries 100000 --snapshot-interval 1 {BUDGET}")
+            program("tx parameter operations_max 4096 transaction_bytes_max 1000000")
+            puts = [{"kind": "put", "space": "generated", "key": f"key{n}", "value": "new"} for n in range(4096)]
+            program.write("puts.json", puts)
+            # Its turns fail, so the steps take seconds.
+            program("testnet stop node3")
+            program("tx batch puts.json --node node0 --no-wait")
+
+            def height():
+                return program.status("testnet/node0")["height"]
+
+            def has_step():
+                return '"step"' in request(f"{program.url('testnet/node0')}/v1/blocks/{height()}?details=true")[1]
+
+            eventually("the newest block has a step", has_step)
+            program("testnet kill node2")
+            eventually("the last block has its snapshot", lambda: program(f"snapshot show {height()} --node node0"))
+            for command, nodes in (("kill", "01"), ("start", "0123")):
+                for node in nodes:
+                    program(f"testnet {command} node{node}")
+            self.assertIn("repeated the reads", (program.folder / "testnet/node0/node.log").read_text())
+            eventually("it is applied", lambda: program("query record generated key4095")["value"] == "new")
+
 
 class FailingDisk(unittest.TestCase):
     def test_a_damaged_scratch_file_ends_the_node_and_loses_nothing(self):

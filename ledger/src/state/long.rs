@@ -89,7 +89,7 @@ impl State {
         self.long.as_deref()
     }
 
-    /// That transaction itself, unless this state comes from a snapshot and no step has followed.
+    /// That transaction itself, unless this state comes from a snapshot and has seen no step since.
     pub const fn carried_transaction(&self) -> Option<&VerifiedTransaction> {
         self.carried.as_ref()
     }

@@ -11,6 +11,7 @@ use crate::{
     meaning::Meaning,
     protocol::{LONG_BLOCKS_MAX, STEP_PIECES_MAX},
     state::{
+        State,
         entries::{Entry, Record},
         long::LongTransaction,
         reserved::{ReservedRecord, as_record},
@@ -103,6 +104,22 @@ impl Execution<'_> {
             let name = Option::<LongTransaction>::record_name(&());
             self.changed.set(Record::key(&name).located(), None);
         }
+    }
+}
+
+impl State {
+    /// A snapshot has neither the long transaction that is under way nor what its steps have read.
+    /// This takes it from a block with one of its steps and repeats their reads, so that the next
+    /// block need not. Returns whether it is such a block.
+    pub fn resume_steps(&mut self, block: &[VerifiedTransaction]) -> bool {
+        let id = self.long_transaction().map(|long| long.id);
+        let Some(long) = carried_by_step(block).filter(|one| Some(one.id()) == id) else {
+            return false;
+        };
+        // Only its reads matter. The next block runs it again.
+        let _ = Execution::new(self).offer(&long);
+        self.carried = Some(long);
+        true
     }
 }
 

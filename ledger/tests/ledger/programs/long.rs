@@ -174,6 +174,24 @@ fn a_state_from_a_snapshot_repeats_the_earlier_reads_in_one_round_only() {
 }
 
 #[test]
+fn a_state_from_a_snapshot_that_is_given_a_step_repeats_no_read_in_its_next_block() {
+    let long = reading(READS);
+    let blocks = blocks_of(&long);
+    let rival = offered(&LARGE.state, &reading(READS + 1)).1.pages;
+    for pair in [&blocks[3..5], &blocks[blocks.len() - 2..]] {
+        let memory = test_chain::state_memory(0);
+        let mut state = under(10, &pair[0].state.within(&memory));
+        assert!(!state.resume_steps(&[]) && !state.resume_steps(&rival));
+        assert!(state.resume_steps(&blocks[0].pages));
+        let before = memory.usage().reads;
+        let next = offered(&state, state.carried_transaction().unwrap()).1;
+        let reads = usize::try_from(memory.usage().reads - before).unwrap();
+        assert!(reads < STEP_PIECES_MAX + 32, "{reads}");
+        assert_eq!(next.state.root(), pair[1].state.root());
+    }
+}
+
+#[test]
 fn what_a_long_transaction_holds_displaces_the_cache() {
     // It reads the records 0 to 1,999.
     const READER: &str = r#"

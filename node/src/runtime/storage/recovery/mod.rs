@@ -341,6 +341,7 @@ fn rebuild(
             certificate,
         });
     }
+    resume_steps(&mut state, log);
     tracing::info!(
         height = %state.height(), %from, replayed = rebuilt.replayed,
         entries = state.tree().totals().entries, state_ms = loaded.as_millis(),
@@ -349,6 +350,23 @@ fn rebuild(
     );
     rebuilt.state = Some(state);
     Ok(rebuilt)
+}
+
+/// If the snapshot lies between two steps of a long transaction, does before the node votes what
+/// would make its next block slow. Without a readable step in the log, that block does it.
+fn resume_steps(state: &mut State, log: &Log) {
+    let (Some(long), None) = (state.long_transaction(), state.carried_transaction()) else {
+        return;
+    };
+    let block_at = |height| {
+        let record = log.read(Height(height)).ok()??;
+        let committed = CommittedBlock::from_log(&record.payload).ok()?;
+        Some(committed.block.from_own_log())
+    };
+    let mut blocks = (long.height.0..=state.height().0).filter_map(block_at);
+    if blocks.any(|block: Block| state.resume_steps(&block.transactions)) {
+        tracing::info!("repeated the reads of the long transaction that is under way");
+    }
 }
 
 /// Keeps what light clients need of a log that a snapshot has overtaken.
