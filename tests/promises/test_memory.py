@@ -8,6 +8,7 @@ from functools import partial
 from program import binary, eventually, request, sandbox
 from scene import Scene
 
+from tintype import Put, SecretKey, Transaction
 from tintype.entries import record_key
 
 # They take about 3 MB.
@@ -137,6 +138,31 @@ class BarelyFits(unittest.TestCase):
             self.assertEqual(metric(program, "testnet/roomy", "scratch_writes_total"), 0)
 
 
+class Prefetch(unittest.TestCase):
+    def test_nodes_read_the_keys_of_a_transaction_before_a_block_can_take_it(self):
+        with sandbox(binary()) as program:
+            program.start_testnet(f"--validators 1 --entries {ENTRIES} --snapshot-interval 10000 {BUDGET}")
+            program("tx parameter operations_max 1280 transaction_bytes_max 1000000")
+            for node in ("node1", "node2"):
+                program(f"testnet add --sync blocks {BUDGET}")
+                eventually("its keys are sorted", partial(program, f"query space generated --reverse --node {node}"))
+            # Without the validator, nobody executes it.
+            program("testnet stop node0")
+            nodes = ("testnet/node1", "testnet/node2")
+            before = {node: metric(program, node, "scratch_reads_total") for node in nodes}
+            alice, status = SecretKey.load(program.folder / "testnet/keys/alice"), program.status(nodes[0])
+            puts = tuple(Put("generated", b"key%d" % number, b"new") for number in range(1280))
+            waiting = Transaction.sign(alice, status["chain_id"], 0, status["height"] + 500, puts)
+            answer = request(f"{program.url(nodes[0])}/v1/transactions", {"transaction": waiting.encoded.hex()})
+            self.assertIn('"pending"', answer[1])
+
+            def have_read():
+                # The metric has only the reads that a prefetch waits for, which is one in 16.
+                return all(metric(program, node, "scratch_reads_total") > before[node] + 20 for node in nodes)
+
+            eventually("both nodes have read them", have_read)
+
+
 class Restart(unittest.TestCase):
     def test_a_start_fills_the_scratch_file_only_if_it_lacks_the_newest_snapshot(self):
         with sandbox(binary()) as program:
@@ -177,8 +203,12 @@ class Restart(unittest.TestCase):
             program("tx parameter operations_max 4096 transaction_bytes_max 1000000")
             puts = [{"kind": "put", "space": "generated", "key": f"key{n}", "value": "new"} for n in range(4096)]
             program.write("puts.json", puts)
-            # Its turns fail, so the steps take seconds.
+            # The turns of node3 fail, so the steps take seconds.
             program("testnet stop node3")
+            for node in ("node0", "node1", "node2"):
+                program(f"testnet stop {node}")
+                program.configure(f"testnet/{node}", "propose_timeout_ms = 500", "propose_timeout_ms = 5000")
+                program(f"testnet start {node}")
             program("tx batch puts.json --node node0 --no-wait")
 
             def height():
@@ -188,11 +218,16 @@ class Restart(unittest.TestCase):
                 return '"step"' in request(f"{program.url('testnet/node0')}/v1/blocks/{height()}?details=true")[1]
 
             eventually("the newest block has a step", has_step)
-            program("testnet kill node2")
-            eventually("the last block has its snapshot", lambda: program(f"snapshot show {height()} --node node0"))
-            for command, nodes in (("kill", "01"), ("start", "0123")):
-                for node in nodes:
-                    program(f"testnet {command} node{node}")
+            for node in ("node2", "node1"):
+                program(f"testnet kill {node}")
+
+            def has_last_snapshot():
+                return program(f"snapshot show {height()} --node node0")["height"] == height()
+
+            eventually("the last block has its snapshot", has_last_snapshot)
+            program("testnet kill node0")
+            for number in range(4):
+                program(f"testnet start node{number}")
             self.assertIn("repeated the reads", (program.folder / "testnet/node0/node.log").read_text())
             eventually("it is applied", lambda: program("query record generated key4095")["value"] == "new")
 
