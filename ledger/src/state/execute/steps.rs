@@ -109,8 +109,8 @@ impl Execution<'_> {
 
 impl State {
     /// A snapshot has neither the long transaction that is under way nor what its steps have read.
-    /// This takes it from a block with one of its steps and repeats their reads, so that the next
-    /// block need not. Returns whether it is such a block.
+    /// This takes the transaction from `block` and repeats those reads, so that the next block need
+    /// not. Returns `false`, and does nothing, if `block` has no step of it.
     pub fn resume_steps(&mut self, block: &[VerifiedTransaction]) -> bool {
         let id = self.long_transaction().map(|long| long.id);
         let Some(long) = carried_by_step(block).filter(|one| Some(one.id()) == id) else {

@@ -352,8 +352,8 @@ fn rebuild(
     Ok(rebuilt)
 }
 
-/// If the snapshot lies between two steps of a long transaction, does before the node votes what
-/// would make its next block slow. Without a readable step in the log, that block does it.
+/// Repeats the reads of a long transaction that was under way at the snapshot, so that the node's
+/// first vote is not late. If the log has no readable step of it, the next block repeats them.
 fn resume_steps(state: &mut State, log: &Log) {
     let (Some(long), None) = (state.long_transaction(), state.carried_transaction()) else {
         return;
