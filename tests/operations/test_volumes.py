@@ -1,6 +1,7 @@
 """A node's folders are mount points. The scenario runs in a mount namespace of its own, which needs no root."""
 
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -104,6 +105,36 @@ def begin_on_a_small_volume(program: Program) -> None:
     assert error["code"] == "node_ended" and "scratch file" in error["message"], error
 
 
+def fill_the_scratch_volume(program: Program) -> None:
+    """A running node ends, and has lost nothing once there is room again."""
+    program.start_testnet("--validators 1 --entries 10000 --snapshot-interval 10000 --state-memory 1MB")
+    program("testnet add roomy --sync blocks --state-memory 1GB")
+    program("testnet stop node0")
+    scratch, sent = program.folder / "testnet/node0/scratch", {}
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=16m", "scratch", scratch], check=True)
+    program.cleanup.callback(unmount, scratch)
+    program("testnet start node0")
+    program("snapshot take")
+    for number in range(100):
+        if number == 2:
+            with (scratch / "filler").open("wb") as file:
+                os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(scratch).free)
+        batch = {f"key{number}-{more}": str(more) * 500 for more in range(64)}
+        puts = [{"kind": "put", "space": "generated", "key": key, "value": value} for key, value in batch.items()]
+        program.write("puts.json", puts)
+        if program.run("tx batch puts.json --from alice --node node0 --timeout 10")[0]:
+            break
+        sent |= batch
+    log = (program.folder / "testnet/node0/node.log").read_text
+    eventually("it names the cause", lambda: re.search("cannot write the state's scratch file.*disk_full", log()))
+    (scratch / "filler").unlink()
+    eventually("it has ended, and starts again", lambda: program("testnet start node0"))
+    program.reach("testnet/roomy", program("tx transfer bob alice 1 --node node0")["height"])
+    records = program("query space generated --all --prefix key --node node0")["records"]
+    assert {record["key"]: record["value"] for record in records}.items() >= sent.items()
+    assert program("verify ledger node0")["ok"]
+
+
 def scenario() -> None:
     with sandbox(binary()) as program:
         program.start_testnet("--validators 1")
@@ -115,6 +146,8 @@ def scenario() -> None:
         start_without_a_volume(program)
         restore_onto_volumes(program)
         begin_on_a_small_volume(program)
+    with sandbox(binary()) as program:
+        fill_the_scratch_volume(program)
 
 
 class Volumes(unittest.TestCase):
