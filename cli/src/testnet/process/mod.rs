@@ -3,7 +3,7 @@
 //! Only the process that holds a folder's lock gets a signal, see
 //! [`node::config::NodeDir::process`].
 
-use super::{Member, not_running};
+use super::{Member, Testnet, not_running};
 use crate::failure::{Failure, Result};
 use node::{
     config::wait_for_ending_processes,
@@ -24,9 +24,9 @@ use std::{
 pub const STOP_TIMEOUT: Duration = Duration::from_secs(15);
 /// How long a node may take to bind its ports: it may have to replay a long log.
 const START_TIMEOUT: Duration = Duration::from_secs(120);
-/// A node creates at least this many generated genesis records per second, even on a small machine shared with other nodes.
+/// The nodes of a testnet together create at least this many generated genesis records per second, even on a small machine.
 const GENESIS_ENTRIES_PER_S: u64 = 50_000;
-/// It writes at least this much of a state to its scratch file, in the same conditions.
+/// They write at least this much of a state to their scratch files.
 const LOADED_BYTES_PER_S: u64 = 10 << 20;
 /// How long a killed node may wait for the disk.
 const KILL_TIMEOUT: Duration = Duration::from_secs(30);
@@ -164,7 +164,7 @@ pub fn ended(member: &Member, how: &str) -> Failure {
 pub fn with_genesis_time(limit: Duration, member: &Member) -> Duration {
     let generated = member.dir.genesis().ok().and_then(|g| g.generated);
     let count = generated.map_or(0, |g| g.count);
-    limit + Duration::from_secs(count / GENESIS_ENTRIES_PER_S)
+    limit + Duration::from_secs(count / GENESIS_ENTRIES_PER_S) * nodes_on_machine(member)
 }
 
 /// The time that a node may need to fill its scratch file from a snapshot.
@@ -172,7 +172,15 @@ fn loading_time(member: &Member) -> Duration {
     let stored = Inspector::new(&member.dir.snapshots()).manifests();
     let newest = stored.unwrap_or_default().manifests.pop();
     let bytes = newest.map_or(0, |manifest| manifest.memory_bytes_claimed());
-    Duration::from_secs(bytes / LOADED_BYTES_PER_S)
+    Duration::from_secs(bytes / LOADED_BYTES_PER_S) * nodes_on_machine(member)
+}
+
+/// All nodes of a testnet may do the same work at once, on the same cores and disk.
+fn nodes_on_machine(member: &Member) -> u32 {
+    let testnet = member.dir.path().parent().map(Testnet::at);
+    let members = testnet.and_then(|testnet| testnet.members().ok());
+    let count = members.and_then(|members| u32::try_from(members.len()).ok());
+    count.unwrap_or(1).max(1)
 }
 
 pub fn interrupted() -> Failure {

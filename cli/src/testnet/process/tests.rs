@@ -20,6 +20,23 @@ fn the_last_message_of_a_log_has_all_its_lines() {
     assert_eq!(last_message("\n"), None);
 }
 
+#[test]
+fn the_time_for_a_genesis_grows_with_the_nodes_that_share_the_machine() {
+    use crate::testnet::create::{Plan, ensure};
+    let limit = |validators| {
+        let folder = tempfile::tempdir().unwrap();
+        let testnet = Testnet::at(folder.path());
+        let plan = Plan {
+            validators: Some(validators),
+            entries: Some(10 * GENESIS_ENTRIES_PER_S),
+            ..Plan::default()
+        };
+        ensure(&testnet, &plan).unwrap();
+        with_genesis_time(Duration::from_secs(60), &testnet.member("node0").unwrap()).as_secs()
+    };
+    assert_eq!([limit(1), limit(4)], [70, 100]);
+}
+
 /// Such a node has only `run.json` and `lock`. That release does not run on macOS.
 #[cfg(target_os = "linux")]
 #[test]
