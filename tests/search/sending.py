@@ -171,6 +171,11 @@ def long_call(world: World) -> None:
         world.tick(CreateSpace(SHELF, tuple(map(world.address, PEOPLE))))
         for first in range(0, SHELF_RECORDS, 7):
             world.tick(*(Put(SHELF, (first + more).to_bytes(4, "big"), SHELF_VALUE) for more in range(7)))
+    if world.random.random() < 0.5:
+        # The next snapshot falls between two steps of the call, for the restarts, joins and restores that follow.
+        height, interval = world.chain.height, world.net.genesis["parameters"]["snapshot_interval"]
+        while world.chain.height < height + -(height + 2) % interval:
+            world.tick()
     program = world.random.choice(sorted(world.chain.state.programs))
     world.send(world.user(), somebody(world), [[a_long_call(program)]], world.random.choice((None, None, 1, 2)))
     if world.random.random() < 0.5:
