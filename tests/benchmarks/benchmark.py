@@ -19,6 +19,7 @@ import budget
 import budget_jobs
 import builds
 import cometbft
+import disk
 import distance
 import flame
 import programs
@@ -41,7 +42,7 @@ OTHERS = (
     *(programs.calls, programs.burner, programs.worst_blocks, programs.latest_ten),
     *(books.pay, books.mirror, speed.signers),
     *(budget.cold, budget.cold_blocks, budget.budget_join, budget.nomt, budget.within_budget),
-    budget_jobs.budget_jobs,
+    *(budget_jobs.budget_jobs, disk.disk),
 )
 SCENARIOS: dict[str, Callable[[Settings], Result]] = {one.__name__.replace("_", "-"): one for one in DEFAULT + OTHERS}
 

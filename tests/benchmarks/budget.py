@@ -143,16 +143,18 @@ def load_with_snapshots(chain: Chain, pid: int, seconds: int) -> Figures:
     delays, warm_writes = Delays(), [puts(64) for _ in range(WARM_KEYS // 64)]
     cold: list[Span] = []
     warm: list[Span] = []
-    rounds, snapshots = [], []
+    rounds, snapshots, overlaps = [], [], 0
     with ThreadPoolExecutor() as pool, delays.measured(scratch_file(pid)):
         start = time.monotonic()
         while time.monotonic() < start + seconds:
             snapshot = pool.submit(timed, partial(chain, "snapshot take --from bob --node node0"))
             rounds.append(cold_writes(chain, pid, 64, cold))
             warm += warm_blocks(chain, warm_writes)
+            overlaps += not snapshot.done()
             snapshots.append(snapshot.result())
     return {
         "rounds": len(rounds),
+        "rounds that ended before their snapshot": overlaps,
         "cold writes/s in a round": 64 * harmonic_mean(one["cold transactions/s"] for one in rounds),
         **block_times("cold blocks", cold, delays),
         **block_times("warm blocks", warm, delays),
@@ -165,7 +167,7 @@ def load_with_snapshots(chain: Chain, pid: int, seconds: int) -> Figures:
 def await_key_order(pid: int) -> None:
     """Returns when the thread that saves the keys of a snapshot has been idle for some seconds."""
     before = None
-    while before != (before := thread_seconds(pid)["key-order"]):
+    while before != (before := thread_seconds(pid).get("key-order", 0)):
         time.sleep(3)
 
 
@@ -340,6 +342,7 @@ def within_budget(settings: Settings) -> Result:
     def measure(program: Path, budget: str) -> Figures:
         with testnet(program, f"--validators 1 --entries {entries} {budget}") as chain:
             chain.await_snapshot()
+            await_key_order(chain.pids()[0])
             rate = chain.load(settings.program, settings.seconds, f"--accounts {settings.accounts}").rate
             return {"transfers/s": rate, "peak memory, MB": peak_and_resident_bytes(chain.pids()[0])[0] / 1e6}
 
