@@ -42,7 +42,7 @@ fn the_time_for_a_genesis_grows_with_the_nodes_that_share_the_machine() {
 #[test]
 fn a_node_of_release_1807688_is_told_from_its_copy_and_a_reused_pid() {
     let folder = tempfile::tempdir().unwrap();
-    let testnet = crate::testnet::Testnet::at(folder.path());
+    let testnet = Testnet::at(folder.path());
     let dir = testnet.node_dir("node0");
     fs::create_dir(dir.path()).unwrap();
     let member = Member {
