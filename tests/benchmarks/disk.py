@@ -20,14 +20,14 @@ FILE_MIB = 4096
 WRITTEN_MIB_PER_SECOND = 60
 
 
-def write(path: Path, mib: int, mib_per_second: float) -> None:
+def write(path: Path, mib: int) -> None:
     """Syncs each MiB, so that no burst of writes builds up."""
     data, start = os.urandom(1 << 20), time.monotonic()
     with path.open("wb", buffering=0) as file:
         for written in range(1, mib + 1):
             file.write(data)
             os.fdatasync(file.fileno())
-            time.sleep(max(0, start + written / mib_per_second - time.monotonic()))
+            time.sleep(max(0, start + written / WRITTEN_MIB_PER_SECOND - time.monotonic()))
 
 
 def read_blocks(path: Path, seconds: int) -> list[Span]:
@@ -48,12 +48,12 @@ def disk(settings: Settings) -> Result:
         delays = Delays()
         with ThreadPoolExecutor() as pool, delays.measured(path):
             # Each run has a new file, because freeing a large one can stall the disk for seconds.
-            writer = pool.submit(write, path.with_name(os.urandom(8).hex()), written_mib, WRITTEN_MIB_PER_SECOND)
+            writer = pool.submit(write, path.with_name(os.urandom(8).hex()), written_mib)
             blocks = read_blocks(path, settings.seconds)
             writer.result()
         return block_times("blocks", blocks, delays) | {"the disk's longest stall, ms": delays.longest_stall_ms()}
 
     with tempfile.TemporaryDirectory() as folder:
-        write(path := Path(folder) / "read", FILE_MIB, WRITTEN_MIB_PER_SECOND)
+        write(path := Path(folder) / "read", FILE_MIB)
         sides = {"beside writes": WRITTEN_MIB_PER_SECOND * settings.seconds, "idle": 0}
         return settings.compare({name: partial(measure, path, mib) for name, mib in sides.items()}, runs=1)

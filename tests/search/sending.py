@@ -173,8 +173,9 @@ def long_call(world: World) -> None:
             world.tick(*(Put(SHELF, (first + more).to_bytes(4, "big"), SHELF_VALUE) for more in range(7)))
     if world.random.random() < 0.5:
         # The next snapshot falls between two steps of the call, for the restarts, joins and restores that follow.
-        height, interval = world.chain.height, world.net.genesis["parameters"]["snapshot_interval"]
-        while world.chain.height < height + -(height + 2) % interval:
+        interval = world.net.genesis["parameters"]["snapshot_interval"]
+        next_snapshot = (world.chain.height // interval + 1) * interval
+        while world.chain.height < next_snapshot - 2:
             world.tick()
     program = world.random.choice(sorted(world.chain.state.programs))
     world.send(world.user(), somebody(world), [[a_long_call(program)]], world.random.choice((None, None, 1, 2)))
