@@ -110,6 +110,17 @@ pub const RULES: &[Rules] = &[
         limits_pieces: true,
         controls_access: true,
     },
+    Rules {
+        version: 11,
+        deposits_follow_size: true,
+        first_block_follows_genesis: true,
+        pictures_forget_removed: true,
+        requests_leave_room: true,
+        names_validators: true,
+        runs_programs: true,
+        limits_pieces: false,
+        controls_access: true,
+    },
 ];
 
 /// The version of release `a1a4e2f`. No node runs it, but its data can be
@@ -120,9 +131,8 @@ pub const OLDEST: u32 = RULES[0].version;
 /// The highest version that this program can execute. New chains begin with it.
 pub const NEWEST: u32 = RULES[RULES.len() - 1].version;
 
-/// From version 10 on, a block runs no further operation of a user once it has read this many
-/// pieces of a large state. A validator may have to take each from disk, and must vote in time.
-/// `just benchmark cold` times full blocks. 20,000 accounts lie in about 256 pieces.
+/// Under version 10, a block runs no further operation of a user once it has read this many pieces
+/// of a large state. 20,000 accounts lie in about 256 pieces.
 pub const BLOCK_PIECES_MAX: usize = 320;
 /// The pieces of a large state that one transaction may read in one block. 64 writes always fit.
 pub const STEP_PIECES_MAX: usize = 288;

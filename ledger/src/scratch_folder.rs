@@ -1,8 +1,8 @@
 //! Keeps a node's scratch file for its next start, which then need not load the state's snapshot.
 //!
 //! The lists that an earlier process has left must fold to the wanted root, and a piece must have its
-//! listed hash when it is first read. A block checks that for its first pieces, and only the checksum
-//! for the rest. A file that cannot be used is removed: the snapshot has the same state.
+//! listed hash when it is first read. A file that cannot be used is removed: the snapshot has the
+//! same state.
 
 use crate::{
     codec,

@@ -54,13 +54,13 @@ class LargerThanMemory(Scene):
         self.assert_within_budget("testnet/node0")
         self.assertEqual(metric(self.program, "testnet/roomy", "scratch_writes_total"), 0)
 
-    def test_a_node_says_once_that_its_budget_is_too_small(self):
+    def test_a_node_says_once_that_its_budget_is_too_small_and_which_is_enough(self):
         def advice(node):
             return re.findall(r"at least (\d+MiB)", (self.program.folder / f"testnet/{node}/node.log").read_text())
 
-        [least] = advice("node0")
-        self.assertEqual(advice("roomy"), [])
-        self.assertIn(int(least.removesuffix("MiB")), range(5, 20))
+        self.program("testnet add tiny --sync snapshot --state-memory 20KB")
+        self.assertEqual(eventually("it warns", lambda: advice("tiny")), ["1MiB"])
+        self.assertEqual(advice("node0") + advice("roomy"), [])
 
     def test_a_list_of_differences_ends_at_the_budget_and_says_so(self):
         line = f"snapshot diff {self.first} {self.second} --node node0"
@@ -199,7 +199,7 @@ class Restart(unittest.TestCase):
 
     def test_a_chain_that_stopped_at_a_snapshot_between_two_steps_finishes_the_transaction(self):
         with sandbox(binary()) as program:
-            program.start_testnet(f"--entries 100000 --snapshot-interval 1 {BUDGET}")
+            program.start_testnet(f"--protocol 10 --entries 100000 --snapshot-interval 1 {BUDGET}")
             program("tx parameter operations_max 4096 transaction_bytes_max 1000000")
             puts = [{"kind": "put", "space": "generated", "key": f"key{n}", "value": "new"} for n in range(4096)]
             program.write("puts.json", puts)
@@ -228,8 +228,37 @@ class Restart(unittest.TestCase):
             program("testnet kill node0")
             for number in range(4):
                 program(f"testnet start node{number}")
-            self.assertIn("repeated the reads", (program.folder / "testnet/node0/node.log").read_text())
+            self.assertIn("recovered the long", (program.folder / "testnet/node0/node.log").read_text())
             eventually("it is applied", lambda: program("query record generated key4095")["value"] == "new")
+
+
+class Protocol10(unittest.TestCase):
+    def test_doctor_tells_only_a_large_chain_what_the_upgrade_gains_and_that_is_true(self):
+        def advice(program):
+            return [check["help"] for check in program("doctor")["checks"] if check["what"] == "protocol"]
+
+        def has_steps(program):
+            height = program("tx batch puts.json")["height"]
+            return '"step"' in request(f"{program.url('testnet/node0')}/v1/blocks/{height - 1}?details=true")[1]
+
+        with sandbox(binary()) as program:
+            program.start_testnet("--validators 1 --protocol 10")
+            program("snapshot take")
+            self.assertEqual(advice(program), [])
+        with sandbox(binary()) as program:
+            program.start_testnet("--validators 1 --protocol 10 --entries 100000")
+            program("tx parameter operations_max 2000")
+            puts = [{"kind": "put", "space": "generated", "key": f"key{n}", "value": "new"} for n in range(2000)]
+            program.write("puts.json", puts)
+            self.assertTrue(has_steps(program))
+            program("snapshot take")
+            [line] = advice(program)
+            program("testnet stop node0")
+            self.assertEqual(advice(program), [line])
+            program("testnet start node0")
+            program(re.search("`tintype (.*)`", line)[1])
+            self.assertFalse(has_steps(program))
+            self.assertEqual(advice(program), [])
 
 
 class FailingDisk(unittest.TestCase):
@@ -246,7 +275,7 @@ class FailingDisk(unittest.TestCase):
             eventually("it starts again", lambda: program("testnet start node0"))
             self.assertEqual(program("query space generated --limit 1000")["records"], before)
 
-    def test_a_restart_repairs_a_wrong_piece_that_a_block_has_not_audited(self):
+    def test_a_block_notices_a_wrong_piece_of_an_earlier_run_and_a_restart_repairs_it(self):
         with sandbox(binary()) as program:
             program.start_testnet(f"--validators 1 --entries 100000 --snapshot-interval 10000 {BUDGET}")
             program("tx parameter operations_max 256")
@@ -267,20 +296,19 @@ class FailingDisk(unittest.TestCase):
                 file.write_bytes(file.read_bytes().replace(place, wrong))
 
             def assert_repaired(node):
-                program(f"testnet start {node}")
+                eventually("it starts again", lambda: program(f"testnet start {node}"))
                 record = partial(program, f"query record generated last --node {node}")
                 eventually("it has the new value", lambda: record()["value"] == "new")
 
             spoil("node1")
             program("testnet start node1")
-            # The block runs more than once, and each run audits some more of its pieces.
             keys = [*map(str, range(200)), "last"]
             program.write("puts.json", [{"kind": "put", "space": "generated", "key": k, "value": "new"} for k in keys])
             program("tx batch puts.json --node node0")
-            eventually("it has diverged", lambda: program.status("testnet/node1")["alarm"])
-            program("testnet stop node1")
+            log = program.folder / "testnet/node1/node.log"
+            eventually("it has noticed", lambda: "do not match their hash" in log.read_text())
             assert_repaired("node1")
 
             spoil("node0")
-            self.assertIn("the ledger at height", program("testnet start node0", 1)["error"]["message"])
+            self.assertIn("do not match their hash", program("testnet start node0", 1)["error"]["message"])
             assert_repaired("node0")

@@ -28,9 +28,10 @@ SPACES, PROGRAMS = ("notes", "files"), ("vault", "safe")
 KEYS = (b"a", b"b", b"k" * 256, "größe/1 ü".encode(), b"\xff\x00")
 VALUE_BYTES = (0, 1, 20, 1024, 1025, 33_000, 65_536)
 NUMBERS = (1, -1, 2**53 + 1, 2**63, 2**64, -(2**64), 10**30, 2**127 - 1)
-# So many records of this size make a state large, and a call that reads them all takes four blocks.
+# So many records of this size make a state large, and a call that reads them all takes four blocks of protocol 10.
 SHELF, SHELF_RECORDS, SHELF_VALUE = "shelf", 525, bytes(33_000)
 LONG_WRITES = 600
+NEWEST_PROTOCOL = 11
 
 
 def can_send(world: World) -> bool:
@@ -257,8 +258,12 @@ def can_govern(world: World) -> bool:
 
 
 def govern(world: World, *words: object) -> None:
-    """Has the validators approve a change: with one command in a testnet, or each on its own host."""
     world.settle()
+    approve(world, *words)
+
+
+def approve(world: World, *words: object) -> None:
+    """Has the validators approve a change: with one command in a testnet, or each on its own host."""
     net, powers = world.net, world.chain.state.validators[2]
     world.note(f"the validators approve {' '.join(map(str, words)):.90}")
     members, signed = [node for node in net.nodes if node.key.address in powers], 0
@@ -309,8 +314,23 @@ def change_validator(world: World) -> None:
     expect(world.chain.state.validators[0].get(node.key.address, 0) == power, Promise.ONCE, "the power is another")
 
 
-@step(4, lambda world: can_govern(world) and world.chain.state.protocol < 10)
+@step(4, lambda world: can_govern(world) and world.chain.state.protocol < NEWEST_PROTOCOL)
 def upgrade(world: World) -> None:
-    version = world.random.choice((world.chain.state.protocol + 1, 10))
+    version = world.random.choice((world.chain.state.protocol + 1, NEWEST_PROTOCOL))
     govern(world, "upgrade", version)
     expect(world.chain.state.protocol == version, Promise.ONCE, f"protocol {version} is not in force")
+
+
+@step(4, lambda world: can_govern(world) and world.chain.state.protocol == 10 and SHELF in world.chain.state.spaces)
+def upgrade_between_steps(world: World) -> None:
+    """Keeps long calls under way while the chain leaves protocol 10."""
+    world.settle()
+    node, program = world.random.choice(world.running()), world.random.choice(sorted(world.chain.state.programs))
+    for sender in PEOPLE:
+        first = (node.get(f"accounts/{world.address(sender)}") or {}).get("next_nonce", 0)
+        world.names += 1
+        last = LAST_VALID + world.names
+        world.post(node, [world.draft(sender, [a_long_call(program)], first + later, last) for later in range(2)])
+    world.note(f"everybody posts two long calls to {node.name}")
+    approve(world, "upgrade", NEWEST_PROTOCOL)
+    expect(world.chain.state.protocol == NEWEST_PROTOCOL, Promise.ONCE, "protocol 10 is still in force")

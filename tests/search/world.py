@@ -54,7 +54,7 @@ class World:
         self.program, self.random, self.code = program, random, code
         self.story: list[str] = []
         self.names = 0
-        validators, protocol = random.choice((1, 4, 4, 4)), random.choice((5, 6, 7, 8, 9, 9, 9, 10, 10, 10))
+        validators, protocol = random.choice((1, 4, 4, 4)), random.choice((5, 6, 7, 8, 9, 9, 10, 10, 11, 11))
         home = program.folder / "testnet"
         options = ["--validators", validators, "--protocol", protocol, "--snapshot-interval", random.choice((10, 25))]
         # Nobody has the keys of these accounts.

@@ -17,6 +17,8 @@ use ledger::{
     block::Header,
     genesis::Genesis,
     hash::ChainId,
+    protocol::Rules,
+    state::long::is_large,
     store::{StoreError, Wal, volume},
     units::Height,
 };
@@ -34,6 +36,7 @@ use node::{
 use rustix::fs::Access;
 use serde::Serialize;
 use serde_json::json;
+use snapshot::store::Inspector;
 use std::{
     net::{TcpStream, ToSocketAddrs},
     path::Path,
@@ -81,6 +84,7 @@ pub fn run(context: &Context) -> Result {
     let chain = chain_of(&context.dir);
     checks.push(Check::new("chain", check_chain(&context.dir, &chain)));
     let chain = chain.ok().flatten();
+    checks.extend(upgrade_advice(&members));
     for member in &members {
         checks.extend(node_checks(member, chain));
     }
@@ -199,6 +203,29 @@ fn check_chain(dir: &Path, chain: &Result<Option<ChainId>>) -> Finding {
         }
     }
     Ok(format!("{chain:.12}"))
+}
+
+/// Tells a chain whose blocks protocol 10 limits what an upgrade gains. That is no failure.
+fn upgrade_advice(members: &[Member]) -> Option<Check> {
+    let stored = |member: &Member| {
+        let snapshots = Inspector::new(&member.dir.snapshots()).manifests().ok()?;
+        let newest = snapshots.manifests.last()?;
+        let header = last_block(&member.dir).unwrap_or_else(|| newest.light_block().header);
+        Some((header, newest.totals_claimed()))
+    };
+    let (header, state) = members
+        .iter()
+        .filter_map(stored)
+        .max_by_key(|(header, _)| header.height)?;
+    let is_limited = Rules::of(header.protocol_version).ok()?.limits_pieces && is_large(state);
+    is_limited.then(|| Check {
+        what: "protocol".into(),
+        ok: true,
+        found: "on a state of this size, protocol 10 ends a block after some hundred scattered \
+                writes or transfers, and later protocols take thousands"
+            .into(),
+        help: "update all nodes and clients, then run `tintype tx upgrade`".into(),
+    })
 }
 
 /// Checks that a genesis is that of the node's blocks, and that of its testnet's `chain`.

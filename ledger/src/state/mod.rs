@@ -52,7 +52,7 @@ use crate::{
     validators::ValidatorSet,
 };
 use entries::{Account, Entry, Record, Space, ValidatorSets};
-use long::{HeldBySteps, LongTransaction};
+use long::LongTransaction;
 use read::read;
 use reserved::ReservedRecord;
 use std::sync::Arc;
@@ -78,7 +78,7 @@ pub struct State {
     long: Option<Arc<LongTransaction>>,
     /// Not in the tree: see [`Self::carried_transaction`].
     carried: Option<VerifiedTransaction>,
-    held: Option<HeldBySteps>,
+    budget: Option<StateMemory>,
 }
 
 /// Why this program cannot use a tree as a state.
@@ -159,7 +159,7 @@ impl State {
             copied_bytes: 0,
             long: None,
             carried: None,
-            held: None,
+            budget: StateMemory::of_process().cloned(),
         })
     }
 
@@ -197,11 +197,9 @@ impl State {
             copied_bytes: 0,
             long: None,
             carried: None,
-            held: None,
+            budget: StateMemory::of_process().cloned(),
         };
         state.long = state.reserved::<Option<_>>(&())?.map(Arc::new);
-        // If the next step takes several rounds, only the first repeats the earlier reads.
-        state.held = state.long.is_some().then(HeldBySteps::default);
         state.reserved::<reserved::GivenNames>(&())?;
         state.reserved::<Members>(&())?;
         Ok(state)
@@ -226,8 +224,25 @@ impl State {
         let top = self.tree.top().map(|top| memory.within(top));
         Self {
             tree: top.map(Tree::from).unwrap_or_default(),
-            ..self.clone()
+            ..self.clone().with_budget(memory)
         }
+    }
+
+    /// The same state. Later ones move to the scratch file of `memory` once they outgrow it.
+    #[must_use]
+    pub fn with_budget(mut self, memory: &StateMemory) -> Self {
+        self.budget = Some(memory.clone());
+        self
+    }
+
+    /// The budget that it was [given](Self::with_budget), or else that of the process.
+    pub const fn budget(&self) -> Option<&StateMemory> {
+        self.budget.as_ref()
+    }
+
+    /// The least budget that has room for the index of its pieces. `None` if it has none.
+    pub fn least_budget(&self) -> Option<u64> {
+        Some(self.tree.memory()?.least_budget())
     }
 
     /// An estimate of the memory that this state does not share with the one before it.
@@ -361,12 +376,16 @@ fn encoded<E: Entry>(name: &E::Name, entry: &E) -> (Place, Vec<u8>, Vec<u8>) {
     (key.place(), key.encode(), codec::encode(entry))
 }
 
-fn apply(mut tree: Tree, changes: &[Change<'_>]) -> Tree {
+fn apply(tree: Tree, changes: &[Change<'_>]) -> Tree {
+    apply_within(tree, changes, StateMemory::of_process())
+}
+
+fn apply_within(mut tree: Tree, changes: &[Change<'_>], budget: Option<&StateMemory>) -> Tree {
     #[allow(
         clippy::expect_used,
         reason = "keys and values of the state are far below the tree's limits"
     )]
-    tree.apply(changes)
+    tree.apply_within(changes, budget)
         .expect("entries within the tree's limits");
     tree
 }

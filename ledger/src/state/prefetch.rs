@@ -1,14 +1,11 @@
 //! Fetches what transactions will need, so that executing them waits for no disk.
 
 use super::{State, entries::Key, subjects::add_subjects, tree::Place};
-use crate::{
-    protocol::BLOCK_PIECES_MAX,
-    transaction::{Operation, Transaction},
-};
+use crate::transaction::{Operation, Transaction};
 use std::collections::BTreeSet;
 
-/// The operations that are read ahead for a block. More would push each other out of the cache.
-pub(super) const PREFETCHED_OPERATIONS_MAX: usize = 2 * BLOCK_PIECES_MAX;
+/// The operations that are prefetched before a block begins. It then reads ahead by itself.
+const PREFETCHED_OPERATIONS_MAX: usize = 640;
 
 impl State {
     /// Reads the accounts, spaces and records that the transactions name. It does nothing if the

@@ -71,7 +71,7 @@ impl State {
             copied_bytes: 0,
             long: None,
             carried: None,
-            held: None,
+            budget: self.budget.clone(),
         }
     }
 }

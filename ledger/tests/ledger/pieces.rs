@@ -1,4 +1,4 @@
-//! Tests of protocol 10's limit on the pieces that a block reads.
+//! Tests how blocks read the pieces of a large state, and protocol 10's limit on them.
 
 use crate::samples::{CHAIN, key};
 use ledger::{
@@ -88,7 +88,9 @@ fn a_block_runs_no_operation_after_its_last_piece_even_if_those_before_failed() 
         // The operation that would fail is one too many already.
         let stopped = &all[all.len() - 1 - usize::from(fail)];
         assert_eq!(refused, Some(InvalidBlock::NoFuel(stopped.id())));
-        Execution::run_body(&state(9), &all).unwrap();
+        for unlimited in [9, 11] {
+            Execution::run_body(&state(unlimited), &all).unwrap();
+        }
     }
 }
 
@@ -108,6 +110,7 @@ fn the_limit_begins_with_the_entries_of_a_large_state() {
 fn many_accounts_in_few_pieces_fill_a_block() {
     let accounts = vec![test_chain::alice(&key(20), 1_000_000)];
     let mut genesis = test_chain::genesis("pieces", &[key(1)], accounts);
+    genesis.protocol_version = 10;
     genesis.generated = Some(Generated::of(LARGE_STATE_ENTRIES));
     let mut state = State::genesis(&genesis).unwrap();
     let mut all = payments((0..20_000).chain(0..20_000), false);
@@ -117,26 +120,6 @@ fn many_accounts_in_few_pieces_fill_a_block() {
         assert!(executed.failed_operations.is_empty());
         state = executed.state;
     }
-}
-
-#[test]
-fn operations_that_never_run_are_read_ahead_only_for_the_first_transactions() {
-    let memory = test_chain::state_memory(0);
-    let state = state(10).within(&memory);
-    let failing = |nonce: u64| {
-        let pay = |number| Operation::Transfer {
-            to: receiver(number),
-            amount: Amount(u64::MAX / 2),
-        };
-        let signed = test_chain::signed(CHAIN, &key(20), nonce, 100, (0..64).map(pay).collect());
-        Untrusted::new(signed).verify(&CHAIN).unwrap()
-    };
-    Execution::run_body(&state, &Vec::from_iter((0..200).map(failing))).unwrap();
-    let read_ahead = usize::try_from(memory.usage().reads_ahead).unwrap();
-    assert!(
-        (64..3 * BLOCK_PIECES_MAX).contains(&read_ahead),
-        "{read_ahead}"
-    );
 }
 
 #[test]
@@ -224,12 +207,31 @@ fn the_transaction_that_would_pass_the_limit_waits_and_leaves_no_trace() {
 }
 
 #[test]
-fn without_any_cache_a_piece_comes_from_the_disk_once() {
-    let memory = test_chain::state_memory(0);
-    let state = state(10).within(&memory);
-    let again_and_again = (0..3_000).map(|number| number % 100);
-    Execution::run_body(&state, &payments(again_and_again, true)).unwrap();
-    let usage = memory.usage();
-    assert!((100..120).contains(&usage.reads), "{usage:?}");
-    assert_eq!(usage.held, 0);
+fn pieces_that_a_block_only_reads_stay_within_the_budget() {
+    const BUDGET: u64 = 2 << 20;
+    for protocol in [10, 11] {
+        let memory = test_chain::state_memory(BUDGET);
+        let state = state(protocol).within(&memory);
+        let mut execution = Execution::new(&state);
+        for failing in payments(0..300, true) {
+            assert_eq!(execution.offer(&failing), Ok(Progress::Applied));
+            assert!(
+                memory.usage().memory_bytes <= BUDGET,
+                "{:?}",
+                memory.usage()
+            );
+        }
+        assert!(memory.usage().reads >= 300);
+    }
+}
+
+#[test]
+fn each_state_moves_to_disk_by_its_own_budget() {
+    let (state, block) = (state(11), payments(0..10, false));
+    let [small, roomy] = [1 << 20, 1 << 30].map(|bytes| {
+        let state = state.clone().with_budget(&test_chain::state_memory(bytes));
+        Execution::run_body(&state, &block).unwrap().state
+    });
+    assert_eq!(small.root(), roomy.root());
+    assert!(small.tree().memory().is_some() && roomy.tree().memory().is_none());
 }

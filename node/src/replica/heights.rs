@@ -311,14 +311,16 @@ impl Replica {
         });
         self.candidates = Candidates::default();
         self.proposed = None;
+        self.late_block = None;
         self.block_sync.committed(self.state.height());
         self.voting
             .committed(self.state.height(), certificate.block);
         self.mempool
             .remove_committed(&block.transactions, &self.state);
+        let call_times = self.execution_timer.end_height();
         match block.header.time.0.saturating_sub(step.now.unix.0) > AHEAD_MS_MAX {
             true => self.mempool.forget_fuel(),
-            false => self.mempool.record_fuel(&block, &executed),
+            false => self.mempool.record_calls(&block, &executed, &call_times),
         }
         let sets = self.state.validators();
         self.was_removed = sets.next.get(&self.address).is_none()

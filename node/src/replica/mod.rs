@@ -2,7 +2,8 @@
 //!
 //! [`Replica::step`] takes one [`Input`] and the time, and returns [`Effect`]s for the runtime to apply in order. [`Replica::submit`]
 //! takes a client's transactions, and also returns the answers. The disk is an argument ([`Journal`]), because a signature
-//! and its reasons must be durable before any effect shows it. There is no clock, no network and no randomness: the same inputs give the same
+//! and its reasons must be durable before any effect shows it. The [`Stopwatch`] that times execution is passed in, too.
+//! There is no other clock, no network and no randomness: the same inputs give the same
 //! effects. So a simulation can run a whole network in one thread from one seed, and replay every failure.
 //!
 //! # The life of a block
@@ -46,6 +47,7 @@ pub mod signer;
 mod startup;
 #[cfg(test)]
 mod tests;
+mod timing;
 mod validation;
 mod voting;
 mod waiting;
@@ -55,6 +57,7 @@ pub use consensus::{ConsensusError, Timeouts, TimerId};
 pub use io::{Committed, Config, Effect, FetchTargets, Input, Now, Start, Timer};
 pub use journal::{Journal, JournalError};
 pub use refusal::{Answers, DropCause, Refusal};
+pub use timing::Stopwatch;
 pub use voting::{NotVoting, VotingStart};
 pub use waiting::{ConsensusStep, WaitingFor};
 
@@ -65,7 +68,7 @@ use inputs::{peer_blocks::BlockSync, timer::REGOSSIP_EVERY};
 use io::StepContext;
 use ledger::{
     block::CertifiedHeader,
-    hash::{Address, TxId},
+    hash::{Address, BlockHash, TxId},
     state::{State, UnreadableEntry, entries::Account},
     transaction::VerifiedTransaction,
     units::{Height, Nonce, Round},
@@ -76,7 +79,8 @@ use message::SignedProposal;
 use proposers::Proposers;
 use recent_votes::RecentVotes;
 use startup::Startup;
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
+use timing::{ExecutionTimer, StoppedWatch};
 use waiting::HeightPhase;
 
 /// One node's consensus, mempool and execution.
@@ -110,6 +114,9 @@ pub struct Replica {
     upgrade_approvals: ApprovalPool,
     /// This node's own proposal in the latest round of this height, to be published again.
     proposed: Option<SignedProposal>,
+    /// This node's own block of this height, if executing it took too long for its round.
+    late_block: Option<BlockHash>,
+    execution_timer: ExecutionTimer,
     proposers: Proposers,
     /// Messages of heights that have not begun here: of the next one, and during a pause also of the one after it. Others send these only
     /// once, so a node that is one height late needs to keep them.
@@ -119,15 +126,26 @@ pub struct Replica {
 }
 
 impl Replica {
-    /// Starts a replica from its disk, and replays the write-ahead log.
-    ///
-    /// # Errors
-    /// [`ConsensusError`]: the node must stop.
+    /// Like [`Self::start_timed`], for a replica whose blocks end only by their bytes and fuel.
     pub fn start(
         config: Config,
         start: Start,
         now: Now,
         journal: &mut dyn Journal,
+    ) -> Result<(Self, Vec<Effect>), ConsensusError> {
+        Self::start_timed(config, start, now, journal, Arc::new(StoppedWatch))
+    }
+
+    /// Starts a replica from its disk, and replays the write-ahead log.
+    ///
+    /// # Errors
+    /// [`ConsensusError`]: the node must stop.
+    pub fn start_timed(
+        config: Config,
+        start: Start,
+        now: Now,
+        journal: &mut dyn Journal,
+        stopwatch: Arc<dyn Stopwatch>,
     ) -> Result<(Self, Vec<Effect>), ConsensusError> {
         let Start {
             state,
@@ -166,6 +184,8 @@ impl Replica {
             halted: false,
             upgrade_approvals: ApprovalPool::default(),
             proposed: None,
+            late_block: None,
+            execution_timer: ExecutionTimer::new(stopwatch, config.timeouts.propose),
             proposers: Proposers::default(),
             early: BTreeMap::new(),
             recent_votes: RecentVotes::default(),

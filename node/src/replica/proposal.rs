@@ -4,7 +4,7 @@ use crate::replica::{
     Replica,
     candidates::Validity,
     consensus::ConsensusError,
-    io::{Effect, Now, StepContext},
+    io::{Effect, StepContext},
     library_types,
     message::{Message, PROPOSAL_TRANSACTIONS_MAX, WalRecord},
 };
@@ -26,12 +26,10 @@ impl Replica {
         for record in wal {
             match record {
                 WalRecord::Block(block) => {
-                    let block = block.as_ref().clone().from_own_log();
-                    let hash = self.candidates.insert(Arc::new(block));
-                    let validity = self.candidates.block(&hash).map(|b| self.validate(b, None));
-                    if let Some(validity) = validity {
-                        self.candidates.record_validity(&hash, validity);
-                    }
+                    let block = Arc::new(block.as_ref().clone().from_own_log());
+                    let validity = self.validate(&block, None);
+                    let hash = self.candidates.insert(block);
+                    self.candidates.record_validity(&hash, validity);
                 }
                 WalRecord::Validated {
                     round,
@@ -62,7 +60,10 @@ impl Replica {
         let hash = match self.candidates.own_proposal(round) {
             Some(hash) => hash,
             None => {
-                let (block, executed) = self.make_block(round, step.now);
+                let time = step.now.unix.max(self.earliest_time());
+                let (block, executed) = self
+                    .repeat_late_block(round, time)
+                    .unwrap_or_else(|| self.make_block(round, time));
                 let hash = self.candidates.insert(Arc::new(block));
                 self.candidates
                     .record_validity(&hash, Validity::Valid(Box::new(executed)));
@@ -86,16 +87,34 @@ impl Replica {
             .quorum(&self.state.upgrade_context(), self.config.protocol_max)
     }
 
-    fn make_block(&self, round: Round, now: Now) -> (Block, ExecutedBlock) {
+    /// This node's late block again, for a later round. It needs no execution, so it is in time even
+    /// if one of its transactions takes longer than any timeout so far.
+    fn repeat_late_block(&self, round: Round, time: TimestampMs) -> Option<(Block, ExecutedBlock)> {
+        let hash = self.late_block?;
+        let Validity::Valid(executed) = self.candidates.validity(&hash)? else {
+            return None;
+        };
+        let mut block = Block::clone(self.candidates.block(&hash)?);
+        block.header.round = round;
+        // If the clock was set back since, the others may not accept the block's time.
+        (block.header.time <= time).then(|| (block, ExecutedBlock::clone(executed)))
+    }
+
+    fn make_block(&mut self, round: Round, time: TimestampMs) -> (Block, ExecutedBlock) {
         let mut transactions = self.upgrade_quorum().unwrap_or_default();
         #[expect(clippy::expect_used, reason = "the pool applies the same check")]
         let execution =
             Execution::with_approvals(&self.state, &transactions).expect("a quorum or none");
-        let time = now.unix.max(self.earliest_time());
         let mut execution = execution.at(time);
         let room = PROPOSAL_TRANSACTIONS_MAX - PAGES_MAX - transactions.len();
-        transactions.extend(self.mempool.fill(&mut execution, room));
+        let timer = &mut self.execution_timer;
+        timer.begin_block();
+        transactions.extend(self.mempool.fill_until(&mut execution, room, |offered| {
+            timer.record(offered);
+            timer.is_budget_spent()
+        }));
         let executed = execution.finish();
+        let is_late = timer.end_proposal();
         transactions.extend(executed.pages.iter().cloned());
         let sets = executed.state.validators();
         let header = Header {
@@ -113,6 +132,7 @@ impl Replica {
             validators: sets.current.hash(),
             next_validators: sets.next.hash(),
         };
+        self.late_block = is_late.then(|| header.hash());
         let parent_certificate = self.head.as_ref().map(|head| head.certificate.clone());
         (
             Block {

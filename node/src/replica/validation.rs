@@ -98,7 +98,7 @@ impl Replica {
                 && time.0.saturating_sub(now.unix.0) <= AHEAD_MS_MAX
         };
         if let Some((time, body)) = self.candidates.take_body_without_receipts(&hash, is_due)
-            && let Ok(executed) = Execution::run_body_at(&self.state, &body, time)
+            && let Ok(executed) = self.execution_timer.execute(&self.state, &body, time)
         {
             self.candidates.add_receipts(&hash, executed);
         }
@@ -198,10 +198,10 @@ impl Replica {
             known => return Ok(matches!(known, Some(Validity::Valid(_)))),
         }
         let executed_body = self.candidates.take_executed_body(hash);
-        let Some(block) = self.candidates.block(hash) else {
+        let Some(block) = self.candidates.block(hash).cloned() else {
             return Ok(false);
         };
-        let validity = self.validate(block, executed_body);
+        let validity = self.validate(&block, executed_body);
         let valid = matches!(validity, Validity::Valid(_));
         self.candidates.record_validity(hash, validity);
         if valid {
@@ -211,7 +211,11 @@ impl Replica {
     }
 
     /// Validates a block. The result depends only on the parent state and the block.
-    pub(crate) fn validate(&self, block: &Block, executed_body: Option<ExecutedBlock>) -> Validity {
+    pub(crate) fn validate(
+        &mut self,
+        block: &Block,
+        executed_body: Option<ExecutedBlock>,
+    ) -> Validity {
         let context = HeaderContext {
             chain: &self.config.chain,
             genesis_time: self.config.genesis_time,
@@ -225,11 +229,10 @@ impl Replica {
         if let Err(error) = context.check_new(&block.header, certificate, &is_verified) {
             return Validity::Invalid(error.to_string());
         }
-        let executed = match executed_body {
-            Some(executed) => executed.compared_with(block),
-            None => Execution::run(&self.state, block),
-        };
-        match executed {
+        let (timer, time) = (&mut self.execution_timer, block.header.time);
+        let executed =
+            executed_body.map_or_else(|| timer.execute(&self.state, &block.transactions, time), Ok);
+        match executed.and_then(|executed| executed.compared_with(block)) {
             Ok(executed) => Validity::Valid(Box::new(executed)),
             Err(error) => Validity::Invalid(error.to_string()),
         }

@@ -172,12 +172,18 @@ impl UntrustedManifest {
 
     /// What the state would take in memory, which is not verified.
     pub fn memory_bytes_claimed(&self) -> u64 {
-        let chunks = self
-            .0
+        self.totals_claimed().memory_bytes()
+    }
+
+    /// The size of the state, which is not verified.
+    pub fn totals_claimed(&self) -> Totals {
+        self.0
             .chunks
             .iter()
-            .map(|chunk| chunk.totals.memory_bytes());
-        chunks.fold(0, u64::saturating_add)
+            .fold(Totals::default(), |sum, chunk| Totals {
+                entries: sum.entries.saturating_add(chunk.totals.entries),
+                bytes: sum.bytes.saturating_add(chunk.totals.bytes),
+            })
     }
 
     pub const fn chain_claimed(&self) -> ChainId {

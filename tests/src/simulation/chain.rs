@@ -50,7 +50,11 @@ impl Simulation {
     fn extend_chain(&mut self, committed: Arc<CommittedBlock>) {
         let (block, header) = (&committed.block, &committed.block.header);
         let transactions = block.transactions.iter().map(|signed| &signed.transaction);
-        self.report.transactions += transactions.filter(|t| is_of_client(t)).count() as u64;
+        let count = transactions.filter(|t| is_of_client(t)).count() as u64;
+        self.report.transactions += count;
+        self.report.largest_block = self.report.largest_block.max(count);
+        self.report.used_blocks += u64::from(count > 0);
+        self.report.failed_rounds += u64::from(committed.certificate.round.0);
         let parent = self.chain.last_key_value().map(|(_, c)| &c.block.header);
         let has_other_set = parent.is_some_and(|parent| parent.validators != header.validators);
         self.report.set_changes += u64::from(has_other_set);

@@ -34,7 +34,9 @@ impl Simulation {
         this.filter = MessageFilter::default();
         this.replica = None;
         this.disk.crash_in = crash_in;
-        let result = Replica::start(config, this.disk.start(), now, &mut this.disk);
+        let (start, stopwatch) = (this.disk.start(), this.machine.stopwatch());
+        this.machine.begin_step();
+        let result = Replica::start_timed(config, start, now, &mut this.disk, stopwatch);
         let result = result.map(|(replica, effects)| {
             this.replica = Some(replica);
             effects
@@ -56,6 +58,7 @@ impl Simulation {
             disk,
             replica,
             acknowledged,
+            machine,
             ..
         } = &mut self.nodes[node];
         *replica = None;
@@ -63,7 +66,7 @@ impl Simulation {
         if wipe {
             self.submissions.record_wipe(node);
             self.accepted.record_wipe(node);
-            disk.wipe(&self.origin);
+            disk.wipe(&self.origin, machine);
             *acknowledged = Height::GENESIS;
             self.report.wipes += 1;
             self.note(format_args!("node {node} loses its data"));

@@ -1,6 +1,6 @@
 //! A simulated disk. Synced data survives a crash. Of unsynced data a random prefix survives.
 
-use super::{origin::Origin, pruning::Snapshot, random::Random};
+use super::{machines::Machine, origin::Origin, pruning::Snapshot, random::Random};
 use ledger::{
     block::{Block, CertifiedHeader, CommittedBlock},
     codec,
@@ -106,10 +106,10 @@ impl Disk {
     }
 
     /// The disk of a new node that has never signed anything.
-    pub fn new(origin: &Origin) -> Self {
+    pub fn new(origin: &Origin, machine: &Machine) -> Self {
         Self {
             snapshot: Snapshot {
-                state: origin.state.clone(),
+                state: machine.load(&origin.state),
                 head: origin.head.clone(),
             },
             wal: Vec::new(),
@@ -124,8 +124,8 @@ impl Disk {
     }
 
     /// Deletes everything, including the record that the node has never signed.
-    pub fn wipe(&mut self, origin: &Origin) {
-        *self = Self::new(origin);
+    pub fn wipe(&mut self, origin: &Origin, machine: &Machine) {
+        *self = Self::new(origin, machine);
         self.signed = None;
     }
 

@@ -57,12 +57,14 @@ impl Simulation {
         let now = self.now(node);
         let Node {
             disk,
+            machine,
             replica: Some(replica),
             ..
         } = &mut self.nodes[node]
         else {
             return Ok(());
         };
+        machine.begin_step();
         let result = act(replica, now, disk);
         self.end_step(node, result)
     }
@@ -73,6 +75,7 @@ impl Simulation {
         result: Result<Vec<Effect>, ConsensusError>,
     ) -> Result<(), Violation> {
         self.report.steps += 1;
+        self.occupy(node);
         self.check_written(node)?;
         match result {
             Ok(effects) => {
@@ -146,7 +149,7 @@ impl Simulation {
                     started,
                     timer,
                 };
-                self.schedule(clock.true_us(after), event);
+                self.schedule(self.busy_us(node) + clock.true_us(after), event);
             }
             Effect::FetchProposal {
                 targets,

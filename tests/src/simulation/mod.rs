@@ -4,8 +4,8 @@
 //! faults and the checks.
 //!
 //! - The world: `world` has the settings, `swarm` chooses them from a seed, `search` runs many.
-//! - A node: `effects` drives its replica, beside `disk`, `clocks`, `fetching` and `pruning`. All
-//!   that it sends goes through `network`, and its votes through `routing` before.
+//! - A node: `effects` drives its replica, beside `disk`, `clocks`, `machines`, `fetching` and
+//!   `pruning`. All that it sends goes through `network`, and its votes through `routing` before.
 //! - What happens to it: `clients`, `programs`, `upgrades`, `partitions`, `crashes`, `malicious`.
 //! - The checks: `chain`, `accepted`, `pictures` and `recovery`.
 
@@ -17,6 +17,7 @@ mod crashes;
 mod disk;
 mod effects;
 mod fetching;
+mod machines;
 mod malicious;
 mod network;
 mod origin;
@@ -32,6 +33,7 @@ mod swarm;
 mod upgrades;
 mod world;
 
+pub use machines::Hardware;
 pub use origin::{Origin, waiting_with};
 pub use random::Random;
 pub use search::{Failure, Findings, run_seed};
@@ -49,6 +51,7 @@ use ledger::{
     transaction::VerifiedTransaction,
     units::Height,
 };
+use machines::Machine;
 use network::{Link, Packet};
 use node::replica::{
     Input, Now, Replica, Timer, filter::MessageFilter, message::CompactBlock,
@@ -113,6 +116,7 @@ struct Node {
     address: Address,
     disk: Disk,
     clock: Clock,
+    machine: Machine,
     replica: Option<Replica>,
     filter: MessageFilter,
     routing: Routing,
@@ -129,13 +133,15 @@ struct Node {
 }
 
 impl Node {
-    fn new(key: SecretKey, origin: &Origin, protocol_max: u32) -> Self {
+    fn new(key: SecretKey, origin: &Origin, protocol_max: u32, hardware: Hardware) -> Self {
+        let machine = Machine::new(hardware);
         Self {
             public_key: key.public_key(),
             address: key.address(),
             routing: Routing::new(&key.public_key()),
             key,
-            disk: Disk::new(origin),
+            disk: Disk::new(origin, &machine),
+            machine,
             clock: Clock::TRUE,
             replica: None,
             filter: MessageFilter::default(),
@@ -207,25 +213,22 @@ impl Simulation {
     /// If a replica does not start.
     pub fn start(world: World, mut origin: Origin) -> Result<Self, Violation> {
         let waiting = std::mem::take(&mut origin.waiting);
-        // A generator of its own, so that a seed has the same events with and without a budget.
-        let mut budgets = Random::new(!world.seed);
-        let (has_budgets, whole) = (budgets.chance(30), origin.state.clone());
         let keys = (0..world.nodes).chain(world.twin.then_some(world.malicious));
-        let node = |i| {
+        let node = |(i, hardware)| {
             let is_outdated = world.outdated_node && i == world.dishonest();
-            let budget = budgets.pick(&[None, Some(0), Some(1 << 18), Some(1 << 22)]);
-            origin.state = match budget.filter(|_| has_budgets) {
-                Some(bytes) => whole.within(&ledger::test_chain::state_memory(bytes)),
-                None => whole.clone(),
-            };
-            Node::new(key(i), &origin, if is_outdated { OLDEST } else { NEWEST })
+            Node::new(
+                key(i),
+                &origin,
+                if is_outdated { OLDEST } else { NEWEST },
+                hardware,
+            )
         };
         let mut simulation = Self {
             random: Random::new(world.seed),
             now_us: 0,
             sequence: 0,
             events: BTreeMap::new(),
-            nodes: keys.map(node).collect(),
+            nodes: keys.zip(world.hardware()).map(node).collect(),
             links: Vec::new(),
             chain: BTreeMap::new(),
             signed: BTreeMap::new(),
@@ -305,6 +308,10 @@ impl Simulation {
         if self.events.len() > EVENTS_MAX {
             let seed = self.world.seed;
             return Err(Violation::Flood { seed });
+        }
+        if let wait_us @ 1.. = self.wait_us(&event) {
+            self.schedule(wait_us, *event);
+            return Ok(());
         }
         match *event {
             Event::Arrive { from, to, packet } => self.receive(from, to, packet)?,

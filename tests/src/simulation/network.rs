@@ -58,6 +58,7 @@ impl Simulation {
         if !is_up || is_twin || self.random.chance(self.world.loss_percent) {
             return;
         }
+        let held_us = held_us + self.busy_us(from);
         let is_repeated = self.random.chance(self.world.duplicate_percent);
         for packet in std::iter::repeat_n(packet, 1 + usize::from(is_repeated)) {
             let after_us = held_us + delay_us + self.random.below(self.world.delay_us_max);

@@ -34,7 +34,7 @@ impl Simulation {
     pub(super) fn start_over_from(
         &mut self,
         node: usize,
-        snapshot: Snapshot,
+        mut snapshot: Snapshot,
     ) -> Result<(), Violation> {
         let height = snapshot.state.height();
         if height <= self.nodes[node].disk.height() {
@@ -45,6 +45,7 @@ impl Simulation {
         }
         self.note(format_args!("node {node} fetched the snapshot {height}"));
         self.report.snapshots_fetched += 1;
+        snapshot.state = self.nodes[node].machine.load(&snapshot.state);
         let disk = &mut self.nodes[node].disk;
         disk.crash(&mut self.random);
         disk.store_snapshot(snapshot, Some(0));

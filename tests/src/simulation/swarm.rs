@@ -3,7 +3,7 @@
 //! Each kind of fault is left out of many worlds (swarm testing; Groce and others, 2012). With all
 //! of them always on, one would hide another: a chain that crashes stop never gets to its upgrade.
 
-use super::{Malice, Random, World};
+use super::{Hardware, Malice, Random, World};
 use node::replica::mempool::Limits;
 
 /// Small networks are chosen most. They are cheap, and one faulty validator weighs most in them.
@@ -58,6 +58,12 @@ impl World {
         world.crash_every = world.crash_every.map(|n| n * nodes as u64);
         world.choose_faulty_validators(random);
         world.programs = random.chance(30);
+        world.slow_nodes = random.pick(&[0, 0, 0, 0, 0, 1, nodes / 2, nodes]);
+        world.slow_hardware = Hardware {
+            transaction_us: random.pick(&[1_000, 40_000, 300_000]),
+            read_us: random.pick(&[100, 5_000]),
+            memory: random.pick(&[None, Some(0), Some(1 << 18)]),
+        };
         world
     }
 

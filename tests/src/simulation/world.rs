@@ -1,5 +1,6 @@
 //! The settings of a simulation, its result, and the errors it can find.
 
+use super::Hardware;
 use ledger::{
     hash::{Address, BlockHash, Hash, StateRoot, TxId},
     units::{Height, Round},
@@ -32,6 +33,9 @@ pub struct World {
     /// Each node's clock runs too fast or too slow by up to this much. Below 100.
     pub drift_percent_max: u64,
     pub clock_jumps: bool,
+    /// So many of the last nodes have `slow_hardware`. The others execute in no time.
+    pub slow_nodes: usize,
+    pub slow_hardware: Hardware,
     /// Each node crashes after a random number of disk operations below this. `None`: never.
     pub crash_every: Option<u64>,
     /// Percentage of crashes in which the node loses all data but its key.
@@ -105,6 +109,8 @@ impl World {
             slow_links: false,
             drift_percent_max: 0,
             clock_jumps: false,
+            slow_nodes: 0,
+            slow_hardware: Hardware::default(),
             crash_every: None,
             wipe_percent: 0,
             blocks_kept: None,
@@ -185,6 +191,12 @@ pub struct Report {
     pub wipes: u64,
     /// Number of committed transactions of clients, without validators' reports and approvals.
     pub transactions: u64,
+    /// The most of them in one block, and the blocks that have any.
+    pub largest_block: u64,
+    pub used_blocks: u64,
+    pub failed_rounds: u64,
+    /// How long slow nodes were busy.
+    pub executing_ms: u64,
     /// Committed calls of programs that succeeded.
     pub calls: u64,
     /// Committed transactions whose program failed, and those with a program that paid a fee.
@@ -229,7 +241,7 @@ pub struct Report {
 
 impl Report {
     /// What a search adds up, to show that its worlds did have their faults.
-    pub fn counts(&self) -> [(&'static str, u64); 21] {
+    pub fn counts(&self) -> [(&'static str, u64); 22] {
         [
             ("worlds", 1),
             ("steps", self.steps),
@@ -243,6 +255,7 @@ impl Report {
             ("one-way partitions", self.one_way_partitions),
             ("slow links", self.slow_links),
             ("clock jumps", self.clock_jumps),
+            ("seconds of slow execution", self.executing_ms / 1000),
             ("crashes", self.crashes),
             ("wipes", self.wipes),
             ("snapshots fetched", self.snapshots_fetched),

@@ -33,7 +33,7 @@ const ORDERS: [(&str, &str); 7] = [
     (
         "node/src/replica",
         "heights > inputs > {filter, router, proposal, reporting, validation} > io > {mempool, proposers} > {consensus, recent_votes} > \
-         {candidates, early, evidence, remote, signer, startup} > message",
+         {candidates, early, evidence, remote, signer, startup, timing} > message",
     ),
     (
         "cli/src",

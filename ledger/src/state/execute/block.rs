@@ -1,6 +1,6 @@
 //! Executes a whole block, and compares the result with its header.
 
-use super::{ExecutedBlock, Execution, Inadmissible, Progress, steps::carried_by_step};
+use super::{ExecutedBlock, Execution, Inadmissible, Progress, protocol_10::carried_by_step};
 use crate::{
     block::{Block, Header},
     hash::{StateRoot, TxId, ValidatorSetHash},
@@ -61,6 +61,16 @@ impl<'a> Execution<'a> {
         transactions: &[VerifiedTransaction],
         time: TimestampMs,
     ) -> Result<ExecutedBlock, InvalidBlock> {
+        Self::run_body_observed(parent, transactions, time, &mut |_| ())
+    }
+
+    /// Like [`Self::run_body_at`], and calls `after_each` with each transaction that it has applied.
+    pub fn run_body_observed(
+        parent: &'a State,
+        transactions: &[VerifiedTransaction],
+        time: TimestampMs,
+        after_each: &mut dyn FnMut(&VerifiedTransaction),
+    ) -> Result<ExecutedBlock, InvalidBlock> {
         let (transactions, pages) = split_pages(transactions);
         let approvals = transactions.iter().map_while(|t| t.approved_protocol());
         let (approvals, transactions) = transactions.split_at(approvals.count());
@@ -77,9 +87,10 @@ impl<'a> Execution<'a> {
             if lacks_fuel || execution.progress_of(transaction)? != Progress::Applied {
                 return Err(InvalidBlock::NoFuel(transaction.id()));
             }
+            after_each(transaction);
         }
         if let Some(long) = carried_by_step(pages)
-            && (execution.has_sent_transactions
+            && (execution.limit.has_sent_transactions
                 || execution.progress_of(&long)? != Progress::Stepped)
         {
             return Err(InvalidBlock::Receipts);

@@ -19,26 +19,26 @@ mod failed_operation;
 mod fees;
 mod overlay;
 mod pictures;
-mod pieces_read;
 mod preview;
 mod program;
 mod program_use;
-mod steps;
+mod protocol_10;
+mod read_ahead;
 mod trial;
 mod validator_change;
 
 pub use block::InvalidBlock;
 pub use failed_operation::FailedOperation;
 pub use preview::{EntryChange, Preview};
-pub use steps::Progress;
+pub use protocol_10::Progress;
 pub use trial::Trial;
 
 use super::{
-    State, apply, check_limits,
+    State, apply_within, check_limits,
     entries::{Account, Entry, Key, LocatedKey, ValidatorSets},
-    long::{HeldBySteps, LongTransaction},
+    long::LongTransaction,
     read::{UnreadableEntry, decoded},
-    tree::{Change, Place},
+    tree::{Change, EntryRef, Place},
 };
 use crate::{
     block::{transaction_ids_hash, transactions_root},
@@ -59,8 +59,8 @@ use crate::{
 use attempt::{Abort, ApprovedChange, Attempt};
 use fees::Prepayment;
 use overlay::Overlay;
-use pieces_read::PiecesRead;
 use program_use::{BlockPrograms, ProgramRun};
+use protocol_10::PieceLimit;
 use std::{cell::Cell, collections::BTreeMap, sync::Arc};
 
 /// Why a transaction may not be in the next block.
@@ -101,13 +101,9 @@ pub struct Execution<'a> {
     changed: Overlay,
     /// The places of the last two accounts. A transfer needs them seven times.
     recent_places: Cell<[Option<(Address, Place)>; 2]>,
-    pieces_read: PiecesRead,
-    /// The transaction that is under way, and the parts of this block's step of it.
-    long: Option<LongTransaction>,
-    carried: Option<VerifiedTransaction>,
-    step: Vec<VerifiedTransaction>,
-    held: Option<HeldBySteps>,
-    has_sent_transactions: bool,
+    limit: PieceLimit,
+    /// The reads of the scratch file at the last [look ahead](Self::look_ahead).
+    scratch_reads: Cell<u64>,
     /// In the parent's state.
     may_have_replaced_keys: bool,
     replaces_keys: Cell<bool>,
@@ -120,13 +116,6 @@ pub struct Execution<'a> {
     failed_operations: Vec<(usize, FailedOperation)>,
     movements: BlockMovements,
     programs: BlockPrograms,
-}
-
-/// How far a transaction has come.
-enum Ran<T> {
-    Whole(T),
-    /// Its step has ended first. These changes are not kept.
-    Stopped(Overlay),
 }
 
 /// What the operations of a transaction have done, besides their changes.
@@ -180,12 +169,8 @@ impl<'a> Execution<'a> {
             },
             changed: Overlay::default(),
             recent_places: Cell::default(),
-            pieces_read: PiecesRead::of(parent.tree().totals()),
-            long: parent.long_transaction().copied(),
-            carried: parent.carried.clone(),
-            step: Vec::new(),
-            held: parent.long.as_ref().and(parent.held.clone()),
-            has_sent_transactions: false,
+            limit: PieceLimit::after(parent, parent.rules),
+            scratch_reads: Cell::new(0),
             may_have_replaced_keys: parent.may_have_replaced_keys(),
             replaces_keys: Cell::new(false),
             records_added: BTreeMap::new(),
@@ -215,6 +200,7 @@ impl<'a> Execution<'a> {
         let mut execution = Self::new(parent);
         if !approvals.is_empty() {
             execution.rules = parent.upgrade_context().check_quorum(approvals)?;
+            execution.limit = PieceLimit::after(parent, execution.rules);
             execution.outcomes = approvals
                 .iter()
                 .map(|a| (a.id(), Outcome::APPLIED))
@@ -241,23 +227,22 @@ impl<'a> Execution<'a> {
     }
 
     /// Applies one transaction. If it is inadmissible, nothing changes. The caller checks that the
-    /// block has room for it. It may read any number of pieces, so a block for
-    /// consensus uses [`Self::offer`].
+    /// block has room for it. It ignores the limits of protocol 10, so a block for consensus uses
+    /// [`Self::offer`].
     pub fn apply(&mut self, transaction: &VerifiedTransaction) -> Result<Outcome, Inadmissible> {
-        match self.apply_within(transaction, None)? {
-            Ran::Whole(outcome) => Ok(outcome),
-            Ran::Stopped(_) => unreachable!("there was no step to end"),
-        }
+        let outcome = self.apply_within(transaction, None)?;
+        Ok(outcome.unwrap_or_else(|| unreachable!("there was no step to end")))
     }
 
+    /// Returns `None`, and changes nothing, if the step ends first.
     fn apply_within(
         &mut self,
         transaction: &VerifiedTransaction,
         step: Option<LongTransaction>,
-    ) -> Result<Ran<Outcome>, Inadmissible> {
+    ) -> Result<Option<Outcome>, Inadmissible> {
         check_limits(transaction, self.rules, self.parent.parameters())?;
         if let Some(report) = transaction.report() {
-            return self.apply_report(transaction, report).map(Ran::Whole);
+            return self.apply_report(transaction, report).map(Some);
         }
         let sender = transaction.sender();
         let mut account: Account = self
@@ -268,11 +253,10 @@ impl<'a> Execution<'a> {
         account.nonce = account.nonce.next();
         let paid = Prepayment::of(self.parent, transaction, &self.sets.current);
         account.balance = paid.taken_from(account.balance)?;
-        let mut done = match self.attempt(transaction, &account, paid, step)? {
-            Ran::Whole(done) => done,
-            Ran::Stopped(changed) => return Ok(Ran::Stopped(changed)),
+        let Some(mut done) = self.attempt(transaction, &account, paid, step)? else {
+            return Ok(None);
         };
-        self.has_sent_transactions = true;
+        self.limit.has_sent_transactions = true;
         let (fuel, outcome) = (done.run.usage.fuel, done.outcome);
         let fee = self.settle_fee(sender, paid, fuel);
         let index = u32::try_from(self.outcomes.len()).unwrap_or(u32::MAX);
@@ -292,7 +276,7 @@ impl<'a> Execution<'a> {
         self.movements
             .record(at, outcome.code, movements, done.shortfall);
         self.record(transaction, outcome);
-        Ok(Ran::Whole(outcome))
+        Ok(Some(outcome))
     }
 
     /// Applies all operations or none. The sender's account becomes `account` first, in any case.
@@ -302,7 +286,7 @@ impl<'a> Execution<'a> {
         account: &Account,
         paid: Prepayment,
         step: Option<LongTransaction>,
-    ) -> Result<Ran<Attempted>, UnreadableEntry> {
+    ) -> Result<Option<Attempted>, UnreadableEntry> {
         let sender = transaction.sender();
         let mut attempt = Attempt::new(self, sender);
         (attempt.prepaid, attempt.step) = (paid.total(), step);
@@ -333,13 +317,13 @@ impl<'a> Execution<'a> {
             for proposal in proposals {
                 self.apply_approved(proposal);
             }
-            return Ok(Ran::Whole(done));
+            return Ok(Some(done));
         };
         (done.outcome, done.error) = match why {
             Abort::Failed(outcome) => (outcome, None),
             Abort::Program(error) => (Reason::Program.code().into(), Some(error)),
             Abort::Unreadable(entry) => return Err(entry),
-            Abort::StepEnded => return Ok(Ran::Stopped(changed)),
+            Abort::StepEnded => return Ok(None),
         };
         let of = transaction.own_operations().len();
         self.failed_operations
@@ -347,7 +331,7 @@ impl<'a> Execution<'a> {
         self.write(&sender, account);
         done.run.calls.clear();
         done.movements.clear();
-        Ok(Ran::Whole(done))
+        Ok(Some(done))
     }
 
     fn record(&mut self, transaction: &VerifiedTransaction, outcome: Outcome) {
@@ -366,10 +350,7 @@ impl<'a> Execution<'a> {
     /// Ends the block and computes the new state.
     pub fn finish(mut self) -> ExecutedBlock {
         self.write_settings();
-        self.parent.release_finished_steps();
-        if (self.long).is_some_and(|long| long.last_height <= self.height) {
-            self.end_long_transaction();
-        }
+        self.expire_long_transaction();
         let sets = std::mem::replace(&mut self.sets, self.parent.validators().clone());
         let snapshot_height = self.open_picture(&sets.next);
         let changes: Vec<Change<'_>> = self.changed.changes().map(|(_, change)| change).collect();
@@ -377,17 +358,17 @@ impl<'a> Execution<'a> {
             height: self.height,
             rules: self.rules,
             copied_bytes: self.parent.tree().copied_bytes(&changes),
-            tree: apply(self.parent.tree().clone(), &changes),
+            tree: apply_within(self.parent.tree().clone(), &changes, self.parent.budget()),
+            budget: self.parent.budget.clone(),
             parameters: self.parameters,
             fees: self.fees,
             validators: Arc::new(sets),
             snapshot_height,
-            long: self.long.map(Arc::new),
-            carried: self.carried,
-            held: self.held,
+            long: self.limit.long.map(Arc::new),
+            carried: self.limit.carried,
         };
         let mut pages = self.programs.pages.sign(self.programs.chain, self.height);
-        pages.extend(self.step);
+        pages.extend(self.limit.step);
         let of_pages = pages.iter().map(|page| (page.id(), Outcome::APPLIED));
         self.outcomes.extend(of_pages);
         ExecutedBlock {
@@ -419,6 +400,12 @@ impl<'a> Execution<'a> {
     fn read_at<E: Entry>(&self, key: &LocatedKey) -> Result<Option<E>, UnreadableEntry> {
         let unchanged = || self.read_parent(&key.place, |entry| decoded(entry, key));
         self.changed.read(key).unwrap_or_else(unchanged)
+    }
+
+    fn read_parent<R>(&self, place: &Place, read: impl FnOnce(Option<EntryRef<'_>>) -> R) -> R {
+        let tree = self.parent.tree();
+        self.limit.count(tree, place);
+        tree.read(place, read)
     }
 
     fn write<E: Entry>(&mut self, name: &E::Name, entry: &E) {

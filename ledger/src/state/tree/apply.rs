@@ -14,7 +14,7 @@ use super::place::{bit, first_difference};
 use super::prefetch;
 use super::seal::seal;
 use super::summary::Summary;
-use super::{Change, Op, TooLarge, Tree};
+use super::{Change, Op, StateMemory, TooLarge, Tree};
 use triomphe::Arc;
 
 /// With at least this many changes, the halves of a subtree are updated in parallel.
@@ -53,13 +53,22 @@ impl Tree {
     ///
     /// Fails, without changing anything, if an entry is too large.
     pub fn apply(&mut self, batch: &[Change<'_>]) -> Result<(), TooLarge> {
+        self.apply_within(batch, StateMemory::of_process())
+    }
+
+    /// Like [`Self::apply`]. A tree in memory that outgrows `budget` moves to its scratch file.
+    pub(crate) fn apply_within(
+        &mut self,
+        batch: &[Change<'_>],
+        budget: Option<&StateMemory>,
+    ) -> Result<(), TooLarge> {
         for change in batch {
             if let Op::Put { key, value } = change.op {
                 TooLarge::check(&change.place, key, value)?;
             }
         }
         self.apply_sorted(&mut sorted(batch));
-        self.keep_within_budget(batch.len());
+        self.keep_within(budget, batch.len());
         Ok(())
     }
 

@@ -80,7 +80,6 @@ mod tests;
 pub use build::{BuildError, JoinError};
 pub use changes::{Changes, Difference};
 pub use fold::{FoldError, FoldedTree, Part, fold, fold_split};
-pub(crate) use memory::Held;
 pub use memory::MemoryUsage;
 #[cfg(feature = "store")]
 pub(crate) use memory::saved::{PieceList, PieceLists, SavedTree};
@@ -91,7 +90,6 @@ pub use proof::{Proof, ProofError};
 pub use range::{
     PageLimits, PlaceRange, ProvenRange, RANGE_PROOF_BYTES_MAX, RangeError, RangeProof,
 };
-pub(crate) use summary::PIECE_BYTES_MAX;
 pub use summary::{ENTRY_OVERHEAD_BYTES, Summary, Totals};
 pub use walk::Iter;
 

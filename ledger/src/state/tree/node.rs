@@ -68,18 +68,13 @@ impl Piece {
         }
     }
 
-    /// Whether what was read for it has its listed hash. Computing the hash takes one of
-    /// `audits_left`, once for each piece. With none left, this compares the hash stored in `read`.
-    pub(super) fn accepts(&self, read: &Subtree, audits_left: &mut usize) -> bool {
+    /// Whether what was read for it has its listed hash. The hash is computed once for each piece.
+    pub(super) fn accepts(&self, read: &Subtree) -> bool {
         let Some(hash) = self.listed_hash.filter(|_| !self.is_audited.load(Relaxed)) else {
             return true;
         };
         let is_listed = read.hash() == hash && read.prefix() == self.prefix;
-        if !is_listed || *audits_left == 0 {
-            return is_listed;
-        }
-        *audits_left -= 1;
-        let is_sound = read.audit().is_ok();
+        let is_sound = is_listed && read.audit().is_ok();
         self.is_audited.store(is_sound, Relaxed);
         is_sound
     }

@@ -40,18 +40,6 @@ impl Tree {
         Some((subtree.hash(), 1))
     }
 
-    /// Whether a place can be read without loading a deferred part.
-    pub(crate) fn is_loaded(&self, place: &Place) -> bool {
-        let mut subtree = self.top.as_ref();
-        while let Some(inner) = subtree.and_then(Subtree::inner) {
-            subtree = Some(inner.child(bit(&place.0, inner.bit)));
-        }
-        match subtree.and_then(Subtree::inner_node) {
-            Some(InnerNode::Deferred(deferred)) => deferred.is_loaded(),
-            _ => true,
-        }
-    }
-
     /// Begins to fetch the piece of a place from disk, if it is there.
     pub fn read_ahead(&self, place: &Place) {
         if let Some(piece) = self.stored_piece(place) {

@@ -1,7 +1,7 @@
 //! Iterates over entries in the order of their places, finds the subtree below a prefix, and cuts a tree into subtrees of limited
 //! size.
 
-use super::node::{Loaded, Subtree};
+use super::node::{InnerNode, Loaded, Subtree};
 use super::page::{Page, Slot};
 use super::place::{Place, Prefix, bit};
 use super::{EntryRef, Part, Tree};
@@ -62,6 +62,13 @@ impl Subtree {
     fn has_any(&self, prefix: &Prefix) -> bool {
         if self.split_bit() >= prefix.bit_count() {
             return prefix.contains(&Place(*self.leading_bits()));
+        }
+        if self.first_difference(&prefix.bits().0) < self.split_bit() {
+            return false;
+        }
+        // Each transaction asks this, so the piece belongs into the cache.
+        if let Some(InnerNode::Piece(piece)) = self.inner_node() {
+            return piece.memory.0.get(piece).has_any(prefix);
         }
         match self.opened().node.loaded() {
             Loaded::Inner(inner) => inner

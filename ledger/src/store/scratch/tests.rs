@@ -4,7 +4,7 @@ use super::*;
 use crate::{
     hash::StateRoot,
     scratch_folder::{ScratchFolder, file_of},
-    state::tree::{Change, Held, Op, Place, StateMemory, Tree},
+    state::tree::{Change, Op, Place, StateMemory, Tree},
     store::{disk::fault, frames},
 };
 use proptest::{collection::vec, prelude::*};
@@ -235,46 +235,15 @@ fn flip(dir: &Path, bits: [u8; 5]) {
 const UNNOTICED_BITS: [u8; 5] = [0x41, 0x06, 0x71, 0xdb, 0x01];
 
 #[test]
-fn a_block_audits_only_its_first_pieces_and_checks_all_checksums() {
-    let places = Vec::from_iter(large().iter().map(|entry| entry.place));
-    // The damage is in the first piece.
-    let is_noticed = |bits, is_read_last: bool| {
-        let dir = tempfile::tempdir().unwrap();
-        let root = saved_in(dir.path());
-        flip(dir.path(), bits);
-        let tree = start(dir.path(), Some(root)).1.tree(root).unwrap();
-        let (mut held, mut places) = (Held::default(), places.clone());
-        if is_read_last {
-            places.reverse();
-        }
-        let read = || places.iter().for_each(|place| held.add_piece(&tree, place));
-        catch_unwind(AssertUnwindSafe(read)).is_err()
-    };
-    assert!(is_noticed(UNNOTICED_BITS, false));
-    assert!(!is_noticed(UNNOTICED_BITS, true));
-    assert!(is_noticed([1, 0, 0, 0, 0], true));
-}
-
-#[test]
 #[should_panic(expected = "their hash")]
-fn a_snapshot_audits_what_a_block_has_changed_without_an_audit() {
+fn each_piece_of_an_earlier_run_is_verified_before_an_entry_of_it_is_used() {
     let dir = tempfile::tempdir().unwrap();
     let root = saved_in(dir.path());
+    // The damage is in the first piece, which is read last.
     flip(dir.path(), UNNOTICED_BITS);
-    let old = start(dir.path(), Some(root)).1.tree(root).unwrap();
-    let block = || {
-        let mut held = Held::default();
-        let places = Vec::from_iter(large().iter().map(|entry| entry.place));
-        places
-            .iter()
-            .rev()
-            .for_each(|place| held.add_piece(&old, place));
-        changed(&old, 0..1000, 9_999)
-    };
-    let new = catch_unwind(AssertUnwindSafe(block)).expect("the block notices nothing");
-    for (old, new) in old.differing_parts(&new) {
-        assert!(old.changes(&new).count() > 0);
-    }
+    let tree = start(dir.path(), Some(root)).1.tree(root).unwrap();
+    let places = Vec::from_iter(large().iter().map(|entry| entry.place));
+    assert!(places.iter().rev().all(|place| tree.contains(place)));
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Transactions that read too much for one block.
+//! Transactions that read too much for one block of protocol 10.
 
 use super::chain::*;
 use ledger::{
@@ -10,6 +10,7 @@ use ledger::{
     transaction::{Operation, TRANSACTION_BYTES_MAX, VerifiedTransaction},
     units::{Amount, TimestampMs},
     untrusted::Untrusted,
+    upgrade::approve,
 };
 use std::{collections::BTreeMap, sync::LazyLock};
 
@@ -29,6 +30,7 @@ const READS: u64 = 3_000;
 
 static LARGE: LazyLock<Chain> = LazyLock::new(|| {
     let mut chain = Chain::with_genesis(|genesis| {
+        genesis.protocol_version = 10;
         genesis.generated = Some(Generated::of(4 * LARGE_STATE_ENTRIES));
         genesis.parameters.operations_max = 4_096;
         genesis.parameters.transaction_bytes_max = TRANSACTION_BYTES_MAX as u64;
@@ -133,48 +135,7 @@ fn it_has_the_result_and_the_fuel_that_one_block_of_protocol_9_gives() {
 }
 
 #[test]
-fn without_any_cache_a_block_reads_only_the_pieces_that_it_counts() {
-    for long in [reading(20_000), signed(writes(4_096), 1_000)] {
-        let memory = test_chain::state_memory(0);
-        let mut state = LARGE.state.within(&memory);
-        let mut recent = Vec::new();
-        for expected in blocks_of(&long) {
-            // The first round fails.
-            for _ in 0..2 {
-                let before = memory.usage().reads;
-                recent.push(offered(&state, &long).1.state);
-                let reads = usize::try_from(memory.usage().reads - before).unwrap();
-                assert!(reads < STEP_PIECES_MAX + 32, "{reads}");
-            }
-            recent.remove(recent.len() - 2);
-            state = recent.last().unwrap().clone();
-            assert_eq!(state.root(), expected.state.root());
-        }
-        assert!(memory.usage().held > 0);
-        let _ = Execution::new(&state).finish();
-        assert_eq!(memory.usage().held, 0);
-    }
-}
-
-#[test]
-fn a_state_from_a_snapshot_repeats_the_earlier_reads_in_one_round_only() {
-    let long = reading(READS);
-    let blocks = blocks_of(&long);
-    for pair in [&blocks[3..5], &blocks[blocks.len() - 2..]] {
-        let memory = test_chain::state_memory(0);
-        let state = under(10, &pair[0].state.within(&memory));
-        let [first, second] = [(); 2].map(|()| {
-            let before = memory.usage().reads;
-            assert_eq!(offered(&state, &long).1.state.root(), pair[1].state.root());
-            usize::try_from(memory.usage().reads - before).unwrap()
-        });
-        assert!(first > 2 * STEP_PIECES_MAX, "{first}");
-        assert!(second < STEP_PIECES_MAX + 32, "{second}");
-    }
-}
-
-#[test]
-fn a_state_from_a_snapshot_that_is_given_a_step_repeats_no_read_in_its_next_block() {
+fn a_state_from_a_snapshot_takes_the_transaction_from_one_of_its_steps() {
     let long = reading(READS);
     let blocks = blocks_of(&long);
     let rival = offered(&LARGE.state, &reading(READS + 1)).1.pages;
@@ -183,78 +144,9 @@ fn a_state_from_a_snapshot_that_is_given_a_step_repeats_no_read_in_its_next_bloc
         let mut state = under(10, &pair[0].state.within(&memory));
         assert!(!state.resume_steps(&[]) && !state.resume_steps(&rival));
         assert!(state.resume_steps(&blocks[0].pages));
-        let before = memory.usage().reads;
         let next = offered(&state, state.carried_transaction().unwrap()).1;
-        let reads = usize::try_from(memory.usage().reads - before).unwrap();
-        assert!(reads < STEP_PIECES_MAX + 32, "{reads}");
         assert_eq!(next.state.root(), pair[1].state.root());
     }
-}
-
-#[test]
-fn what_a_long_transaction_holds_displaces_the_cache() {
-    // It reads the records 0 to 1,999.
-    const READER: &str = r#"
-        (data (i32.const 32) "generated")
-        (func (export "run") (local $i i32)
-            (loop $again
-                (i32.store8 (i32.const 82) (i32.shr_u (local.get $i) (i32.const 8)))
-                (i32.store8 (i32.const 83) (local.get $i))
-                (drop (call $get (i32.const 32) (i32.const 9) (i32.const 80) (i32.const 4)))
-                (local.set $i (i32.add (local.get $i) (i32.const 1)))
-                (br_if $again (i32.lt_u (local.get $i) (i32.const 2000)))))"#;
-    const BUDGET: u64 = 128 << 20;
-    let mut chain = Chain {
-        state: under(9, &LARGE.state),
-        id: LARGE.id,
-        validators: Vec::new(),
-    };
-    chain.send(&alice(), vec![deploy("large", &module(READER))]);
-    let put = |number: u32| Operation::Put {
-        space: "generated".into(),
-        key: number.to_be_bytes().into(),
-        value: vec![7; 30_000],
-        expected: None,
-    };
-    for first in (0..2_000).step_by(25) {
-        chain.send(&alice(), (first..first + 25).map(put).collect());
-    }
-    let long = chain.sign(&bob(), 0, vec![call("large", "run", 0, b"")]);
-    let memory = test_chain::state_memory(BUDGET);
-    let mut state = under(10, &chain.state).within(&memory);
-    // This fills the cache.
-    for part in state.tree().scan() {
-        assert!(part.iter().all(|entry| state.tree().contains(&entry.place)));
-    }
-    let mut used = vec![memory.usage().memory_bytes];
-    while used.len() == 1 || state.long_transaction().is_some() {
-        state = offered(&state, &long).1.state;
-        used.push(memory.usage().memory_bytes);
-    }
-    let most = *used.iter().max().unwrap();
-    assert!((BUDGET / 2..=BUDGET / 8 * 5).contains(&most), "{used:?}");
-    let _ = Execution::new(&state).finish();
-    assert!(memory.usage().memory_bytes < used.last().unwrap() - (20 << 20));
-}
-
-#[test]
-fn no_block_writes_all_the_pieces_that_it_has_changed() {
-    let memory = test_chain::state_memory(0);
-    let mut states = vec![LARGE.state.within(&memory)];
-    let first = memory.usage().writes;
-    // The second changes pieces that are not on disk yet.
-    let twice = [0, 1].map(|later| LARGE.sign(&alice(), later, writes(4_096)));
-    let mut pending = twice.iter().peekable();
-    for _ in 0..40 {
-        let before = memory.usage().writes;
-        let mut execution = Execution::new(states.last().unwrap());
-        pending.next_if(|long| execution.offer(long) == Ok(Progress::Applied));
-        states.push(execution.finish().state);
-        let writes = usize::try_from(memory.usage().writes - before).unwrap();
-        assert!(writes < 3 * STEP_PIECES_MAX, "{writes}");
-    }
-    assert!(memory.usage().writes - first > 4_096);
-    assert!(memory.usage().memory_bytes < 8 << 20);
 }
 
 #[test]
@@ -370,4 +262,36 @@ fn the_largest_transaction_has_steps_that_can_be_sent() {
             .unwrap();
     }
     assert_eq!(blocks.last().unwrap().outcomes[0].1, Outcome::APPLIED);
+}
+
+#[test]
+fn protocol_11_has_no_steps() {
+    let (state, long) = (under(11, &LARGE.state), reading(READS));
+    assert_eq!(offered(&state, &long).0, Progress::Applied);
+    let step = offered(&LARGE.state, &long).1.pages;
+    assert_eq!(validated(&state, &step).err(), Some(InvalidBlock::Receipts));
+}
+
+#[test]
+fn an_upgrade_between_two_steps_makes_it_an_ordinary_transaction() {
+    let long = reading(READS);
+    let under_way = offered(&LARGE.state, &long).1.state;
+    let never_begun = validated(&LARGE.state, &[]).unwrap().state;
+    let approval = |key| {
+        let signed = approve(LARGE.id, 11, under_way.height().after(9), key);
+        Untrusted::new(signed).verify(&LARGE.id).unwrap()
+    };
+    let approvals = Vec::from_iter(LARGE.validators.iter().map(approval));
+    for rest in [vec![], vec![long.clone()], vec![payment(), long]] {
+        let body = [approvals.clone(), rest].concat();
+        let expected = validated(&never_begun, &body).unwrap();
+        // The second is the state of a snapshot, which lacks the transaction.
+        for state in [&under_way, &under(10, &under_way)] {
+            let block = validated(state, &body).unwrap();
+            assert_eq!(block.state.root(), expected.state.root());
+            assert!(block.failed_operations.is_empty());
+            assert_eq!(block.state.long_transaction(), None);
+            assert_eq!(block.state.carried_transaction(), None);
+        }
+    }
 }

@@ -27,7 +27,7 @@ import { isValidSignature } from './keys.js';
 
 /** The versions of the chain protocol that this library verifies. They share all encodings. */
 const PROTOCOL_VERSION_MIN = 5;
-const PROTOCOL_VERSION = 10;
+const PROTOCOL_VERSION = 11;
 
 const vote = struct({ chain: id, kind: u32, height: u64, round: u32, block: option(id), validator: id });
 const genesisHead = struct({

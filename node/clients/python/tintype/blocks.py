@@ -15,7 +15,7 @@ LEAF_TAG, INNER_TAG, HEADER_TAG, VALIDATORS_TAG, IDS_TAG, VOTE_TAG = 0x14, 0x15,
 PRECOMMIT = 1
 # The versions of the chain protocol that this library verifies. They share all encodings.
 PROTOCOL_VERSION_MIN = 5
-PROTOCOL_VERSION = 10
+PROTOCOL_VERSION = 11
 # The protocol of the blocks before a migration. It differs only in having no `entry_deposit`.
 MIGRATED_PROTOCOL = 2
 VALIDATORS_MAX = 256

@@ -4,6 +4,9 @@ use super::super::library_types::Proposal;
 use super::*;
 use arc_malachitebft_core_types::SignedMessage;
 
+/// The last round in which the time until a vote is repeated grows.
+const REBROADCAST_GROWTH_MAX: u32 = 60;
+
 /// The state that the library leaves to its host.
 pub(super) struct Host {
     pub(super) guard: SignGuard,
@@ -182,7 +185,7 @@ impl Host {
         }
     }
 
-    fn schedule(&mut self, timeout: Timeout) {
+    pub(super) fn schedule(&mut self, timeout: Timeout) {
         let timeouts = match timeout.round {
             core::Round::ZERO => self.first_round,
             _ => self.timeouts,
@@ -193,8 +196,13 @@ impl Host {
             core::TimeoutKind::Rebroadcast => LinearTimeouts::default().rebroadcast,
             core::TimeoutKind::FinalizeHeight(duration) => duration,
         };
-        let round = timeout.round.as_u32().unwrap_or(0).min(60);
-        let duration = first.saturating_add(first / 2 * round);
+        let round = timeout.round.as_u32().unwrap_or(0);
+        // The other timeouts must outgrow the slowest validator, or no round would wait for it.
+        let growth = match timeout.kind {
+            core::TimeoutKind::Rebroadcast => round.min(REBROADCAST_GROWTH_MAX),
+            _ => round,
+        };
+        let duration = first.saturating_add((first / 2).saturating_mul(growth));
         let id = TimerId(self.next_timer);
         self.next_timer += 1;
         self.timers.retain(|(t, _)| *t != timeout);

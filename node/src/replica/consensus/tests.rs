@@ -192,3 +192,20 @@ fn the_guard_knows_what_it_signed_until_the_height_is_over() {
     assert_eq!(knows(&guard), [false, false]);
     assert_signs(&mut guard, 2, 2);
 }
+
+#[test]
+fn the_wait_for_proposals_and_votes_grows_in_every_round() {
+    let set = ledger::test_chain::validator_set(&[key(1)]);
+    let (timeouts, cache) = (Timeouts::default(), SignatureCache::new(CHAIN));
+    let mut host = Consensus::new(key(1), CHAIN, LedgerHeight(6), &set, timeouts, cache).host;
+    let round = core::Round::new(198);
+    for (timeout, first) in [
+        (Timeout::propose(round), timeouts.propose),
+        (Timeout::prevote(round), timeouts.vote),
+    ] {
+        host.schedule(timeout);
+        assert!(
+            matches!(host.actions.pop(), Some(Action::Timer(_, after)) if after == first * 100)
+        );
+    }
+}

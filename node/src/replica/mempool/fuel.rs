@@ -4,21 +4,23 @@
 //! block's time. This is no rule of the protocol: the account's transactions only wait. All nodes
 //! count the same blocks, so changing the proposer gains nothing.
 //!
-//! A long transaction holds up the chain, and pays nothing if it expires between its steps. Only a
-//! *hurried* one can: it is valid for few blocks. So an account's hurried transactions also wait
-//! for the steps that it has not paid for.
+//! A call that waits for the disk takes far longer than its fuel says. It counts by the time that
+//! this node has measured.
 
+use super::protocol_10::{UnpaidSteps, may_be_long};
 use ledger::{
-    block::Block,
     hash::Address,
     meaning::Meaning,
     program::limits::{BLOCK_FUEL_MAX, TRANSACTION_FUEL_MAX},
     sorting,
     state::Execution,
     transaction::VerifiedTransaction,
-    units::{Height, TimestampMs},
+    units::TimestampMs,
 };
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 /// Three transactions a second with the most fuel, or some thousand small calls.
 const FUEL_PER_MS: u64 = 30_000;
@@ -29,24 +31,25 @@ const DEBT_MAX: u64 = TRANSACTION_FUEL_MAX;
 /// pay for that, and could otherwise close each block to the calls of others.
 const COMPILING_MAX: u64 = BLOCK_FUEL_MAX / 4;
 
-/// A transaction with no more operations, and without programs, is never long.
-const SHORT_OPERATIONS_MAX: usize = 64;
+/// An account's calls get one part in so many of this node's time. They hold up the chain for twice
+/// as long, first at the proposer and then at the others, and for longer if they cost rounds.
+const TIME_SHARES: u64 = 10;
+/// A block's calls count for no longer. The process may have been paused during one.
+const COUNTED_TIME_MAX: Duration = Duration::from_secs(6);
 
-/// A transaction that is valid for this many blocks has time for all its steps.
-const STEPS_MAX: u64 = 200;
-/// About a hundred times as long as a step takes.
-const UNPAID_STEP_MS: u64 = 10_000;
+/// The fuel that calls count as if they took this time.
+pub(super) fn fuel_for(time: Duration) -> u64 {
+    let time_us = u64::try_from(time.min(COUNTED_TIME_MAX).as_micros()).unwrap_or_default();
+    time_us * TIME_SHARES * FUEL_PER_MS / 1000
+}
 
 #[derive(Debug, Default)]
 pub(super) struct FuelShares {
-    /// Has only accounts that used fuel in the last second. A block's fuel bounds their number.
+    /// Has only accounts that have not repaid their calls yet. A block's fuel bounds their number.
     debts: BTreeMap<Address, u64>,
-    /// Until when an account's hurried transactions wait. A block adds at most one.
-    unpaid_steps: BTreeMap<Address, TimestampMs>,
-    /// The time and the height of the last block, and whose long transaction it left under way.
+    /// The time of the last block.
     counted_at: TimestampMs,
-    height: Height,
-    under_way: Option<Address>,
+    pub(super) unpaid_steps: UnpaidSteps,
 }
 
 impl FuelShares {
@@ -78,26 +81,9 @@ impl FuelShares {
         debt.saturating_sub(self.repaid_by(time)) + in_block < DEBT_MAX
     }
 
-    /// `under_way` is the sender of the long transaction that the block leaves unfinished.
-    pub(super) fn record_steps(&mut self, block: &Block, under_way: Option<Address>) {
-        let time = block.header.time;
-        self.height = block.header.height;
-        self.unpaid_steps.retain(|_, until| *until > time);
-        // No other transaction of a user can come before the long one.
-        if let Some(sender) = std::mem::replace(&mut self.under_way, under_way)
-            && block.transactions.iter().any(|one| one.uses_nonce())
-        {
-            self.unpaid_steps.remove(&sender);
-        }
-        if let Some(sender) = under_way {
-            let until = self.unpaid_steps.entry(sender).or_insert(time);
-            until.0 = until.0.saturating_add(UNPAID_STEP_MS);
-        }
-    }
-
     /// The accounts that may have to wait.
     pub(super) fn debtors(&self) -> impl Iterator<Item = &Address> {
-        let others = self.unpaid_steps.keys();
+        let others = self.unpaid_steps.senders();
         let others = others.filter(|sender| !self.debts.contains_key(sender));
         self.debts.keys().chain(others)
     }
@@ -119,11 +105,8 @@ impl FuelShares {
             .debts
             .get(&sender)
             .and_then(|debt| debt.checked_sub(limit));
-        let is_hurried = transaction.last_valid < self.height.after(STEPS_MAX);
-        let until = self.unpaid_steps.get(&sender);
-        let until = until.filter(|until| is_hurried && **until > time);
         let for_fuel = debt.map(|debt| debt / FUEL_PER_MS + 1);
-        for_fuel.max(until.map(|until| until.0 - time.0))
+        for_fuel.max(self.unpaid_steps.wait_ms(transaction, time))
     }
 
     pub(super) fn begin_block(&self) -> BlockShares<'_> {
@@ -143,11 +126,6 @@ pub(super) struct BlockShares<'a> {
     used: BTreeMap<Address, (u64, u64)>,
     programs: BTreeSet<&'a str>,
     total: u64,
-}
-
-/// Such a transaction needs its sender's share. Steps count against that, too.
-fn may_be_long(transaction: &VerifiedTransaction) -> bool {
-    transaction.operations.len() > SHORT_OPERATIONS_MAX || transaction.uses_programs()
 }
 
 fn programs_of(transaction: &VerifiedTransaction) -> impl Iterator<Item = &str> {

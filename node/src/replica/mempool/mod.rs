@@ -16,6 +16,7 @@ mod filling;
 mod fuel;
 mod invariants;
 mod nonces;
+mod protocol_10;
 mod queue;
 mod reports;
 mod settling;

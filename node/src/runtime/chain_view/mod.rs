@@ -157,7 +157,9 @@ impl ChainView {
             history.notify(block.header.height);
         }
         self.state_dropper.drop_in_background(old);
-        self.move_outgrown_states_to_disk();
+        if let Some(memory) = executed.state.budget() {
+            self.move_outgrown_states_to_disk(memory);
+        }
         let transactions = block.transactions.iter();
         let sent = transactions.filter(|transaction| !transaction.is_made_by_node());
         self.transactions_total
@@ -165,16 +167,13 @@ impl ChainView {
         self.has_committed.store(true, Ordering::Relaxed);
     }
 
-    fn move_outgrown_states_to_disk(&self) {
-        let Some(memory) = StateMemory::of_process() else {
-            return;
-        };
+    fn move_outgrown_states_to_disk(&self, memory: &StateMemory) {
         let outgrown = lock(&self.recent).outgrown(memory);
         for state in outgrown {
-            let recent = Arc::clone(&self.recent);
+            let (recent, memory) = (Arc::clone(&self.recent), memory.clone());
             let moved = move || {
                 pace_this_thread();
-                let on_disk = state.within(memory);
+                let on_disk = state.within(&memory);
                 lock(&recent).replace_for_reader(&on_disk);
             };
             if let Err(error) = tasks::spawn_thread("old-state", moved) {

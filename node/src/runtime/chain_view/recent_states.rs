@@ -103,9 +103,11 @@ impl RecentStates {
 
     fn push_state(&mut self, state: State, now: Instant) -> Vec<State> {
         self.roots.insert(state.height(), state.root());
+        let bytes_max = state
+            .budget()
+            .map_or(u64::MAX, StateMemory::versions_bytes_max);
         self.states.push_back(state);
         let mut old = self.paged_reads.take_unread(now);
-        let bytes_max = StateMemory::of_process().map_or(u64::MAX, StateMemory::versions_bytes_max);
         while are_too_many(self.states.iter().map(State::copied_bytes), bytes_max)
             && let Some(oldest) = self.states.pop_front()
         {

@@ -5,7 +5,6 @@
 
 use super::recent_states::OldStates;
 use crate::runtime::{monitoring::jobs::Jobs, threads::background};
-use ledger::state::tree::StateMemory;
 use std::sync::mpsc::{SyncSender, sync_channel};
 
 /// Old states that may wait to be dropped. If there are more, the caller drops them itself.
@@ -20,9 +19,10 @@ impl StateDropper {
         jobs.spawn("state-dropper", move || {
             background::leave_thread_pool();
             for states in &old {
+                let budget = states.0.first().and_then(|state| state.budget().cloned());
                 drop(states);
                 old.try_iter().for_each(drop);
-                if let Some(memory) = StateMemory::of_process() {
+                if let Some(memory) = budget {
                     memory.make_room();
                 }
             }

@@ -148,8 +148,8 @@ impl<'a> Health<'a> {
         );
         (budget < least).then(|| {
             format!(
-                "state.memory is too small for the index of this state and the largest block, so the \
-                 node can exceed it: set it to at least {}MiB",
+                "state.memory is too small for the index of this state, so the node can exceed \
+                 it: set it to at least {}MiB",
                 least.div_ceil(1 << 20)
             )
         })

@@ -321,7 +321,9 @@ impl OpenNode {
             signatures: self.services.signatures.clone(),
         };
         let now = clock::now();
-        let (replica, first) = Replica::start(config, start, now, &mut self.journal)?;
+        let stopwatch = Arc::new(Instant::now());
+        let (replica, first) =
+            Replica::start_timed(config, start, now, &mut self.journal, stopwatch)?;
         let effects = EffectHandler::new(self.services, self.key, incarnation);
         let thread = ReplicaThread::new(replica, self.journal, self.requests, effects, stop);
         let (result_sender, replica_result) = oneshot::channel();

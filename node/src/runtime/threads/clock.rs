@@ -1,8 +1,8 @@
 //! The system clock.
 
-use crate::replica::Now;
+use crate::replica::{Now, Stopwatch};
 use ledger::units::TimestampMs;
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 /// The current time of the system clock.
 pub fn now() -> Now {
@@ -11,5 +11,11 @@ pub fn now() -> Now {
         .unwrap_or_default();
     Now {
         unix: TimestampMs(u64::try_from(since.as_millis()).unwrap_or(u64::MAX)),
+    }
+}
+
+impl Stopwatch for Instant {
+    fn read(&self) -> Duration {
+        self.elapsed()
     }
 }

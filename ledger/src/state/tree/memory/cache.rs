@@ -1,15 +1,14 @@
 //! Knows where each piece is, and keeps the most recently used ones in memory.
 //!
-//! A piece is written at most once, when it first leaves the cache or is saved. One that a later
-//! block replaces before that is never written.
-//!
-//! What is [held](super::held) displaces other pieces. A cache that is too small for it grows, so that
-//! the new versions of those pieces fit, and shrinks over the next batches. So none has to write
-//! thousands of pieces.
+//! # Invariants
+//! - A piece is in the cache, in the scratch file, or in both, until no tree has it any more.
+//! - It is written at most once: when it first leaves the cache, or is saved. One that is freed
+//!   before that is never written.
+//! - A shard is within its share of the budget whenever a piece has been added to it.
+//! - A piece of an earlier process is verified before anything of it is returned.
 
 use super::encoding::{decode, encode};
 use crate::{
-    protocol::{BLOCK_PIECES_MAX, STEP_PIECES_MAX},
     scratch::{Extent, Scratch},
     state::tree::{
         node::{Piece, Subtree},
@@ -18,7 +17,7 @@ use crate::{
 };
 use hashlink::LruCache;
 use std::{
-    collections::{HashMap, hash_map::Entry},
+    collections::HashMap,
     sync::{
         Mutex, MutexGuard, PoisonError,
         atomic::{AtomicU64, Ordering::Relaxed},
@@ -29,18 +28,15 @@ use std::{
 const SHARDS: usize = 16;
 /// The memory of a piece that is not cached: its node, the one above it, and its extent.
 const PIECE_OVERHEAD_BYTES: u64 = 432;
-/// How much a shard shrinks with each batch. A step makes it grow by no more than this.
-const SHRINK_BYTES: u64 = (STEP_PIECES_MAX / SHARDS) as u64 * PIECE_BYTES_MAX;
-/// The pieces for which a shard [makes room](Cache::make_room). One that a block holds counts
-/// twice, and gets a new version.
-const ROOM_PIECES: usize = 3 * BLOCK_PIECES_MAX / SHARDS;
+/// The pieces for which a shard [makes room](Cache::make_room).
+const ROOM_PIECES: usize = 64;
 
 /// How a budget is used, by all trees and versions together.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct MemoryUsage {
     pub budget_bytes: u64,
-    /// An estimate of what the cache, the nodes above the pieces and the held entries take.
+    /// An estimate of what the cache and the nodes above the pieces take.
     pub memory_bytes: u64,
     pub scratch_bytes: u64,
     /// How many pieces were read from the scratch file, and written to it.
@@ -50,7 +46,7 @@ pub struct MemoryUsage {
     pub reads_ahead: u64,
     /// How many pieces stay in memory outside the budget, because entries were borrowed from them.
     pub borrowed: u64,
-    /// How many pieces a block or a long transaction holds in memory.
+    #[deprecated(note = "is always 0: no block holds pieces")]
     pub held: u64,
 }
 
@@ -60,7 +56,6 @@ pub(in crate::state::tree) struct Cache {
     shards: [Mutex<Shard>; SHARDS],
     last_id: AtomicU64,
     pieces: AtomicU64,
-    held_entries_bytes: AtomicU64,
     scratch_bytes: AtomicU64,
     reads: AtomicU64,
     reads_ahead: AtomicU64,
@@ -73,19 +68,9 @@ struct Shard {
     /// Versions of a piece share most nodes, and each counts them all.
     cached_bytes: u64,
     extents: HashMap<u64, Extent>,
-    /// The pieces that are [held](super::held), cached or not, each with the number of its holders.
-    held: HashMap<u64, (Subtree, usize)>,
-    held_bytes: u64,
-    /// What the shard may take, however small its share is. At least `held_bytes`.
-    extra_bytes: u64,
 }
 
 impl Shard {
-    fn peek(&self, id: u64) -> Option<&Subtree> {
-        let held = || self.held.get(&id).map(|(subtree, _)| subtree);
-        self.cached.peek(&id).or_else(held)
-    }
-
     fn remove(&mut self, id: u64) -> Option<Subtree> {
         let subtree = self.cached.remove(&id)?;
         self.cached_bytes -= subtree.totals().memory_bytes();
@@ -99,9 +84,6 @@ impl Cache {
             cached: LruCache::new_unbounded(),
             cached_bytes: 0,
             extents: HashMap::new(),
-            held: HashMap::new(),
-            held_bytes: 0,
-            extra_bytes: 0,
         };
         Self {
             budget,
@@ -109,7 +91,6 @@ impl Cache {
             shards: std::array::from_fn(shard).map(Mutex::new),
             last_id: AtomicU64::new(0),
             pieces: AtomicU64::new(0),
-            held_entries_bytes: AtomicU64::new(0),
             scratch_bytes: AtomicU64::new(0),
             reads: AtomicU64::new(0),
             reads_ahead: AtomicU64::new(0),
@@ -155,13 +136,8 @@ impl Cache {
 
     /// Returns a piece, and leaves the cache as it is.
     pub fn peek(&self, piece: &Piece) -> Subtree {
-        self.load(piece, &mut 1)
-    }
-
-    /// Like [`Self::peek`], but it audits a piece of an earlier process only if an audit is left.
-    fn load(&self, piece: &Piece, audits_left: &mut usize) -> Subtree {
         let (id, shard) = (piece.id, self.shard(piece.id));
-        if let Some(subtree) = shard.peek(id) {
+        if let Some(subtree) = shard.cached.peek(&id) {
             return subtree.clone();
         }
         // The caller has the piece, so its extent is not freed meanwhile.
@@ -169,41 +145,8 @@ impl Cache {
         drop(shard);
         self.reads.fetch_add(1, Relaxed);
         let extent = extent.unwrap_or_else(|| unreachable!("a piece is cached, or was written"));
-        let subtree =
-            decode(&self.scratch.read(extent)).filter(|read| piece.accepts(read, audits_left));
+        let subtree = decode(&self.scratch.read(extent)).filter(|read| piece.accepts(read));
         subtree.unwrap_or_else(|| self.scratch.reject())
-    }
-
-    /// Keeps a piece in memory until it is released as often as it was held.
-    pub fn hold(&self, piece: &Piece, audits_left: &mut usize) {
-        let (id, subtree) = (piece.id, self.load(piece, audits_left));
-        let shard = &mut *self.shard(id);
-        let (subtree, holders) = shard.held.entry(id).or_insert((subtree, 0));
-        *holders += 1;
-        if *holders == 1 {
-            shard.held_bytes += subtree.totals().memory_bytes();
-            shard.extra_bytes = shard.extra_bytes.max(shard.held_bytes);
-            let subtree = subtree.clone();
-            self.add(shard, id, subtree);
-        }
-    }
-
-    pub fn release(&self, id: u64) {
-        let shard = &mut *self.shard(id);
-        if let Entry::Occupied(mut held) = shard.held.entry(id) {
-            held.get_mut().1 -= 1;
-            if held.get().1 == 0 {
-                shard.held_bytes -= held.remove().0.totals().memory_bytes();
-            }
-        }
-    }
-
-    pub fn hold_entry(&self, bytes: usize) {
-        self.held_entries_bytes.fetch_add(bytes as u64, Relaxed);
-    }
-
-    pub fn release_entry(&self, bytes: usize) {
-        self.held_entries_bytes.fetch_sub(bytes as u64, Relaxed);
     }
 
     /// Writes a piece now, unless the file has it. It can then be [forgotten](Self::forget).
@@ -221,15 +164,6 @@ impl Cache {
         extent
     }
 
-    /// Gives back some of the room that held pieces have had.
-    pub fn shrink(&self) {
-        for mut shard in self.shards.iter().map(lock) {
-            let less = shard.extra_bytes.saturating_sub(SHRINK_BYTES);
-            shard.extra_bytes = less.max(shard.held_bytes);
-            self.evict(&mut shard);
-        }
-    }
-
     /// Frees room for a block, but at most a quarter of the cache. It holds no lock while it writes.
     pub fn make_room(&self) {
         for _ in 0..ROOM_PIECES {
@@ -243,7 +177,7 @@ impl Cache {
     /// Evicts the oldest piece of a shard. Returns false if the shard has room enough.
     fn evict_early(&self, mutex: &Mutex<Shard>) -> bool {
         let mut shard = lock(mutex);
-        let bytes_max = self.bytes_max(&shard);
+        let bytes_max = self.shard_bytes_max();
         let room = (ROOM_PIECES as u64 * PIECE_BYTES_MAX).min(bytes_max / 4);
         let is_full = shard.cached_bytes + room > bytes_max;
         let Some((&id, subtree)) = shard.cached.iter().next().filter(|_| is_full) else {
@@ -272,7 +206,7 @@ impl Cache {
     pub fn read_ahead(&self, id: u64) -> bool {
         let shard = self.shard(id);
         let extent = shard.extents.get(&id).copied();
-        let extent = extent.filter(|_| shard.peek(id).is_none());
+        let extent = extent.filter(|_| !shard.cached.contains_key(&id));
         drop(shard);
         if let Some(extent) = extent {
             self.reads_ahead.fetch_add(1, Relaxed);
@@ -311,31 +245,22 @@ impl Cache {
         self.scratch.free(extent);
     }
 
-    pub fn reads(&self) -> u64 {
-        self.reads.load(Relaxed)
-    }
-
     pub fn usage(&self) -> MemoryUsage {
         let cached = self.shards.iter().map(|shard| lock(shard).cached_bytes);
-        let held = self.shards.iter().map(|shard| lock(shard).held.len());
-        let held_entries = self.held_entries_bytes.load(Relaxed);
         MemoryUsage {
-            held: held.sum::<usize>() as u64,
             budget_bytes: self.budget,
-            memory_bytes: cached.sum::<u64>() + self.overhead_bytes() + held_entries,
+            memory_bytes: cached.sum::<u64>() + self.overhead_bytes(),
             scratch_bytes: self.scratch_bytes.load(Relaxed),
-            reads: self.reads(),
+            reads: self.reads.load(Relaxed),
             reads_ahead: self.reads_ahead.load(Relaxed),
             writes: self.writes.load(Relaxed),
             borrowed: self.borrowed.load(Relaxed),
+            ..MemoryUsage::default()
         }
     }
 
     fn cache(&self, id: u64, subtree: Subtree) {
-        self.add(&mut self.shard(id), id, subtree);
-    }
-
-    fn add(&self, shard: &mut Shard, id: u64, subtree: Subtree) {
+        let shard = &mut *self.shard(id);
         let bytes = subtree.totals().memory_bytes();
         if shard.cached.insert(id, subtree).is_none() {
             shard.cached_bytes += bytes;
@@ -343,18 +268,14 @@ impl Cache {
         self.evict(shard);
     }
 
-    fn bytes_max(&self, shard: &Shard) -> u64 {
-        let held_entries = self.held_entries_bytes.load(Relaxed);
-        let taken = self.overhead_bytes() + held_entries.saturating_sub(self.budget / 8);
-        let share = (self.budget / 2).saturating_sub(taken) / SHARDS as u64;
+    fn shard_bytes_max(&self) -> u64 {
+        let share = (self.budget / 8 * 5).saturating_sub(self.overhead_bytes());
         // Without any cache, each transfer would read its pieces several times.
-        let least = self.budget / 16 / SHARDS as u64 + shard.extra_bytes;
-        // A held piece stays in memory when it leaves the cache.
-        share.saturating_sub(shard.held_bytes).max(least)
+        share.max(self.budget / 16) / SHARDS as u64
     }
 
     fn evict(&self, shard: &mut Shard) {
-        let bytes_max = self.bytes_max(shard);
+        let bytes_max = self.shard_bytes_max();
         while shard.cached_bytes > bytes_max
             && let Some((oldest, subtree)) = shard.cached.remove_lru()
         {

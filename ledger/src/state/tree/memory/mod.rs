@@ -8,10 +8,9 @@
 //!
 //! | share of the budget | for |
 //! |---|---|
-//! | a half | the cache, the pieces that are `held` and the nodes above the pieces, or five eighths for a whole tree and its last snapshot |
+//! | five eighths | the cache and the nodes above the pieces, or a whole tree and its last snapshot |
 //! | a quarter | recent versions ([`StateMemory::versions_bytes_max`]) |
 //! | an eighth | sorted keys ([`StateMemory::keys_bytes_max`]) |
-//! | an eighth | the entries that a long transaction holds. More of them displace pieces |
 //!
 //! # Reading
 //! A borrowed entry must stay valid as long as its tree. So [`Tree::get`], [`Tree::iter`] and
@@ -21,13 +20,11 @@
 
 mod cache;
 mod encoding;
-mod held;
 #[cfg(feature = "store")]
 pub(super) mod saved;
 
 pub(super) use cache::Cache;
 pub use cache::MemoryUsage;
-pub(crate) use held::Held;
 
 use super::node::{Inner, InnerNode, Node, Piece, Storage, Subtree};
 use super::summary::{PIECE_BYTES_MAX, Totals};
@@ -38,27 +35,10 @@ use std::sync::{Arc, OnceLock};
 /// The most pieces that one batch creates besides those for its changes. A tree that has outgrown
 /// its budget is so converted over many blocks, and delays none.
 const CONVERTED_PIECES_MAX: usize = 4096;
-/// The most pieces that one batch reads to join them with neighbours that have shrunk. No block
-/// counts these reads. Later batches join the rest.
-const JOINED_PIECES_MAX: u64 = 128;
 /// What one change copies in a large tree: a page or the node of a piece, and some nodes above.
 const PATH_BYTES: u64 = 5 << 10;
-/// What a block of an honest proposer copies at most: the pieces that it may read, and its values.
-const BLOCK_COPIED_BYTES_MAX: u64 = 32 << 20;
-
-/// When cutting ends, though a tree has more that is not in pieces.
-struct Quota {
-    pieces: usize,
-    /// Of the cache's count of reads.
-    reads_max: u64,
-}
-
-impl Quota {
-    const fn unlimited() -> Self {
-        let (pieces, reads_max) = (usize::MAX, u64::MAX);
-        Self { pieces, reads_max }
-    }
-}
+/// What a block with thousands of scattered changes copies. Larger ones can exceed the budget.
+const BLOCK_COPIED_BYTES: u64 = 32 << 20;
 
 static OF_PROCESS: OnceLock<StateMemory> = OnceLock::new();
 
@@ -72,8 +52,8 @@ impl StateMemory {
         Self(Arc::new(Cache::new(bytes, scratch)))
     }
 
-    /// Makes this the budget for every tree of the process that outgrows it. Only the first call
-    /// counts. Without one, all trees stay in memory.
+    /// Makes this the budget for all that the process loads, and for each state that has not
+    /// [its own](crate::state::State::with_budget). Only the first call counts.
     pub fn set_for_process(self) {
         let _ = OF_PROCESS.set(self);
     }
@@ -91,7 +71,7 @@ impl StateMemory {
     /// It must fit twice, because after many writes it shares nothing with its last snapshot.
     pub fn spare_bytes(&self, totals: Totals) -> Option<u64> {
         let bytes = totals.memory_bytes();
-        let versions = (Self::VERSIONS_MIN as u64 - 1) * bytes.min(BLOCK_COPIED_BYTES_MAX);
+        let versions = (Self::VERSIONS_MIN as u64 - 1) * bytes.min(BLOCK_COPIED_BYTES);
         let others = versions.max(self.versions_bytes_max()) + self.keys_bytes_max();
         let needed = bytes.saturating_mul(2).saturating_add(others);
         self.0.budget.checked_sub(needed)
@@ -112,10 +92,10 @@ impl StateMemory {
         self.0.budget / 8
     }
 
-    /// The least budget that has room for the nodes above the pieces, and for this many held bytes.
-    pub(crate) fn least_budget(&self, held_bytes: u64) -> u64 {
+    /// The least budget that has room for the nodes above the pieces.
+    pub(crate) fn least_budget(&self) -> u64 {
         // They share five eighths with the least cache, which takes a sixteenth.
-        (self.0.overhead_bytes() + held_bytes) * 16 / 9
+        self.0.overhead_bytes() * 16 / 9
     }
 
     pub fn usage(&self) -> MemoryUsage {
@@ -131,30 +111,27 @@ impl StateMemory {
     /// The same subtree, with all entries in the scratch file. It and all later versions stay
     /// within this budget. Nothing is put into the cache.
     pub fn within(&self, subtree: &Subtree) -> Subtree {
-        self.cut(subtree, &mut Quota::unlimited(), Cache::write_through)
+        self.cut(subtree, &mut { usize::MAX }, Cache::write_through)
     }
 
     /// The same subtree as pieces in the cache.
     pub(super) fn cached(&self, subtree: &Subtree) -> Subtree {
-        self.cut(subtree, &mut Quota::unlimited(), Cache::insert)
+        self.cut(subtree, &mut { usize::MAX }, Cache::insert)
     }
 
-    /// Turns what is not in pieces yet into pieces. `add` returns a piece's id.
+    /// Turns what is not in pieces yet into at most `quota` pieces. `add` returns a piece's id.
     fn cut(
         &self,
         subtree: &Subtree,
-        quota: &mut Quota,
+        quota: &mut usize,
         add: fn(&Cache, Subtree) -> u64,
     ) -> Subtree {
-        if quota.pieces == 0 || subtree.storage() == Storage::Pieces {
+        if *quota == 0 || subtree.storage() == Storage::Pieces {
             return subtree.clone();
         }
         let totals = subtree.totals();
         let node = if totals.entries == 1 || totals.memory_bytes() <= PIECE_BYTES_MAX {
-            if subtree.storage() == Storage::Mixed && self.0.reads() >= quota.reads_max {
-                return subtree.clone();
-            }
-            quota.pieces -= 1;
+            *quota -= 1;
             let id = add(&self.0, in_memory(subtree));
             InnerNode::Piece(Piece::new(subtree.prefix(), id, self.clone()))
         } else {
@@ -205,16 +182,10 @@ impl Tree {
     }
 
     /// Cuts what a batch of `changes` has added into pieces, if the tree has some or needs them.
-    pub(super) fn keep_within_budget(&mut self, changes: usize) {
-        let memory = self
-            .memory()
-            .or_else(|| StateMemory::needed_for(self.totals()));
-        if let (Some(memory), Some(top)) = (memory, &self.top) {
-            memory.0.shrink();
-            let mut quota = Quota {
-                pieces: changes.saturating_add(CONVERTED_PIECES_MAX),
-                reads_max: memory.0.reads() + JOINED_PIECES_MAX,
-            };
+    pub(super) fn keep_within(&mut self, budget: Option<&StateMemory>, changes: usize) {
+        let outgrown = || budget.filter(|budget| budget.spare_bytes(self.totals()).is_none());
+        if let (Some(memory), Some(top)) = (self.memory().or_else(outgrown), &self.top) {
+            let mut quota = changes.saturating_add(CONVERTED_PIECES_MAX);
             self.top = Some(memory.cut(top, &mut quota, Cache::insert));
         }
     }

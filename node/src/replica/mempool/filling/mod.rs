@@ -1,23 +1,19 @@
 //! Chooses the transactions of a block that this node proposes.
 
-use super::{Mempool, queue::PendingTransaction};
-use crate::digest_map::DigestMap;
+use super::{Mempool, fuel::fuel_for, protocol_10::STEP_FUEL, queue::PendingTransaction};
+use crate::{digest_map::DigestMap, replica::timing::CallTimes};
 use ledger::{
     block::Block,
     hash::Address,
-    program::limits::TRANSACTION_FUEL_MAX,
     state::{ExecutedBlock, Execution, Progress},
     transaction::VerifiedTransaction,
     units::{Nonce, TimestampMs},
 };
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 /// A block is closed after this many accounts whose next transaction does not fit into it. Searching further would read the whole pool
 /// for a few bytes.
 const TOO_LARGE_MAX: usize = 64;
-/// What a step counts against its sender's share of fuel. So one account's long transactions keep
-/// the others waiting for only a part of the time.
-const STEP_FUEL: u64 = TRANSACTION_FUEL_MAX / 2;
 /// A replica sets one timer at a time, and the next account may have a shorter wait.
 const WAIT_MS_MAX: u64 = 300;
 
@@ -26,18 +22,23 @@ impl Mempool {
     /// transaction that does not fit into the rest of the block only holds back its own account, and so does one that must
     /// wait for fuel.
     pub fn fill(&self, execution: &mut Execution<'_>, max: usize) -> Vec<VerifiedTransaction> {
-        let (mut taken, parent) = (Vec::new(), execution.parent());
-        execution.limit_loads();
-        if let Some(long) = parent.long_transaction() {
-            let known = parent
-                .carried_transaction()
-                .or_else(|| self.by_id.get(&long.id));
-            let finished = known.filter(|one| execution.offer(one) == Ok(Progress::Applied));
-            taken.extend(finished.cloned());
-        }
+        self.fill_until(execution, max, |_| false)
+    }
+
+    /// Like [`Self::fill`]. It calls `is_time_up` after each transaction that it has run, and ends
+    /// the block if that returns true and the block has taken a transaction from the queues.
+    pub(crate) fn fill_until(
+        &self,
+        execution: &mut Execution<'_>,
+        max: usize,
+        mut is_time_up: impl FnMut(&VerifiedTransaction) -> bool,
+    ) -> Vec<VerifiedTransaction> {
+        let parent = execution.parent();
+        let mut taken = Vec::from_iter(self.continue_long_transaction(execution));
         // The rest of a long transaction's last block is for those that pass all waiting calls.
         let takes_calls = parent.long_transaction().is_none();
         taken.extend(self.reports.fill(execution));
+        let (taken_before, mut is_late) = (taken.len(), false);
         let (mut too_large, mut fuel) = (0, self.fuel.begin_block());
         let mut taken_to = DigestMap::<Address, Nonce>::default();
         for (arrival, (sender, nonce)) in &self.by_arrival {
@@ -53,10 +54,10 @@ impl Mempool {
             for (nonce, PendingTransaction { transaction, .. }) in
                 queue.pending.range(from..=*nonce)
             {
-                // Only protocol 10 demands this, but validators need it under older ones, too.
-                let lacks_pieces =
-                    execution.has_read_many_pieces() || execution.has_loaded_many_chunks();
-                if taken.len() >= max || too_large >= TOO_LARGE_MAX || lacks_pieces {
+                let is_full = taken.len() >= max
+                    || too_large >= TOO_LARGE_MAX
+                    || execution.has_read_many_pieces();
+                if is_full || is_late && taken.len() > taken_before {
                     return taken;
                 }
                 let fits = transaction.encoded_bytes() <= execution.bytes_left();
@@ -65,7 +66,9 @@ impl Mempool {
                     && fuel.allows(execution, transaction);
                 let offer = || {
                     execution.look_ahead(self.pending_from(*arrival));
-                    execution.offer(transaction)
+                    let progress = execution.offer(transaction);
+                    is_late = is_time_up(transaction);
+                    progress
                 };
                 match (fits && has_fuel).then(offer) {
                     Some(Ok(Progress::Applied)) => {}
@@ -123,15 +126,45 @@ impl Mempool {
 
     /// Counts the fuel of a committed block against the shares of its senders.
     pub fn record_fuel(&mut self, block: &Block, executed: &ExecutedBlock) {
-        let used = executed.receipts.iter().filter_map(|receipt| {
-            let transaction = block.transactions.get(receipt.index as usize)?;
-            Some((transaction.sender(), receipt.fuel))
-        });
-        let long = executed.state.carried_transaction();
-        let step = long.map(|long| (long.sender(), STEP_FUEL));
-        self.fuel.record_block(block.header.time, used.chain(step));
+        self.record_calls(block, executed, &CallTimes::new());
+    }
+
+    /// Like [`Self::record_fuel`]. Calls that were slow for their fuel count by their time, if other
+    /// accounts had to wait for them.
+    pub(crate) fn record_calls(
+        &mut self,
+        block: &Block,
+        executed: &ExecutedBlock,
+        times: &CallTimes,
+    ) {
+        let mut used = BTreeMap::<Address, u64>::new();
+        for receipt in &executed.receipts {
+            if let Some(transaction) = block.transactions.get(receipt.index as usize) {
+                *used.entry(transaction.sender()).or_default() += receipt.fuel;
+            }
+        }
+        for (sender, fuel) in &mut used {
+            if let Some(time) = times
+                .get(sender)
+                .filter(|_| self.have_others_waited(sender, block))
+            {
+                *fuel = fuel_for(*time).max(*fuel);
+            }
+        }
+        let under_way = executed
+            .state
+            .carried_transaction()
+            .map(VerifiedTransaction::sender);
+        let step = under_way.map(|sender| (sender, STEP_FUEL));
         self.fuel
-            .record_steps(block, long.map(VerifiedTransaction::sender));
+            .record_block(block.header.time, used.into_iter().chain(step));
+        self.fuel.unpaid_steps.record_block(block, under_way);
+    }
+
+    fn have_others_waited(&self, sender: &Address, block: &Block) -> bool {
+        let is_of_other = |one: &VerifiedTransaction| one.uses_nonce() && one.sender() != *sender;
+        self.senders.len() > usize::from(self.senders.contains_key(sender))
+            || block.transactions.iter().any(is_of_other)
     }
 }
 

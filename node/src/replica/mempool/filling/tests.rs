@@ -7,19 +7,14 @@ use ledger::{
     hash::ChainId,
     program::Action,
     protocol::LARGE_STATE_ENTRIES,
-    state::{
-        Execution, State,
-        tree::{Part, PartSource, Subtree, Tree},
-    },
+    state::{Execution, State},
     test_chain::{self, key},
     transaction::{Operation, VerifiedTransaction},
     units::{Amount, Height, TimestampMs},
     untrusted::Untrusted,
+    upgrade::approve,
 };
-use std::sync::{
-    Arc,
-    atomic::{AtomicUsize, Ordering::Relaxed},
-};
+use std::time::Duration;
 
 const CHAIN: ChainId = ChainId([0; 32]);
 
@@ -65,9 +60,10 @@ fn neither_burning_fuel_nor_calling_large_programs_closes_a_block_to_others() {
 }
 
 #[test]
-fn a_proposer_ends_its_block_where_the_limit_of_pieces_does() {
+fn pieces_end_a_block_only_under_protocol_10_and_time_under_all() {
     let accounts = vec![test_chain::alice(&key(1), 1_000_000)];
     let mut genesis = test_chain::genesis("pool", &[key(9)], accounts);
+    genesis.protocol_version = 10;
     genesis.generated = Some(Generated::of(2 * LARGE_STATE_ENTRIES));
     let state = State::genesis(&genesis).unwrap();
     let writes = |nonce: u8| {
@@ -91,9 +87,15 @@ fn a_proposer_ends_its_block_where_the_limit_of_pieces_does() {
     Execution::run_body(&state, &block).unwrap();
     Execution::run_body(&state, &all[..=block.len()]).unwrap_err();
 
-    let older = State::from_parts(9, state.height(), state.tree().clone()).unwrap();
-    let taken = pool.fill(&mut Execution::new(&older), 100).len();
-    assert!((2 * block.len()..all.len()).contains(&taken), "{taken}");
+    for protocol in 5..=11 {
+        let state = State::from_parts(protocol, state.height(), state.tree().clone()).unwrap();
+        let taken = pool.fill(&mut Execution::new(&state), 100);
+        assert_eq!(taken == all, protocol != 10);
+        for last in [0, 2] {
+            let taken = pool.fill_until(&mut Execution::new(&state), 100, |one| *one == all[last]);
+            assert_eq!(taken, all[..=last]);
+        }
+    }
 }
 
 /// A large state whose program `p` reads 800 records, and a call of it.
@@ -102,6 +104,7 @@ fn long_call() -> (State, VerifiedTransaction) {
     (accounts[1].name, accounts[2].name) = ("bob".into(), "carol".into());
     let mut genesis = test_chain::genesis("pool", &[key(9)], accounts.into());
     genesis.generated = Some(Generated::of(2 * LARGE_STATE_ENTRIES));
+    genesis.protocol_version = 10;
     genesis.parameters.operations_max = 2_000;
     let text = r#"(module
         (import "tintype" "get" (func $get (param i32 i32 i32 i32) (result i32)))
@@ -132,6 +135,16 @@ fn pool_with(all: &[VerifiedTransaction], state: &State) -> Mempool {
 
 /// Makes the next block at this time, and returns what it has taken from the pool.
 fn commit(pool: &mut Mempool, state: &mut State, time: u64) -> Vec<VerifiedTransaction> {
+    commit_timed(pool, state, time, Duration::ZERO)
+}
+
+/// Like [`commit`], if the calls of the first account take this long.
+fn commit_timed(
+    pool: &mut Mempool,
+    state: &mut State,
+    time: u64,
+    calls: Duration,
+) -> Vec<VerifiedTransaction> {
     let mut execution = Execution::new(state).at(TimestampMs(time));
     let transactions = pool.fill(&mut execution, 100);
     let executed = execution.finish();
@@ -142,7 +155,7 @@ fn commit(pool: &mut Mempool, state: &mut State, time: u64) -> Vec<VerifiedTrans
         parent_certificate: None,
     };
     (block.header.time, block.header.height) = (TimestampMs(time), executed.state.height());
-    pool.record_fuel(&block, &executed);
+    pool.record_calls(&block, &executed, &[(key(1).address(), calls)].into());
     *state = executed.state;
     pool.remove_committed(&block.transactions, state);
     block.transactions
@@ -167,42 +180,6 @@ fn a_long_transaction_keeps_its_turn_and_a_proposer_that_never_had_it_goes_on() 
         }
     }
     assert_eq!(committed, all);
-}
-
-#[test]
-fn a_proposer_that_is_still_loading_its_state_loads_only_a_part_for_each_block() {
-    struct Snapshot(Tree, AtomicUsize);
-    impl PartSource for Snapshot {
-        fn load(&self, part: &Part, _: &dyn Fn() -> bool) -> Option<Subtree> {
-            self.1.fetch_add(1, Relaxed);
-            self.0.subtree(&part.prefix)
-        }
-    }
-    let (mut loaded, call) = long_call();
-    let snapshot = Arc::new(Snapshot(loaded.tree().clone(), 0.into()));
-    let memory = test_chain::state_memory(0);
-    let defer = |chunk: Subtree| {
-        Subtree::deferred_within(chunk.part(), snapshot.clone(), Some(&memory)).unwrap_or(chunk)
-    };
-    let chunks = Vec::from_iter(loaded.tree().split_by_size(32 << 10).into_iter().map(defer));
-    let mut state = State::from_parts(10, loaded.height(), Tree::join(&chunks).unwrap()).unwrap();
-    let (pool, mut taken) = (pool_with(std::slice::from_ref(&call), &loaded), Vec::new());
-    let mut loads = Vec::new();
-    while taken.is_empty() {
-        let mut execution = Execution::new(&state);
-        taken = pool.fill(&mut execution, 100);
-        let executed = execution.finish();
-        loads.push(snapshot.1.swap(0, Relaxed));
-        let block = [taken.clone(), executed.pages].concat();
-        (state, loaded) = (
-            executed.state,
-            Execution::run_body(&loaded, &block).unwrap().state,
-        );
-        assert_eq!(state.root(), loaded.root());
-    }
-    assert_eq!(taken, [call]);
-    assert!(loads.iter().sum::<usize>() > 500, "{loads:?}");
-    assert!(loads.iter().all(|loads| *loads < 48), "{loads:?}");
 }
 
 #[test]
@@ -291,4 +268,48 @@ fn a_long_transaction_in_its_last_valid_block_does_not_close_it() {
     let other = sign(2, 0, Operation::TakeSnapshot);
     let mut pool = pool_with(&[valid_until(2, 1, 0, &long), other.clone()], &state);
     assert_eq!(commit(&mut pool, &mut state, 0), [other]);
+}
+
+#[test]
+fn the_block_that_leaves_protocol_10_finishes_a_long_transaction_that_its_proposer_never_had() {
+    let (mut state, long) = long_call();
+    assert_eq!(
+        commit(
+            &mut pool_with(std::slice::from_ref(&long), &state),
+            &mut state,
+            0
+        ),
+        []
+    );
+    let approval = Untrusted::new(approve(CHAIN, 11, Height(9), &key(9))).verify(&CHAIN);
+    let mut execution = Execution::with_approvals(&state, &[approval.unwrap()]).unwrap();
+    assert_eq!(pool_with(&[], &state).fill(&mut execution, 100), [long]);
+}
+
+#[test]
+fn after_a_slow_call_that_kept_others_waiting_its_account_waits_ten_times_as_long() {
+    let (state, call) = long_call();
+    let first = State::from_parts(11, state.height(), state.tree().clone()).unwrap();
+    let both = [call.clone(), sign(2, 0, Operation::TakeSnapshot)];
+    for (pending, took_s, time, is_taken) in [
+        (&both[..], 1, 9_000, false),
+        (&both[..], 1, 10_000, true),
+        (&both[..1], 1, 1, true),
+        (&both[..], 0, 1, true),
+        (&both[..], 3_600, 60_000, true),
+    ] {
+        let (mut state, mut pool) = (first.clone(), pool_with(pending, &first));
+        assert_eq!(
+            commit_timed(&mut pool, &mut state, 0, Duration::from_secs(took_s)),
+            pending
+        );
+        let next = [valid_until(50, 3, 1, &call), valid_until(50, 1, 1, &call)];
+        for call in next.clone() {
+            pool.add(call, Source::Client, &state).unwrap();
+        }
+        assert_eq!(
+            commit(&mut pool, &mut state, time),
+            next[..=usize::from(is_taken)]
+        );
+    }
 }

@@ -352,8 +352,8 @@ fn rebuild(
     Ok(rebuilt)
 }
 
-/// Repeats the reads of a long transaction that was under way at the snapshot, so that the node's
-/// first vote is not late. If the log has no readable step of it, the next block repeats them.
+/// Takes the long transaction that was under way at the snapshot from one of its steps in the log,
+/// so that this node can propose the next one.
 fn resume_steps(state: &mut State, log: &Log) {
     let (Some(long), None) = (state.long_transaction(), state.carried_transaction()) else {
         return;
@@ -365,7 +365,7 @@ fn resume_steps(state: &mut State, log: &Log) {
     };
     let mut blocks = (long.height.0..=state.height().0).filter_map(block_at);
     if blocks.any(|block: Block| state.resume_steps(&block.transactions)) {
-        tracing::info!("repeated the reads of the long transaction that is under way");
+        tracing::info!("recovered the long transaction that is under way");
     }
 }
 

@@ -1,6 +1,8 @@
 //! Simulated networks of replicas with lost messages, crashes, lost data and malicious validators. Each seed gives another network. A
 //! failure names its seed, which replays it.
 
+mod slow_nodes;
+
 use ledger::{
     hash::Address,
     state::{Execution, State},
@@ -64,10 +66,11 @@ fn the_search_has_every_size_and_combines_its_faults() {
             world.twin,
             world.malicious > 0,
             world.programs,
+            world.slow_nodes > 0,
         ]
     };
-    let faults: Vec<[bool; 13]> = worlds.iter().map(faults).collect();
-    for (a, b) in (0..13).flat_map(|a| (0..a).map(move |b| (a, b))) {
+    let faults: Vec<[bool; 14]> = worlds.iter().map(faults).collect();
+    for (a, b) in (0..14).flat_map(|a| (0..a).map(move |b| (a, b))) {
         let has = |pair| faults.iter().any(|world| (world[a], world[b]) == pair);
         let pairs = [(true, true), (true, false), (false, true)];
         assert!(pairs.into_iter().all(has), "faults {a} and {b}");
