@@ -142,6 +142,7 @@ def write_program(program: Program, module: bytes) -> Any:
     lines = ("program show counter", "query fees", *(f"query tx {call['id']}" for call in calls))
     answers = {line: program(line) for line in lines}
     for field in ("height", "state_root"):
+        answers["program show counter"].pop(field, None)
         answers["query fees"].pop(field, None)
     return {"program": answers}
 
@@ -276,12 +277,12 @@ def pack(folder: Path, file: Path) -> None:
         archive.add(folder, ".", filter=anonymous)
 
 
-def unpack(program: Program, release: Path) -> Any:
+def unpack(program: Program, release: Path, name: str = FILE) -> Any:
     """Unpacks a release's data, and moves its nodes to reserved ports. Returns what to expect."""
-    with tarfile.open(release / FILE) as archive:
+    with tarfile.open(release / name) as archive:
         archive.extraction_filter = lambda entry, _: entry
         archive.extractall(program.folder)
-    patterns = ("*/*/tintype.toml", "*/*/testnet.json", "*/sending/*")
+    patterns = ("*/*/tintype.toml", "*/*/testnet.json", "*/sending/*", "*/remotes.json", "*/credentials.json")
     texts = {file: file.read_text() for pattern in patterns for file in program.folder.glob(pattern)}
     ports, first = sorted(set(PORT.findall(" ".join(texts.values())))), program.reserve_ports()
     for file, text in texts.items():

@@ -3,6 +3,7 @@
 import json
 import os
 import random
+import re
 import shlex
 import socket
 import subprocess
@@ -138,6 +139,10 @@ class Program:
         eventually(f"{node} answers", lambda: process.poll() is not None or answers())
         assert process.poll() is None, f"{node} ended: {process.communicate()[0]}"
         return process
+
+    def newest_protocol(self) -> int:
+        (newest,) = re.findall(r"chain protocols \d+ to (\d+)", text_of(self, "--version"))
+        return int(newest)
 
     def read(self, name: str) -> Any:
         return json.loads((self.folder / name).read_text())

@@ -7,6 +7,7 @@ import tempfile
 from pathlib import Path
 
 import fixtures
+import further_chains
 import interface
 from program import HERE, ROOT, build, sandbox, source_of
 
@@ -33,6 +34,7 @@ def main() -> None:
             if (examples := source / library / "examples").exists():
                 shutil.copytree(examples, staged / "examples", dirs_exist_ok=True)
         if not args.no_data:
+            further_chains.write(binary, staged)
             with sandbox(binary) as program:
                 fixtures.write(program, (args.s3_binary or binary).resolve(), staged / fixtures.FILE)
         interface.save(interface.observe(binary, source), staged / interface.FILE)

@@ -12,15 +12,15 @@ DAY_SECONDS = 86_400
 ALICE = "--key testnet/keys/alice"
 
 
-def for_each_release(test, without=()):
+def for_each_release(test, without=(), file=fixtures.FILE):
     @functools.wraps(test)
     def run(self):
         # The data of protocol 2 needs a migration: see test_migrate.py.
-        found = [r for r in releases(fixtures.FILE) if r != protocol2.RELEASE and r.name not in without]
+        found = [r for r in releases(file) if r != protocol2.RELEASE and r.name not in without]
         self.assertTrue(found)
         for release in found[: self.RELEASES_MAX]:
             with self.subTest(release.name), sandbox(binary()) as self.program:
-                self.expected = fixtures.unpack(self.program, release)
+                self.expected = fixtures.unpack(self.program, release, file)
                 fixtures.set_clock(self.program, self.expected["time"] + self.DAYS * DAY_SECONDS)
                 test(self, self.program, self.expected)
                 self.program.stop_testnets()

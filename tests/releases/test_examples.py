@@ -33,7 +33,9 @@ incremental = false
 
 
 def copies(name):
-    return [release / "examples" / name for release in releases(f"examples/{name}")]
+    """An example that several releases have unchanged runs once."""
+    files = (release / "examples" / name for release in releases(f"examples/{name}"))
+    return list({file.read_bytes(): file for file in files}.values())
 
 
 def compiled(example):

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import interface
 from program import ROOT, binary, releases
-from tour import BOOKS, PROGRAMS, fields
+from tour import ACCESS, BOOKS, PROGRAMS, fields
 
 
 class Interface(unittest.TestCase):
@@ -23,17 +23,10 @@ class Interface(unittest.TestCase):
             with self.subTest(release.name):
                 self.assertEqual(interface.lost(interface.load(release), self.today), [])
 
-    def test_the_next_recording_has_the_steps_with_programs(self):
-        steps = [
-            subject
-            for subject in self.today
-            if re.match(r"exit \d: (program|\w+ fees|query space .*--prefix)", subject)
-        ]
-        self.assertEqual(len(steps), len(PROGRAMS.strip().splitlines()))
-
-    def test_the_next_recording_has_the_steps_with_books(self):
-        steps = {re.sub(r"exit (0: )?|:", "", subject) for subject in self.today}
-        self.assertLessEqual(set(BOOKS.strip().splitlines()), steps)
+    def test_the_next_recording_has_the_later_steps(self):
+        seen = {re.sub(r"exit (0: )?|:", "", subject) for subject in self.today}
+        steps = {step.partition(" > ")[0] for step in (PROGRAMS + BOOKS + ACCESS).splitlines() if step}
+        self.assertEqual(steps - seen, set())
 
     def test_each_kind_of_loss_is_noticed_in_each_release(self):
         samples = {

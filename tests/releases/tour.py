@@ -136,6 +136,28 @@ mirror ledger.sqlite --once
 mirror verify ledger.sqlite
 """
 
+ACCESS = """
+token add shop --scope send
+token list
+token remove shop
+keys add gina > gina
+tx member add {gina[public_key]} --yes
+tx network private
+query members
+tx member remove {gina[public_key]} --yes
+tx network open
+tx space owner notes bob
+program deploy given idle.wasm
+program owner given bob
+keys show erin > erin
+tx transfer alice erin 100
+tx key replace gina --from erin
+3 tx transfer erin alice 1
+keys account gina {erin[address]}
+keys protect gina --new-passphrase-file passphrase.txt
+1 tx transfer gina alice 1 --passphrase-file list.json
+"""
+
 OPERATING = """
 1 testnet start node0
 testnet add --sync snapshot
@@ -238,6 +260,8 @@ class Tour:
         self.steps(PROGRAMS)
         program.write("list.json", [{"to": "bob", "amount": 5}])
         self.steps(BOOKS)
+        (program.folder / "passphrase.txt").write_text("only for this tour\n")
+        self.steps(ACCESS)
         self.steps(OPERATING)
         program("init --dir empty")
         program.write("empty/genesis.json", program.read("testnet/genesis.json"))

@@ -13,9 +13,8 @@ from program import Program, binary, build, eventually, fetch, sandbox, stop
 
 from tintype import SecretKey
 
-NEW_PROTOCOL = 10
 # The protocol with which each release begins a chain.
-PROTOCOLS = {"1807688": 5, "d95cb58": 9}
+PROTOCOLS = {"1807688": 5, "d95cb58": 9, "c937a96": 10}
 VALIDATORS = ("paris", "rome", "oslo", "bern")
 # Commands in the sandbox's folder ask all nodes that are directly in it.
 STRANGER = "outside/quito"
@@ -30,7 +29,8 @@ class Network:
 
     def __init__(self, new: Program, release: str, old_binary: Path) -> None:
         self.new, self.old = new, replace(new, binary=old_binary)
-        self.old_protocol = PROTOCOLS[release]
+        self.old_protocol, self.new_protocol = PROTOCOLS[release], new.newest_protocol()
+        assert self.old_protocol < self.new_protocol, f"{new.binary} has no newer protocol than {release}"
         self.first_port = new.reserve_ports()
         self.processes: dict[str, subprocess.Popen[str]] = {}
         old = self.old
@@ -82,7 +82,7 @@ class Network:
             upgrade = self.new(f"query upgrade --dir {node}")
             validators = upgrade["validators"]
             assert upgrade["protocol"] == self.old_protocol and all(v["supports"] for v in validators), upgrade
-            assert {v["name"] for v in validators if v["supports"] < NEW_PROTOCOL} == old, upgrade
+            assert {v["name"] for v in validators if v["supports"] < self.new_protocol} == old, upgrade
             assert {v["name"] for v in validators if v["approved"]} == approved, upgrade
             return True
 
@@ -90,16 +90,16 @@ class Network:
 
     def approve(self, name: str, status: str, options: str = "") -> Any:
         step(f"approve with the key of {name} {options}".rstrip())
-        answer = self.new(f"tx upgrade {NEW_PROTOCOL} --dir {name} {options}")
+        answer = self.new(f"tx upgrade {self.new_protocol} --dir {name} {options}")
         assert answer["status"] == status and (answer["height"] is None) == (status == "pending"), answer
         if height := answer["height"]:
-            assert (self.protocol_at(height - 1), self.protocol_at(height)) == (self.old_protocol, NEW_PROTOCOL)
-            step(f"protocol {NEW_PROTOCOL} applies from block {height}")
+            assert (self.protocol_at(height - 1), self.protocol_at(height)) == (self.old_protocol, self.new_protocol)
+            step(f"protocol {self.new_protocol} applies from block {height}")
         self.load.advance()
         return height
 
     def assert_refused(self, name: str, code: str) -> None:
-        answer = self.new(f"tx upgrade {NEW_PROTOCOL} --dir {name}", 3)
+        answer = self.new(f"tx upgrade {self.new_protocol} --dir {name}", 3)
         assert answer["error"]["code"] == code, answer
 
     def join(self, name: str, switch: int) -> None:
