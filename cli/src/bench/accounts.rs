@@ -1,118 +1,275 @@
-//! The sending accounts of the benchmark. Their keys are derived from a payer's key, so the next run uses the same accounts. This module
-//! funds them, signs their transactions, and checks their final balances.
+//! Creates the accounts of the benchmark, signs their transactions, and checks their final balances.
+//!
+//! Their keys are derived from a payer's key, so the next run uses the same accounts. They are
+//! created in the order of their numbers, so a binary search finds where an earlier run has stopped.
+//! Beyond that, a run derives, reads and checks only the accounts that take part in it.
 
+use super::{
+    Plan, VALID_BLOCKS,
+    funding::{Grant, PayingKey, Treasury, payers, too_poor},
+    load::SignedLane,
+    reading::{AccountStanding, lookup, standings},
+    traffic::{ActiveAccount, PlannedTransfer, TrafficPlan},
+};
 use crate::{
     failure::{Failure, Result},
-    names::Names,
     nodes::{
         context::Context,
         sender::{Options, sender},
     },
     output::table::grouped,
 };
-use client::{Client, ProofChecker, api, get_entries, paths, program_failure};
+use client::{Client, api, paths, program_failure};
+use indicatif::{ProgressBar, ProgressStyle};
 use ledger::{
     codec,
-    fees::Fees,
-    hash::{Address, TxId},
+    hash::Address,
     keys::SecretKey,
     program::Action,
-    state::reserved::ReservedRecord,
     transaction::{Operation, Transaction},
     units::{Amount, Height, Nonce},
 };
 use rayon::prelude::*;
 use recovery::parallel_requests::with_parallel_requests;
 use sha2::{Digest, Sha256};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-/// Transfers per funding transaction. Chains usually allow more operations than this.
-const TRANSFERS_MAX: usize = 32;
-/// How many funding transactions may be pending at the same time.
-const PENDING_MAX: usize = 500;
-/// For how many blocks a signed transaction stays valid.
-const VALID_BLOCKS: u64 = 1_000_000;
+/// How many new accounts are derived at a time, while the nodes commit the earlier ones.
+const CREATION_BATCH: usize = 4096;
+/// What an account of the random load gets beyond its need, so that later runs need not fund it.
+const RESERVE_MAX: u64 = 1000;
+/// How many accounts are asked for pending transactions.
+const PENDING_PROBES: usize = 1024;
+/// How long the nodes may take to show the expected balances.
+const CHECK_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A sending account and its signed transactions.
-#[derive(Debug)]
-pub struct Account {
-    key: SecretKey,
-    pub address: Address,
-    /// The balance before the load.
-    pub balance: u64,
-    /// The nonce of its first transaction.
-    pub nonce: u64,
-    /// The signed transactions in order: id and canonical bytes.
-    pub transactions: Vec<(TxId, Vec<u8>)>,
+/// The participants of a run, in the order of [`TrafficPlan::participants`].
+pub struct FundedAccounts {
+    keys: Vec<SecretKey>,
+    addresses: Vec<Address>,
+    before: Vec<AccountStanding>,
 }
 
-/// Creates `count` accounts, and funds each for `each` transactions.
-///
-/// # Errors
-/// `insufficient_balance` if the testnet's accounts do not have enough together.
-pub fn prepare(
-    context: &Context,
-    client: &Client,
-    count: usize,
-    each: usize,
-) -> Result<Vec<Account>> {
-    let payers = payers(context, client)?;
-    let (_, first_payer, _) = payers.first().ok_or_else(|| {
+/// How much an account gets.
+#[derive(Clone, Copy)]
+struct Allowance {
+    need_max: u64,
+    reserve: u64,
+}
+
+impl Allowance {
+    /// Fails before anything is paid if the payers cannot afford the `missing` accounts.
+    fn of(plan: &Plan, treasury: &Treasury<'_>, missing: usize) -> Result<Self> {
+        let supply = treasury.supply();
+        let deposits = treasury.deposit.saturating_mul(missing as u64);
+        let share = supply.saturating_sub(deposits) / plan.accounts as u64;
+        let (need_max, reserve) = match plan.is_random {
+            true => (u64::MAX, RESERVE_MAX.min(share / 10)),
+            // An account receives from its neighbour as fast as it sends, so less will do.
+            false => (share - share.div_ceil(10), 0),
+        };
+        if supply < deposits || need_max == 0 {
+            let supply = grouped(supply);
+            return Err(too_poor(format!(
+                "the testnet's accounts hold only {supply} in total"
+            )));
+        }
+        Ok(Self { need_max, reserve })
+    }
+
+    /// What an account lacks for `sends` transfers, if anything.
+    fn grant(self, to: Address, sends: u64, found: Option<AccountStanding>) -> Option<Grant> {
+        let (need, is_new) = (sends.min(self.need_max), found.is_none());
+        let balance = found.map_or(0, |found| found.balance);
+        (is_new || balance < need).then(|| Grant {
+            to,
+            amount: need + self.reserve - balance,
+            is_new,
+        })
+    }
+}
+
+impl FundedAccounts {
+    /// Creates the accounts that the chain lacks, and funds the senders for all their transfers.
+    ///
+    /// # Errors
+    /// `insufficient_balance` if the testnet's accounts do not have enough together.
+    pub fn prepare(
+        context: &Context,
+        client: &Client,
+        plan: &Plan,
+        traffic: &TrafficPlan,
+    ) -> Result<Self> {
+        let mut treasury = Treasury::open(context, client)?;
+        let parent = parent_key(client, &treasury.payers)?;
+        let existing = count_existing(client, &parent, plan.accounts)?;
+        let allowance = Allowance::of(plan, &treasury, plan.accounts - existing)?;
+        let derive = |one: &ActiveAccount| derive_key(&parent, one.index);
+        let keys: Vec<SecretKey> = traffic.participants.par_iter().map(derive).collect();
+        let addresses: Vec<Address> = keys.par_iter().map(SecretKey::address).collect();
+        refuse_pending(client, &addresses)?;
+
+        let first_grant = |index| match traffic.position(index) {
+            Some(at) => allowance.grant(addresses[at], traffic.participants[at].sends, None),
+            None => allowance.grant(derive_key(&parent, index).address(), 0, None),
+        };
+        let bar = progress_bar(context, plan.accounts - existing, "new accounts");
+        for first in (existing..plan.accounts).step_by(CREATION_BATCH) {
+            let batch = first..plan.accounts.min(first + CREATION_BATCH);
+            let grants: Vec<Grant> = batch.into_par_iter().filter_map(first_grant).collect();
+            treasury.pay(&grants)?;
+            bar.inc(grants.len() as u64);
+        }
+        treasury.settle()?;
+        bar.finish_and_clear();
+
+        let node = std::slice::from_ref(client);
+        let mut found = standings(node, &addresses)?;
+        let top_up =
+            |at: usize| allowance.grant(addresses[at], traffic.participants[at].sends, found[at]);
+        let grants: Vec<Grant> = (0..found.len()).filter_map(top_up).collect();
+        if !grants.is_empty() {
+            treasury.pay(&grants)?;
+            treasury.settle()?;
+            found = standings(node, &addresses)?;
+        }
+        let before = found.into_iter().zip(&addresses).map(|(found, address)| {
+            found.ok_or_else(|| Failure::failed("lost", format!("account {address} is missing")))
+        });
+        let before = before.collect::<Result<_>>()?;
+        Ok(Self {
+            keys,
+            addresses,
+            before,
+        })
+    }
+
+    /// Signs the transfers, or this call in the place of each.
+    pub fn sign(
+        &self,
+        context: &Context,
+        status: &api::Status,
+        traffic: &TrafficPlan,
+        call: Option<&Operation>,
+    ) -> Vec<SignedLane> {
+        let sign = |transfer: &PlannedTransfer| {
+            let key = &self.keys[transfer.from];
+            let transaction = Transaction {
+                chain: status.chain_id,
+                sender: key.public_key(),
+                nonce: Nonce(self.before[transfer.from].nonce + transfer.earlier),
+                last_valid: Height(status.height.0.saturating_add(VALID_BLOCKS)),
+                operations: vec![call.cloned().unwrap_or(Operation::Transfer {
+                    to: self.addresses[transfer.to],
+                    amount: Amount(1),
+                })],
+            };
+            let signed = transaction.sign(key);
+            (signed.id(), codec::encode(&signed))
+        };
+        let bar = progress_bar(
+            context,
+            traffic.lanes.iter().map(Vec::len).sum(),
+            "transactions",
+        );
+        let lanes = traffic
+            .lanes
+            .par_iter()
+            .map(|lane| lane.iter().map(sign).collect());
+        lanes
+            .inspect(|lane: &SignedLane| bar.inc(lane.len() as u64))
+            .collect()
+    }
+
+    /// Whether each participant has the nonce and the balance that follow from the `accepted` transfers.
+    pub fn check<'a>(
+        &self,
+        clients: &[Client],
+        accepted: impl Iterator<Item = &'a PlannedTransfer>,
+        knows_balances: bool,
+    ) -> Result<bool> {
+        if clients.is_empty() {
+            return Ok(false);
+        }
+        let mut expected = self.before.clone();
+        for &PlannedTransfer { from, to, .. } in accepted {
+            expected[from].nonce += 1;
+            // This is not the order of the blocks, so a balance may pass below zero.
+            expected[from].balance = expected[from].balance.wrapping_sub(1);
+            expected[to].balance = expected[to].balance.wrapping_add(1);
+        }
+        let agrees = |(found, expected): (&Option<AccountStanding>, &AccountStanding)| {
+            found.is_some_and(|found| {
+                found.nonce == expected.nonce
+                    && (!knows_balances || found.balance == expected.balance)
+            })
+        };
+        let start = Instant::now();
+        loop {
+            let is_last = start.elapsed() > CHECK_TIMEOUT;
+            let found = standings(clients, &self.addresses)?;
+            let is_correct = found.iter().zip(&expected).all(agrees);
+            if is_correct || is_last {
+                return Ok(is_correct);
+            }
+            std::thread::sleep(Duration::from_millis(200));
+        }
+    }
+}
+
+/// The bar erases itself when it is dropped.
+fn progress_bar(context: &Context, total: usize, things: &'static str) -> ProgressBar {
+    let template = "{bar:30} {human_pos} of {human_len} {msg}, {eta} left";
+    match ProgressStyle::with_template(template) {
+        Ok(style) if context.out.has_progress() => ProgressBar::new(total as u64)
+            .with_style(style)
+            .with_message(things),
+        _ => ProgressBar::hidden(),
+    }
+}
+
+/// The key from which an earlier run has derived its accounts, or else the one with the lowest address.
+fn parent_key(client: &Client, payers: &[PayingKey]) -> Result<SecretKey> {
+    let mut keys: Vec<&SecretKey> = payers.iter().map(|payer| &payer.key).collect();
+    keys.sort_by_key(|key| key.address());
+    for &key in &keys {
+        if count_existing(client, key, 1)? == 1 {
+            return Ok(key.clone());
+        }
+    }
+    keys.first().copied().cloned().ok_or_else(|| {
         Failure::not_found("no key in --dir has an account")
             .help("add one with `tintype keys add NAME`, and transfer money to it")
-    })?;
-    let keys: Vec<SecretKey> = (0..count).map(|i| derive_key(first_payer, i)).collect();
-    let supply: u64 = payers.iter().map(|(balance, ..)| balance).sum();
-    let parameters: api::ChainParameters = client.get(paths::PARAMETERS)?;
-    refuse_fees(client, &parameters.state_proof)?;
-    let deposit = parameters.parameters.entry_deposit.0;
-    let share = supply / u64::try_from(count).unwrap_or(u64::MAX).max(1);
-    let share = share.saturating_sub(deposit);
-    // Each account also receives payments from its neighbour, so it needs less than it sends. No account can get more than an equal share
-    // of the supply.
-    let wanted = u64::try_from(each).unwrap_or(u64::MAX).min(share * 9 / 10);
-    if wanted == 0 {
-        let message = format!(
-            "the testnet's accounts hold only {} in total",
-            grouped(supply)
-        );
-        return Err(Failure::failed("insufficient_balance", message).help("use fewer --accounts"));
-    }
-    fund(context, client, payers, &keys, wanted, deposit)?;
-    let found = lookup_all(client, &keys)?;
-    keys.into_iter()
-        .zip(found)
-        .map(|(key, found)| {
-            let address = key.address();
-            let missing = || Failure::failed("lost", format!("account {address} is missing"));
-            let found = found.ok_or_else(missing)?;
-            let (balance, nonce) = (found.account.balance.0, found.account.nonce.0);
-            if found.next_nonce.0 != nonce {
-                return Err(Failure::failed(
-                    "busy",
-                    "transactions of an earlier run are still pending",
-                )
-                .help("try again in a few seconds"));
-            }
-            Ok(Account {
-                key,
-                address,
-                balance,
-                nonce,
-                transactions: Vec::new(),
-            })
-        })
-        .collect()
+    })
 }
 
-/// Fees would make the balances differ from those that the benchmark expects.
-fn refuse_fees(client: &Client, state: &api::StateProof) -> Result {
-    let place = ledger::state::tree::Prefix::of(&Fees::key(&()).place(), 256);
-    let found = get_entries(&ProofChecker::new(None, client), client, state, place)?;
-    match Fees::of_record(&(), found.first().map(|(_, record)| record)) {
-        Ok(fees) if fees.are_zero() => Ok(()),
-        _ => Err(Failure::usage("this chain has fees").help("measure on a testnet without them")),
+/// How many of the first `count` accounts exist.
+fn count_existing(client: &Client, parent: &SecretKey, count: usize) -> Result<usize> {
+    let (mut low, mut high) = (0, count);
+    while low < high {
+        let middle = low.midpoint(high);
+        match lookup(client, &derive_key(parent, middle).address())? {
+            Some(_) => low = middle + 1,
+            None => high = middle,
+        }
     }
+    Ok(low)
+}
+
+/// Pending transactions of an earlier run would take the nonces of this one.
+fn refuse_pending(client: &Client, addresses: &[Address]) -> Result {
+    if client.get::<api::Status>(paths::STATUS)?.mempool == 0 {
+        return Ok(());
+    }
+    let probe = |address: &Address| match lookup(client, address)? {
+        Some(found) if found.next_nonce != found.account.nonce => {
+            let message = "transactions of an earlier run are still pending";
+            Err(Failure::failed("busy", message).help("try again in a few seconds"))
+        }
+        _ => Ok(()),
+    };
+    let step = addresses.len().div_ceil(PENDING_PROBES);
+    with_parallel_requests(|| addresses.par_iter().step_by(step).try_for_each(probe))?
 }
 
 /// The operation that calls a method. A dry run makes sure that the load does not consist of failures.
@@ -124,7 +281,7 @@ pub fn checked_call(context: &Context, program: &str, method: &str) -> Result<Op
     };
     let (client, call) = (context.client()?, call.operation(program));
     let options = Options::waiting(None);
-    for (_, key, _) in payers(context, &client)?.iter().take(1) {
+    for PayingKey { key, .. } in payers(context, &client)?.iter().take(1) {
         let answer = sender(&client, context)?.dry_run_explained(
             key,
             std::slice::from_ref(&call),
@@ -144,25 +301,6 @@ pub fn checked_call(context: &Context, program: &str, method: &str) -> Result<Op
     Ok(call)
 }
 
-/// The testnet's client keys that have an account, with balance and address.
-fn payers(context: &Context, client: &Client) -> Result<Vec<(u64, SecretKey, Address)>> {
-    let names = Names::of(&context.dir);
-    let mut payers = Vec::new();
-    for name in names.client_keys()? {
-        if node::config::KeyFile::read(&names.key_file(&name)?)?.is_protected() {
-            continue;
-        }
-        let key = names.secret(&name)?;
-        let address = key.address();
-        if let Some(found) = lookup(client, &address)? {
-            payers.push((found.account.balance.0, key, address));
-        }
-    }
-    // Sorted by address, so that the derived accounts are the same in every run.
-    payers.sort_by_key(|(_, _, address)| *address);
-    Ok(payers)
-}
-
 /// Derives the key of account `index` from a payer's key.
 fn derive_key(payer: &SecretKey, index: usize) -> SecretKey {
     let digest = Sha256::new()
@@ -171,140 +309,6 @@ fn derive_key(payer: &SecretKey, index: usize) -> SecretKey {
         .chain_update((index as u64).to_be_bytes())
         .finalize();
     SecretKey::from_seed(digest.into())
-}
-
-fn lookup(client: &Client, address: &Address) -> Result<Option<api::Account>> {
-    match client.get(&paths::account(&address)) {
-        Ok(account) => Ok(Some(account)),
-        Err(failure) if failure.code == "not_found" => Ok(None),
-        Err(error) => Err(error.into()),
-    }
-}
-
-fn lookup_all(client: &Client, keys: &[SecretKey]) -> Result<Vec<Option<api::Account>>> {
-    let lookup = |key: &SecretKey| lookup(client, &key.address());
-    with_parallel_requests(|| keys.par_iter().map(lookup).collect())?
-}
-
-fn fund(
-    context: &Context,
-    client: &Client,
-    payers: Vec<(u64, SecretKey, Address)>,
-    keys: &[SecretKey],
-    wanted: u64,
-    deposit: u64,
-) -> Result {
-    let mut needs = Vec::new();
-    for (key, found) in keys.iter().zip(lookup_all(client, keys)?) {
-        let to = key.address();
-        let deposit = if found.is_none() { deposit } else { 0 };
-        let has = found.map_or(0, |found| found.account.balance.0);
-        if has < wanted {
-            needs.push((to, wanted - has, deposit));
-        }
-    }
-    let sender = sender(client, context)?;
-    let mut needs = needs.into_iter().peekable();
-    for (mut balance, key, _) in payers {
-        for number in 1.. {
-            let mut operations = Vec::new();
-            while let Some((to, amount, deposit)) = needs.next_if(|(_, amount, deposit)| {
-                operations.len() < TRANSFERS_MAX && amount + deposit <= balance
-            }) {
-                balance -= amount + deposit;
-                operations.push(Operation::Transfer {
-                    to,
-                    amount: Amount(amount),
-                });
-            }
-            if operations.is_empty() {
-                break;
-            }
-            // A node accepts a limited number of pending transactions from one account.
-            let can_pay = |(_, amount, deposit): &(_, u64, u64)| amount + deposit <= balance;
-            let must_wait = number % PENDING_MAX == 0 || !needs.peek().is_some_and(can_pay);
-            let options = Options::waiting(must_wait.then_some(Duration::from_secs(30)));
-            sender.send(&key, &operations, options)?;
-        }
-    }
-    match needs.next() {
-        None => Ok(()),
-        Some((address, amount, _)) => {
-            let message = format!("no account can pay {} to {address:.12}", grouped(amount));
-            Err(Failure::failed("insufficient_balance", message)
-                .help("use fewer --accounts, fewer --seconds, or a --fresh testnet"))
-        }
-    }
-}
-
-/// Signs all transactions of every account: this call, or else transfers of one unit to the next account.
-pub fn sign(
-    client: &Client,
-    accounts: &mut [Account],
-    each: usize,
-    call: Option<&Operation>,
-) -> Result {
-    let status: api::Status = client.get(paths::STATUS)?;
-    let chain = status.chain_id;
-    let last_valid = Height(status.height.0.saturating_add(VALID_BLOCKS));
-    let mut receivers: Vec<Address> = accounts.iter().map(|a| a.address).collect();
-    receivers.rotate_left(1);
-    accounts
-        .par_iter_mut()
-        .zip(receivers)
-        .for_each(|(account, to)| {
-            account.transactions = (0..each as u64)
-                .map(|index| {
-                    let transaction = Transaction {
-                        chain,
-                        sender: account.key.public_key(),
-                        nonce: Nonce(account.nonce + index),
-                        last_valid,
-                        operations: vec![call.cloned().unwrap_or(Operation::Transfer {
-                            to,
-                            amount: Amount(1),
-                        })],
-                    };
-                    let signed = transaction.sign(&account.key);
-                    (signed.id(), codec::encode(&signed))
-                })
-                .collect();
-        });
-    Ok(())
-}
-
-/// Whether each account has the nonce and balance that follow from the number of its accepted transactions. Retries for 10 s, until the nodes have the
-/// last block.
-pub fn check(
-    clients: &[Client],
-    accounts: &[Account],
-    accepted: &[u64],
-    knows_balances: bool,
-) -> Result<bool> {
-    let deadline = std::time::Instant::now() + Duration::from_secs(10);
-    loop {
-        let check = |(index, account): (usize, &Account)| {
-            let Some(client) = clients.get(index % clients.len().max(1)) else {
-                return Ok(false);
-            };
-            let found: api::Account = client.get(&paths::account(&account.address))?;
-            let found = found.account;
-            let previous = index.checked_sub(1).unwrap_or(accounts.len() - 1);
-            let (sent_out, received) = (accepted[index], accepted[previous]);
-            let expected = (account.balance + received).checked_sub(sent_out);
-            let has_nonce = found.nonce.0 == account.nonce + sent_out;
-            Ok(has_nonce && (!knows_balances || Some(found.balance.0) == expected))
-        };
-        let checked: Result<Vec<bool>> = with_parallel_requests(|| {
-            let accounts = accounts.par_iter().enumerate();
-            accounts.map(check).collect()
-        })?;
-        let is_correct = checked?.iter().all(|is_correct| *is_correct);
-        if is_correct || std::time::Instant::now() > deadline {
-            return Ok(is_correct);
-        }
-        std::thread::sleep(Duration::from_millis(200));
-    }
 }
 
 #[cfg(test)]

@@ -1,48 +1,52 @@
-//! Generates the load. Each thread sends to one node, for its share of the accounts.
+//! Sends the load. Each thread sends its share of the lanes to one node.
 //!
-//! With a rate, the loop is open: a transaction is sent when it is due, whatever happened to earlier ones, and its latency counts from that
-//! time. Without a rate, the loop is closed: each account has a limited number of transactions in flight, and sends more as blocks are
-//! committed.
+//! With a rate, the loop is open: a transaction is sent when it is due, whatever happened to earlier
+//! ones, and its latency counts from that time. Without a rate, the loop is closed: each lane has a
+//! limited number of transactions in flight, and sends more as blocks are committed.
 
-use super::{Plan, accounts::Account};
+use super::{
+    Plan, REQUEST_TIMEOUT,
+    traffic::{LaneLayout, PlannedTransfer, TrafficPlan},
+};
 use client::{Client, api::TransactionAnswer, bulk};
 use ledger::hash::TxId;
 use std::{
     collections::HashMap,
     sync::{
-        Mutex, MutexGuard, PoisonError,
-        atomic::{AtomicU64, Ordering},
+        Condvar, Mutex, MutexGuard, PoisonError,
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
     time::{Duration, Instant},
 };
 
 /// Transactions per request.
 const REQUEST_TRANSACTIONS_MAX: usize = 256;
-/// Transactions in flight per account without a rate.
-const IN_FLIGHT_MAX: u64 = 32;
-/// Many accounts share this number, with at least one each. More would only wait in the mempools.
-const IN_FLIGHT_OF_ALL: u64 = 8192;
 /// Threads without a rate. Each waits for its answer, so one would leave a node idle meanwhile.
 const THREADS_MIN: usize = 16;
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 /// How long to wait if there is nothing to send, or if a node refuses more.
 const RETRY_DELAY: Duration = Duration::from_millis(2);
+
+/// Signed transactions in the order of sending: id and canonical bytes.
+pub type SignedLane = Vec<(TxId, Vec<u8>)>;
 
 #[derive(Debug)]
 pub struct Tracker {
     start: Instant,
     index: HashMap<TxId, (u32, u32)>,
-    accounts: Vec<Progress>,
+    lanes: Vec<Progress>,
+    accepted: AtomicU64,
     latencies_us: Mutex<Vec<u64>>,
     last_commit_us: AtomicU64,
     /// How many blocks were recorded.
-    blocks: AtomicU64,
+    blocks: Mutex<u64>,
+    new_block: Condvar,
     rejected: Mutex<HashMap<String, u64>>,
 }
 
 #[derive(Debug)]
 struct Progress {
-    accepted: AtomicU64,
+    /// A node may refuse one sender of a lane and accept the next, so a count would not do.
+    is_accepted: Vec<AtomicBool>,
     committed: AtomicU64,
     /// When each transaction was first due or sent, in microseconds since the start plus 1. 0 means not yet.
     sent_us: Vec<AtomicU64>,
@@ -53,30 +57,28 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl Tracker {
-    pub fn new(accounts: &[Account]) -> Self {
-        let mut index = HashMap::with_capacity(accounts.iter().map(|a| a.transactions.len()).sum());
-        let mut progress = Vec::with_capacity(accounts.len());
-        for (a, account) in (0u32..).zip(accounts) {
-            for (t, (id, _)) in (0u32..).zip(&account.transactions) {
-                index.insert(*id, (a, t));
+    pub fn new(lanes: &[SignedLane]) -> Self {
+        let mut index = HashMap::with_capacity(lanes.iter().map(Vec::len).sum());
+        let mut progress = Vec::with_capacity(lanes.len());
+        for (number, lane) in (0u32..).zip(lanes) {
+            for (position, (id, _)) in (0u32..).zip(lane) {
+                index.insert(*id, (number, position));
             }
             progress.push(Progress {
-                accepted: AtomicU64::new(0),
+                is_accepted: lane.iter().map(|_| AtomicBool::new(false)).collect(),
                 committed: AtomicU64::new(0),
-                sent_us: account
-                    .transactions
-                    .iter()
-                    .map(|_| AtomicU64::new(0))
-                    .collect(),
+                sent_us: lane.iter().map(|_| AtomicU64::new(0)).collect(),
             });
         }
         Self {
             start: Instant::now(),
             index,
-            accounts: progress,
+            lanes: progress,
+            accepted: AtomicU64::new(0),
             latencies_us: Mutex::new(Vec::new()),
             last_commit_us: AtomicU64::new(0),
-            blocks: AtomicU64::new(0),
+            blocks: Mutex::new(0),
+            new_block: Condvar::new(),
             rejected: Mutex::new(HashMap::new()),
         }
     }
@@ -90,16 +92,35 @@ impl Tracker {
         let now = self.now_us();
         let mut latencies = lock(&self.latencies_us);
         for id in ids {
-            let Some((account, transaction)) = self.index.get(id) else {
+            let Some((lane, transaction)) = self.index.get(id) else {
                 continue;
             };
-            let progress = &self.accounts[*account as usize];
+            let progress = &self.lanes[*lane as usize];
+            // The node's answer may have been lost.
+            self.record_accepted(progress, *transaction as usize);
             progress.committed.fetch_add(1, Ordering::Relaxed);
             let sent = progress.sent_us[*transaction as usize].load(Ordering::Relaxed);
             latencies.push(now.saturating_sub(sent.saturating_sub(1)));
             self.last_commit_us.store(now, Ordering::Relaxed);
         }
-        self.blocks.fetch_add(1, Ordering::Release);
+        *lock(&self.blocks) += 1;
+        self.new_block.notify_all();
+    }
+
+    fn record_accepted(&self, progress: &Progress, index: usize) {
+        if !progress.is_accepted[index].swap(true, Ordering::Relaxed) {
+            self.accepted.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+
+    /// Waits until more than `seen` blocks are recorded, but not beyond `end_us`.
+    fn await_block(&self, seen: u64, end_us: u64) {
+        let limit = Duration::from_micros(end_us.saturating_sub(self.now_us()));
+        let blocks = lock(&self.blocks);
+        drop(
+            self.new_block
+                .wait_timeout_while(blocks, limit, |blocks| *blocks == seen),
+        );
     }
 
     /// Transactions that were accepted, but not committed yet.
@@ -108,19 +129,20 @@ impl Tracker {
     }
 
     pub fn accepted(&self) -> u64 {
-        self.accepted_by_account().iter().sum()
+        self.accepted.load(Ordering::Relaxed)
     }
 
     pub fn committed_total(&self) -> u64 {
-        self.accounts
-            .iter()
-            .map(|p| p.committed.load(Ordering::Relaxed))
-            .sum()
+        lock(&self.latencies_us).len() as u64
     }
 
-    pub fn accepted_by_account(&self) -> Vec<u64> {
-        let accepted = |p: &Progress| p.accepted.load(Ordering::Relaxed);
-        self.accounts.iter().map(accepted).collect()
+    pub fn accepted_of<'a>(
+        &self,
+        traffic: &'a TrafficPlan,
+    ) -> impl Iterator<Item = &'a PlannedTransfer> {
+        let flags = self.lanes.iter().flat_map(|lane| &lane.is_accepted);
+        let all = traffic.lanes.iter().flatten().zip(flags);
+        all.filter_map(|(transfer, flag)| flag.load(Ordering::Relaxed).then_some(transfer))
     }
 
     /// Time from the start to the last block with a transaction of this benchmark.
@@ -141,19 +163,19 @@ impl Tracker {
     }
 }
 
-/// One account in the thread that sends for it.
-struct AccountQueue<'a> {
-    account: &'a Account,
+/// One lane in the thread that sends it.
+struct LaneQueue<'a> {
+    lane: &'a SignedLane,
     progress: &'a Progress,
     /// Index of the next transaction to send.
     next: usize,
-    /// A transaction was refused for good. Later ones depend on its nonce, so the account stops.
+    /// A transaction was refused for good. Later ones depend on its nonce, so the lane stops.
     is_stopped: bool,
 }
 
-impl AccountQueue<'_> {
+impl LaneQueue<'_> {
     fn has_more(&self) -> bool {
-        !self.is_stopped && self.next < self.account.transactions.len()
+        !self.is_stopped && self.next < self.lane.len()
     }
 
     /// Returns the index of the next transaction, and records when it was first due or sent. A
@@ -172,29 +194,30 @@ impl AccountQueue<'_> {
     }
 }
 
-/// How many transactions each of this many accounts may have in flight.
-fn in_flight_max(accounts: usize) -> u64 {
-    (IN_FLIGHT_OF_ALL / accounts.max(1) as u64).clamp(1, IN_FLIGHT_MAX)
+/// How many threads send to this many nodes, if there are enough lanes.
+pub fn threads(plan: &Plan, nodes: usize) -> usize {
+    match plan.rate {
+        Some(_) => nodes,
+        None => THREADS_MIN.next_multiple_of(nodes.max(1)),
+    }
 }
 
 /// Sends through all nodes in parallel until the time is over or all transactions are sent.
-pub fn run(clients: &[Client], accounts: &[Account], tracker: &Tracker, plan: Plan) {
-    let count = match plan.rate {
-        Some(_) => clients.len(),
-        None => THREADS_MIN.next_multiple_of(clients.len().max(1)),
-    };
-    // A thread without accounts would not send its share of the rate.
-    let count = count.min(accounts.len()).max(1);
+pub fn run(clients: &[Client], lanes: &[SignedLane], tracker: &Tracker, plan: Plan) {
+    let threads = threads(&plan, clients.len());
+    let in_flight_max = LaneLayout::of(&plan, threads).in_flight_per_lane as u64;
+    // A thread without lanes would not send its share of the rate.
+    let count = threads.min(lanes.len()).max(1);
     let start_us = tracker.now_us();
     std::thread::scope(|scope| {
         for (index, client) in clients.iter().cycle().take(count).enumerate() {
-            let queues: Vec<AccountQueue<'_>> = accounts
+            let queues: Vec<LaneQueue<'_>> = lanes
                 .iter()
-                .zip(&tracker.accounts)
+                .zip(&tracker.lanes)
                 .skip(index)
                 .step_by(count)
-                .map(|(account, progress)| AccountQueue {
-                    account,
+                .map(|(lane, progress)| LaneQueue {
+                    lane,
                     progress,
                     next: 0,
                     is_stopped: false,
@@ -206,7 +229,7 @@ pub fn run(clients: &[Client], accounts: &[Account], tracker: &Tracker, plan: Pl
                 tracker,
                 start_us,
                 cursor: 0,
-                full_at: None,
+                in_flight_max,
             };
             let schedule = plan.rate.map(|rate| Schedule {
                 rate,
@@ -236,50 +259,47 @@ impl Schedule {
 
 struct Worker<'a> {
     client: &'a Client,
-    queues: Vec<AccountQueue<'a>>,
+    queues: Vec<LaneQueue<'a>>,
     tracker: &'a Tracker,
     start_us: u64,
     cursor: usize,
-    /// The number of blocks when no account had room. Searching thousands of them again and again
-    /// would take a third of the processor from the nodes.
-    full_at: Option<u64>,
+    /// For each lane, without a rate.
+    in_flight_max: u64,
 }
 
 impl Worker<'_> {
     fn run(mut self, load: Duration, schedule: Option<Schedule>) {
         let end_us = self.start_us + u64::try_from(load.as_micros()).unwrap_or(u64::MAX);
         let mut offered = 0;
-        while self.tracker.now_us() < end_us && self.queues.iter().any(AccountQueue::has_more) {
+        while self.tracker.now_us() < end_us && self.queues.iter().any(LaneQueue::has_more) {
+            let blocks = *lock(&self.tracker.blocks);
             let batch = match schedule {
                 None => self.closed_loop_batch(),
                 Some(schedule) => self.open_loop_batch(schedule, &mut offered, end_us),
             };
-            if batch.is_empty() || !self.send(&batch) {
+            if batch.is_empty() && schedule.is_none() {
+                // Only a block makes room. Polling would take the processor from the nodes.
+                self.tracker.await_block(blocks, end_us);
+            } else if batch.is_empty() || !self.send(&batch) {
                 std::thread::sleep(RETRY_DELAY);
             }
         }
     }
 
-    /// As many transactions as the accounts may have in flight, taken from all accounts in turn.
+    /// As many transactions as the lanes may have in flight, taken from all lanes in turn.
     fn closed_loop_batch(&mut self) -> Vec<(usize, usize)> {
-        let blocks = Some(self.tracker.blocks.load(Ordering::Acquire));
-        if self.full_at == blocks {
-            return Vec::new();
-        }
         let mut batch = Vec::with_capacity(REQUEST_TRANSACTIONS_MAX);
         let now = self.tracker.now_us();
-        let in_flight_max = in_flight_max(self.tracker.accounts.len());
         for _ in 0..self.queues.len() {
             if batch.len() == REQUEST_TRANSACTIONS_MAX {
                 break;
             }
             self.cursor = (self.cursor + 1) % self.queues.len();
             let queue = &mut self.queues[self.cursor];
-            while queue.has_room(in_flight_max) && batch.len() < REQUEST_TRANSACTIONS_MAX {
+            while queue.has_room(self.in_flight_max) && batch.len() < REQUEST_TRANSACTIONS_MAX {
                 batch.push((self.cursor, queue.take_next(now)));
             }
         }
-        self.full_at = blocks.filter(|_| batch.is_empty());
         batch
     }
 
@@ -323,9 +343,7 @@ impl Worker<'_> {
 
     /// Sends a batch. Transactions that the node refused for now are sent again later. Returns whether there were none of these.
     fn send(&mut self, batch: &[(usize, usize)]) -> bool {
-        let bytes = |&(queue, index): &(usize, usize)| {
-            self.queues[queue].account.transactions[index].1.as_slice()
-        };
+        let bytes = |&(queue, index): &(usize, usize)| self.queues[queue].lane[index].1.as_slice();
         let body: Vec<&[u8]> = batch.iter().map(bytes).collect();
         let Ok(answers) = bulk::submit(self.client, &body, REQUEST_TIMEOUT) else {
             // It is unknown which transactions arrived, so all are sent again. Those that did arrive are then answered with a used nonce.
@@ -353,8 +371,7 @@ impl Worker<'_> {
         }
         let queue = &mut self.queues[queue];
         if !answer.is_rejected() || matches!(code, "stale_nonce" | "nonce_taken") {
-            let accepted = &queue.progress.accepted;
-            accepted.fetch_max(index as u64 + 1, Ordering::Relaxed);
+            self.tracker.record_accepted(queue.progress, index);
         } else {
             *lock(&self.tracker.rejected).entry(code.into()).or_default() += 1;
             queue.is_stopped = true;
@@ -372,9 +389,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn many_accounts_share_what_is_in_flight() {
-        let limits = [1, 256, 1024, 20_000].map(in_flight_max);
-        assert_eq!(limits, [32, 32, 8, 1]);
+    fn a_transaction_counts_once_whether_its_answer_or_its_block_comes_first() {
+        let ids = [1, 2, 3].map(|byte| TxId([byte; 32]));
+        let tracker = Tracker::new(&[ids.map(|id| (id, Vec::new())).to_vec()]);
+        tracker.record_accepted(&tracker.lanes[0], 2);
+        tracker.record_committed(&ids[..1]);
+        assert_eq!((tracker.accepted(), tracker.outstanding()), (2, 1));
+        tracker.record_accepted(&tracker.lanes[0], 0);
+        tracker.record_committed(&ids[2..]);
+        assert_eq!((tracker.accepted(), tracker.outstanding()), (2, 0));
     }
 
     #[test]

@@ -1,24 +1,28 @@
 //! The benchmark. It sends transfers through all nodes of a network, and checks that exactly these are committed.
 //!
-//! Steps: measure how many signatures this machine can verify; create and fund the accounts; sign more transactions than the network can
-//! commit in the given time; send them; compare accounts and state roots. Each account sends through one node, in nonce order, and pays one
-//! unit to the next account per transaction. So every final balance is known in advance. With calls of a
-//! program instead, only the nonces are.
+//! It measures how many signatures this machine can verify, and plans more transfers than the
+//! network can commit in the given time (`traffic`). It creates and funds their accounts, and signs
+//! them all in advance (`accounts`). Then it sends them (`load`), and compares accounts and state
+//! roots. Each transfer pays one unit to the next account or to a random one, so the accepted ones
+//! give every final balance. With calls of a program instead, they give only the nonces.
 //!
 //! Latency starts when a transaction is due (with `--rate`) or sent (without). It ends when a client that listens to a node's events has
 //! received the block. The clients run on the same cores as the nodes and slow them down.
 
 mod accounts;
 mod follow;
+mod funding;
 mod load;
+mod reading;
 mod report;
+mod traffic;
 
 use crate::{
     failure::{Failure, Result},
     nodes::{context::Context, roots::compare},
     output::interrupt::{self, UnfinishedWork},
 };
-use accounts::Account;
+use accounts::FundedAccounts;
 pub use accounts::checked_call;
 use client::api;
 use client::{Client, Readiness, paths};
@@ -28,7 +32,7 @@ use ledger::{
     keys::{Batch, SecretKey},
     transaction::Operation,
 };
-use load::Tracker;
+use load::{SignedLane, Tracker};
 use rayon::prelude::*;
 pub use report::Report;
 use report::{Latency, rounded};
@@ -36,8 +40,14 @@ use std::{
     sync::Arc,
     time::{Duration, Instant},
 };
+use traffic::{LaneLayout, TrafficPlan};
 
 const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
+/// How long a node may take to get the blocks that the first one has.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(30);
+/// For how many blocks a signed transaction stays valid.
+const VALID_BLOCKS: u64 = 1_000_000;
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long to verify signatures to measure the ceiling.
 const CEILING_DURATION: Duration = Duration::from_secs(2);
@@ -48,6 +58,8 @@ const CEILING_BATCH: usize = 256;
 const CEILING_MARGIN_PERCENT: u64 = 150;
 /// Memory per signed transaction until it is committed: 250 bytes, its id twice, timestamps, and allocator overhead.
 const TRANSACTION_BYTES: u64 = 512;
+/// Memory per account that takes part, mostly for its key.
+const PARTICIPANT_BYTES: u64 = 512;
 /// Transactions may take one part in this many of the free memory. The nodes need some, too.
 const MEMORY_DIVISOR: u64 = 4;
 /// The limit if the system does not report its free memory.
@@ -58,21 +70,32 @@ pub struct Plan {
     pub load: Duration,
     /// Transactions per second. `None` sends as many as are committed.
     pub rate: Option<u64>,
+    /// At least 2.
     pub accounts: usize,
+    /// Whether senders and recipients are drawn at random. Otherwise each account pays the next.
+    pub is_random: bool,
+    /// `None` takes the chain's height, so that each run draws other accounts.
+    pub seed: Option<u64>,
+    /// Without a rate: how many transactions may be sent and not yet committed.
+    pub in_flight: Option<usize>,
     /// Without a rate: transactions to sign in advance per second of load. `None` derives it from the ceiling.
     pub rate_max: Option<u64>,
 }
 
 impl Plan {
-    /// How many transactions to sign per account, if the network commits at most `ceiling` per second and the memory has room for
+    /// How many transactions to sign per lane, if the network commits at most `ceiling` per second and the memory has room for
     /// `transactions_max`. Also returns whether that room limits the number.
-    fn transactions_per_account(&self, ceiling: u64, transactions_max: u64) -> (usize, bool) {
+    fn transactions_per_lane(
+        &self,
+        lanes: usize,
+        ceiling: u64,
+        transactions_max: u64,
+    ) -> (usize, bool) {
         let suggested = ceiling.saturating_mul(CEILING_MARGIN_PERCENT).div_ceil(100);
         let rate = self.rate.or(self.rate_max).unwrap_or(suggested);
         let wanted = rate.saturating_mul(self.load.as_secs());
         let total = wanted.min(transactions_max);
-        let accounts = u64::try_from(self.accounts).unwrap_or(u64::MAX).max(1);
-        let each = usize::try_from(total.div_ceil(accounts).max(1)).unwrap_or(usize::MAX);
+        let each = usize::try_from(total.div_ceil(lanes as u64).max(1)).unwrap_or(usize::MAX);
         (each, total < wanted)
     }
 
@@ -115,20 +138,24 @@ pub fn run(context: &Context, plan: Plan, call: Option<&Operation>) -> Result<Re
     let validators: api::Validators = first.get(paths::VALIDATORS)?;
     let validators = validators.validators.len().max(1);
     let verified = verified_per_second();
-    let accounts = prepare_accounts(context, first, (&plan, call), verified / validators as u64)?;
+    let ceiling = verified / validators as u64;
+    let (traffic, accounts, lanes) = prepare(context, &clients, (&plan, call), ceiling)?;
+    // A node that lacks the last new accounts would refuse their transactions.
+    await_first_node(&clients);
 
-    let tracker = Arc::new(Tracker::new(&accounts));
+    let tracker = Arc::new(Tracker::new(&lanes));
     let head = (&first.get::<api::Status>(paths::STATUS)?).into();
     let follower = Follower::start(first.clone(), head, Arc::clone(&tracker))?;
-    let (loaded, ended_early) = send_load(context, &clients, &accounts, &tracker, plan);
+    let (loaded, ended_early) = send_load(context, &clients, &lanes, &tracker, plan);
     context.out.tell("waiting for the last blocks");
     wait_for_commits(&tracker, &follower);
     let blocks = follower.finish()?;
-    let accepted = tracker.accepted_by_account();
+    let accepted = tracker.accepted_of(&traffic);
     // Nodes may have died under the load.
     let answering = |client: &&Client| client.readiness(STATUS_TIMEOUT).is_some();
     let clients: Vec<Client> = clients.iter().filter(answering).cloned().collect();
-    let balances_right = accounts::check(&clients, &accounts, &accepted, call.is_none())?;
+    await_first_node(&clients);
+    let balances_right = accounts.check(&clients, accepted, call.is_none())?;
     let roots = compare(&clients, None)?;
     let (submitted, committed) = (tracker.accepted(), tracker.committed_total());
     let seconds = tracker.last_commit().max(loaded).as_secs_f64().max(1e-6);
@@ -155,31 +182,54 @@ pub fn run(context: &Context, plan: Plan, call: Option<&Operation>) -> Result<Re
 }
 
 /// Creates and funds the accounts, and signs their transactions for a network that commits at most `ceiling` per second.
-fn prepare_accounts(
+fn prepare(
     context: &Context,
-    client: &Client,
+    clients: &[Client],
     (plan, call): (&Plan, Option<&Operation>),
     ceiling: u64,
-) -> Result<Vec<Account>> {
-    let (each, is_short) = plan.transactions_per_account(ceiling, transactions_max());
+) -> Result<(TrafficPlan, FundedAccounts, Vec<SignedLane>)> {
+    let status = || clients[0].get::<api::Status>(paths::STATUS);
+    let lanes = LaneLayout::of(plan, load::threads(plan, clients.len())).lanes;
+    let (each, is_short) = plan.transactions_per_lane(lanes, ceiling, transactions_max(plan));
+    let seed = plan.seed.unwrap_or(status()?.height.0);
+    if plan.is_random {
+        context
+            .out
+            .tell(&format!("drawing transfers with --seed {seed}"));
+    }
+    let traffic = TrafficPlan::draw(plan, lanes, each, seed);
     let funding = format!("creating and funding {} accounts", plan.accounts);
     context.out.tell(&funding);
-    let mut accounts = accounts::prepare(context, client, plan.accounts, each)?;
-    let signed = accounts.len().saturating_mul(each);
+    let accounts = FundedAccounts::prepare(context, &clients[0], plan, &traffic)?;
+    let signed = lanes.saturating_mul(each);
     context.out.tell(&format!("signing {signed} transactions"));
     if is_short {
         let shortage = "there is not enough free memory to sign more; the load may end early";
         context.out.tell(shortage);
     }
-    accounts::sign(client, &mut accounts, each, call)?;
-    Ok(accounts)
+    let lanes = accounts.sign(context, &status()?, &traffic, call);
+    Ok((traffic, accounts, lanes))
+}
+
+/// Waits until the nodes that answer have the first one's height, at most [`CATCH_UP_TIMEOUT`].
+fn await_first_node(clients: &[Client]) {
+    let height = |client: &Client| Some(client.status(STATUS_TIMEOUT).ok()?.height);
+    let Some(target) = clients.first().and_then(height) else {
+        return;
+    };
+    let deadline = Instant::now() + CATCH_UP_TIMEOUT;
+    for client in clients {
+        while height(client).is_some_and(|height| height < target) && Instant::now() < deadline {
+            std::thread::sleep(Duration::from_millis(20));
+        }
+    }
 }
 
 /// Sends the signed transactions. Returns how long that took, and why it ended early if it did.
 fn send_load(
     context: &Context,
     clients: &[Client],
-    accounts: &[Account],
+    lanes: &[SignedLane],
     tracker: &Tracker,
     plan: Plan,
 ) -> (Duration, Option<String>) {
@@ -187,9 +237,9 @@ fn send_load(
     let sending = format!("sending for {seconds} s through {nodes} nodes");
     context.out.tell(&sending);
     let start = Instant::now();
-    load::run(clients, accounts, tracker, plan);
+    load::run(clients, lanes, tracker, plan);
     let loaded = start.elapsed();
-    let signed = accounts.iter().map(|a| a.transactions.len()).sum();
+    let signed = lanes.iter().map(Vec::len).sum();
     let ended_early = plan.ended_early(loaded, signed, tracker);
     if let Some(why) = &ended_early {
         context.out.tell(why);
@@ -221,9 +271,12 @@ fn synced_nodes(context: &Context) -> Result<Vec<Client>> {
 }
 
 /// How many signed transactions fit into the free memory.
-fn transactions_max() -> u64 {
+fn transactions_max(plan: &Plan) -> u64 {
     node::platform::free_memory_bytes().map_or(TRANSACTIONS_DEFAULT, |bytes| {
-        bytes / MEMORY_DIVISOR / TRANSACTION_BYTES
+        let room = bytes / MEMORY_DIVISOR;
+        // At worst all accounts take part, or two more with each transaction.
+        let beside_all = room.saturating_sub(plan.accounts as u64 * PARTICIPANT_BYTES);
+        (beside_all / TRANSACTION_BYTES).max(room / (TRANSACTION_BYTES + 2 * PARTICIPANT_BYTES))
     })
 }
 
@@ -263,30 +316,36 @@ fn verified_per_second() -> u64 {
 mod tests {
     use super::*;
 
-    const PLAN: Plan = Plan {
+    pub(super) const PLAN: Plan = Plan {
         load: Duration::from_secs(60),
         rate: None,
         accounts: 100,
+        is_random: false,
+        seed: None,
+        in_flight: None,
         rate_max: None,
     };
 
     #[test]
     fn enough_transactions_are_signed_for_the_whole_time() {
         assert_eq!(
-            PLAN.transactions_per_account(20_000, u64::MAX),
+            PLAN.transactions_per_lane(100, 20_000, u64::MAX),
             (18_000, false)
         );
         let rate = Plan {
             rate: Some(50),
             ..PLAN
         };
-        assert_eq!(rate.transactions_per_account(20_000, u64::MAX), (30, false));
+        assert_eq!(
+            rate.transactions_per_lane(100, 20_000, u64::MAX),
+            (30, false)
+        );
         let given = Plan {
             rate_max: Some(1000),
             ..PLAN
         };
         assert_eq!(
-            given.transactions_per_account(20_000, u64::MAX),
+            given.transactions_per_lane(100, 20_000, u64::MAX),
             (600, false)
         );
     }
@@ -310,7 +369,7 @@ mod tests {
     #[test]
     fn free_memory_limits_the_transactions() {
         assert_eq!(
-            PLAN.transactions_per_account(20_000, 1_000_000),
+            PLAN.transactions_per_lane(100, 20_000, 1_000_000),
             (10_000, true)
         );
     }

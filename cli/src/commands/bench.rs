@@ -17,8 +17,18 @@ pub struct BenchArgs {
     #[arg(long, value_name = "TX_PER_S", value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     pub rate: Option<u64>,
     /// Number of sending accounts
-    #[arg(long, value_name = "N", default_value_t = 256, value_parser = clap::value_parser!(u64).range(2..=100_000))]
+    #[arg(long, value_name = "N", default_value_t = 256, value_parser = clap::value_parser!(u64).range(2..=100_000_000))]
     pub accounts: u64,
+    /// Draw each sender and recipient at random; otherwise each account pays the next one
+    #[arg(long)]
+    pub random: bool,
+    /// Seed for --random [default: the chain's height]
+    #[arg(long, value_name = "N", requires = "random")]
+    pub seed: Option<u64>,
+    /// Most transactions that are sent and not yet committed, without --rate [default: 16384 with
+    /// --random, otherwise by the number of accounts]
+    #[arg(long, value_name = "N", conflicts_with = "rate", value_parser = clap::value_parser!(u32).range(1..=100_000))]
+    pub in_flight: Option<u32>,
     /// Number of transactions to sign in advance per second of load, without --rate [default: 150% of the measured ceiling, limited to a
     /// quarter of the free memory]
     #[arg(long, value_name = "TX_PER_S", conflicts_with = "rate", value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
@@ -35,6 +45,9 @@ pub fn run(context: &Context, args: &BenchArgs) -> Result {
         load: Duration::from_secs(args.seconds),
         rate: args.rate,
         accounts: usize::try_from(args.accounts).unwrap_or(usize::MAX),
+        is_random: args.random,
+        seed: args.seed,
+        in_flight: args.in_flight.map(|count| count as usize),
         rate_max: args.rate_max,
     };
     let call = match args.call.as_deref() {

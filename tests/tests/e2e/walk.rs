@@ -66,6 +66,24 @@ fn bench_reports_its_figures_and_loses_no_transaction() {
     assert_eq!(report["validators"], 4, "{report}");
 }
 
+#[test]
+fn the_random_load_creates_only_the_accounts_that_are_missing() {
+    let net = Testnet::up_with("--validators 1");
+    let faucet = || number(&net.ok("query account faucet"), "balance");
+    let cost = |options: &str| {
+        let before = faucet();
+        let report = net.ok(&format!("bench --random --seconds 1 {options}"));
+        assert_has(&report, &json!({"lost": 0, "balances_right": true}));
+        assert_eq!(report["refused"], json!({}), "{report}");
+        before - faucet()
+    };
+    // An account costs its deposit and a reserve of 1,000, and each planned transfer one more.
+    assert_eq!(cost("--accounts 500 --rate 10"), 500 * 1001 + 10);
+    assert_eq!(cost("--accounts 2000 --rate 10") / 1001, 1500);
+    // So many take part that they are read as a list.
+    assert_eq!(cost("--accounts 2000 --rate-max 2000 --in-flight 100"), 0);
+}
+
 fn check_status(status: &Value) {
     assert_fields(status, "chain_id dir agreement nodes");
     assert_fields(&status["agreement"], "height root agree nodes");
