@@ -18,31 +18,33 @@ import books
 import budget
 import budget_jobs
 import builds
+import cold_attacks
 import cometbft
-import disk
 import distance
 import flame
 import programs
+import release
 import speed
 import states
 from program import ROOT
 from results import Result, machine, with_section
-from settings import RUNS, Settings
+from settings import RUNS, SECONDS, Settings
 
 PAGE = ROOT / "docs/benchmarks.md"
 DEFAULT = (
-    *(speed.transfers, speed.many_accounts, speed.one_validator, speed.latency),
+    *(speed.transfers, speed.one_validator, speed.latency),
     *(speed.validators_13, speed.validators_25, speed.idle),
 )
 OTHERS = (
+    *(release.release, release.accounts),
     *(builds.build, builds.build_profile, builds.first_test),
     *(distance.distance, distance.distant_join, cometbft.cometbft),
     *(speed.history, speed.snapshots, speed.large_snapshots, states.pauses, states.starts, states.replay),
     *(states.tree, states.jmt, states.proofs, states.store, states.index, flame.flame, flame.profiles),
     *(programs.calls, programs.burner, programs.worst_blocks, programs.latest_ten),
     *(books.pay, books.mirror, speed.signers),
-    *(budget.cold, budget.cold_blocks, budget.budget_join, budget.nomt, budget.within_budget),
-    *(budget_jobs.budget_jobs, disk.disk),
+    *(budget.cold, budget.budget_join, budget.nomt, budget_jobs.budget_jobs),
+    *(cold_attacks.cold_blocks, cold_attacks.slow_calls),
 )
 SCENARIOS: dict[str, Callable[[Settings], Result]] = {one.__name__.replace("_", "-"): one for one in DEFAULT + OTHERS}
 
@@ -64,6 +66,12 @@ def counts(text: str) -> list[int]:
     return sorted(set(map(count, text.split(","))))
 
 
+def rows(text: str) -> list[str]:
+    if unknown := [name for name in text.split(",") if name not in release.ROWS]:
+        raise argparse.ArgumentTypeError(f"there is no row `{unknown[0]}`; choose from {', '.join(release.ROWS)}")
+    return list(dict.fromkeys(text.split(",")))
+
+
 def parser() -> argparse.ArgumentParser:
     listed = (f"  {name:<16} {'*' if one in DEFAULT else ' '} {one.__doc__}" for name, one in SCENARIOS.items())
     made = argparse.ArgumentParser(
@@ -79,11 +87,15 @@ def parser() -> argparse.ArgumentParser:
     add("--baseline-commit", metavar="COMMIT", help="a commit to compare with; it is built unless --baseline is given")
     add("--cometbft", type=executable, metavar="PATH", help="CometBFT's program, with its tool `load` beside it")
     add("--runs", type=count, metavar="N", help=f"runs of each side [default: {RUNS}, or as the scenario says]")
-    add("--seconds", type=count, default=10, metavar="S", help="seconds of load in each run [default: 10]")
+    add("--seconds", type=count, metavar="S", help=f"length of a load [default: {SECONDS}, or as the scenario says]")
     add("--accounts", type=count, default=1000, metavar="N", help="senders, for the cost of a feature [default: 1000]")
     add("--sizes", type=counts, metavar="N,N", help="entries of states, or rows; a scenario with one takes the largest")
     add("--json", action="store_true", help="print a line of JSON for each scenario, with the figures of all runs")
     add("--write", action="store_true", help="also write tables and plots into docs/benchmarks.md")
+    add = made.add_argument_group("options of `release`, whose chains have at most --sizes accounts").add_argument
+    add("--rows", type=rows, metavar="ROW,ROW", help=f"some of {', '.join(release.ROWS)} [default: all]")
+    add("--alone", action="store_true", help=f"do not compare with {release.LAST_RELEASE}")
+    add("--chains", type=Path, metavar="DIR", help="keep the prepared chains here, and use them again")
     return made
 
 
@@ -102,8 +114,9 @@ def run(name: str, settings: Settings, as_json: bool) -> None:
     text = f"{result.table}\n\n{how}"
     document = {"scenario": name, "method": how, "rows": result.rows}
     print(json.dumps(document) if as_json else f"## {name}\n\n{text}\n", flush=True)
+    assert not result.failures, f"runs have failed: {', '.join(result.failures)}"
     if settings.writes:
-        page = PAGE.read_text()
+        page, text = PAGE.read_text(), f"{result.page_table or result.table}\n\n{how}"
         # The head of the page names its machine. Only a table from another one says so itself.
         if machine() in page.split("\n## ")[0]:
             text = text.replace(f", on {machine()}", "")
@@ -120,8 +133,11 @@ def main() -> int:
         command.error(f"there is no scenario `{unknown[0]}`; choose from {', '.join(SCENARIOS)}")
     if given.write and (given.baseline or given.baseline_commit):
         command.error("--write takes no baseline: the page describes one program")
+    if given.alone and (given.baseline or given.baseline_commit):
+        command.error("--alone takes no baseline")
+    of_release = given.rows, given.alone, given.chains
     programs = given.program, given.baseline, given.baseline_commit, given.cometbft
-    settings = Settings(*programs, given.runs, given.seconds, given.accounts, given.sizes, given.write)
+    settings = Settings(*programs, given.runs, given.seconds, given.accounts, given.sizes, given.write, *of_release)
     failed = []
     for name in names:
         print(f"== {name}: {SCENARIOS[name].__doc__}", file=sys.stderr)

@@ -1,6 +1,8 @@
 """Starts Tintype networks in namespaces of their own, and loads them with `tintype bench`."""
 
+import os
 import re
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -8,12 +10,14 @@ from pathlib import Path
 from typing import Any
 
 from hosts import Host, network
-from meter import COMMAND_SECONDS_MAX, Counters, counters, processes_in, sampled, under_load
+from meter import COMMAND_SECONDS_MAX, Counters, counters, cpu_seconds, processes_in, sampled, under_load
 from program import eventually
 
 # No benchmark reaches this snapshot interval.
 NEVER = 1_000_000_000
 LOW_RATE = 50
+# Nodes are at rest if together they use less than this share of a core for a second.
+REST_CORES_MAX = 0.15
 
 
 @dataclass
@@ -77,6 +81,18 @@ class Chain:
 
     def await_snapshot(self) -> None:
         eventually("the node has a snapshot", lambda: self.metrics("snapshot_height")[0])
+
+    def await_rest(self) -> None:
+        """Waits for work in the background, such as loading a state or writing a snapshot."""
+        pids = self.pids()
+
+        def is_at_rest() -> bool:
+            before = cpu_seconds(pids)
+            time.sleep(1)
+            return cpu_seconds(pids) - before < REST_CORES_MAX
+
+        eventually("the nodes are at rest", is_at_rest)
+        os.sync()
 
     def start(self, options: str = "") -> None:
         """Returns when all nodes of the testnet run, and the first block is final."""

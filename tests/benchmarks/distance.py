@@ -64,10 +64,13 @@ def is_ready(host: Host) -> bool:
 
 
 @contextmanager
-def distant(program: Path, genesis: str = "") -> Iterator[tuple[Chain, list[Host], list[int]]]:
+def distant(
+    program: Path, genesis: str = "", prepared: Path | None = None
+) -> Iterator[tuple[Chain, list[Host], list[int]]]:
     """The chain as its first validator sees it, the hosts, and the processes of the wires.
 
-    The node of the last host is no validator, and has not started.
+    The node of the last host is no validator, and has not started. With the folder of a `prepared`
+    testnet, the validators continue its chain.
     """
     with network([*VALIDATORS, "newcomer"]) as hosts:
         wires = [delay(host) for host in hosts]
@@ -76,10 +79,16 @@ def distant(program: Path, genesis: str = "") -> Iterator[tuple[Chain, list[Host
             peers = " ".join(f"--peer /ip4/{peer.address}/tcp/{P2P_PORT}" for peer in validators if peer != host)
             listen = f"--listen /ip4/{host.address}/tcp/{P2P_PORT} --http {host.address}:{HTTP_PORT}"
             first(f"init --dir {host.folder}/node --name {host.name} {listen} {peers}")
-        payer = first("keys add payer --dir client")["address"]
-        folders = " ".join(f"{host.folder}/node" for host in validators)
-        first(f"genesis {folders} --account payer={payer}=1000000000000 {genesis}")
-        shutil.copy(first.host.folder / "genesis.json", hosts[-1].folder / "node")
+        if prepared:
+            shutil.copytree(prepared / "keys", first.host.folder / "client/keys")
+            settings = shutil.ignore_patterns("tintype.toml")
+            for number, host in enumerate(validators):
+                shutil.copytree(prepared / f"node{number}", host.folder / "node", ignore=settings, dirs_exist_ok=True)
+        else:
+            payer = first("keys add payer --dir client")["address"]
+            folders = " ".join(f"{host.folder}/node" for host in validators)
+            first(f"genesis {folders} --account payer={payer}=1000000000000 {genesis}")
+            shutil.copy(first.host.folder / "genesis.json", hosts[-1].folder / "node")
         for host in validators:
             start(host, program)
         for host in validators:

@@ -80,7 +80,7 @@ def sending(chain: Chain, options: str) -> Iterator[None]:
 
 
 def profiles(settings: Settings) -> Result:
-    """the parts of `flame` for many-accounts, latency and idle; needs perf"""
+    """the parts of `flame` for 20,000 accounts, latency and idle; needs perf"""
     # The less the nodes do, the more often `perf` has to look.
     loads = {
         "20,000 accounts": ("--accounts 20000", 199),

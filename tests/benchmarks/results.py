@@ -15,7 +15,7 @@ Figures = dict[str, float]
 
 @dataclass(frozen=True)
 class Plot:
-    """Lines over the number of entries, by the names of their figures."""
+    """Lines over the number of entries or accounts, by the names of their figures."""
 
     file: str
     title: str
@@ -29,6 +29,10 @@ class Result:
     # The options that repeat the measurement.
     options: str
     plots: dict[str, str] = field(default_factory=dict)
+    # What the page gets in place of `table`.
+    page_table: str = ""
+    # The runs that the table lacks.
+    failures: list[str] = field(default_factory=list)
 
 
 def number(value: float) -> str:
@@ -89,27 +93,28 @@ def comparison_table(rows: Sequence[Mapping[str, Any]]) -> str:
 
     def cells(row: Mapping[str, Any]) -> list[str]:
         sides = [with_spread(row["medians"].get(side), values) for side, values in row["runs"].items()]
-        return [row["measure"], *sides, *[with_spread(row["ratio"], row["ratios"])] * has_ratios]
+        ratio = with_spread(row["ratio"], row["ratios"]) + (" **worse**" if row.get("is_worse") else "")
+        return [row["measure"], *sides, *[ratio] * has_ratios]
 
     return markdown(["measure", *rows[0]["runs"], *["ratio"] * has_ratios], map(cells, rows))
 
 
-def sizes_table(rows: Sequence[Figures]) -> str:
+def sizes_table(rows: Sequence[Figures], unit: str = "entries") -> str:
     """A column for each size, and a row for each figure."""
-    names = dict.fromkeys(name for row in rows for name in row if name != "entries")
+    names = dict.fromkeys(name for row in rows for name in row if name != unit)
     lines = ([name, *(number(row[name]) if name in row else "-" for row in rows)] for name in names)
-    return markdown(["entries", *(f"{row['entries']:,}" for row in rows)], lines)
+    return markdown([unit, *(f"{row[unit]:,}" for row in rows)], lines)
 
 
-def drawn(plot: Plot, rows: Sequence[Figures]) -> str:
+def drawn(plot: Plot, rows: Sequence[Figures], unit: str) -> str:
     """The plot as SVG."""
     lines = ", ".join(f"'-' with linespoints linewidth 2 pointtype 7 title '{line}'" for line in plot.lines)
     script = f"""set terminal svg size 760,400 background 'white' noenhanced
-        set title '{plot.title}'; set xlabel 'entries'; set logscale x; set autoscale xfix
+        set title '{plot.title}'; set xlabel '{unit}'; set logscale x; set autoscale xfix
         set yrange [0:]; set grid; set format x '%.0s %c'; set format y '%.1s %c'; set key below
         plot {lines}\n"""
     for line in plot.lines:
-        script += "".join(f"{row['entries']} {row[line]}\n" for row in rows) + "e\n"
+        script += "".join(f"{row[unit]} {row[line]}\n" for row in rows) + "e\n"
     return subprocess.run(["gnuplot"], input=script, stdout=subprocess.PIPE, text=True, check=True).stdout
 
 

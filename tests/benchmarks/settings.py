@@ -11,6 +11,7 @@ from program import ROOT, TARGET, build
 from results import Figures, Result, compared, comparison_table, in_turns
 
 RUNS = 5
+SECONDS = 10
 # Of a state with this many entries, nodes take a snapshot at their first block.
 LARGE_ENTRIES_MIN = 100_000
 
@@ -22,10 +23,17 @@ class Settings:
     baseline_commit: str | None
     cometbft: Path | None
     runs: int | None
-    seconds: int
+    given_seconds: int | None
     accounts: int
     sizes: list[int] | None
     writes: bool
+    rows: list[str] | None
+    is_alone: bool
+    chains: Path | None
+
+    @property
+    def seconds(self) -> int:
+        return self.given_seconds or SECONDS
 
     @cached_property
     def program(self) -> Path:

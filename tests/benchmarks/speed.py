@@ -56,13 +56,6 @@ def transfers(settings: Settings) -> Result:
     return settings.against_baseline(partial(at_full_load, settings, ""))
 
 
-def many_accounts(settings: Settings) -> Result:
-    """the same, from 20,000 accounts"""
-    return settings.against_baseline(
-        partial(at_full_load, settings, "--accounts 20000")
-    )
-
-
 def one_validator(settings: Settings) -> Result:
     """one validator under full load: its threads and its serial share"""
 

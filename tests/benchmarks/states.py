@@ -25,10 +25,15 @@ PEERS = {
 
 
 def by_size(
-    settings: Settings, measure: Callable[[int], Figures], sizes: list[int], plot: Plot | None = None
+    settings: Settings,
+    measure: Callable[[int], Figures],
+    sizes: list[int],
+    plot: Plot | None = None,
+    unit: str = "entries",
 ) -> Result:
-    rows = [{"entries": n, **measured(f"{n:,} entries", partial(measure, n))} for n in settings.sizes or sizes]
-    return Result(rows, sizes_table(rows), "", {plot.file: drawn(plot, rows)} if plot and settings.writes else {})
+    rows = [{unit: n, **measured(f"{n:,} {unit}", partial(measure, n))} for n in settings.sizes or sizes]
+    plots = {plot.file: drawn(plot, rows, unit)} if plot and settings.writes else {}
+    return Result(rows, sizes_table(rows, unit), "", plots)
 
 
 def timed(action: Callable[[], object]) -> float:

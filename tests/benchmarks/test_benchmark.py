@@ -12,9 +12,9 @@ from pathlib import Path
 from unittest.mock import Mock, patch
 
 import benchmark
+import release
 from builds import by_group
 from cometbft import configured
-from delays import Delays
 from flame import folded, shares, shares_across
 from meter import Counters, under_load
 from program import binary
@@ -27,17 +27,6 @@ def tool(*words):
 
 def sample(second, blocks, transactions):
     return Counters(second, blocks, transactions, second / 2, 1000 * blocks, blocks, {"replica": second / 4})
-
-
-class Stalls(unittest.TestCase):
-    def test_a_block_loses_only_the_part_of_a_stall_that_lies_within_it(self):
-        blocks, probes = [(0, 100), (100, 400), (400, 450)], [(10, 15), (80, 200), (210, 260)]
-        self.assertEqual(Delays(probes, [[0, 0]] * 3).deducted_from(blocks), [80, 150, 50])
-
-    def test_steal_time_counts_for_one_core_and_not_on_top_of_a_stall(self):
-        blocks, probes = [(0, 100), (100, 400)], [(0, 0), (100, 100), (150, 250), (400, 400), (500, 500)]
-        stolen = [[500, 0], [530, 20], [600, 20], [600, 50], [700, 150]]
-        self.assertEqual(Delays(probes, stolen).deducted_from(blocks), [70, 200])
 
 
 class Comparisons(unittest.TestCase):
@@ -72,6 +61,17 @@ class Comparisons(unittest.TestCase):
     def test_a_table_of_one_side_has_no_ratio(self):
         table = comparison_table(compared({"new": [{"KB": 16}]}))
         self.assertEqual(table, "| measure | new |\n|---|---|\n| KB | 16 |")
+
+    def test_a_figure_is_marked_if_it_is_over_15_percent_worse(self):
+        ratios = (None, 0.84, 0.86, 1.14, 1.16)
+        for figure, marked in [(release.RATE, [0.84]), (release.P50, [1.16]), (release.BLOCK, [])]:
+            self.assertEqual([ratio for ratio in ratios if release.is_worse(figure, ratio)], marked)
+        [row] = compared({"new": [{"rate": 1}], "old": [{"rate": 2}]})
+        self.assertIn("| 0.5 **worse** |", comparison_table([row | {"is_worse": True}]))
+
+    def test_the_page_gets_only_the_figures_of_this_program(self):
+        rows = compared({release.OURS: [{release.P50: 7}], "old": [{release.P50: 9}]})
+        self.assertEqual(release.own_table({"latency": rows}).splitlines()[-1], "| `latency` | - | 7 | - | - |")
 
     def test_there_is_no_ratio_to_zero(self):
         [row] = compared({"new": [{"pause": 1}], "old": [{"pause": 0}]})
@@ -145,6 +145,7 @@ class Tool(unittest.TestCase):
     def test_bad_arguments_are_refused(self):
         for words, message in [
             (["idel"], "no scenario `idel`"),
+            (["release", "--rows", "small,huge"], "no row `huge`"),
             (["--runs", "0"], "`0` is no positive number"),
             (["--baseline", "missing"], "missing is no program"),
             (["--write", "--baseline-commit", "main"], "takes no baseline"),

@@ -26,9 +26,11 @@ class Request:
     last_id: str
 
 
-def signed(chain: Chain, batches: Iterable[Sequence[Operation]], per_request: int) -> list[Request]:
-    """Each batch becomes a transaction of alice, who owns the generated records."""
-    key = SecretKey.load(chain.host.folder / "testnet/keys/alice")
+def signed(
+    chain: Chain, batches: Iterable[Sequence[Operation]], per_request: int, key_file: str = "testnet/keys/alice"
+) -> list[Request]:
+    """Each batch becomes a transaction. Only alice may write the generated records."""
+    key = SecretKey.load(chain.host.folder / key_file)
     chain_id = json.loads(chain.get("/v1/status"))["chain_id"]
     nonces = enumerate(batches, json.loads(chain.get(f"/v1/accounts/{key.address}"))["nonce"])
     made = [Transaction.sign(key, chain_id, nonce, NEVER, tuple(batch)) for nonce, batch in nonces]
@@ -44,15 +46,19 @@ def committed(chain: Chain, request: Request) -> Any:
     return answer
 
 
-def send(chain: Chain, requests: Sequence[Request]) -> int:
-    """Returns the height of the last transaction."""
+def submit(chain: Chain, request: Request) -> None:
     file = chain.host.folder / "request.json"
     curl = ["curl", "--fail", "--silent", "--noproxy", "*", "--header", "Content-Type: application/json"]
+    file.write_text(request.body)
+    answers = json.loads(output(chain.host, [*curl, "--data-binary", f"@{file}", f"{chain.url}/v1/transactions"]))
+    refused = [answer for answer in answers if answer["status"] not in ("pending", "committed")]
+    assert not refused, f"a transaction was refused: {refused[0]}"
+
+
+def send(chain: Chain, requests: Sequence[Request]) -> int:
+    """Returns the height of the last transaction."""
     for number, request in enumerate(requests):
-        file.write_text(request.body)
-        answers = json.loads(output(chain.host, [*curl, "--data-binary", f"@{file}", f"{chain.url}/v1/transactions"]))
-        refused = [answer for answer in answers if answer["status"] not in ("pending", "committed")]
-        assert not refused, f"a transaction was refused: {refused[0]}"
+        submit(chain, request)
         if number >= REQUESTS_AHEAD:
             committed(chain, requests[number - REQUESTS_AHEAD])
     return int(committed(chain, requests[-1])["height"])
