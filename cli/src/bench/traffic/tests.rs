@@ -1,6 +1,5 @@
 //! The limits of lanes, and whom the planned transfers pay.
 
-
 use super::*;
 use crate::bench::tests::PLAN;
 
