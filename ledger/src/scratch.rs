@@ -12,6 +12,10 @@ pub trait Scratch: Any + Send + Sync {
     fn read(&self, extent: Extent) -> Vec<u8>;
     /// Begins to fetch bytes that will be read soon. It does not wait for them.
     fn read_ahead(&self, _: Extent) {}
+    /// Whether reads may wait for the disk. Otherwise reading ahead only costs time.
+    fn is_cold(&self) -> bool {
+        true
+    }
     /// Fails, because bytes that it has returned are not the piece that they should be.
     fn reject(&self) -> !;
     fn free(&self, extent: Extent);

@@ -256,6 +256,7 @@ Examples:
     #[command(after_help = "\
 Examples:
   tintype bench --seconds 30                 # maximum throughput
+  tintype bench --random --accounts 1000000  # the same among a million accounts
   tintype bench --rate 500                   # latency at 500 transactions per second")]
     Bench(BenchArgs),
     /// Run a small app while nodes fail, and check that its data stays correct

@@ -26,8 +26,8 @@ pub fn apply(entries: u64) -> io::Result<()> {
     let (batch, batches) = (size("BATCH", 10_000), size("PEER_BATCHES", 12));
     let dir = env!("CARGO_TARGET_TMPDIR").as_ref();
     let scratch = ScratchFile::new(dir, |error| panic!("{error}"));
-    // The cache and the index of the pieces get half of a budget.
-    let memory = StateMemory::new((2 * COLD_CACHE_MIB as u64) << 20, Box::new(scratch));
+    // The cache and the index of the pieces get five eighths of a budget.
+    let memory = StateMemory::new(((COLD_CACHE_MIB as u64) << 20) / 5 * 8, Box::new(scratch));
     let whole = filled(entries).0.subtree(&Prefix::ROOT);
     let mut tree: Tree = whole
         .map(|top| memory.within(&top).into())

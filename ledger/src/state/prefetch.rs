@@ -1,7 +1,7 @@
 //! Fetches what transactions will need, so that executing them waits for no disk.
 
 use super::{State, entries::Key, subjects::add_subjects, tree::Place};
-use crate::transaction::{Operation, Transaction};
+use crate::transaction::{Operation, Transaction, VerifiedTransaction};
 use std::collections::BTreeSet;
 
 /// The operations that are prefetched before a block begins. It then reads ahead by itself.
@@ -9,9 +9,10 @@ const PREFETCHED_OPERATIONS_MAX: usize = 640;
 
 impl State {
     /// Reads the accounts, spaces and records that the transactions name. It does nothing if the
-    /// state is in memory. What programs read cannot be known before.
+    /// state is in memory or in the system's cache.
+    /// What programs read cannot be known before.
     pub fn prefetch<'t>(&self, transactions: impl IntoIterator<Item = &'t Transaction>) {
-        if self.tree.memory().is_none() {
+        if !self.tree.is_cold() {
             return;
         }
         // Anybody can sign, so a stranger must not cause more than one read.
@@ -20,6 +21,14 @@ impl State {
         let known = transactions.into_iter().filter(has_account);
         self.tree
             .prefetch(known.flat_map(|one| named_places(&one.operations)));
+    }
+
+    /// Makes reading the accounts of some dozen senders faster, if that follows at once.
+    pub fn prepare_senders(&self, transactions: &[VerifiedTransaction]) {
+        let accounts = transactions
+            .iter()
+            .map(|one| Key::Account(one.sender()).place());
+        self.tree.prepare_reads(accounts);
     }
 
     /// Like [`Self::prefetch`], but only for the first transactions of a block or of several.

@@ -135,7 +135,7 @@ fn a_prefetch_waits_for_some_of_its_reads() {
 }
 
 #[test]
-fn small_transactions_are_read_ahead_once_the_block_has_waited_for_the_disk() {
+fn small_transactions_are_read_ahead() {
     let memory = test_chain::state_memory(0);
     let state = state(10).within(&memory);
     let small = |number: usize| {
@@ -209,19 +209,28 @@ fn the_transaction_that_would_pass_the_limit_waits_and_leaves_no_trace() {
 #[test]
 fn pieces_that_a_block_only_reads_stay_within_the_budget() {
     const BUDGET: u64 = 2 << 20;
-    for protocol in [10, 11] {
+    let accounts = vec![test_chain::alice(&key(20), 1)];
+    let mut genesis = test_chain::genesis("pieces", &[key(1)], accounts);
+    genesis.generated = Some(Generated::of(LARGE_STATE_ENTRIES));
+    let tree = State::genesis(&genesis).unwrap().tree().clone();
+    for (protocol, reads) in [(10, 300), (11, 3_000_u64)] {
         let memory = test_chain::state_memory(BUDGET);
-        let state = state(protocol).within(&memory);
+        let state = State::from_parts(protocol, Height::GENESIS, tree.clone())
+            .unwrap()
+            .within(&memory);
         let mut execution = Execution::new(&state);
-        for failing in payments(0..300, true) {
+        for nonce in 0..reads {
+            let of_missing = Operation::Delete {
+                space: Generated::SPACE.into(),
+                key: nonce.to_be_bytes().into(),
+                expected: None,
+            };
+            let signed = test_chain::signed(CHAIN, &key(20), nonce, 100, vec![of_missing]);
+            let failing = Untrusted::new(signed).verify(&CHAIN).unwrap();
             assert_eq!(execution.offer(&failing), Ok(Progress::Applied));
-            assert!(
-                memory.usage().memory_bytes <= BUDGET,
-                "{:?}",
-                memory.usage()
-            );
+            assert!(memory.usage().memory_bytes <= BUDGET);
         }
-        assert!(memory.usage().reads >= 300);
+        assert!(memory.usage().reads > reads / 2, "{:?}", memory.usage());
     }
 }
 

@@ -102,8 +102,8 @@ pub struct Execution<'a> {
     /// The places of the last two accounts. A transfer needs them seven times.
     recent_places: Cell<[Option<(Address, Place)>; 2]>,
     limit: PieceLimit,
-    /// The reads of the scratch file at the last [look ahead](Self::look_ahead).
-    scratch_reads: Cell<u64>,
+    /// How many transactions the last [look ahead](Self::look_ahead) reaches to.
+    looked_ahead_to: Cell<usize>,
     /// In the parent's state.
     may_have_replaced_keys: bool,
     replaces_keys: Cell<bool>,
@@ -170,7 +170,7 @@ impl<'a> Execution<'a> {
             changed: Overlay::default(),
             recent_places: Cell::default(),
             limit: PieceLimit::after(parent, parent.rules),
-            scratch_reads: Cell::new(0),
+            looked_ahead_to: Cell::new(0),
             may_have_replaced_keys: parent.may_have_replaced_keys(),
             replaces_keys: Cell::new(false),
             records_added: BTreeMap::new(),

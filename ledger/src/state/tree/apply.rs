@@ -10,7 +10,7 @@
 use super::build::{build, sealed};
 use super::node::{Inner, InnerNode, Node, Storage, Subtree, merge_pages};
 use super::page::{self, Page, Slot};
-use super::place::{bit, first_difference};
+use super::place::{Place, bit, first_difference};
 use super::prefetch;
 use super::seal::seal;
 use super::summary::Summary;
@@ -44,6 +44,14 @@ impl<'a> Edit<'a> {
             Op::Remove => None,
         };
         Self { place, put }
+    }
+
+    fn as_change(&self) -> Change<'a> {
+        let put = |Slot { key, value, .. }| Op::Put { key, value };
+        Change {
+            place: Place(*self.place),
+            op: self.put.map_or(Op::Remove, put),
+        }
     }
 }
 
@@ -253,9 +261,9 @@ fn update_stored(subtree: &mut Subtree, edits: &mut [Edit<'_>]) -> Update {
     let result = update(&mut content, edits);
     if result == Update::Changed {
         if let Some(piece) = piece {
-            piece.memory.0.forget(piece.id);
             seal(&mut content);
-            content = piece.memory.cached(&content);
+            let changes = edits.iter().map(Edit::as_change);
+            content = piece.memory.next_version(piece, &content, changes);
         }
         *subtree = content;
     }

@@ -68,9 +68,14 @@ impl Piece {
         }
     }
 
+    /// Whether an earlier process wrote it, and its entries have not been hashed since.
+    pub(super) fn needs_audit(&self) -> bool {
+        self.listed_hash.is_some() && !self.is_audited.load(Relaxed)
+    }
+
     /// Whether what was read for it has its listed hash. The hash is computed once for each piece.
     pub(super) fn accepts(&self, read: &Subtree) -> bool {
-        let Some(hash) = self.listed_hash.filter(|_| !self.is_audited.load(Relaxed)) else {
+        let Some(hash) = self.listed_hash.filter(|_| self.needs_audit()) else {
             return true;
         };
         let is_listed = read.hash() == hash && read.prefix() == self.prefix;
@@ -387,15 +392,12 @@ impl Subtree {
         loop {
             match subtree.node.loaded() {
                 Loaded::Inner(inner) => subtree = inner.child(bit(&place.0, inner.bit)),
-                Loaded::Page(page) => {
-                    let index = page.places().iter().position(|p| *p == place.0)?;
-                    return Some(page.entry(index));
-                }
+                Loaded::Page(page) => return page.get(place),
             }
         }
     }
 
-    /// Like [`Self::get`], but a piece only goes into the cache.
+    /// Like [`Self::get`], but a piece stays at most in the cache.
     pub(super) fn read<T>(&self, place: &Place, f: impl FnOnce(Option<EntryRef<'_>>) -> T) -> T {
         let mut subtree = self;
         loop {
@@ -403,7 +405,7 @@ impl Subtree {
                 Some(InnerNode::Loaded(inner)) => inner.child(bit(&place.0, inner.bit)),
                 Some(InnerNode::Deferred(deferred)) => deferred.subtree(),
                 Some(InnerNode::Piece(piece)) if piece.prefix.contains(place) => {
-                    return f(piece.memory.0.get(piece).get(place));
+                    return piece.memory.0.read(piece, place, f);
                 }
                 Some(InnerNode::Piece(_)) => return f(None),
                 None => return f(subtree.get(place)),

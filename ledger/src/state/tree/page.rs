@@ -140,6 +140,16 @@ impl Page {
             .then(|| Self(Arc::from(bytes)))
     }
 
+    /// The lowest place of the page whose [`Self::bytes`] these are.
+    pub(super) fn first_place_of(bytes: &[u8]) -> Option<&[u8; 32]> {
+        bytes.get(PLACES_OFFSET..)?.first_chunk()
+    }
+
+    pub(super) fn get(&self, place: &Place) -> Option<EntryRef<'_>> {
+        let index = self.places().iter().position(|p| *p == place.0)?;
+        Some(self.entry(index))
+    }
+
     pub(super) fn bytes(&self) -> &[u8] {
         &self.0
     }

@@ -11,7 +11,7 @@ pub const ENTRY_OVERHEAD_BYTES: u64 = 8;
 const ENTRY_MEMORY_BYTES: u64 = 136;
 
 /// The most memory that a [piece](super::memory) with several entries takes. Smaller pieces are read
-/// faster, but each keeps 432 bytes in memory. Protocol 10 counts the pieces that a block reads, so
+/// faster, but each keeps 480 bytes in memory. Protocol 10 counts the pieces that a block reads, so
 /// this number and [`ENTRY_MEMORY_BYTES`] are among its rules.
 pub(crate) const PIECE_BYTES_MAX: u64 = 32 << 10;
 

@@ -1,9 +1,10 @@
 //! Reads trees of any size within their [budget](super::memory).
 
-use super::node::{InnerNode, PartSource, Piece, Storage, Subtree};
+use super::node::{InnerNode, Node, PartSource, Piece, Storage, Subtree};
 use super::place::{Place, bit, first_difference};
 use super::summary::PIECE_BYTES_MAX;
 use super::{EntryRef, Part, Tree};
+use super::{page::PAGE_BYTES_MAX, prefetch};
 use crate::hash::Hash;
 use std::sync::Arc;
 
@@ -11,6 +12,8 @@ use std::sync::Arc;
 const SCANNED_BYTES_MAX: u64 = 256 << 10;
 /// The most reads that a [prefetch](Tree::prefetch) has waiting for the disk.
 const PREFETCH_DEPTH: usize = 16;
+/// A tree with fewer entries stays in the processor's cache.
+const PREPARED_ENTRIES_MIN: u64 = 2048;
 
 impl Tree {
     /// Calls `f` with the entry at `place`, if there is one.
@@ -47,6 +50,34 @@ impl Tree {
         }
     }
 
+    /// Prepares to read about a hundred places. It goes down one level for all of them at a time, so
+    /// that the processor waits for many nodes at once, and the disk for many pieces.
+    pub(crate) fn prepare_reads(&self, places: impl Iterator<Item = Place>) {
+        let is_worth_it = self.totals().entries >= PREPARED_ENTRIES_MIN || self.is_cold();
+        let Some(top) = self.top.as_ref().filter(|_| is_worth_it) else {
+            return;
+        };
+        let mut paths = Vec::from_iter(places.map(|place| (place, top)));
+        while !paths.is_empty() {
+            paths.retain_mut(|(place, subtree)| {
+                *subtree = match subtree.inner_node() {
+                    Some(InnerNode::Loaded(inner)) => inner.child(bit(&place.0, inner.bit)),
+                    Some(InnerNode::Deferred(part)) if part.is_loaded() => part.subtree(),
+                    Some(InnerNode::Piece(piece)) => {
+                        piece.memory.0.read_ahead(piece.id);
+                        return false;
+                    }
+                    Some(InnerNode::Deferred(_)) | None => return false,
+                };
+                match &subtree.node {
+                    Node::Inner(inner) => prefetch::value(&**inner),
+                    Node::Page(page) => page.prefetch(subtree.totals().bytes <= PAGE_BYTES_MAX),
+                }
+                true
+            });
+        }
+    }
+
     /// Like [`Self::read_ahead`] for a later block. It keeps the disk's queue short, because the reads
     /// of the running block wait behind it.
     pub(crate) fn prefetch(&self, places: impl Iterator<Item = Place>) {
@@ -60,7 +91,7 @@ impl Tree {
         }
     }
 
-    pub(super) fn stored_piece(&self, place: &Place) -> Option<&Piece> {
+    fn stored_piece(&self, place: &Place) -> Option<&Piece> {
         let mut subtree = self.top.as_ref()?;
         loop {
             subtree = match subtree.inner_node()? {

@@ -38,6 +38,10 @@ const PAGE_BYTES: u64 = 4096;
 /// writes before it waits for one.
 const PACED_BYTES: u64 = 8 << 20;
 
+/// The file counts as cold until the system's cache has served so many reads in a row. Reading ahead
+/// causes such a row, too, and the first read that misses after it starts that again.
+const WARM_READS_MIN: u64 = 16_384;
+
 thread_local! {
     /// What a paced thread has written since it last waited.
     static UNPACED_BYTES: Cell<Option<u64>> = const { Cell::new(None) };
@@ -72,6 +76,8 @@ pub struct ScratchFile {
     file: OnceLock<File>,
     space: Mutex<FreeSpace>,
     written_bytes: AtomicU64,
+    /// The reads since the last one that has waited for the disk.
+    warm_reads: AtomicU64,
     /// Wakes the thread that syncs the file of a node.
     syncer: OnceLock<SyncSender<()>>,
     /// Paced threads wait for the disk one after the other.
@@ -88,6 +94,7 @@ impl ScratchFile {
             file: OnceLock::new(),
             space: Mutex::default(),
             written_bytes: AtomicU64::new(0),
+            warm_reads: AtomicU64::new(0),
             syncer: OnceLock::new(),
             pacing: Mutex::default(),
             on_failure,
@@ -195,6 +202,23 @@ fn read_checked(file: &File, extent: Extent) -> io::Result<Vec<u8>> {
     }
 }
 
+/// `None` unless the system's cache has all the bytes, and they are intact.
+#[cfg(target_os = "linux")]
+fn read_cached(file: &File, extent: Extent) -> Option<Vec<u8>> {
+    let mut bytes = vec![0; extent.len as usize];
+    let (buffer, flags) = (
+        io::IoSliceMut::new(&mut bytes),
+        rustix::io::ReadWriteFlags::NOWAIT,
+    );
+    let read = rustix::io::preadv2(file, &mut [buffer], extent.offset, flags).ok()?;
+    (read == bytes.len() && crc32fast::hash(&bytes) == extent.checksum).then_some(bytes)
+}
+
+#[cfg(not(target_os = "linux"))]
+fn read_cached(_: &File, _: Extent) -> Option<Vec<u8>> {
+    None
+}
+
 impl Scratch for ScratchFile {
     fn write(&self, mut bytes: Vec<u8>) -> Extent {
         let written = u32::try_from(bytes.len()).map_err(io::Error::other);
@@ -214,7 +238,16 @@ impl Scratch for ScratchFile {
     }
 
     fn read(&self, extent: Extent) -> Vec<u8> {
+        if let Some(bytes) = read_cached(self.file(), extent) {
+            self.warm_reads.fetch_add(1, Relaxed);
+            return bytes;
+        }
+        self.warm_reads.store(0, Relaxed);
         read_checked(self.file(), extent).unwrap_or_else(|error| self.discard(error))
+    }
+
+    fn is_cold(&self) -> bool {
+        self.warm_reads.load(Relaxed) < WARM_READS_MIN
     }
 
     fn reject(&self) -> ! {

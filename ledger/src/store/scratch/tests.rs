@@ -272,3 +272,34 @@ fn the_bytes_change_only_with_the_version() {
         (1, [2_576_496_634, 1_922_361_698])
     );
 }
+
+#[test]
+fn a_file_is_cold_until_the_systems_cache_has_served_many_reads_in_a_row() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = scratch(dir.path());
+    let extent = file.write(vec![7; 100]);
+    for _ in 0..WARM_READS_MIN {
+        assert!(file.is_cold());
+        assert_eq!(file.read(extent), [7; 100]);
+    }
+    // Not every file system says what it has cached.
+    assert_eq!(file.is_cold(), read_cached(file.file(), extent).is_none());
+}
+
+#[test]
+fn a_saved_state_has_the_changes_that_were_only_in_memory() {
+    let dir = tempfile::tempdir().unwrap();
+    let root = saved_in(dir.path());
+    let change = |tree: &Tree| changed(&changed(tree, [3, 500], 10), [3, 900], 20);
+    let expected = change(&large());
+    {
+        let (memory, folder) = start(dir.path(), Some(root));
+        let tree = change(&folder.tree(root).unwrap());
+        assert!(memory.usage().writes < 3, "each changed piece is written");
+        folder.save(&tree).unwrap();
+    }
+    let saved = start(dir.path(), Some(expected.root()))
+        .1
+        .tree(expected.root());
+    assert_same(&saved.unwrap(), &expected);
+}

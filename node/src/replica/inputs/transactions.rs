@@ -4,17 +4,19 @@ use crate::replica::{Answers, Refusal, Replica, io::Effect, mempool::Source};
 use ledger::{hash::TxId, transaction::VerifiedTransaction, units::Height};
 use std::collections::BTreeMap;
 
+/// The transactions whose senders are read from the state together.
+const GROUP_TRANSACTIONS: usize = 64;
+
 impl Replica {
     /// Adds transactions of this node's clients to the mempool, and gossips the new ones.
     pub(crate) fn add_client_transactions(
         &mut self,
         transactions: Vec<VerifiedTransaction>,
     ) -> Answers {
-        let mut new = Vec::new();
-        let transactions = transactions.into_iter();
-        let answers = transactions
-            .map(|transaction| self.add_own(transaction, Source::Client, &mut new))
-            .collect();
+        let (mut new, mut answers) = (Vec::new(), Answers::new());
+        self.in_groups(transactions, |replica, transaction| {
+            answers.push(replica.add_own(transaction, Source::Client, &mut new));
+        });
         self.report_mempool();
         self.gossip_now(new);
         answers
@@ -85,10 +87,25 @@ impl Replica {
         transactions: Vec<VerifiedTransaction>,
         source: Source,
     ) {
-        for transaction in transactions {
+        self.in_groups(transactions, |replica, transaction| {
             // Refusals are normal here: gossip may arrive out of order or repeatedly.
-            let _ = self.mempool.add(transaction, source, &self.state);
-        }
+            let _ = replica.mempool.add(transaction, source, &replica.state);
+        });
         self.report_mempool();
+    }
+
+    /// Calls `add` with each transaction, when its sender's account can be read quickly.
+    fn in_groups(
+        &mut self,
+        transactions: Vec<VerifiedTransaction>,
+        mut add: impl FnMut(&mut Self, VerifiedTransaction),
+    ) {
+        let mut rest = transactions.into_iter();
+        while let Some(group) = rest.as_slice().chunks(GROUP_TRANSACTIONS).next() {
+            self.state.prepare_senders(group);
+            rest.by_ref()
+                .take(GROUP_TRANSACTIONS)
+                .for_each(|one| add(self, one));
+        }
     }
 }

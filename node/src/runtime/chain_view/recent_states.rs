@@ -21,7 +21,10 @@ use std::{
 /// States that are kept in memory, for queries about recent heights.
 const STATES_MAX: usize = 64;
 const STATES_MIN: usize = StateMemory::VERSIONS_MIN;
+/// What they may take beyond the newest, whatever the budget is. Under full load among a million
+/// accounts, all 64 would take five times the memory of the state.
 const STATES_BYTES_MIN: u64 = 32 << 20;
+const STATES_BYTES_MAX: u64 = 512 << 20;
 /// Blocks whose transactions are kept for peers that still need them to complete a proposal.
 const BLOCKS_MAX: usize = 16;
 
@@ -207,7 +210,8 @@ impl RecentStates {
 fn are_too_many(copied_bytes: impl ExactSizeIterator<Item = u64>, bytes_max: u64) -> bool {
     let count = copied_bytes.len();
     let bytes: u64 = copied_bytes.skip(1).sum();
-    count > STATES_MAX || (count > STATES_MIN && bytes > bytes_max.max(STATES_BYTES_MIN))
+    count > STATES_MAX
+        || (count > STATES_MIN && bytes > bytes_max.clamp(STATES_BYTES_MIN, STATES_BYTES_MAX))
 }
 
 #[cfg(test)]
@@ -221,7 +225,8 @@ mod tests {
                 |count: &usize| !are_too_many(std::iter::repeat_n(copied, *count), bytes_max);
             (1..).take_while(fits).last().unwrap()
         };
-        assert_eq!(kept(10 << 20, u64::MAX), STATES_MAX);
+        assert_eq!(kept(8 << 20, u64::MAX), STATES_MAX);
+        assert_eq!(kept(50 << 20, u64::MAX), 11);
         assert_eq!(kept(10 << 20, 200 << 20), 21);
         assert_eq!(kept(10 << 20, 1), STATES_MIN);
         assert_eq!(kept(10 << 10, 1), STATES_MAX);

@@ -1,5 +1,4 @@
 //! Drops old states on a background thread. Freeing a large tree takes milliseconds, and the replica must not wait for it.
-//! For the same reason, this thread makes room for the next block's pieces of a state on disk.
 //!
 //! A state of which a page is just being answered outlives this, and is freed in rayon's pool.
 
@@ -18,14 +17,7 @@ impl StateDropper {
         let (sender, old) = sync_channel::<OldStates>(WAITING_MAX);
         jobs.spawn("state-dropper", move || {
             background::leave_thread_pool();
-            for states in &old {
-                let budget = states.0.first().and_then(|state| state.budget().cloned());
-                drop(states);
-                old.try_iter().for_each(drop);
-                if let Some(memory) = budget {
-                    memory.make_room();
-                }
-            }
+            old.into_iter().for_each(drop);
         })?;
         Ok(Self(sender))
     }

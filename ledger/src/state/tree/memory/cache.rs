@@ -1,20 +1,23 @@
-//! Knows where each piece is, and keeps the most recently used ones in memory.
+//! Knows where each piece is, and keeps those in memory that are used most.
 //!
 //! # Invariants
-//! - A piece is in the cache, in the scratch file, or in both, until no tree has it any more.
-//! - It is written at most once: when it first leaves the cache, or is saved. One that is freed
-//!   before that is never written.
+//! - A piece is in the cache, [stored](super::stored), or both, until no tree has it any more.
+//! - It is written at most once: when it is neither cached nor stored otherwise, or is saved.
 //! - A shard is within its share of the budget whenever a piece has been added to it.
-//! - A piece of an earlier process is verified before anything of it is returned.
+//! - A piece of an earlier process is verified before anything of it is returned or changed.
 
-use super::encoding::{decode, encode};
+use super::stored::{PieceFile, StoredPiece};
+#[cfg(feature = "store")]
+use crate::scratch::Extent;
 use crate::{
-    scratch::{Extent, Scratch},
+    scratch::Scratch,
     state::tree::{
+        Change, EntryRef, Place,
         node::{Piece, Subtree},
         summary::PIECE_BYTES_MAX,
     },
 };
+use foldhash::fast::FixedState;
 use hashlink::LruCache;
 use std::{
     collections::HashMap,
@@ -23,20 +26,22 @@ use std::{
         atomic::{AtomicU64, Ordering::Relaxed},
     },
 };
+use triomphe::Arc;
 
 /// Each has its own lock, so that a thread that writes a piece seldom makes another one wait.
 const SHARDS: usize = 16;
 /// The memory of a piece that is not cached: its node, the one above it, and its extent.
-const PIECE_OVERHEAD_BYTES: u64 = 432;
-/// The pieces for which a shard [makes room](Cache::make_room).
-const ROOM_PIECES: usize = 64;
+const PIECE_OVERHEAD_BYTES: u64 = 480;
+/// A full cache takes the piece of one in so many reads that miss it. Exchanging a piece costs
+/// several times as much as reading one entry, and one that is used often still gets in soon.
+const MISSES_PER_ADMISSION: u64 = 32;
 
 /// How a budget is used, by all trees and versions together.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct MemoryUsage {
     pub budget_bytes: u64,
-    /// An estimate of what the cache and the nodes above the pieces take.
+    /// An estimate of what the cache, the nodes above the pieces and unwritten changes take.
     pub memory_bytes: u64,
     pub scratch_bytes: u64,
     /// How many pieces were read from the scratch file, and written to it.
@@ -52,14 +57,11 @@ pub struct MemoryUsage {
 
 pub(in crate::state::tree) struct Cache {
     pub budget: u64,
-    pub scratch: Box<dyn Scratch>,
+    file: Arc<PieceFile>,
     shards: [Mutex<Shard>; SHARDS],
     last_id: AtomicU64,
     pieces: AtomicU64,
-    scratch_bytes: AtomicU64,
-    reads: AtomicU64,
     reads_ahead: AtomicU64,
-    writes: AtomicU64,
     borrowed: AtomicU64,
 }
 
@@ -67,7 +69,8 @@ struct Shard {
     cached: LruCache<u64, Subtree>,
     /// Versions of a piece share most nodes, and each counts them all.
     cached_bytes: u64,
-    extents: HashMap<u64, Extent>,
+    stored: HashMap<u64, StoredPiece, FixedState>,
+    misses: u64,
 }
 
 impl Shard {
@@ -83,20 +86,22 @@ impl Cache {
         let shard = |_| Shard {
             cached: LruCache::new_unbounded(),
             cached_bytes: 0,
-            extents: HashMap::new(),
+            stored: HashMap::default(),
+            misses: 0,
         };
         Self {
             budget,
-            scratch,
+            file: PieceFile::new(scratch),
             shards: std::array::from_fn(shard).map(Mutex::new),
             last_id: AtomicU64::new(0),
             pieces: AtomicU64::new(0),
-            scratch_bytes: AtomicU64::new(0),
-            reads: AtomicU64::new(0),
             reads_ahead: AtomicU64::new(0),
-            writes: AtomicU64::new(0),
             borrowed: AtomicU64::new(0),
         }
+    }
+
+    pub fn scratch(&self) -> &dyn Scratch {
+        &*self.file.scratch
     }
 
     /// Adds a piece to the cache, and returns its id.
@@ -109,18 +114,65 @@ impl Cache {
     /// Adds a piece to the scratch file, and returns its id.
     #[expect(clippy::needless_pass_by_value, reason = "it has the type of `insert`")]
     pub fn write_through(&self, subtree: Subtree) -> u64 {
-        let (id, extent) = (self.new_id(), self.write(&subtree));
-        self.shard(id).extents.insert(id, extent);
-        id
+        self.add_stored(StoredPiece::write(&self.file, &subtree))
     }
 
     /// Adds a piece that is in the scratch file already, and returns its id.
     #[cfg(feature = "store")]
     pub fn adopt(&self, extent: Extent) -> u64 {
-        let id = self.new_id();
-        self.scratch_bytes.fetch_add(extent.len.into(), Relaxed);
-        self.shard(id).extents.insert(id, extent);
+        self.add_stored(StoredPiece::at(&self.file, extent))
+    }
+
+    /// Adds the piece that `changes` have made of `old`, and returns its id. It takes the place of
+    /// `old` in the cache.
+    pub fn add_version<'a>(
+        &self,
+        old: &Piece,
+        subtree: Subtree,
+        changes: impl ExactSizeIterator<Item = Change<'a>>,
+    ) -> u64 {
+        let mut shard = self.shard(old.id);
+        let was_cached = shard.cached.contains_key(&old.id);
+        let stored = shard.stored.get(&old.id).cloned();
+        // It is freed without the lock.
+        let _replaced = stored.is_some().then(|| shard.remove(old.id));
+        drop(shard);
+        let has_room = self.unwritten_bytes() < self.budget / 8 * 3;
+        let id = match stored
+            .filter(|_| has_room)
+            .and_then(|old| old.with(changes))
+        {
+            Some(stored) => self.add_stored(stored),
+            None if was_cached => self.new_id(),
+            None => return self.write_through(subtree),
+        };
+        if was_cached {
+            self.cache(id, subtree);
+        }
         id
+    }
+
+    /// Calls `f` with one entry of a piece.
+    pub fn read<T>(
+        &self,
+        piece: &Piece,
+        place: &Place,
+        f: impl FnOnce(Option<EntryRef<'_>>) -> T,
+    ) -> T {
+        let mut shard = self.shard(piece.id);
+        if let Some(subtree) = shard.cached.get(&piece.id).cloned() {
+            drop(shard);
+            return f(subtree.get(place));
+        }
+        shard.misses += 1;
+        let is_admitted = shard.misses.is_multiple_of(MISSES_PER_ADMISSION)
+            || shard.cached_bytes + PIECE_BYTES_MAX <= self.shard_bytes_max();
+        let stored = shard.stored[&piece.id].clone();
+        drop(shard);
+        match is_admitted || piece.needs_audit() {
+            true => f(self.get(piece).get(place)),
+            false => stored.read(place, f),
+        }
     }
 
     /// Returns a piece, which is likely to be needed again.
@@ -136,81 +188,49 @@ impl Cache {
 
     /// Returns a piece, and leaves the cache as it is.
     pub fn peek(&self, piece: &Piece) -> Subtree {
-        let (id, shard) = (piece.id, self.shard(piece.id));
-        if let Some(subtree) = shard.cached.peek(&id) {
+        let shard = self.shard(piece.id);
+        if let Some(subtree) = shard.cached.peek(&piece.id) {
             return subtree.clone();
         }
-        // The caller has the piece, so its extent is not freed meanwhile.
-        let extent = shard.extents.get(&id).copied();
+        let stored = shard.stored[&piece.id].clone();
         drop(shard);
-        self.reads.fetch_add(1, Relaxed);
-        let extent = extent.unwrap_or_else(|| unreachable!("a piece is cached, or was written"));
-        let subtree = decode(&self.scratch.read(extent)).filter(|read| piece.accepts(read));
-        subtree.unwrap_or_else(|| self.scratch.reject())
+        let subtree = stored.load().filter(|read| piece.accepts(read));
+        subtree.unwrap_or_else(|| self.scratch().reject())
     }
 
-    /// Writes a piece now, unless the file has it. It can then be [forgotten](Self::forget).
+    /// Writes a piece now, unless the file has all of it. The extent is valid as long as the piece.
+    #[cfg(feature = "store")]
     pub fn save(&self, piece: &Piece) -> Extent {
-        let id = piece.id;
-        if let Some(extent) = self.shard(id).extents.get(&id) {
-            return *extent;
-        }
-        // A paced write may sleep, so it must not have the lock.
-        let written = self.write(&self.peek(piece));
-        let extent = *self.shard(id).extents.entry(id).or_insert(written);
-        if extent != written {
-            self.free_extent(written);
-        }
-        extent
-    }
-
-    /// Frees room for a block, but at most a quarter of the cache. It holds no lock while it writes.
-    pub fn make_room(&self) {
-        for _ in 0..ROOM_PIECES {
-            let evicted = self.shards.iter().filter(|shard| self.evict_early(shard));
-            if evicted.count() == 0 {
-                return;
-            }
-        }
-    }
-
-    /// Evicts the oldest piece of a shard. Returns false if the shard has room enough.
-    fn evict_early(&self, mutex: &Mutex<Shard>) -> bool {
-        let mut shard = lock(mutex);
-        let bytes_max = self.shard_bytes_max();
-        let room = (ROOM_PIECES as u64 * PIECE_BYTES_MAX).min(bytes_max / 4);
-        let is_full = shard.cached_bytes + room > bytes_max;
-        let Some((&id, subtree)) = shard.cached.iter().next().filter(|_| is_full) else {
-            return false;
+        let whole = |shard: &Shard| {
+            let stored = shard.stored.get(&piece.id)?;
+            stored.is_whole().then(|| stored.extent())
         };
-        let subtree = subtree.clone();
-        if !shard.extents.contains_key(&id) {
-            drop(shard);
-            let written = self.write(&subtree);
-            shard = lock(mutex);
-            // Meanwhile, another thread may have freed or written the piece.
-            if !shard.cached.contains_key(&id)
-                || *shard.extents.entry(id).or_insert(written) != written
-            {
-                self.free_extent(written);
-            }
+        if let Some(extent) = whole(&self.shard(piece.id)) {
+            return extent;
         }
-        shard.remove(id);
-        // The entries are freed without the lock.
-        drop(shard);
-        true
+        // A paced write may sleep, so it must not have the lock. Another thread may then be first.
+        let written = StoredPiece::write(&self.file, &self.peek(piece));
+        let mut shard = self.shard(piece.id);
+        whole(&shard).unwrap_or_else(|| {
+            let extent = written.extent();
+            shard.stored.insert(piece.id, written);
+            extent
+        })
     }
 
     /// Has the system fetch a piece from disk. In the cache, the pieces of a long queue of
-    /// transactions would displace those of the next block. Returns false if it is in memory.
+    /// transactions would displace those of the next block. Returns false if there is no need.
     pub fn read_ahead(&self, id: u64) -> bool {
+        if !self.scratch().is_cold() {
+            return false;
+        }
         let shard = self.shard(id);
-        let extent = shard.extents.get(&id).copied();
+        let extent = shard.stored.get(&id).map(StoredPiece::extent);
         let extent = extent.filter(|_| !shard.cached.contains_key(&id));
         drop(shard);
         if let Some(extent) = extent {
             self.reads_ahead.fetch_add(1, Relaxed);
-            self.scratch.read_ahead(extent);
+            self.scratch().read_ahead(extent);
         }
         extent.is_some()
     }
@@ -221,75 +241,59 @@ impl Cache {
         self.peek(piece)
     }
 
-    /// Takes a piece that has a newer version out of the cache, if that needs no write.
-    pub fn forget(&self, id: u64) {
-        let mut shard = self.shard(id);
-        if shard.extents.contains_key(&id) {
-            shard.remove(id);
-        }
-    }
-
     /// Frees a piece that no tree has any more.
     pub fn free(&self, id: u64) {
         self.pieces.fetch_sub(1, Relaxed);
         let mut shard = self.shard(id);
-        let (_cached, extent) = (shard.remove(id), shard.extents.remove(&id));
+        // They are freed without the lock.
+        let _removed = (shard.remove(id), shard.stored.remove(&id));
         drop(shard);
-        if let Some(extent) = extent {
-            self.free_extent(extent);
-        }
-    }
-
-    fn free_extent(&self, extent: Extent) {
-        self.scratch_bytes.fetch_sub(extent.len.into(), Relaxed);
-        self.scratch.free(extent);
     }
 
     pub fn usage(&self) -> MemoryUsage {
         let cached = self.shards.iter().map(|shard| lock(shard).cached_bytes);
         MemoryUsage {
             budget_bytes: self.budget,
-            memory_bytes: cached.sum::<u64>() + self.overhead_bytes(),
-            scratch_bytes: self.scratch_bytes.load(Relaxed),
-            reads: self.reads.load(Relaxed),
+            memory_bytes: cached.sum::<u64>() + self.overhead_bytes() + self.unwritten_bytes(),
+            scratch_bytes: self.file.bytes.load(Relaxed),
+            reads: self.file.reads.load(Relaxed),
             reads_ahead: self.reads_ahead.load(Relaxed),
-            writes: self.writes.load(Relaxed),
+            writes: self.file.writes.load(Relaxed),
             borrowed: self.borrowed.load(Relaxed),
             ..MemoryUsage::default()
         }
     }
 
+    fn add_stored(&self, stored: StoredPiece) -> u64 {
+        let id = self.new_id();
+        self.shard(id).stored.insert(id, stored);
+        id
+    }
+
     fn cache(&self, id: u64, subtree: Subtree) {
         let shard = &mut *self.shard(id);
-        let bytes = subtree.totals().memory_bytes();
+        let (bytes, bytes_max) = (subtree.totals().memory_bytes(), self.shard_bytes_max());
         if shard.cached.insert(id, subtree).is_none() {
             shard.cached_bytes += bytes;
         }
-        self.evict(shard);
-    }
-
-    fn shard_bytes_max(&self) -> u64 {
-        let share = (self.budget / 8 * 5).saturating_sub(self.overhead_bytes());
-        // Without any cache, each transfer would read its pieces several times.
-        share.max(self.budget / 16) / SHARDS as u64
-    }
-
-    fn evict(&self, shard: &mut Shard) {
-        let bytes_max = self.shard_bytes_max();
         while shard.cached_bytes > bytes_max
             && let Some((oldest, subtree)) = shard.cached.remove_lru()
         {
             shard.cached_bytes -= subtree.totals().memory_bytes();
-            let written = shard.extents.entry(oldest);
-            written.or_insert_with(|| self.write(&subtree));
+            let stored = shard.stored.entry(oldest);
+            stored.or_insert_with(|| StoredPiece::write(&self.file, &subtree));
         }
     }
 
-    fn write(&self, subtree: &Subtree) -> Extent {
-        let extent = self.scratch.write(encode(subtree));
-        self.writes.fetch_add(1, Relaxed);
-        self.scratch_bytes.fetch_add(extent.len.into(), Relaxed);
-        extent
+    fn shard_bytes_max(&self) -> u64 {
+        let taken = self.overhead_bytes() + self.unwritten_bytes();
+        let share = (self.budget / 8 * 5).saturating_sub(taken);
+        // Some pieces are needed by almost every transaction.
+        share.max(self.budget / 16) / SHARDS as u64
+    }
+
+    fn unwritten_bytes(&self) -> u64 {
+        self.file.unwritten_bytes.load(Relaxed)
     }
 
     fn new_id(&self) -> u64 {

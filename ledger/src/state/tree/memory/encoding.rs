@@ -10,7 +10,7 @@ use crate::hash::Hash;
 use crate::state::tree::{
     node::{Loaded, Subtree},
     page::{self, Page},
-    place::{PLACE_BITS, first_difference},
+    place::{PLACE_BITS, Place, first_difference},
 };
 
 pub(super) fn encode(subtree: &Subtree) -> Vec<u8> {
@@ -41,12 +41,34 @@ pub(super) fn decode(mut bytes: &[u8]) -> Option<Subtree> {
     decode_subtree(&mut bytes, PLACE_BITS).filter(|_| bytes.is_empty())
 }
 
-/// Decodes the subtree at the start of `bytes`, and moves past it.
-fn decode_subtree(bytes: &mut &[u8], levels_max: u16) -> Option<Subtree> {
+/// Decodes only the one page of a piece that can have this place.
+pub(super) fn page_for(mut bytes: &[u8], place: &Place) -> Option<Page> {
+    let mut found = None;
+    while !bytes.is_empty() {
+        let (_, page) = next_node(&mut bytes)?;
+        if page.is_empty() {
+            continue;
+        }
+        if found.is_some() && Page::first_place_of(page)? > &place.0 {
+            break;
+        }
+        found = Some(page);
+    }
+    Page::from_bytes(found?)
+}
+
+/// Moves past a node. Returns its hash and its page, which is empty for an inner node.
+fn next_node<'a>(bytes: &mut &'a [u8]) -> Option<(&'a [u8; 32], &'a [u8])> {
     let (hash, rest) = bytes.split_first_chunk()?;
     let (len, rest) = rest.split_first_chunk()?;
     let (page, rest) = rest.split_at_checked(u32::from_be_bytes(*len) as usize)?;
     *bytes = rest;
+    Some((hash, page))
+}
+
+/// Decodes the subtree at the start of `bytes`, and moves past it.
+fn decode_subtree(bytes: &mut &[u8], levels_max: u16) -> Option<Subtree> {
+    let (hash, page) = next_node(bytes)?;
     let mut subtree = if page.is_empty() {
         let below = levels_max.checked_sub(1)?;
         let (left, right) = (decode_subtree(bytes, below)?, decode_subtree(bytes, below)?);
@@ -67,7 +89,7 @@ fn decode_subtree(bytes: &mut &[u8], levels_max: u16) -> Option<Subtree> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::state::tree::{Change, Op, Place, Tree};
+    use crate::state::tree::{Change, Op, Tree};
 
     #[test]
     fn changed_bytes_are_refused_or_give_the_same_entries() {

@@ -8,7 +8,7 @@
 //!
 //! | share of the budget | for |
 //! |---|---|
-//! | five eighths | the cache and the nodes above the pieces, or a whole tree and its last snapshot |
+//! | five eighths | the cache, the nodes above the pieces and changes that the file lacks (`stored`), or a whole tree and its last snapshot |
 //! | a quarter | recent versions ([`StateMemory::versions_bytes_max`]) |
 //! | an eighth | sorted keys ([`StateMemory::keys_bytes_max`]) |
 //!
@@ -22,6 +22,7 @@ mod cache;
 mod encoding;
 #[cfg(feature = "store")]
 pub(super) mod saved;
+mod stored;
 
 pub(super) use cache::Cache;
 pub use cache::MemoryUsage;
@@ -102,11 +103,8 @@ impl StateMemory {
         self.0.usage()
     }
 
-    /// Moves the least recently used pieces out of a full cache. If another thread does this after
-    /// each block, the next one seldom has to write any.
-    pub fn make_room(&self) {
-        self.0.make_room();
-    }
+    #[deprecated(note = "does nothing: the cache makes room when it needs some")]
+    pub const fn make_room(&self) {}
 
     /// The same subtree, with all entries in the scratch file. It and all later versions stay
     /// within this budget. Nothing is put into the cache.
@@ -114,9 +112,22 @@ impl StateMemory {
         self.cut(subtree, &mut { usize::MAX }, Cache::write_through)
     }
 
-    /// The same subtree as pieces in the cache.
-    pub(super) fn cached(&self, subtree: &Subtree) -> Subtree {
-        self.cut(subtree, &mut { usize::MAX }, Cache::insert)
+    /// Turns the subtree that `changes` have made of `old` into pieces again.
+    pub(super) fn next_version<'a>(
+        &self,
+        old: &Piece,
+        subtree: &Subtree,
+        changes: impl ExactSizeIterator<Item = Change<'a>>,
+    ) -> Subtree {
+        match fits_piece(subtree.totals()) {
+            true => self.piece(subtree, self.0.add_version(old, subtree.clone(), changes)),
+            false => self.cut(subtree, &mut { usize::MAX }, Cache::insert),
+        }
+    }
+
+    fn piece(&self, subtree: &Subtree, id: u64) -> Subtree {
+        let piece = Piece::new(subtree.prefix(), id, self.clone());
+        in_place_of(subtree, InnerNode::Piece(piece))
     }
 
     /// Turns what is not in pieces yet into at most `quota` pieces. `add` returns a piece's id.
@@ -129,23 +140,30 @@ impl StateMemory {
         if *quota == 0 || subtree.storage() == Storage::Pieces {
             return subtree.clone();
         }
-        let totals = subtree.totals();
-        let node = if totals.entries == 1 || totals.memory_bytes() <= PIECE_BYTES_MAX {
+        if fits_piece(subtree.totals()) {
             *quota -= 1;
-            let id = add(&self.0, in_memory(subtree));
-            InnerNode::Piece(Piece::new(subtree.prefix(), id, self.clone()))
-        } else {
-            let Some((left, right)) = subtree.children() else {
-                return subtree.clone();
-            };
-            let (left, right) = (self.cut(&left, quota, add), self.cut(&right, quota, add));
-            let (at, bits) = (subtree.split_bit(), subtree.leading_bits());
-            InnerNode::Loaded(Inner::new(at, bits, left, right))
-        };
-        Subtree {
-            sum: subtree.sum,
-            node: Node::Inner(triomphe::Arc::new(node)),
+            return self.piece(subtree, add(&self.0, in_memory(subtree)));
         }
+        let Some((left, right)) = subtree.children() else {
+            return subtree.clone();
+        };
+        let (left, right) = (self.cut(&left, quota, add), self.cut(&right, quota, add));
+        let (at, bits) = (subtree.split_bit(), subtree.leading_bits());
+        in_place_of(
+            subtree,
+            InnerNode::Loaded(Inner::new(at, bits, left, right)),
+        )
+    }
+}
+
+const fn fits_piece(totals: Totals) -> bool {
+    totals.entries == 1 || totals.memory_bytes() <= PIECE_BYTES_MAX
+}
+
+fn in_place_of(subtree: &Subtree, node: InnerNode) -> Subtree {
+    Subtree {
+        sum: subtree.sum,
+        node: Node::Inner(triomphe::Arc::new(node)),
     }
 }
 
@@ -169,6 +187,12 @@ impl Tree {
     /// The budget that this tree's pieces belong to. `None` if it has none, and so is in memory.
     pub fn memory(&self) -> Option<&StateMemory> {
         self.top.as_ref()?.memory()
+    }
+
+    /// Whether it has pieces, and reading one may wait for the disk.
+    pub fn is_cold(&self) -> bool {
+        self.memory()
+            .is_some_and(|memory| memory.0.scratch().is_cold())
     }
 
     /// An estimate of the memory that the version after `batch` does not share with this one.

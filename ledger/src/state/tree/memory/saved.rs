@@ -37,7 +37,7 @@ struct ListedSubtree {
 
 impl Drop for ListedSubtree {
     fn drop(&mut self) {
-        self.memory.0.scratch.free(self.list);
+        self.memory.scratch().free(self.list);
     }
 }
 
@@ -56,7 +56,7 @@ impl SavedTree {
 
 impl StateMemory {
     pub(crate) fn scratch(&self) -> &dyn Scratch {
-        &*self.0.scratch
+        self.0.scratch()
     }
 
     /// Writes the pieces and lists of a tree that the scratch file lacks.
@@ -90,7 +90,7 @@ impl StateMemory {
                 None => unreachable!("it was cut into pieces"),
             }
         }
-        self.listed(subtree, self.0.scratch.write(codec::encode(&pieces)))
+        self.listed(subtree, self.scratch().write(codec::encode(&pieces)))
     }
 
     fn listed(&self, subtree: Subtree, list: Extent) -> Arc<ListedSubtree> {

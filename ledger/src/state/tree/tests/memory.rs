@@ -1,12 +1,11 @@
 //! Tests that a tree within a budget behaves like one in memory, and keeps to the budget.
 
 use super::*;
-use crate::scratch::{Extent, Scratch};
 use crate::state::tree::{
     PageLimits, Part, PartSource, PartialTree, PlaceRange, Prefix, StateMemory, Subtree, Totals,
 };
 use crate::test_chain::state_memory;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 fn within(memory: &StateMemory, tree: &Tree) -> Tree {
     let top = tree.top().map(|top| memory.within(top));
@@ -171,62 +170,57 @@ fn a_read_is_cached_and_a_scan_is_not() {
 }
 
 #[test]
-fn after_making_room_a_batch_writes_nothing() {
-    let (memory, mut whole) = (state_memory(16 << 20), large(80_000));
+fn scattered_changes_write_few_pieces_and_each_version_keeps_its_entries() {
+    let (memory, mut whole) = (state_memory(4 << 20), large(40_000));
     let mut tree = within(&memory, &whole);
-    let mut writes = |numbers: std::ops::Range<u64>| {
-        let (before, edits) = (memory.usage(), numbers.map(|n| hashed_entry(n, n + 1)));
-        let edits = Vec::from_iter(edits);
+    let (before, mut versions) = (memory.usage(), Vec::new());
+    // Entries are changed, removed and added again.
+    let edit = |n: u64| {
+        let (place, entry) = hashed_entry(n % 1_501, n + 1);
+        (place, entry.filter(|_| !n.is_multiple_of(5)))
+    };
+    for batch in 0..80 {
+        let edits = Vec::from_iter((batch * 100..(batch + 1) * 100).map(edit));
         apply(&mut tree, &edits);
         apply(&mut whole, &edits);
         assert_eq!(tree.root(), whole.root());
-        memory.usage().writes - before.writes
-    };
-    writes(0..16);
-    let unused = memory.usage();
-    memory.make_room();
-    assert_eq!(memory.usage(), unused, "this cache has room");
-    assert!(writes(16..4_000) > 0 && writes(4_000..4_016) > 0);
-    memory.make_room();
-    assert_eq!(writes(4_016..4_032), 0);
-    assert!(tree.view().iter().eq(whole.iter()));
-}
-
-/// Drops its tree in the middle of a write, as another thread might.
-struct DropsTree(Arc<Mutex<Option<Tree>>>);
-
-impl Scratch for DropsTree {
-    fn write(&self, bytes: Vec<u8>) -> Extent {
-        drop(self.0.lock().unwrap().take());
-        let (offset, len, checksum) = (0, bytes.len().try_into().unwrap(), 0);
-        Extent {
-            offset,
-            len,
-            checksum,
+        versions.extend((batch % 20 == 19).then(|| (tree.clone(), whole.clone())));
+    }
+    assert!(
+        (1..1_000).contains(&(memory.usage().writes - before.writes)),
+        "{:?}",
+        memory.usage()
+    );
+    drop(tree);
+    for (tree, whole) in versions {
+        for (place, _) in (0..3_000).chain(39_900..40_100).map(|n| hashed_entry(n, n)) {
+            assert!(tree.read(&place, |entry| entry == whole.get(&place)));
         }
+        assert!(tree.view().iter().eq(whole.iter()));
     }
-
-    fn read(&self, _: Extent) -> Vec<u8> {
-        unreachable!("the test reads nothing")
-    }
-
-    fn reject(&self) -> ! {
-        unreachable!("the test reads nothing")
-    }
-
-    fn free(&self, _: Extent) {}
+    assert_eq!(
+        (memory.usage().memory_bytes, memory.usage().scratch_bytes),
+        (0, 0)
+    );
 }
 
 #[test]
-fn a_piece_that_is_freed_while_it_is_written_keeps_no_space() {
-    let tree = Arc::new(Mutex::new(None));
-    let memory = StateMemory::new(2 << 20, Box::new(DropsTree(tree.clone())));
-    let cached = memory.cached(large(10_000).top().unwrap());
-    *tree.lock().unwrap() = Some(Tree::from(cached));
-    memory.make_room();
-    assert!(tree.lock().unwrap().is_none());
-    let usage = memory.usage();
-    assert_eq!((usage.memory_bytes, usage.scratch_bytes), (0, 0));
+fn a_full_cache_takes_a_piece_that_is_read_often_and_keeps_it_among_scattered_reads() {
+    let memory = state_memory(4 << 20);
+    let tree = within(&memory, &large(80_000));
+    let reads = |numbers: Vec<u64>| {
+        let before = memory.usage().reads;
+        assert!(
+            numbers
+                .iter()
+                .all(|n| tree.contains(&hashed_entry(*n, 0).0))
+        );
+        memory.usage().reads - before
+    };
+    reads((0..1_000).collect());
+    assert!((1..=32).contains(&reads(vec![7_777; 500])));
+    assert!(reads((1_000..1_500).collect()) > 300);
+    assert_eq!(reads(vec![7_777]), 0);
 }
 
 #[test]

@@ -115,7 +115,7 @@ impl Services {
     /// Reads what the transactions name from disk, so that the replica need not wait for it.
     async fn prefetch(&self, transactions: &[VerifiedTransaction]) {
         let state = self.chain.newest_state();
-        if let Some(state) = state.filter(|state| state.tree().memory().is_some()) {
+        if let Some(state) = state.filter(|state| state.tree().is_cold()) {
             let transactions = transactions.to_vec();
             let read = move || state.prefetch(transactions.iter().map(|verified| &**verified));
             // This fails only if the node is stopping.
