@@ -114,15 +114,20 @@ def slow_calls(settings: Settings) -> Result:
     entries, code = settings.large_state(1_000_000), example("vault")
     settings = replace(settings, given_seconds=settings.given_seconds or 60)
 
-    def measure(calls: int) -> Figures:
+    def measure(calls: int, cold_nodes: int = 4) -> Figures:
         with testnet(settings.program, f"--entries {entries} {option(entries)}") as chain, ExitStack() as cold:
             chain(f"program deploy vault {code}")
             # Not a key of the testnet, for whose pending transactions the load would wait.
             address = chain("keys add caller --dir outside")["address"]
             chain(f"tx transfer alice {address} 1 --yes")
             chain.await_snapshot()
+            for node in (f"node{number}" for number in range(cold_nodes, 4)):
+                chain(f"testnet stop {node}")
+                configure(chain, node, "memory", 1 << 40)
+                chain(f"testnet start {node}")
             chain.await_rest()
-            for pid in chain.pids():
+            for number in range(cold_nodes):
+                pid = json.loads((chain.host.folder / f"testnet/node{number}/run.json").read_text())["pid"]
                 cold.enter_context(without_page_cache(pid))
             batches = (reading() for _ in range(calls))
             for request in signed(chain, batches, REQUEST_TRANSACTIONS, "outside/keys/caller"):
@@ -133,4 +138,9 @@ def slow_calls(settings: Settings) -> Result:
             p99 = load.report["latency_ms"]["p99"]
             return {"transfers/s": load.rate, "p99, ms": p99, "calls, also while `bench` prepares": executed}
 
-    return settings.compare({"with slow calls": partial(measure, QUEUED_CALLS), "without": partial(measure, 0)}, runs=1)
+    sides = {
+        "with slow calls": partial(measure, QUEUED_CALLS),
+        "without": partial(measure, 0),
+        "with them, and one validator in memory": partial(measure, QUEUED_CALLS, cold_nodes=3),
+    }
+    return settings.compare(sides, runs=1)

@@ -137,7 +137,7 @@ Examples:
     #[command(after_help = "\
 Examples:
   tintype query account alice
-  tintype query account alice --height 120   # as of one of the last 64 blocks, or of a snapshot
+  tintype query account alice --height 120   # as of a recent block, or of a snapshot
   tintype query record notes greeting
   tintype query space notes --all            # all of its records, proven complete
   tintype query space log --prefix sensor1/ --reverse --limit 10

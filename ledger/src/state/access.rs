@@ -202,7 +202,7 @@ impl LaterAccess {
             place: *place,
             op: Op::Put { key, value },
         });
-        state.tree = apply(state.tree, &Vec::from_iter(changes));
+        state.tree = apply(state.tree, &Vec::from_iter(changes), state.budget.as_ref());
         state
     }
 }

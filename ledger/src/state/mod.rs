@@ -146,7 +146,7 @@ impl State {
                 op: Op::Put { key, value },
             })
             .collect();
-        let tree = apply(tree, &changes);
+        let tree = apply(tree, &changes, StateMemory::of_process());
         let (parameters, validators) = (genesis.parameters, Arc::new(sets));
         Ok(Self {
             height: Height::GENESIS,
@@ -376,11 +376,7 @@ fn encoded<E: Entry>(name: &E::Name, entry: &E) -> (Place, Vec<u8>, Vec<u8>) {
     (key.place(), key.encode(), codec::encode(entry))
 }
 
-fn apply(tree: Tree, changes: &[Change<'_>]) -> Tree {
-    apply_within(tree, changes, StateMemory::of_process())
-}
-
-fn apply_within(mut tree: Tree, changes: &[Change<'_>], budget: Option<&StateMemory>) -> Tree {
+fn apply(mut tree: Tree, changes: &[Change<'_>], budget: Option<&StateMemory>) -> Tree {
     #[allow(
         clippy::expect_used,
         reason = "keys and values of the state are far below the tree's limits"

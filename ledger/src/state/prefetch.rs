@@ -43,6 +43,13 @@ impl State {
 
 pub(super) fn named_places(operations: &[Operation]) -> impl Iterator<Item = Place> {
     let mut subjects = BTreeSet::new();
-    add_subjects(&mut subjects, operations);
-    subjects.into_iter().map(|key| key.place())
+    // Most transactions are one transfer, which needs no set.
+    let payee = match operations {
+        [Operation::Transfer { to, .. }] => Some(Key::Account(*to)),
+        _ => {
+            add_subjects(&mut subjects, operations);
+            None
+        }
+    };
+    payee.into_iter().chain(subjects).map(|key| key.place())
 }

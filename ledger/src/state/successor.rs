@@ -63,7 +63,7 @@ impl State {
         Self {
             height: self.height,
             rules: self.rules,
-            tree: apply(self.tree.clone(), &changes),
+            tree: apply(self.tree.clone(), &changes, self.budget()),
             parameters: self.parameters,
             fees: self.fees,
             validators: Arc::new(sets),

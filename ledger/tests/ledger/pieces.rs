@@ -123,6 +123,26 @@ fn many_accounts_in_few_pieces_fill_a_block() {
 }
 
 #[test]
+fn operations_that_never_run_are_read_ahead_only_for_the_first_transactions() {
+    let memory = test_chain::state_memory(0);
+    let state = state(10).within(&memory);
+    let failing = |nonce: u64| {
+        let pay = |number| Operation::Transfer {
+            to: receiver(number),
+            amount: Amount(u64::MAX / 2),
+        };
+        let signed = test_chain::signed(CHAIN, &key(20), nonce, 100, (0..64).map(pay).collect());
+        Untrusted::new(signed).verify(&CHAIN).unwrap()
+    };
+    Execution::run_body(&state, &Vec::from_iter((0..200).map(failing))).unwrap();
+    let read_ahead = usize::try_from(memory.usage().reads_ahead).unwrap();
+    assert!(
+        (64..3 * BLOCK_PIECES_MAX).contains(&read_ahead),
+        "{read_ahead}"
+    );
+}
+
+#[test]
 fn a_prefetch_waits_for_some_of_its_reads() {
     let memory = test_chain::state_memory(0);
     let state = state(10).within(&memory);

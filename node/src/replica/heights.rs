@@ -304,7 +304,7 @@ impl Replica {
         }
         self.proposers
             .committed(&block.header, self.state.next_validators());
-        self.state = executed.state.clone();
+        let parent = std::mem::replace(&mut self.state, executed.state.clone());
         self.head = Some(CertifiedHeader {
             header: block.header.clone(),
             certificate: certificate.clone(),
@@ -317,7 +317,8 @@ impl Replica {
             .committed(self.state.height(), certificate.block);
         self.mempool
             .remove_committed(&block.transactions, &self.state);
-        let call_times = self.execution_timer.end_height();
+        self.mempool.keep_long_transaction(&parent, &self.state);
+        let call_times = self.execution_timer.end_height(step.now.unix);
         match block.header.time.0.saturating_sub(step.now.unix.0) > AHEAD_MS_MAX {
             true => self.mempool.forget_fuel(),
             false => self.mempool.record_calls(&block, &executed, &call_times),

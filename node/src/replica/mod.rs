@@ -348,6 +348,7 @@ impl Replica {
     /// Ends a step. This is the only way for effects to leave the replica.
     fn finish(&mut self, step: &mut StepContext<'_>) -> Result<Vec<Effect>, ConsensusError> {
         self.run_consensus(step)?;
+        self.execution_timer.end_step(step.now.unix);
         self.consensus.sync_signatures(step.journal)?;
         Ok(std::mem::take(&mut self.effects))
     }

@@ -64,7 +64,7 @@ impl<'a> Execution<'a> {
         Self::run_body_observed(parent, transactions, time, &mut |_| ())
     }
 
-    /// Like [`Self::run_body_at`], and calls `after_each` with each transaction that it has applied.
+    /// Like [`Self::run_body_at`], and calls `after_each` with each transaction that it has run.
     pub fn run_body_observed(
         parent: &'a State,
         transactions: &[VerifiedTransaction],
@@ -89,11 +89,13 @@ impl<'a> Execution<'a> {
             }
             after_each(transaction);
         }
-        if let Some(long) = carried_by_step(pages)
-            && (execution.limit.has_sent_transactions
-                || execution.progress_of(&long)? != Progress::Stepped)
-        {
-            return Err(InvalidBlock::Receipts);
+        if let Some(long) = carried_by_step(pages) {
+            if execution.limit.has_sent_transactions
+                || execution.progress_of(&long)? != Progress::Stepped
+            {
+                return Err(InvalidBlock::Receipts);
+            }
+            after_each(&long);
         }
         Ok(execution.finish())
     }

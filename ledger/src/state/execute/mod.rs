@@ -34,7 +34,7 @@ pub use protocol_10::Progress;
 pub use trial::Trial;
 
 use super::{
-    State, apply_within, check_limits,
+    State, apply, check_limits,
     entries::{Account, Entry, Key, LocatedKey, ValidatorSets},
     long::LongTransaction,
     read::{UnreadableEntry, decoded},
@@ -358,7 +358,7 @@ impl<'a> Execution<'a> {
             height: self.height,
             rules: self.rules,
             copied_bytes: self.parent.tree().copied_bytes(&changes),
-            tree: apply_within(self.parent.tree().clone(), &changes, self.parent.budget()),
+            tree: apply(self.parent.tree().clone(), &changes, self.parent.budget()),
             budget: self.parent.budget.clone(),
             parameters: self.parameters,
             fees: self.fees,

@@ -11,11 +11,17 @@ use crate::{
 const AHEAD_OPERATIONS: usize = 64;
 /// A larger transaction is read ahead by itself.
 const SMALL_OPERATIONS_MAX: usize = 2;
+/// After so many failures in a block, none is. One that fails early leaves the disk with reads for
+/// which no stopwatch has waited.
+const FAILURES_MAX: usize = 10;
 
 impl Execution<'_> {
     /// Comes before the operation at `position`.
     pub(super) fn read_ahead(&self, operations: &[Operation], position: usize) {
-        if operations.len() > SMALL_OPERATIONS_MAX && position.is_multiple_of(AHEAD_OPERATIONS) {
+        if operations.len() > SMALL_OPERATIONS_MAX
+            && position.is_multiple_of(AHEAD_OPERATIONS)
+            && self.failed_operations.len() < FAILURES_MAX
+        {
             let end = operations.len().min(position + AHEAD_OPERATIONS);
             self.parent
                 .tree()

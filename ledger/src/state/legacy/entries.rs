@@ -7,7 +7,7 @@ use crate::{
     state::{
         UnreadableEntry, apply,
         entries::{APPROVAL_BLOCKS, Approval, KEY_BYTES_MAX, Key},
-        tree::{Change, EntryRef, Op, Place, Tree},
+        tree::{Change, EntryRef, Op, Place, StateMemory, Tree},
     },
     transaction::Proposal,
     units::Height,
@@ -94,6 +94,10 @@ fn convert(
             place: *place,
             op: Op::Put { key, value },
         });
-        converted = apply(converted, &Vec::from_iter(changes));
+        converted = apply(
+            converted,
+            &Vec::from_iter(changes),
+            StateMemory::of_process(),
+        );
     }
 }

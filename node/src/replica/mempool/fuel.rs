@@ -2,12 +2,12 @@
 //!
 //! Every node executes every call, so an account that always burns the most would take half of each
 //! block's time. This is no rule of the protocol: the account's transactions only wait. All nodes
-//! count the same blocks, so changing the proposer gains nothing.
+//! count the same fuel, so changing the proposer gains nothing.
 //!
-//! A call that waits for the disk takes far longer than its fuel says. It counts by the time that
-//! this node has measured.
+//! A call that waits for the disk takes far longer than its fuel says. It counts by the time for
+//! which it has held up the chain, as far as this node can tell (`timing/calls.rs`).
 
-use super::protocol_10::{UnpaidSteps, may_be_long};
+use super::protocol_10::UnpaidSteps;
 use ledger::{
     hash::Address,
     meaning::Meaning,
@@ -32,15 +32,23 @@ const DEBT_MAX: u64 = TRANSACTION_FUEL_MAX;
 const COMPILING_MAX: u64 = BLOCK_FUEL_MAX / 4;
 
 /// An account's calls get one part in so many of this node's time. They hold up the chain for twice
-/// as long, first at the proposer and then at the others, and for longer if they cost rounds.
+/// as long, first at the proposer and then at the others.
 const TIME_SHARES: u64 = 10;
-/// A block's calls count for no longer. The process may have been paused during one.
-const COUNTED_TIME_MAX: Duration = Duration::from_secs(6);
+/// Calls count by their time if that gives over so many times their fuel. A busy processor alone
+/// does not make them that slow.
+const SLOWNESS_MIN: u64 = 3;
+/// No account waits longer. The process may have been paused during its call.
+const REPAID_WITHIN_MS: u64 = 60_000;
 
-/// The fuel that calls count as if they took this time.
-pub(super) fn fuel_for(time: Duration) -> u64 {
-    let time_us = u64::try_from(time.min(COUNTED_TIME_MAX).as_micros()).unwrap_or_default();
-    time_us * TIME_SHARES * FUEL_PER_MS / 1000
+/// What calls count as that have used this fuel and this time.
+pub(super) fn counted_fuel(fuel: u64, time: Duration) -> u64 {
+    let time_us = u64::from(u32::try_from(time.as_micros()).unwrap_or(u32::MAX));
+    let by_time = time_us * TIME_SHARES * FUEL_PER_MS / 1000;
+    if by_time > fuel * SLOWNESS_MIN {
+        by_time
+    } else {
+        fuel
+    }
 }
 
 #[derive(Debug, Default)]
@@ -70,7 +78,8 @@ impl FuelShares {
         });
         self.counted_at = time;
         for (sender, fuel) in used {
-            *self.debts.entry(sender).or_default() += fuel;
+            let debt = self.debts.entry(sender).or_default();
+            *debt = (*debt + fuel).min(REPAID_WITHIN_MS * FUEL_PER_MS);
         }
     }
 
@@ -94,7 +103,7 @@ impl FuelShares {
         transaction: &VerifiedTransaction,
         time: TimestampMs,
     ) -> Option<u64> {
-        if !may_be_long(transaction) {
+        if !transaction.uses_programs() && !self.unpaid_steps.may_be_long(transaction) {
             return None;
         }
         let (sender, limit) = (

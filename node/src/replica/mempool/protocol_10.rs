@@ -4,12 +4,13 @@
 //! *hurried* one can: it is valid for few blocks. So an account's hurried transactions wait for the
 //! steps that it has not paid for.
 
-use super::Mempool;
+use super::{Mempool, Source};
 use ledger::{
     block::Block,
     hash::Address,
     program::limits::TRANSACTION_FUEL_MAX,
-    state::{Execution, Progress},
+    protocol::Rules,
+    state::State,
     transaction::VerifiedTransaction,
     units::{Height, TimestampMs},
 };
@@ -25,23 +26,34 @@ const STEPS_MAX: u64 = 200;
 /// About a hundred times as long as a step takes.
 const UNPAID_STEP_MS: u64 = 10_000;
 
-/// Such a transaction needs its sender's share of fuel, because steps count against that.
-pub(super) fn may_be_long(transaction: &VerifiedTransaction) -> bool {
-    transaction.operations.len() > SHORT_OPERATIONS_MAX || transaction.uses_programs()
-}
-
 impl Mempool {
-    /// Offers the transaction that is under way to the block. Returns it if the block finishes it.
-    pub(super) fn continue_long_transaction(
-        &self,
-        execution: &mut Execution<'_>,
-    ) -> Option<VerifiedTransaction> {
-        let parent = execution.parent();
-        let id = parent.long_transaction()?.id;
-        let long = parent
-            .carried_transaction()
-            .or_else(|| self.by_id.get(&id))?;
-        (execution.offer(long) == Ok(Progress::Applied)).then(|| long.clone())
+    /// The transaction that is under way after this state, if this node has it.
+    pub(super) fn long_transaction<'a>(
+        &'a self,
+        state: &'a State,
+    ) -> Option<&'a VerifiedTransaction> {
+        let id = state.long_transaction()?.id;
+        state.carried_transaction().or_else(|| self.by_id.get(&id))
+    }
+
+    /// Adds the transaction that was under way, if the block after `parent` has left protocol 10
+    /// without it. Only its steps may have had it.
+    pub(crate) fn keep_long_transaction(&mut self, parent: &State, head: &State) {
+        if let Some(long) = parent.carried_transaction()
+            && !head.rules().limits_pieces
+            && !self.by_id.contains_key(&long.id())
+        {
+            let (epoch, from_validator) = (parent.last_snapshot_height(), false);
+            // It is refused if the block has it.
+            let _ = self.add(
+                long.clone(),
+                Source::Gossip {
+                    epoch,
+                    from_validator,
+                },
+                head,
+            );
+        }
     }
 }
 
@@ -52,6 +64,7 @@ pub(super) struct UnpaidSteps {
     /// The height of the last block, and whose long transaction it left under way.
     height: Height,
     under_way: Option<Address>,
+    is_protocol_10: bool,
 }
 
 impl UnpaidSteps {
@@ -59,6 +72,8 @@ impl UnpaidSteps {
     pub fn record_block(&mut self, block: &Block, under_way: Option<Address>) {
         let time = block.header.time;
         self.height = block.header.height;
+        let rules = Rules::of(block.header.protocol_version);
+        self.is_protocol_10 = rules.is_ok_and(|rules| rules.limits_pieces);
         self.waits.retain(|_, until| *until > time);
         // No other transaction of a user can come before the long one.
         if let Some(sender) = std::mem::replace(&mut self.under_way, under_way)
@@ -70,6 +85,11 @@ impl UnpaidSteps {
             let until = self.waits.entry(sender).or_insert(time);
             until.0 = until.0.saturating_add(UNPAID_STEP_MS);
         }
+    }
+
+    /// Whether a transaction without programs may take steps, which count against its sender's fuel.
+    pub fn may_be_long(&self, transaction: &VerifiedTransaction) -> bool {
+        self.is_protocol_10 && transaction.operations.len() > SHORT_OPERATIONS_MAX
     }
 
     pub fn senders(&self) -> impl Iterator<Item = &Address> {

@@ -11,13 +11,17 @@
 //!
 //! Times are local. They never decide whether a block is valid.
 
+mod calls;
+
+pub(super) use calls::CallTimes;
+
+use calls::CallTimer;
 use ledger::{
-    hash::Address,
     state::{ExecutedBlock, Execution, InvalidBlock, State},
     transaction::VerifiedTransaction,
     units::TimestampMs,
 };
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 /// The bounds of the budget, in percent of the proposal timeout. The first budget is the largest.
 const BUDGET_PERCENT_MAX: u32 = 25;
@@ -25,8 +29,6 @@ const BUDGET_PERCENT_MIN: u32 = 2;
 /// What a full block should take with its root, and from where on it counts as late.
 const TARGET_PERCENT: u32 = 50;
 const LATE_PERCENT: u32 = 60;
-/// The accounts whose calls are timed at one height. A block has fuel for fewer.
-const CALLERS_MAX: usize = 16_384;
 
 /// Measures time within a step. A node has the system's monotonic clock, and a simulation its own.
 pub trait Stopwatch: Send + Sync {
@@ -44,9 +46,6 @@ impl Stopwatch for StoppedWatch {
     }
 }
 
-/// How long the calls of each account took.
-pub(super) type CallTimes = BTreeMap<Address, Duration>;
-
 pub(super) struct ExecutionTimer {
     stopwatch: Arc<dyn Stopwatch>,
     proposal_timeout: Duration,
@@ -54,8 +53,7 @@ pub(super) struct ExecutionTimer {
     /// When the current block began, and when its last transaction ended.
     began: Duration,
     last: Duration,
-    /// Of all rounds of this height.
-    calls: CallTimes,
+    calls: CallTimer,
 }
 
 impl ExecutionTimer {
@@ -66,7 +64,7 @@ impl ExecutionTimer {
             budget: proposal_timeout / 100 * BUDGET_PERCENT_MAX,
             began: Duration::ZERO,
             last: Duration::ZERO,
-            calls: CallTimes::new(),
+            calls: CallTimer::default(),
         }
     }
 
@@ -78,10 +76,8 @@ impl ExecutionTimer {
     /// Call this when a transaction has run.
     pub fn record(&mut self, transaction: &VerifiedTransaction) {
         let before = std::mem::replace(&mut self.last, self.stopwatch.read());
-        if transaction.uses_programs() && self.calls.len() < CALLERS_MAX {
-            *self.calls.entry(transaction.sender()).or_default() +=
-                self.last.saturating_sub(before);
-        }
+        self.calls
+            .record(transaction, self.last.saturating_sub(before));
     }
 
     pub fn is_budget_spent(&self) -> bool {
@@ -122,8 +118,13 @@ impl ExecutionTimer {
         Execution::run_body_observed(parent, body, time, &mut |one| self.record(one))
     }
 
-    pub fn end_height(&mut self) -> CallTimes {
-        std::mem::take(&mut self.calls)
+    pub fn end_step(&mut self, now: TimestampMs) {
+        self.calls.end_step(now);
+    }
+
+    pub fn end_height(&mut self, now: TimestampMs) -> CallTimes {
+        self.calls
+            .end_height(now, self.proposal_timeout / 100 * TARGET_PERCENT)
     }
 }
 

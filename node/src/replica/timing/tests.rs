@@ -1,7 +1,9 @@
 //! Tests how the budget follows the time that blocks take.
 
 use super::*;
-use ledger::{hash::ChainId, test_chain, transaction::Operation, untrusted::Untrusted};
+use ledger::{
+    hash::ChainId, program::Action, test_chain, transaction::Operation, untrusted::Untrusted,
+};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 struct Manual(AtomicU64);
@@ -12,18 +14,16 @@ impl Stopwatch for Manual {
     }
 }
 
+fn signed(operation: Operation) -> VerifiedTransaction {
+    let chain = ChainId::default();
+    let signed = test_chain::signed(chain, &test_chain::key(1), 0, 9, vec![operation]);
+    Untrusted::new(signed).verify(&chain).unwrap()
+}
+
 /// Fills a block for each pair of times: of one transaction, and of its part of the root. Returns
 /// how many transactions each has, and whether it is late.
 fn blocks<const N: usize>(times_us: [(u64, u64); N]) -> [(u64, bool); N] {
-    let (chain, watch) = (ChainId::default(), Arc::new(Manual(0.into())));
-    let signed = test_chain::signed(
-        chain,
-        &test_chain::key(1),
-        0,
-        9,
-        vec![Operation::TakeSnapshot],
-    );
-    let transaction = Untrusted::new(signed).verify(&chain).unwrap();
+    let (transaction, watch) = (signed(Operation::TakeSnapshot), Arc::new(Manual(0.into())));
     let mut timer = ExecutionTimer::new(watch.clone(), Duration::from_millis(500));
     times_us.map(|(running_us, root_us)| {
         timer.begin_block();
@@ -65,4 +65,20 @@ fn one_slow_transaction_does_not_make_the_next_block_smaller() {
         blocks([(9_000_000, 1_000), (1_000, 0)]),
         [(1, true), (126, false)]
     );
+}
+
+#[test]
+fn a_call_counts_longer_if_the_quorum_is_unusually_late_and_not_if_it_is_distant() {
+    let (call, other) = (
+        signed(Action::Renounce.operation("p")),
+        signed(Operation::TakeSnapshot),
+    );
+    let (mut timer, ms) = (CallTimer::default(), Duration::from_millis);
+    let counted = [900, 900, 1_100, 2_150, 900, 3_600_000].map(|decided_ms| {
+        timer.record(&call, ms(10));
+        timer.record(&other, ms(10));
+        timer.end_step(TimestampMs(0));
+        timer.end_height(TimestampMs(decided_ms), ms(250))[&call.sender()]
+    });
+    assert_eq!(counted, [10, 10, 10, 250, 10, 1_000].map(ms));
 }

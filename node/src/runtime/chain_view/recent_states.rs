@@ -21,9 +21,9 @@ use std::{
 /// States that are kept in memory, for queries about recent heights.
 const STATES_MAX: usize = 64;
 const STATES_MIN: usize = StateMemory::VERSIONS_MIN;
-/// What they may take beyond the newest, whatever the budget is. Under full load among a million
-/// accounts, all 64 would take five times the memory of the state.
 const STATES_BYTES_MIN: u64 = 32 << 20;
+/// The most that they take beyond the newest, whatever the budget is. Under full load among a million
+/// accounts, all 64 would take five times the memory of the state.
 const STATES_BYTES_MAX: u64 = 512 << 20;
 /// Blocks whose transactions are kept for peers that still need them to complete a proposal.
 const BLOCKS_MAX: usize = 16;

@@ -1,6 +1,6 @@
 //! Chooses the transactions of a block that this node proposes.
 
-use super::{Mempool, fuel::fuel_for, protocol_10::STEP_FUEL, queue::PendingTransaction};
+use super::{Mempool, fuel::counted_fuel, protocol_10::STEP_FUEL, queue::PendingTransaction};
 use crate::{digest_map::DigestMap, replica::timing::CallTimes};
 use ledger::{
     block::Block,
@@ -34,11 +34,16 @@ impl Mempool {
         mut is_time_up: impl FnMut(&VerifiedTransaction) -> bool,
     ) -> Vec<VerifiedTransaction> {
         let parent = execution.parent();
-        let mut taken = Vec::from_iter(self.continue_long_transaction(execution));
+        let (mut taken, mut is_late) = (Vec::new(), false);
+        if let Some(long) = self.long_transaction(parent) {
+            let is_finished = execution.offer(long) == Ok(Progress::Applied);
+            is_late = is_time_up(long);
+            taken.extend(is_finished.then(|| long.clone()));
+        }
         // The rest of a long transaction's last block is for those that pass all waiting calls.
         let takes_calls = parent.long_transaction().is_none();
         taken.extend(self.reports.fill(execution));
-        let (taken_before, mut is_late) = (taken.len(), false);
+        let taken_before = taken.len();
         let (mut too_large, mut fuel) = (0, self.fuel.begin_block());
         let mut taken_to = DigestMap::<Address, Nonce>::default();
         for (arrival, (sender, nonce)) in &self.by_arrival {
@@ -143,12 +148,11 @@ impl Mempool {
                 *used.entry(transaction.sender()).or_default() += receipt.fuel;
             }
         }
-        for (sender, fuel) in &mut used {
-            if let Some(time) = times
-                .get(sender)
-                .filter(|_| self.have_others_waited(sender, block))
-            {
-                *fuel = fuel_for(*time).max(*fuel);
+        // This includes steps, and calls of rounds that have failed.
+        for (sender, time) in times {
+            if self.have_others_waited(sender, block) {
+                let fuel = used.entry(*sender).or_default();
+                *fuel = counted_fuel(*fuel, *time);
             }
         }
         let under_way = executed

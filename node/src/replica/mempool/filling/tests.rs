@@ -271,7 +271,7 @@ fn a_long_transaction_in_its_last_valid_block_does_not_close_it() {
 }
 
 #[test]
-fn the_block_that_leaves_protocol_10_finishes_a_long_transaction_that_its_proposer_never_had() {
+fn an_upgrade_loses_no_long_transaction_that_only_its_steps_have() {
     let (mut state, long) = long_call();
     assert_eq!(
         commit(
@@ -282,8 +282,15 @@ fn the_block_that_leaves_protocol_10_finishes_a_long_transaction_that_its_propos
         []
     );
     let approval = Untrusted::new(approve(CHAIN, 11, Height(9), &key(9))).verify(&CHAIN);
-    let mut execution = Execution::with_approvals(&state, &[approval.unwrap()]).unwrap();
-    assert_eq!(pool_with(&[], &state).fill(&mut execution, 100), [long]);
+    let approvals = [approval.unwrap()];
+    let switch = || Execution::with_approvals(&state, &approvals).unwrap();
+    let (mut pool, mut with_it) = (pool_with(&[], &state), switch());
+    assert_eq!(pool.fill(&mut with_it, 100), std::slice::from_ref(&long));
+    pool.keep_long_transaction(&state, &with_it.finish().state);
+    assert!(pool.take_changes().is_empty());
+    let mut without_it = switch().finish().state;
+    pool.keep_long_transaction(&state, &without_it);
+    assert_eq!(commit(&mut pool, &mut without_it, 0), [long]);
 }
 
 #[test]
@@ -295,6 +302,8 @@ fn after_a_slow_call_that_kept_others_waiting_its_account_waits_ten_times_as_lon
         (&both[..], 1, 9_000, false),
         (&both[..], 1, 10_000, true),
         (&both[..1], 1, 1, true),
+        // The call was in a round that has failed.
+        (&both[1..], 1, 9_000, false),
         (&both[..], 0, 1, true),
         (&both[..], 3_600, 60_000, true),
     ] {
@@ -303,7 +312,11 @@ fn after_a_slow_call_that_kept_others_waiting_its_account_waits_ten_times_as_lon
             commit_timed(&mut pool, &mut state, 0, Duration::from_secs(took_s)),
             pending
         );
-        let next = [valid_until(50, 3, 1, &call), valid_until(50, 1, 1, &call)];
+        let nonce = u64::from(pending.contains(&call));
+        let next = [
+            valid_until(50, 3, 1, &call),
+            valid_until(50, 1, nonce, &call),
+        ];
         for call in next.clone() {
             pool.add(call, Source::Client, &state).unwrap();
         }
