@@ -126,8 +126,7 @@ def slow_calls(settings: Settings) -> Result:
                 configure(chain, node, "memory", 1 << 40)
                 chain(f"testnet start {node}")
             chain.await_rest()
-            for number in range(cold_nodes):
-                pid = json.loads((chain.host.folder / f"testnet/node{number}/run.json").read_text())["pid"]
+            for pid in chain.pids()[:cold_nodes]:
                 cold.enter_context(without_page_cache(pid))
             batches = (reading() for _ in range(calls))
             for request in signed(chain, batches, REQUEST_TRANSACTIONS, "outside/keys/caller"):
