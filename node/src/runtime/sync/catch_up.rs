@@ -6,7 +6,7 @@
 use super::{
     fetch::{FetchRequest, fetch},
     join::{POLL_INTERVAL, store_snapshot},
-    plan::{LAG_MIN, snapshot_height_min},
+    plan::{LAG_MIN, has_heard_peers, snapshot_height_min},
     trust,
 };
 use crate::{
@@ -84,11 +84,12 @@ async fn fetch_in_time(
 pub async fn while_running(
     services: &Arc<Services>,
     sync: &SyncConfig,
+    configured: usize,
     mut stopping: watch::Receiver<bool>,
 ) -> Result<(), NodeError> {
     // This also applies in snapshot mode, since a running node is always a few blocks behind.
     let lag_min = (sync.mode != SyncMode::Blocks).then_some(LAG_MIN);
-    let start = services.chain.latest();
+    let (start, begun) = (services.chain.latest(), Instant::now());
     loop {
         let stopped = async {
             let _ = stopping.wait_for(|stop| *stop).await;
@@ -107,6 +108,9 @@ pub async fn while_running(
                 "starting over to vote at the next height, for which the write-ahead log has what this node has signed"
             );
             return Ok(());
+        }
+        if !has_heard_peers(services.heads.count(), configured, begun.elapsed()) {
+            continue;
         }
         let lag_min = lag_min.filter(|_| !is_with_validators(services));
         let Some(height_min) = snapshot_height_min(

@@ -106,3 +106,10 @@ fn a_node_in_snapshot_mode_waits_for_some_time_and_then_executes_blocks() {
         Plan::Blocks(_)
     ));
 }
+
+#[test]
+fn the_first_peer_alone_does_not_decide_that_blocks_are_gone() {
+    let soon = Duration::from_millis(500);
+    assert!(!has_heard_peers(1, 5, soon));
+    assert!(has_heard_peers(5, 5, soon) && has_heard_peers(1, 5, WAIT_FOR_PEERS));
+}
