@@ -112,7 +112,7 @@ class TypedFields(Scene):
 class LongTransaction(Scene):
     @classmethod
     def prepare(cls):
-        cls.program.start_testnet("--validators 1 --entries 150000 --snapshot-interval 1000")
+        cls.program.start_testnet("--protocol 10 --validators 1 --entries 150000 --snapshot-interval 1000")
         cls.program(f"program deploy vault {example('vault')}")
 
     def test_its_steps_read_the_same_everywhere_and_are_sent_by_nobody(self):

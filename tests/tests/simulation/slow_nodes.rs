@@ -1,5 +1,7 @@
 //! Blocks go on, and stay as large as they can be, when execution or the disk is slow.
 
+#![allow(clippy::unwrap_used, reason = "failed tests panic")]
+
 use super::EVENTS_MAX;
 use ledger::{
     genesis::Generated, protocol::NEWEST, state::State, test_chain, transaction::Operation,
