@@ -2,9 +2,9 @@
 //!
 //! A tree that fits is left alone. A larger one is cut into *pieces*, its largest subtrees of at
 //! most [`PIECE_BYTES_MAX`]. Only the nodes above them stay in memory. A piece never changes, and
-//! all versions of the tree share it. It is in the cache, in the file, or in both. Pieces are found
-//! through the tree, so the file needs no lookup and no compaction. Hashes do not depend on any of
-//! this.
+//! all versions of the tree share it. It is in the cache, stored in the file but for a few changes,
+//! or both. Pieces are found through the tree, so the file needs no lookup and no compaction.
+//! Hashes do not depend on any of this.
 //!
 //! | share of the budget | for |
 //! |---|---|
