@@ -317,14 +317,15 @@ def change_validator(world: World) -> None:
 @step(4, lambda world: can_govern(world) and world.chain.state.protocol < NEWEST_PROTOCOL)
 def upgrade(world: World) -> None:
     version = world.random.choice((world.chain.state.protocol + 1, NEWEST_PROTOCOL))
-    govern(world, "upgrade", version)
+    world.settle()
+    if SHELF in world.chain.state.spaces:
+        post_long_calls(world)
+    approve(world, "upgrade", version)
     expect(world.chain.state.protocol == version, Promise.ONCE, f"protocol {version} is not in force")
 
 
-@step(4, lambda world: can_govern(world) and world.chain.state.protocol == 10 and SHELF in world.chain.state.spaces)
-def upgrade_between_steps(world: World) -> None:
-    """Keeps long calls under way while the chain leaves protocol 10."""
-    world.settle()
+def post_long_calls(world: World) -> None:
+    """They are under way while the chain leaves protocol 10."""
     node, program = world.random.choice(world.running()), world.random.choice(sorted(world.chain.state.programs))
     for sender in PEOPLE:
         first = (node.get(f"accounts/{world.address(sender)}") or {}).get("next_nonce", 0)
@@ -332,5 +333,3 @@ def upgrade_between_steps(world: World) -> None:
         last = LAST_VALID + world.names
         world.post(node, [world.draft(sender, [a_long_call(program)], first + later, last) for later in range(2)])
     world.note(f"everybody posts two long calls to {node.name}")
-    approve(world, "upgrade", NEWEST_PROTOCOL)
-    expect(world.chain.state.protocol == NEWEST_PROTOCOL, Promise.ONCE, "protocol 10 is still in force")
