@@ -168,6 +168,9 @@ pub trait Backend: StateReader + Send + Sync + 'static {
     /// Whether the chain accepts only validators and members as peers.
     fn is_private(&self) -> bool;
     fn peers(&self) -> api_types::Peers;
+    fn nodes(&self) -> api_types::Nodes;
+    /// Whether this is the key of a validator or a member, by the newest state.
+    fn is_member(&self, key: &PublicKey) -> bool;
     /// `None` if this node has its key itself.
     fn signer(&self) -> Option<api_types::SignerStatus>;
     /// Why nothing that this node has of the chain may be served, if the chain has left its branch.

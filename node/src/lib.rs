@@ -4,6 +4,7 @@ pub mod api;
 pub mod audit;
 pub mod config;
 mod digest_map;
+pub mod directory;
 mod fair_queue;
 pub mod handle;
 mod key_order;

@@ -64,6 +64,8 @@ pub(crate) struct SharedState {
     pub(crate) withholds_addresses: std::sync::atomic::AtomicBool,
     /// The last argument of [`crate::Network::prefer`], and whether the task must take it.
     preferred: Mutex<(Vec<Peer>, bool)>,
+    /// The last argument of [`crate::Network::introduce`], until the task takes it.
+    pub(crate) introduced: Mutex<Vec<(Peer, Vec<Multiaddr>)>>,
     stand_ins: Mutex<StandIns>,
 }
 
@@ -85,6 +87,11 @@ impl SharedState {
         info.map_or(Ipv4Addr::UNSPECIFIED.into(), |info| {
             Origin::of(&info.address).address()
         })
+    }
+
+    pub(crate) fn protocol_of(&self, peer: Peer) -> Option<u32> {
+        let peers = lock(&self.peers);
+        Some(peers.iter().find(|info| info.peer == peer)?.protocol)
     }
 
     pub(crate) fn set_peers(&self, peers: Vec<PeerInfo>) {

@@ -31,11 +31,11 @@ const COMMANDS_MAX: usize = 8192;
 /// behind them.
 const BULK_MAX: usize = 256;
 /// The maximum number of unanswered requests to all peers together. Further ones wait.
-const REQUESTS_OUT_MAX: usize = 128;
+const REQUESTS_OUT_MAX: usize = 256;
 /// The maximum number of requests to one peer, including waiting ones. Further ones fail immediately. A few
 /// unresponsive peers must not use up the limit for all. This is enough for the requests that a node makes to one peer:
-/// its status, blocks, and some transactions and chunks.
-const REQUESTS_OUT_PER_PEER_MAX: usize = 16;
+/// its status, blocks, some transactions, and many chunks.
+const REQUESTS_OUT_PER_PEER_MAX: usize = 32;
 /// Extra time after the request timeout before this side stops waiting for its own network task.
 const GRACE: Duration = Duration::from_secs(5);
 
@@ -103,6 +103,11 @@ impl Network {
         peer == self.0.local || self.peers().iter().any(|info| info.peer == peer)
     }
 
+    /// Whether a connected peer is known to speak this version of the peer protocol.
+    pub fn speaks(&self, peer: Peer, version: u32) -> bool {
+        self.0.shared.protocol_of(peer) >= Some(version)
+    }
+
     /// The address of the machine that a peer connects from. All addresses of an IPv6 network of 64 bits count as the same one. It is
     /// unspecified if the peer is not connected.
     pub fn address_of(&self, peer: Peer) -> IpAddr {
@@ -113,6 +118,12 @@ impl Network {
     /// the addresses where they were last connected. Replaces the previous preferred peers within a second.
     pub fn prefer(&self, peers: Vec<Peer>) {
         self.0.shared.prefer(peers);
+    }
+
+    /// Says where preferred peers are. Those that are not connected are dialled there a few times,
+    /// and handshakes from there are reserved.
+    pub fn introduce(&self, peers: Vec<(Peer, Vec<Multiaddr>)>) {
+        *lock(&self.0.shared.introduced) = peers;
     }
 
     /// Admits only these keys as peers, or with `None` everybody. Others get no answer from now on,
@@ -283,11 +294,9 @@ impl Network {
             return Err(RequestError::Refused);
         }
         // An older peer would count the request as a fault of this node.
-        if let Some(version) = request.added_in()
-            && !self
-                .peers()
-                .iter()
-                .any(|info| info.peer == peer && info.protocol >= version)
+        if request
+            .added_in()
+            .is_some_and(|version| !self.speaks(peer, version))
         {
             return Err(RequestError::Refused);
         }

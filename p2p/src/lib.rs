@@ -87,13 +87,13 @@ pub use handle::{Network, Publication};
 pub use libp2p::Multiaddr;
 pub use messages::{
     APPROVALS_SENT_MAX, BLOCKS_ASKED_MAX, BODIES_ASKED_MAX, BODIES_BYTES_MAX,
-    CERTIFICATES_SENT_MAX, Payload, Request, Response, SNAPSHOTS_OFFERED_MAX, SnapshotOffer,
-    Status,
+    CERTIFICATES_SENT_MAX, ChainFile, FILE_PART_BYTES, Payload, RECORDS_SENT_MAX, Request,
+    Response, SNAPSHOTS_OFFERED_MAX, SnapshotOffer, Status,
 };
 pub use metrics::Metrics;
-pub use peer::{Peer, PeerInfo, can_advertise};
+pub use peer::{Peer, PeerInfo, can_advertise, ip, with_ip, without_identity};
 pub use secure_stream::SecureStream;
-pub use versions::{PROTOCOL_VERSION, PROTOCOL_VERSIONS, Software};
+pub use versions::{JOINING_VERSION, PROTOCOL_VERSION, PROTOCOL_VERSIONS, Software};
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 

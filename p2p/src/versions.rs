@@ -12,9 +12,12 @@ use std::ops::RangeInclusive;
 /// message carry this number, because programs that speak only this version require it there.
 pub const PROTOCOL_VERSION: u32 = 4;
 /// All versions that this program speaks. Version 5 adds [`crate::Request::Approvals`],
-/// version 6 [`crate::Request::Absence`], and version 7 [`crate::Request::Clock`] and
-/// [`crate::Request::Certificates`].
-pub const PROTOCOL_VERSIONS: RangeInclusive<u32> = PROTOCOL_VERSION..=7;
+/// version 6 [`crate::Request::Absence`], version 7 [`crate::Request::Clock`] and
+/// [`crate::Request::Certificates`], and version 8 [what joining needs](JOINING_VERSION).
+pub const PROTOCOL_VERSIONS: RangeInclusive<u32> = PROTOCOL_VERSION..=JOINING_VERSION;
+/// From this version on, a chunk may come as a patch with its base, and nodes send the genesis,
+/// the past and their records.
+pub const JOINING_VERSION: u32 = 8;
 
 /// The only chain protocol of the programs that do not announce one.
 const UNANNOUNCED_CHAIN_PROTOCOL: u32 = 5;

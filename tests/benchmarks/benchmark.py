@@ -22,6 +22,7 @@ import cold_attacks
 import cometbft
 import distance
 import flame
+import joins
 import programs
 import release
 import speed
@@ -36,14 +37,14 @@ DEFAULT = (
     *(speed.validators_13, speed.validators_25, speed.idle),
 )
 OTHERS = (
-    *(release.release, release.accounts),
+    *(release.release, release.accounts, joins.joins),
     *(builds.build, builds.build_profile, builds.first_test),
     *(distance.distance, distance.distant_join, cometbft.cometbft),
     *(speed.history, speed.snapshots, speed.large_snapshots, states.pauses, states.starts, states.replay),
     *(states.tree, states.jmt, states.proofs, states.store, states.index, flame.flame, flame.profiles),
     *(programs.calls, programs.burner, programs.worst_blocks, programs.latest_ten),
     *(books.pay, books.mirror, speed.signers),
-    *(budget.cold, budget.budget_join, budget.nomt, budget_jobs.budget_jobs),
+    *(budget.cold, joins.budget_join, budget.nomt, budget_jobs.budget_jobs),
     *(cold_attacks.cold_blocks, cold_attacks.slow_calls),
 )
 SCENARIOS: dict[str, Callable[[Settings], Result]] = {one.__name__.replace("_", "-"): one for one in DEFAULT + OTHERS}

@@ -24,8 +24,6 @@ PROOFS = 1000
 WRITES = 64_000
 PIECE_BYTES, PIECES = 24 << 10, 2000
 DROP_SECONDS = 0.1
-# With 100 M entries, each node needs 40 GB of disk.
-JOINED_ENTRIES_MAX = 20_000_000
 
 
 def option(entries: int) -> str:
@@ -162,32 +160,6 @@ def cold(settings: Settings) -> Result:
             return figures
 
     return replace(by_size(settings, measure, [4_000_000, 20_000_000]), options=f"--seconds {settings.seconds}")
-
-
-def budget_join(settings: Settings) -> Result:
-    """a join to four validators with 20 M entries and a budget, and with half as many and none, or on the baseline"""
-    entries = settings.large_state(JOINED_ENTRIES_MAX)
-
-    def measure(program: Path, entries: int, budget: str) -> Figures:
-        with stopped_testnet(program) as chain:
-            chain.start(f"--entries {entries} --snapshot-interval {NEVER} {budget}")
-            while not chain.metrics("snapshot_height")[0]:
-                time.sleep(1)
-            chain("snapshot take")
-            chain("testnet add --sync snapshot --timeout 3600")
-            fetch = fetch_seconds(chain.host.folder / "testnet/node4/node.log")
-            assert fetch, "the new node fetched no snapshot"
-            *sources, joiner = (peak_and_resident_bytes(pid)[0] / 1e6 for pid in chain.pids())
-            return {
-                "entries": entries,
-                "entries/s": entries / fetch,
-                "peak memory of the new node, MB": joiner,
-                "peak memory of a validator, MB": max(sources),
-            }
-
-    without = partial(measure, settings.baseline or settings.program, entries // 2, "")
-    with_budget = partial(measure, settings.program, entries, option(entries))
-    return settings.compare({"with a budget": with_budget, settings.baseline_commit or "without": without}, runs=1)
 
 
 def nomt(settings: Settings) -> Result:

@@ -16,10 +16,11 @@ from typing import Any
 
 from chains import LOW_RATE, Chain, stopped_testnet, testnet
 from distance import distant, url
+from joins import LOADED, P99, loaded_join
 from meter import peak_and_resident_bytes
 from program import build
 from results import Figures, Plot, Result, compared, comparison_table, in_turns, markdown, with_spread
-from settings import Settings
+from settings import LARGE_ENTRIES_MIN, Settings
 from speed import P50, RATE
 from states import by_size
 
@@ -41,6 +42,8 @@ class Row:
     rate: int | None = None
     is_distant: bool = False
     is_on_disk: bool = False
+    # Then it has so many generated records in place of accounts.
+    is_join: bool = False
 
 
 ROWS = {
@@ -51,6 +54,7 @@ ROWS = {
     "random-large": Row(1_000_000),
     "random-disk": Row(1_000_000, is_on_disk=True),
     "latency": Row(20_000, senders=256, rate=LOW_RATE),
+    "join": Row(1_000_000, is_join=True),
 }
 
 
@@ -106,6 +110,8 @@ def measure(settings: Settings, row: Row, program: Path, folder: Path) -> Figure
     size = size_of(settings, row)
     load = f"--accounts {min(row.senders, size)}" if row.senders else f"--accounts {size} --random --seed 1"
     try:
+        if row.is_join:
+            return loaded_join(program, max(size, LARGE_ENTRIES_MIN))
         with resumed(program, row, folder / str(size), size) as (chain, nodes):
             chain.await_rest()
             if row.rate:
@@ -127,7 +133,7 @@ def is_worse(figure: str, ratio: float | None) -> bool:
 
 
 def own_table(rows: Mapping[str, Sequence[Mapping[str, Any]]]) -> str:
-    figures = RATE, P50, BLOCK, MEMORY
+    figures = RATE, P50, BLOCK, MEMORY, LOADED, P99
 
     def cells(name: str) -> list[str]:
         found = {row["measure"]: with_spread(row["medians"].get(OURS), row["runs"][OURS]) for row in rows[name]}
@@ -137,7 +143,7 @@ def own_table(rows: Mapping[str, Sequence[Mapping[str, Any]]]) -> str:
 
 
 def release(settings: Settings) -> Result:
-    """small and large chains, near and distant, in memory and on disk, beside the last release (two runs)"""
+    """small and large chains, near and distant, in memory and on disk, and a join, beside the last release (two runs)"""
     names, runs, programs = settings.rows or list(ROWS), settings.runs or RUNS, {OURS: settings.program}
     if settings.baseline:
         programs[settings.baseline_commit or "the baseline"] = settings.baseline
@@ -146,8 +152,9 @@ def release(settings: Settings) -> Result:
     by_name, failures = {}, []
     with tempfile.TemporaryDirectory(prefix="tintype-chains-") as temporary:
         folders = {side: (settings.chains or Path(temporary)) / side.replace(" ", "-") for side in programs}
+        sizes = {size_of(settings, ROWS[name]) for name in names if not ROWS[name].is_join}
         for side, program in programs.items():
-            prepare(program, settings.program, folders[side], {size_of(settings, ROWS[name]) for name in names})
+            prepare(program, settings.program, folders[side], sizes)
         for name in names:
             print(f"-- {name}", file=sys.stderr)
             sides = {side: partial(measure, settings, ROWS[name], programs[side], folders[side]) for side in programs}

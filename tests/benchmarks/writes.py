@@ -62,3 +62,8 @@ def send(chain: Chain, requests: Sequence[Request]) -> int:
         if number >= REQUESTS_AHEAD:
             committed(chain, requests[number - REQUESTS_AHEAD])
     return int(committed(chain, requests[-1])["height"])
+
+
+def change(chain: Chain, entries: int) -> None:
+    """Adds 2 % to a state of so many entries, at random keys. That changes every chunk."""
+    send(chain, signed(chain, (puts(64) for _ in range(entries // 50 // 64)), 20))

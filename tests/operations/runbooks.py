@@ -1,6 +1,6 @@
 """Reads commands from the manual, and types them on a host as its operator would.
 
-    paris.do(Section("nodes.md#5-check-the-network").command("tintype verify roots"))
+    paris.do(Section("nodes.md#4-check-the-network").command("tintype verify roots"))
 
 A command that has left its section, or lacks a text that is to be replaced, fails the caller.
 """

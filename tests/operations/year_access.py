@@ -23,7 +23,7 @@ CLOSED_PATHS = ("v1/status", "v1/accounts", "v1/blocks/latest", "v1/snapshots", 
 
 def grant(issuer: Operator, name: str, scope: str, holder: Operator | None = None) -> str:
     """Makes a token. Its holder gets it in a file that is named after the issuer."""
-    line = TOKENS.command("tintype token add", {"paris": name, "send": scope, " > rome.token": ""})
+    line = TOKENS.command("tintype token add", {"office": name, "send": scope, " > rome.token": ""})
     token = issuer.do(line).strip()
     if holder:
         (holder.host.folder / f"{issuer.name}.token").write_text(token)

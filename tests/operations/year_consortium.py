@@ -33,7 +33,7 @@ PROMETHEUS = "127.0.0.1:9090"
 PRICES = (70, 400)
 
 INIT = Section("nodes.md#1-create-the-nodes")
-CHECK = Section("nodes.md#5-check-the-network")
+CHECK = Section("nodes.md#4-check-the-network")
 NO_NODE = Section("nodes.md#a-machine-without-a-node")
 BACKUP = Section("recovery.md#run-a-backup")
 ROTATE = Section("validators.md#rotate-a-key")
@@ -117,7 +117,7 @@ class Consortium:
         for issuer in self.members:
             for holder in (*self.members, self.office):
                 grant(issuer, holder.name, "send", holder)
-        lines = Section("nodes.md#4-name-the-remotes").script("tintype remote add")
+        lines = Section("cli.md#remotes").script("tintype remote add")
         script = "\n".join(map(self.with_token, lines))
         on_each(self.members, lambda member: member.do(script))
         chain = tintype.Genesis.load(self.office.host.folder / "genesis.json").chain_id

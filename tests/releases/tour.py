@@ -146,6 +146,9 @@ tx network private
 query members
 tx member remove {gina[public_key]} --yes
 tx network open
+invite > invited
+2 join ttjoin1 --dir joined
+join {invited[invitation]} --dir joined --listen 127.0.0.1:0 --http 127.0.0.1:0
 tx space owner notes bob
 program deploy given idle.wasm
 program owner given bob
@@ -195,7 +198,8 @@ man pages
 """
 
 PATHS = """
-/health /ready /v1/status /v1/genesis /v1/network /v1/charts /v1/validators?proof=true /v1/parameters?proof=true
+/health /ready /v1/nodes
+/v1/status /v1/genesis /v1/network /v1/charts /v1/validators?proof=true /v1/parameters?proof=true
 /v1/accounts?proof=true /v1/accounts/{alice[address]}?proof=true /v1/accounts/{alice[address]}/transactions
 /v1/spaces?proof=true /v1/spaces/notes?proof=true /v1/spaces/notes/records?proof=true /v1/spaces/notes/transactions
 /v1/spaces/notes/records/hello?proof=true /v1/spaces/notes/records/hello/transactions
@@ -228,7 +232,7 @@ class Tour:
     def __init__(self, program: Program) -> None:
         self.program = program
         self.seen: Interface = {}
-        self.answers: dict[str, Any] = {"port": program.reserve_ports()}
+        self.answers: dict[str, Any] = {"port": program.reserve_ports(), "invited": {"invitation": "none"}}
 
     def begin(self) -> None:
         """Leaves the testnet running."""

@@ -4,6 +4,7 @@ import json
 import os
 import re
 import shutil
+import time
 from pathlib import Path
 
 from nodes import Node, addresses, command, succeed, wait
@@ -161,6 +162,37 @@ def join_from_outside(world: World) -> None:
         admit(world, node)
     world.net.add(node)
     world.close_libraries()
+
+
+@step(2, lambda world: may_join(world) and world.is_calm())
+def join_by_invitation(world: World) -> None:
+    """The first attempt is killed at some point. Afterwards, the node's folder knows all validators."""
+    world.settle()
+    program, host, folder = world.program, a_node(world, "running"), world.new_folder("invited")
+    world.note(f"{folder.name} joins with an invitation of {host.name}")
+    line = succeed(program, "invite", "--dir", host.folder)["invitation"]
+    words = ["join", line, *addresses(program.reserve_ports(), []), "--dir", str(folder)]
+    killed = program.spawn(" ".join(words))
+    wait(Promise.LIVE, f"{folder.name} has a key", (folder / "process.lock").exists)
+    time.sleep(world.random.random() / 3)
+    killed.kill()
+    killed.wait()
+    node = Node(folder, False)
+    if world.chain.state.access.is_private:
+        expect(not (folder / "genesis.json").exists(), Promise.CLOSED, f"{node.name} has the genesis")
+        admit(world, node)
+    joined = succeed(program, *words)
+    expect(joined["chain_id"] == world.net.chain_id, Promise.LIVE, f"{node.name} has joined {joined}")
+    has_past = (folder / "past").exists() or not (host.folder / "past").exists()
+    expect(has_past, Promise.LIVE, f"{node.name} lacks the past")
+    world.net.add(node)
+    world.close_libraries()
+
+    def knows_validators() -> bool:
+        code, roots = command(program, "verify", "roots", "--dir", folder)
+        return not code and len(roots["nodes"]) == 1 + len(world.chain.state.validators[2])
+
+    wait(Promise.LIVE, f"{node.name} compares itself with the validators", knows_validators)
 
 
 def dismiss(world: World, node: Node) -> None:

@@ -7,11 +7,11 @@ use ledger::{
     codec,
     hash::{BlockHash, CertificateHash},
     light::LightBlock,
-    state::legacy::matches_header,
     store::frames,
     units::Height,
 };
 use node::past::KnownValidators;
+pub use node::past::check_alone;
 use serde::de::DeserializeOwned;
 use std::{
     collections::BTreeMap,
@@ -135,26 +135,6 @@ pub fn check_after(
         return Err("its validators are missing".into());
     }
     check_alone(block, validators)
-}
-
-/// Checks a block against its header, and its certificate if its validators are known.
-pub fn check_alone(
-    block: &CommittedBlock,
-    validators: &KnownValidators,
-) -> std::result::Result<(), String> {
-    let header = &block.block.header;
-    if !matches_header(block) {
-        return Err("it does not match its header".into());
-    }
-    let verify = |set| {
-        block
-            .certificate
-            .verify_for(header.height, header.hash(), &header.chain, set)
-    };
-    validators
-        .get(&header.validators)
-        .map_or(Ok(()), verify)
-        .map_err(|e| e.to_string())
 }
 
 /// Blocks in a temporary file, because there may be more than memory holds.

@@ -151,12 +151,12 @@ impl Cli {
         if let Some(warning) = settings.warning() {
             context.out.note(&format!("warning: {warning}"));
         }
-        if !matches!(self.command, Command::Node(_)) {
+        if !matches!(self.command, Command::Node(_) | Command::Join(_)) {
             // On many systems, `/tmp` is in memory.
             let on_disk = std::env::var_os("TMPDIR").filter(|dir| !dir.is_empty());
             let on_disk = on_disk.map_or_else(|| "/var/tmp".into(), PathBuf::from);
             settings.apply_to_process(&on_disk, end_without_scratch);
-        } else if settings.memory.is_some() {
+        } else if settings.memory.is_some() && matches!(self.command, Command::Node(_)) {
             settings.apply_to_process(&context.dir, end_without_scratch);
         }
     }

@@ -147,12 +147,16 @@ impl Approving<'_> {
         signers: &[Address],
     ) -> Result<WithApproval<Explained<TransactionAnswer>>> {
         let expected = Progress::of(self.state, self.change, signers);
+        let mut is_cut_off = false;
         let approval = match answer.height {
             None => Some(expected),
             // The approval is committed, so a failed request is no reason to report a failure.
             Some(height) => {
                 let client = self.client.clone().with_min_height(Some(height));
                 let after = ChangeState::of(self.context, &client, Some(height)).ok();
+                is_cut_off = after
+                    .as_ref()
+                    .is_some_and(|after| shuts_out(after, &client));
                 after.map(|after| expected.confirmed(self.change, &after))
             }
         };
@@ -168,11 +172,22 @@ impl Approving<'_> {
         {
             let deadline = self.client.deadline();
             let deadline = deadline.unwrap_or_else(|| deadline_of(self.options));
+            // Its node gets no block after the last one that it votes on.
+            let height = height.previous().filter(|_| is_cut_off).unwrap_or(height);
             wait_for_height(&[self.client], height, deadline)
                 .map_err(|failure| failure.with_details(&result))?;
         }
         Ok(result)
     }
+}
+
+/// Whether a private chain will have this node neither as a validator nor as a member.
+fn shuts_out(state: &ChangeState, node: &Client) -> bool {
+    let is_left_out = |status: api::StatusDocument| {
+        let key = status.node_key();
+        !state.members.keys.contains(&key) && state.latest().get(&key.address()).is_none()
+    };
+    state.members.private && node.get(paths::STATUS).is_ok_and(is_left_out)
 }
 
 impl WithApproval<Explained<TransactionAnswer>> {

@@ -92,7 +92,7 @@ pub fn run(context: &Context, args: &BackupArgs) -> Result {
         every: args.every,
         keep: args.keep,
         nodes: &|| Ok(context.clients_best_first()?),
-        known_nodes: context.selection()?.nodes.len(),
+        known_nodes: context.selection()?.without_found().nodes.len(),
         progress: &|progress| {
             monitor.observe(&progress);
             print(context, &progress);

@@ -37,17 +37,25 @@ pub struct NodeIdentity {
     pub dir: String,
 }
 
-pub fn run(context: &Context, args: &InitArgs) -> Result {
+/// The folder for a new node.
+pub(super) fn folder(context: &Context) -> Result<NodeDir> {
     if !context.dir_given {
         return Err(Failure::usage(
             "--dir is required: the folder for the new node",
         ));
     }
     let dir = NodeDir::new(&context.dir);
-    let shown = context.dir.display();
     dir.check_volumes()?;
-    let has_wal = !ledger::store::volume::content(&dir.wal())?.is_empty();
-    if dir.config_file().exists() || dir.key_file().exists() || has_wal {
+    Ok(dir)
+}
+
+pub(super) fn has_wal(dir: &NodeDir) -> Result<bool> {
+    Ok(!ledger::store::volume::content(&dir.wal())?.is_empty())
+}
+
+pub fn run(context: &Context, args: &InitArgs) -> Result {
+    let (dir, shown) = (folder(context)?, context.dir.display());
+    if dir.config_file().exists() || dir.key_file().exists() || has_wal(&dir)? {
         let message = format!("{shown} already contains a node");
         return Err(Failure::failed("exists", message).help("choose another --dir"));
     }
@@ -88,7 +96,7 @@ pub fn run(context: &Context, args: &InitArgs) -> Result {
     Ok(())
 }
 
-fn next_step(dir: &NodeDir) -> String {
+pub(super) fn next_step(dir: &NodeDir) -> String {
     let genesis = dir.genesis_file();
     match genesis.exists() {
         true => format!("run `tintype node --dir {}`", dir.path().display()),

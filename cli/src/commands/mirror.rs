@@ -137,8 +137,8 @@ fn follow(context: &Context, database: &str, args: &MirrorArgs) -> Result {
     if !args.once || args.source.from.is_empty() {
         let running = || Ok(context.clients()?);
         let limit = if args.once { ONCE_GAP_DELAY } else { GAP_DELAY };
-        let mut nodes =
-            ChainSource::nodes(&running).waiting_for(context.selection()?.nodes.len(), limit);
+        let mut nodes = ChainSource::nodes(&running)
+            .waiting_for(context.selection()?.without_found().nodes.len(), limit);
         mirror.follow(&mut nodes, args.once, &report)?;
     }
     let gaps = mirror.gaps()?;

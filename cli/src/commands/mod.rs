@@ -13,6 +13,7 @@ pub mod events;
 mod fees;
 pub mod genesis;
 pub mod init;
+mod join;
 pub mod keys;
 pub mod manual;
 pub mod migrate;
@@ -31,6 +32,7 @@ mod settings;
 mod signer;
 pub mod snapshot;
 pub mod status;
+mod sync_bar;
 pub mod testnet;
 mod token;
 pub mod tx;
@@ -85,7 +87,7 @@ Examples:
     /// Show the nodes of a network: heights, agreement, absent validators and problems
     #[command(after_help = "\
 Examples:
-  tintype status --dir /var/lib/tintype      # this node and its remotes
+  tintype status --dir /var/lib/tintype      # this node, and its remotes or the validators
   tintype status http://192.0.2.7:26001 http://192.0.2.8:26001
   tintype status --watch
   tintype status --wait 60                   # before you restart the next node
@@ -275,6 +277,18 @@ Examples:
 
 For a new chain, create genesis.json with `tintype genesis` and copy it to every node's folder.")]
     Init(InitArgs),
+    /// Print the line with which another node joins this chain. It has no secret
+    #[command(after_help = "\
+Example:
+  tintype invite --dir /var/lib/tintype      # then, on the new host: tintype join LINE")]
+    Invite,
+    /// Create a node from an invitation, and sync it. On a private chain, wait for the validators' approval
+    #[command(after_help = "\
+Example:
+  tintype join LINE --dir /var/lib/tintype --name lima --http 0.0.0.0:26001
+
+If it is interrupted, run it again. Then start the node with `tintype node`.")]
+    Join(join::JoinArgs),
     /// Create a genesis from the keys of several nodes
     #[command(after_help = "\
 Examples:
@@ -344,6 +358,7 @@ impl Command {
                 | Self::Migrate(_)
                 | Self::Demo(_)
                 | Self::Init(_)
+                | Self::Join(_)
                 | Self::Genesis(_)
                 | Self::Node(_)
                 | Self::Signer(_)
@@ -382,6 +397,8 @@ pub fn run(context: &Context, command: Command, program: fn() -> clap::Command) 
         Command::Bench(args) => bench::run(context, &args),
         Command::Demo(args) => demo::run(context, args),
         Command::Init(args) => init::run(context, &args),
+        Command::Invite => join::invite::run(context),
+        Command::Join(args) => join::run(context, &args),
         Command::Genesis(args) => genesis::run(context, &args),
         Command::Node(args) => node::run(context, &args),
         Command::Doctor => doctor::run(context),

@@ -3,7 +3,7 @@
 use crate::{
     failure::{Exit, Failure, Result},
     names::Names,
-    nodes::{REMOTE_TIMEOUT, Selection, ask_all, context::Context},
+    nodes::{REMOTE_TIMEOUT, Selection, ask_all, context::Context, found::FoundNodes},
     output::table::{or_dash, table, visible},
 };
 use client::{Client, api, paths};
@@ -27,30 +27,37 @@ fn view(client: &Client) -> Result<View> {
     let peers: api::Peers = client.get_within(api::paths::PEERS, REMOTE_TIMEOUT)?;
     let validator = status.status.public_key;
     Ok(View {
-        node: status.signer.map_or(validator, |signer| signer.node_key),
+        node: status.node_key(),
         validator,
         peers: peers.peers,
     })
 }
 
 /// # Errors
-/// That of the first node that does not answer, after the peers of the others are shown.
+/// That of the first configured node that does not answer, after the peers of the others are shown.
 pub fn show(context: &Context, given: &[String]) -> Result {
     let (nodes, names) = (
         Selection::of(&context.dir, given)?.nodes,
         Names::of(&context.dir),
     );
+    let found = FoundNodes::read(&context.dir);
+    let name_of = |key| found.as_ref()?.name_of(&key);
     let views = ask_all(&nodes, |node| view(&node.client()?));
     let (mut documents, mut rows, mut failure) = (Vec::new(), Vec::new(), None);
     for (node, view) in nodes.iter().zip(views) {
-        let peers = view.map_err(|why| failure.get_or_insert(why).clone()).ok();
-        let peers = peers.map(|view| view.peers);
+        if let Err(why) = &view {
+            match node.found().is_some() && given.is_empty() {
+                true => context.out.tell(&visible(&why.message)),
+                false => failure = failure.or_else(|| Some(why.clone())),
+            }
+        }
+        let peers = view.ok().map(|view| view.peers);
         rows.extend(peers.iter().flatten().map(|peer| {
             let stands_for = peer.validator.filter(|key| *key != peer.public_key);
             let stands_for = stands_for.map(|key| format!(" {}", names.show_key(&key)));
             vec![
                 node.name().to_owned(),
-                names.show_key(&peer.public_key),
+                name_of(peer.public_key).unwrap_or_else(|| names.show_key(&peer.public_key)),
                 visible(&peer.role).into_owned() + &stands_for.unwrap_or_default(),
                 if peer.outbound { "out" } else { "in" }.to_owned(),
                 visible(&peer.address).into_owned(),

@@ -3,12 +3,15 @@
 use crate::{
     commands::snapshot::read_token,
     failure::{Exit, Failure, Result},
-    nodes::{KnownNode, REMOTE_TIMEOUT, context::Context, credentials, local_nodes, remotes},
+    nodes::{
+        KnownNode, REMOTE_TIMEOUT, context::Context, credentials, found::FoundNodes, local_nodes,
+        remotes,
+    },
     output::table::{or_dash, short, table},
     testnet::{Testnet, create::make_dir, lock::lock_testnet},
 };
 use clap::Subcommand;
-use client::{Client, is_node_address, paths};
+use client::{Client, api::StatusDocument, is_node_address, paths};
 use ledger::{
     genesis::Genesis, hash::ChainId, keys::PublicKey, store::disk::write_atomic,
     text::secrets::concealed,
@@ -17,11 +20,13 @@ use node::config::{ConfigError, NodeDir, Remote, check_remotes, write_remotes};
 use serde_json::{Value, json};
 use std::{
     path::{Path, PathBuf},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 /// A genesis with many accounts has megabytes.
 const GENESIS_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long nodes that have just started may take to hear of each other.
+const RECORD_WAIT: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Subcommand)]
 pub enum RemoteCommand {
@@ -103,8 +108,11 @@ fn add(context: &Context, client: &Client, chain_id: Option<ChainId>) -> Result 
     check(std::slice::from_ref(&remote))?;
     let has_genesis = folder.genesis_file().exists();
     let wants_genesis = chain_id.filter(|_| !has_genesis);
-    match client.status(REMOTE_TIMEOUT).map_err(Failure::from) {
-        Ok(status) => {
+    let mut node_key = None;
+    match ask(&context.dir, client) {
+        Ok(answer) => {
+            node_key = Some(answer.node_key());
+            let status = answer.status;
             check_chain(name, status.chain_id, chain_id, "--chain-id")?;
             (remote.chain_id, remote.public_key) = (Some(status.chain_id), Some(status.public_key));
         }
@@ -120,7 +128,12 @@ fn add(context: &Context, client: &Client, chain_id: Option<ChainId>) -> Result 
     make_dir(&context.dir)?;
     let _lock = lock_testnet(&folder)?;
     let own = has_genesis.then(|| folder.genesis()).transpose()?;
-    let all = with_remote(&context.dir, own.map(|own| own.chain_id()), &remote)?;
+    let all = with_remote(
+        &context.dir,
+        own.map(|own| own.chain_id()),
+        &remote,
+        node_key,
+    )?;
     credentials::store(&context.dir, &remote.url, client.credentials())?;
     write_remotes(&context.dir, all)?;
     if let Some(genesis) = &genesis {
@@ -139,16 +152,55 @@ fn add(context: &Context, client: &Client, chain_id: Option<ChainId>) -> Result 
     Ok(())
 }
 
+/// Asks with the token, or else with the key of the folder's node.
+fn ask(dir: &Path, client: &Client) -> Result<StatusDocument> {
+    let begun = Instant::now();
+    loop {
+        let found = FoundNodes::read(dir);
+        let asked = found
+            .iter()
+            .fold(client.clone(), |client, found| found.prove(client));
+        let answer = asked
+            .get_within(paths::STATUS, REMOTE_TIMEOUT)
+            .map_err(Failure::from);
+        let may_be_found = NodeDir::new(dir).running().is_some()
+            && *asked.credentials() == client::Credentials::default()
+            && begun.elapsed() < RECORD_WAIT;
+        match answer {
+            Err(failure) if failure.code == "unauthorized" && may_be_found => {
+                std::thread::sleep(RECORD_WAIT / 20)
+            }
+            answer => return answer,
+        }
+    }
+}
+
 /// The remotes of `dir` with this one. The same name and URL again only renew chain and key.
-fn with_remote(dir: &Path, own_chain: Option<ChainId>, new: &Remote) -> Result<Vec<Remote>> {
+fn with_remote(
+    dir: &Path,
+    own_chain: Option<ChainId>,
+    new: &Remote,
+    node_key: Option<PublicKey>,
+) -> Result<Vec<Remote>> {
     let (mut all, name) = (remotes(dir)?, &new.name);
     let others = || all.iter().filter(|other| other.name != *name);
     if let Some(found) = new.chain_id {
         let expected = own_chain.or_else(|| others().find_map(|other| other.chain_id));
         check_chain(name, found, expected, &dir.display().to_string())?;
     }
-    let is_same_key =
-        |other: &Remote| new.public_key.is_some() && other.public_key == new.public_key;
+    // The nodes of a signer share the validator's key, so only they can say which one they are.
+    let is_same_key = |other: &Remote| {
+        let its_key = || {
+            Some(
+                ask(dir, &Client::new(&other.name, &other.url))
+                    .ok()?
+                    .node_key(),
+            )
+        };
+        node_key.is_some()
+            && other.public_key == new.public_key
+            && (node_key == new.public_key || its_key() == node_key)
+    };
     if let Some(other) = others().find(|other| other.url == new.url || is_same_key(other)) {
         let message = format!("this node is already the remote {}", other.name);
         let help = format!(
@@ -157,7 +209,7 @@ fn with_remote(dir: &Path, own_chain: Option<ChainId>, new: &Remote) -> Result<V
         );
         return Err(Failure::failed("exists", message).help(help));
     }
-    refuse_local_name(dir, name, new.public_key)?;
+    refuse_local_name(dir, name, node_key)?;
     match all.iter_mut().find(|old| old.name == *name) {
         Some(old) if old.url != new.url => {
             let message = format!("the remote {name} exists, with the URL {}", old.url);
@@ -182,7 +234,7 @@ fn refuse_local_name(dir: &Path, name: &str, key: Option<PublicKey>) -> Result {
     for node in local_nodes(dir)? {
         let own = node
             .member()
-            .and_then(|member| member.dir.validator_key().ok());
+            .and_then(|member| Some(member.dir.key().ok()?.public_key()));
         let has_key = key.zip(own).map(|(key, own)| key == own);
         let is_itself = matches!(node, KnownNode::Own(_)) && has_key != Some(false);
         let (local, dir) = (node.name(), dir.display());

@@ -16,7 +16,7 @@ const WAIT_INTERVAL: Duration = Duration::from_millis(250);
 
 #[derive(Debug, Args)]
 pub struct StatusArgs {
-    /// Names or URLs of nodes, as with --node [default: the nodes in --dir, and its remotes]
+    /// Names or URLs of nodes, as with --node [default: the nodes in --dir, and its remotes or else the validators]
     #[arg(value_name = "NODE")]
     pub nodes: Vec<String>,
     /// Keep updating until Ctrl-C
@@ -46,6 +46,7 @@ pub fn run(context: &Context, args: &StatusArgs) -> Result {
     }
     let mut poller = poller.patient();
     let check = if args.ready {
+        poller = poller.without_found();
         check_ready
     } else {
         check_health

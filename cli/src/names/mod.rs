@@ -67,6 +67,10 @@ impl Names {
         }
     }
 
+    pub fn dir(&self) -> &Path {
+        self.testnet.dir()
+    }
+
     /// Shows validators under their names on the chain, which are the same on all hosts.
     #[must_use]
     pub fn with_validators(self, validators: ValidatorNames) -> Self {

@@ -36,7 +36,7 @@ pub(super) struct NodeProbe {
 impl NodeProbe {
     fn of(node: &KnownNode) -> Result<Self> {
         let client = node.client()?;
-        let status = client.status(node.timeout())?;
+        let status = node.status(&client, node.timeout())?.status;
         Ok(Self {
             client,
             chain: status.chain_id,
@@ -121,7 +121,8 @@ impl Selection {
         answers
     }
 
-    /// Asks all at once. A node in [`SILENT`] gets only a short time, unless no other answers.
+    /// Asks all at once. A node in [`SILENT`] gets only a short time, unless no other answers. So
+    /// does one that was found, whose API may be behind a firewall.
     fn probe_all(&self) -> Vec<Result<NodeProbe>> {
         let silent = SILENT
             .lock()
@@ -131,7 +132,9 @@ impl Selection {
         let (started, mut probes) = (Instant::now(), BTreeMap::new());
         loop {
             let is_done = |(index, node): (usize, &KnownNode)| {
-                probes.contains_key(&index) || url_of(node).is_some_and(|url| silent.contains(url))
+                probes.contains_key(&index)
+                    || node.found().is_some() && !self.is_given
+                    || url_of(node).is_some_and(|url| silent.contains(url))
             };
             let has_enough =
                 self.nodes.iter().enumerate().all(is_done) && probes.values().any(Result::is_ok);

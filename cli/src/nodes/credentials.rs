@@ -2,6 +2,7 @@
 //!
 //! They are not in `remotes.json`, which all hosts may share and a node publishes.
 
+use super::found::FoundNodes;
 use crate::failure::{Failure, Result};
 use client::{Client, Credentials, is_node_address};
 use ledger::store::disk::remove_file;
@@ -42,7 +43,7 @@ pub fn store(dir: &Path, url: &str, credentials: &Credentials) -> Result {
     let (path, mut all) = (file(dir), read(dir)?);
     let before = all.clone();
     all.insert(url.to_owned(), credentials.clone());
-    all.retain(|_, credentials| *credentials != Credentials::default());
+    all.retain(|_, credentials| credentials.token.is_some() || credentials.login.is_some());
     if all == before {
         return Ok(());
     }
@@ -81,6 +82,13 @@ pub fn apply(dir: &Path, given: &[String]) -> Result {
     let stored = read(dir)?;
     for (url, credentials) in &stored {
         credentials.clone().set_for_process(url);
+    }
+    if let Some(found) = FoundNodes::read(dir) {
+        let announced = found.all().iter().filter_map(|node| node.http.as_ref());
+        for url in announced.chain(given.iter().filter(|text| is_node_address(text))) {
+            let client = found.prove(Client::new(url, url));
+            client.credentials().clone().set_for_process(client.url());
+        }
     }
     let Some(token) = token_of_environment()? else {
         return Ok(());

@@ -1,4 +1,5 @@
 //! The nodes that a command asks: those whose folders are here, the remotes, and those of `--node`.
+//! A node's folder without remotes has the validators that it has [`found`] instead.
 //!
 //! `--dir` can be a testnet, the folder of one node, or a folder that has only `remotes.json`.
 //! [`Selection`] resolves names in it, `choice` picks among the nodes, `readers` orders them for a
@@ -14,6 +15,8 @@ pub mod context;
 pub mod credentials;
 #[cfg(test)]
 pub(crate) mod fake_node;
+pub mod found;
+pub mod others;
 pub mod proofs;
 mod readers;
 pub mod roots;
@@ -29,9 +32,10 @@ use crate::{
     failure::{Exit, Failure, Result},
     testnet::{Member, Testnet, not_running},
 };
-use client::{Client, is_node_address};
+use client::{Client, api::StatusDocument, is_node_address, paths};
+use found::{FoundNode, FoundNodes};
 use ledger::{hash::ChainId, text::secrets::concealed};
-use node::config::{ConfigError, NodeDir, Remote, read_remotes, remotes_file};
+use node::config::{ConfigError, NodeDir, REMOTES_MAX, Remote, read_remotes, remotes_file};
 use std::{
     path::{Path, PathBuf},
     time::Duration,
@@ -49,6 +53,7 @@ pub enum KnownNode {
     Own(Member),
     /// A remote, or a URL in `--node`.
     Remote(Client),
+    Found(Box<FoundNode>),
 }
 
 impl KnownNode {
@@ -56,6 +61,7 @@ impl KnownNode {
         match self {
             Self::OfTestnet(member) | Self::Own(member) => &member.name,
             Self::Remote(client) => client.name(),
+            Self::Found(found) => &found.name,
         }
     }
 
@@ -63,8 +69,22 @@ impl KnownNode {
     pub const fn member(&self) -> Option<&Member> {
         match self {
             Self::OfTestnet(member) | Self::Own(member) => Some(member),
-            Self::Remote(_) => None,
+            Self::Remote(_) | Self::Found(_) => None,
         }
+    }
+
+    pub fn found(&self) -> Option<&FoundNode> {
+        match self {
+            Self::Found(found) => Some(found),
+            Self::OfTestnet(_) | Self::Own(_) | Self::Remote(_) => None,
+        }
+    }
+
+    fn status(&self, client: &Client, limit: Duration) -> Result<StatusDocument> {
+        let answer = client.get_within(paths::STATUS, limit)?;
+        self.found()
+            .map_or(Ok(()), |found| found.check_identity(&answer))?;
+        Ok(answer)
     }
 
     /// # Errors
@@ -76,6 +96,7 @@ impl KnownNode {
         };
         match self {
             Self::Remote(client) => Ok(client.clone()),
+            Self::Found(found) => found.client(),
             Self::OfTestnet(member) => running_client(member).ok_or_else(stopped),
             Self::Own(member) => running_client(member).ok_or_else(|| {
                 stopped().help(format!(
@@ -88,7 +109,7 @@ impl KnownNode {
 
     const fn timeout(&self) -> Duration {
         match self {
-            Self::Remote(_) => REMOTE_TIMEOUT,
+            Self::Remote(_) | Self::Found(_) => REMOTE_TIMEOUT,
             _ => LOCAL_TIMEOUT,
         }
     }
@@ -105,6 +126,8 @@ impl KnownNode {
 pub struct Selection {
     dir: PathBuf,
     pub nodes: Vec<KnownNode>,
+    /// The further validators and members. They decide nothing, and stand in for no node.
+    pub others: Vec<KnownNode>,
     /// Whether the user named them.
     pub is_given: bool,
 }
@@ -116,13 +139,13 @@ impl Selection {
     /// `not_found` for an unknown name, `no_testnet` if a folder is needed and knows no nodes.
     pub fn of(dir: &Path, given: &[String]) -> Result<Self> {
         let needs_folder = given.is_empty() || !given.iter().all(|text| is_node_address(text));
-        let known = match needs_folder {
-            true => known_nodes(dir)?,
-            false => Vec::new(),
+        let (known, others) = match needs_folder {
+            true => known_and_other_nodes(dir)?,
+            false => Default::default(),
         };
         let mut nodes: Vec<KnownNode> = Vec::new();
         for text in given {
-            let node = resolve(dir, &known, text)?;
+            let node = resolve(dir, &[&known[..], &others].concat(), text)?;
             if !nodes.iter().any(|other| other.is_same(&node)) {
                 nodes.push(node);
             }
@@ -131,8 +154,18 @@ impl Selection {
         Ok(Self {
             dir: dir.to_owned(),
             nodes: if is_given { nodes } else { known },
+            others: if is_given { Vec::new() } else { others },
             is_given,
         })
+    }
+
+    /// Leaves out the nodes that nobody has named. A firewall may hide their APIs for good.
+    #[must_use]
+    pub fn without_found(mut self) -> Self {
+        self.nodes
+            .retain(|node| self.is_given || node.found().is_none());
+        self.others.clear();
+        self
     }
 
     pub fn has_remotes(&self) -> bool {
@@ -189,16 +222,42 @@ pub fn local_nodes(dir: &Path) -> Result<Vec<KnownNode>> {
     Ok(members.map(KnownNode::OfTestnet).collect())
 }
 
-/// The local nodes, and then the remotes. All hosts may have the same file of remotes, so one with
-/// the name of a local node is that node.
+/// The local nodes, and then the remotes, or without any the validators that have an API.
 pub fn known_nodes(dir: &Path) -> Result<Vec<KnownNode>> {
-    let mut nodes = local_nodes(dir)?;
-    for Remote { name, url, .. } in remotes(dir)? {
+    Ok(known_and_other_nodes(dir)?.0)
+}
+
+/// All hosts may have the same file of remotes, so one with the name of a local node is that node.
+fn known_and_other_nodes(dir: &Path) -> Result<(Vec<KnownNode>, Vec<KnownNode>)> {
+    let (mut nodes, remotes, found) = (local_nodes(dir)?, remotes(dir)?, FoundNodes::read(dir));
+    for Remote { name, url, .. } in &remotes {
         if nodes.iter().all(|node| node.name() != name) {
-            nodes.push(KnownNode::Remote(Client::new(name, &url)));
+            let client = found
+                .iter()
+                .fold(Client::new(name, url), |client, found| found.prove(client));
+            nodes.push(KnownNode::Remote(client));
         }
     }
-    Ok(nodes)
+    let at_remotes = remotes
+        .iter()
+        .filter_map(|one| Some(found.as_ref()?.at(&one.url)?.node_key));
+    let (at_remotes, mut others) = (Vec::from_iter(at_remotes), Vec::new());
+    for node in found.iter().flat_map(FoundNodes::others) {
+        let (listed, key) = (&node.listed, node.listed.node_key);
+        let is_remote =
+            |remote: &Remote| remote.name == node.name || remote.public_key == Some(key);
+        if at_remotes.contains(&key) || remotes.iter().any(is_remote) {
+            continue;
+        }
+        let decides = remotes.is_empty() && listed.validator.is_some() && listed.http.is_some();
+        let list = if decides && nodes.len() <= REMOTES_MAX {
+            &mut nodes
+        } else {
+            &mut others
+        };
+        list.push(KnownNode::Found(Box::new(node)));
+    }
+    Ok((nodes, others))
 }
 
 /// # Errors

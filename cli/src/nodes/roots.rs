@@ -2,6 +2,7 @@
 
 use super::{
     KnownNode, REMOTE_TIMEOUT, Selection, ask_all, chain_of, none_answers, other_chain_text,
+    others::{self, OtherNode},
 };
 use crate::{
     failure::{Failure, Result},
@@ -29,6 +30,8 @@ pub struct Roots {
     pub left_out: Vec<LeftOutNode>,
     /// Nodes that have a state, but no height in common with the others.
     pub not_compared: Vec<String>,
+    /// The further validators and members, which decide no exit code.
+    pub others: Vec<OtherNode>,
 }
 
 impl Roots {
@@ -52,10 +55,19 @@ pub struct NodeRoot {
     pub root: Option<StateRoot>,
     /// Why `root` is `None`.
     pub why: Option<String>,
+    /// If `root` is `None`: another height at which the node agrees with others, and its root there.
+    pub agrees_at: Option<RootAt>,
     /// The node's newest height.
     pub latest: Height,
     /// An earlier node of the list that reports the same name and key.
     pub same_as: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, Serialize)]
+#[non_exhaustive]
+pub struct RootAt {
+    pub height: Height,
+    pub root: StateRoot,
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -68,7 +80,11 @@ pub struct LeftOutNode {
 
 /// [`compare`] for the nodes of a selection. It names those that it leaves out.
 pub fn compare_nodes(selection: &Selection, height: Option<Height>) -> Result<Roots> {
-    let answers = ask_all(&selection.nodes, |node| answer_of(&node.client()?));
+    let answers = ask_all(&selection.nodes, |node| {
+        let client = node.client()?;
+        node.status(&client, REMOTE_TIMEOUT)
+            .map(|answer| (client, with_node_key(answer)))
+    });
     let found: Vec<ChainId> = answers.iter().flatten().map(|(_, s)| s.chain_id).collect();
     let own = selection.has_remotes().then(|| chain_of(&selection.dir));
     let Some(chain) = selection.expected_chain(own.transpose()?.flatten(), &found) else {
@@ -103,10 +119,15 @@ pub fn compare_nodes(selection: &Selection, height: Option<Height>) -> Result<Ro
     if answering.is_empty() {
         return Err(none_answers(&failures));
     }
+    let roots = compare_answering(&answering, height)?;
+    let reference = answering
+        .first()
+        .map(|(client, status)| (client, status.height));
     Ok(Roots {
+        others: others::ask(&selection.others, reference),
         missing: left_out.iter().map(|node| node.name.clone()).collect(),
         left_out,
-        ..compare_answering(&answering, height)?
+        ..roots
     })
 }
 
@@ -135,7 +156,16 @@ pub fn compare(clients: &[Client], height: Option<Height>) -> Result<Roots> {
 }
 
 fn answer_of(client: &Client) -> Result<(Client, api::Status)> {
-    Ok((client.clone(), client.status(REMOTE_TIMEOUT)?))
+    let answer = client.get_within(paths::STATUS, REMOTE_TIMEOUT)?;
+    Ok((client.clone(), with_node_key(answer)))
+}
+
+/// The two nodes of a signer have one validator's key, and are still two.
+fn with_node_key(answer: api::StatusDocument) -> api::Status {
+    api::Status {
+        public_key: answer.node_key(),
+        ..answer.status
+    }
 }
 
 fn compare_answering(nodes: &[(Client, api::Status)], height: Option<Height>) -> Result<Roots> {
@@ -144,7 +174,11 @@ fn compare_answering(nodes: &[(Client, api::Status)], height: Option<Height>) ->
     }
     let has_state = |status: &api::Status| status.spaces.is_empty() && status.state_root.is_some();
     let full = || nodes.iter().filter(|(_, status)| has_state(status));
-    let heights: BTreeSet<Height> = full().map(|(_, status)| status.height).collect();
+    // A node that follows some spaces has only the heights of snapshots.
+    let with_root = nodes
+        .iter()
+        .filter(|(_, status)| status.state_root.is_some());
+    let heights: BTreeSet<Height> = with_root.map(|(_, status)| status.height).collect();
     // A node may have pruned its height, or stopped, since its status.
     let all: Vec<Roots> = heights
         .into_iter()
@@ -152,6 +186,7 @@ fn compare_answering(nodes: &[(Client, api::Status)], height: Option<Height>) ->
         .collect();
     let shown = all
         .iter()
+        .filter(|roots| !roots.agree || full().any(|(_, status)| status.height == roots.height))
         .max_by_key(|roots| (!roots.agree, roots.with_root().len()));
     let Some(mut shown) = shown.cloned() else {
         let without = |(client, _): &(Client, _)| {
@@ -174,6 +209,23 @@ fn compare_answering(nodes: &[(Client, api::Status)], height: Option<Height>) ->
     shown.not_compared = names
         .filter(|name| !compared.contains(name.as_str()))
         .collect();
+    for (index, node) in shown.nodes.iter_mut().enumerate() {
+        let mut agreed = all
+            .iter()
+            .rev()
+            .filter(|roots| roots.agree && roots.distinct() > 1);
+        if node.root.is_none() && !shown.not_compared.contains(&node.name) {
+            node.agrees_at = agreed.find_map(|Roots { height, nodes, .. }| {
+                Some(RootAt {
+                    height: *height,
+                    root: nodes[index].root?,
+                })
+            });
+        }
+        if let Some(RootAt { height, .. }) = node.agrees_at {
+            node.why = Some(format!("agrees at height {height}"));
+        }
+    }
     Ok(shown)
 }
 
@@ -190,7 +242,11 @@ fn compare_at(answering: &[(Client, api::Status)], height: Height) -> Result<Roo
         NodeRoot {
             name: without_passwords(client.name()),
             root: root.as_ref().ok().map(|answer| answer.root),
-            why: root.err().map(|error| without_passwords(&error.message)),
+            why: root.err().map(|error| match status.height < height {
+                true => format!("it has only reached height {}", status.height),
+                false => without_passwords(&error.message),
+            }),
+            agrees_at: None,
             latest: status.height,
             same_as: first
                 .filter(|first| *first != client.name())
@@ -214,6 +270,7 @@ fn compare_at(answering: &[(Client, api::Status)], height: Height) -> Result<Roo
         missing: Vec::new(),
         left_out: Vec::new(),
         not_compared: Vec::new(),
+        others: Vec::new(),
     })
 }
 
@@ -266,6 +323,11 @@ mod tests {
         ];
         assert_eq!(compare(&nodes, None).unwrap().not_compared, ["c"]);
         nodes.push(with("d", 1..=25, 99));
-        assert!(compare(&nodes, None).unwrap().not_compared.is_empty());
+        let roots = compare(&nodes, None).unwrap();
+        assert!(roots.not_compared.is_empty());
+        assert_eq!(
+            (roots.height, roots.nodes[2].agrees_at.unwrap().height),
+            (Height(25), Height(5))
+        );
     }
 }

@@ -44,6 +44,12 @@ pub struct StatusDocument {
 }
 
 impl StatusDocument {
+    /// The key that identifies the node. The nodes of one signer share only the validator's.
+    pub fn node_key(&self) -> PublicKey {
+        let of_signer = self.signer.as_ref().map(|signer| signer.node_key);
+        of_signer.unwrap_or(self.status.public_key)
+    }
+
     pub const fn new(status: Status, absence: Absence, clock: TimestampMs) -> Self {
         Self {
             status,

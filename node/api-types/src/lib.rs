@@ -7,10 +7,12 @@ mod absence;
 mod events;
 mod facts;
 mod key_range;
+mod key_token;
 mod lists;
 mod members;
 mod movements;
 mod network;
+mod nodes;
 mod operations;
 mod past;
 pub mod paths;
@@ -32,10 +34,12 @@ pub use facts::{
     BlockEventFacts, BlockFacts, ErrorFacts, Extended, PlacedAction, TransactionFacts, TypedAction,
 };
 pub use key_range::{ProvenRecord, RecordRange};
+pub use key_token::KeyToken;
 pub use lists::{Accounts, ListedAccount, ListedSpace, SpaceSummary, Spaces};
 pub use members::{ConnectedPeer, Members, Peers, SignerStatus};
 pub use movements::{AccountMovements, Movement, MovementsById, PlacedMovement};
 pub use network::{ChartSample, Charts, Network, NetworkNode};
+pub use nodes::{ListedNode, Nodes};
 pub use operations::{History, Operation, RecordKey, TransactionContent, TransactionDetail};
 pub use past::{HeightRange, PastHeights};
 pub use pictures::{NodePart, Picture, PictureList, PictureTransactions};

@@ -2,6 +2,7 @@
 
 use ledger::{keys::PublicKey, units::Height};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// Who may connect to the nodes of the chain, besides its validators.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -15,6 +16,10 @@ pub struct Members {
     /// The public keys of the members' nodes.
     #[cfg_attr(feature = "schema", schema(value_type = Vec<String>))]
     pub members: Vec<PublicKey>,
+    /// Their names by their keys, as in `/v1/nodes`.
+    #[serde(default)]
+    #[cfg_attr(feature = "schema", schema(value_type = BTreeMap<String, String>))]
+    pub names: BTreeMap<PublicKey, String>,
 }
 
 impl Members {
@@ -23,6 +28,7 @@ impl Members {
             height,
             private: members.private,
             members: members.keys,
+            names: BTreeMap::new(),
         }
     }
 }

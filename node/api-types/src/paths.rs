@@ -11,6 +11,8 @@ pub const CHARTS: &str = "/v1/charts";
 pub const PEERS: &str = "/v1/peers";
 /// Whether the chain is private, and its members.
 pub const MEMBERS: &str = "/v1/members";
+/// The validators and members, with their names and addresses.
+pub const NODES: &str = "/v1/nodes";
 /// The times in which validators were absent.
 pub const OUTAGES: &str = "/v1/outages";
 pub const EVENTS: &str = "/v1/events";

@@ -76,6 +76,7 @@ test('the page shows members, peers and signers', async (t) => {
   await enter(page, testnet.url, await newToken('members', 'read', 'node0'));
   await shows(page, `The network is private: only its validators and 1 member can connect, and each of them reads everything.${member}`);
   await shows(page, /^node1validator\/ip4\/127\.0\.0\.1/, 'tr');
+  await shows(page, /^node1validatorhttp:\/\/127\.0\.0\.1:\d+yes/, 'tr');
   await shows(page, /^node0.*signer: spare/, 'tr');
   await page.getByRole('link', { name: 'Now', exact: true }).click();
   await shows(page, 'node1 approved: add the member ttpub');

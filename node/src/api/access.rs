@@ -3,8 +3,15 @@
 //! Changing the node always needs one. Everything else does if the operator says so, or if the
 //! chain is private and the request may come from another host. A path that is not listed here as
 //! open is closed, so a new route cannot be forgotten.
+//!
+//! Validators and members sign a [`KeyToken`] instead. It has the scope `send`.
 
-use super::{Api, error::ApiError, guard::OtherOrigin, types::paths};
+use super::{
+    Api,
+    error::ApiError,
+    guard::OtherOrigin,
+    types::{KeyToken, paths},
+};
 use crate::config::{StoredToken, TokenScope, hash_token, read_tokens};
 use axum::{
     Json,
@@ -15,12 +22,12 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use futures_util::StreamExt;
-use ledger::hash::Hash;
+use ledger::{hash::Hash, units::TimestampMs};
 use std::{
     os::unix::fs::MetadataExt,
     path::Path,
     sync::{Mutex, PoisonError},
-    time::{Duration, Instant},
+    time::{Duration, Instant, SystemTime},
 };
 
 /// Carries the token if `Authorization` has the password of a proxy.
@@ -29,6 +36,13 @@ const TOKEN_HEADER: &str = "tintype-token";
 const PROXY_HEADERS: [&str; 4] = ["x-forwarded-for", "forwarded", "x-real-ip", "via"];
 /// How soon a revoked token loses its open streams.
 const RECHECK_EVERY: Duration = Duration::from_millis(500);
+/// How far the time in a key token may be from this node's. Who overhears one can use it that long.
+const KEY_TOKEN_AGE_MS_MAX: u64 = 60_000;
+
+pub(super) fn now() -> TimestampMs {
+    let since = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+    TimestampMs(u64::try_from(since.as_millis()).unwrap_or(u64::MAX))
+}
 
 /// The inode, the size and the time of change.
 type FileStamp = (u64, u64, i64, i64);
@@ -59,21 +73,29 @@ impl Tokens {
 #[derive(Clone, Copy)]
 struct Caller {
     token: Option<Hash>,
+    /// With the time of its arrival, since a stream outlasts it.
+    key: Option<(KeyToken, TimestampMs)>,
     is_proxied: bool,
     is_other_origin: bool,
 }
 
 impl Caller {
-    fn of(request: &Request) -> Self {
+    fn of(request: &Request, api: &Api) -> Self {
         let headers = request.headers();
+        let (token, identity) = (token_in(headers), api.config.identity);
+        let key = || Some((KeyToken::verified(token?, &identity?.0)?, now()));
         Self {
-            token: token_in(headers).map(hash_token),
+            token: token.map(hash_token),
+            key: key(),
             is_proxied: PROXY_HEADERS.iter().any(|name| headers.contains_key(*name)),
             is_other_origin: request.extensions().get::<OtherOrigin>().is_some(),
         }
     }
 
     fn scope(&self, api: &Api) -> Option<TokenScope> {
+        if let Some(key) = self.key {
+            return check_key(api, key).ok().map(|()| TokenScope::Send);
+        }
         let (hash, config) = (self.token?, &api.config);
         let own = config.token.as_deref().filter(|own| !own.is_empty());
         match own.map(hash_token) == Some(hash) {
@@ -100,7 +122,11 @@ impl Caller {
         );
         let unauthorized =
             |why| ApiError::new(StatusCode::UNAUTHORIZED, "unauthorized", why, &help);
+        if let Some(key) = self.key.filter(|_| needed < TokenScope::Admin) {
+            return check_key(api, key);
+        }
         Err(match (scope, self.token) {
+            _ if self.key.is_some() => unauthorized("the key of a node cannot change another node"),
             (Some(scope), _) => {
                 let why =
                     format!("this token has the scope {scope}, and the request needs {needed}");
@@ -116,6 +142,50 @@ impl Caller {
             (None, None) => unauthorized("this request needs a token"),
         })
     }
+}
+
+fn check_key(api: &Api, (token, arrived): (KeyToken, TimestampMs)) -> Result<(), ApiError> {
+    let (config, off_ms) = (&api.config, token.time.0.abs_diff(arrived.0));
+    let (why, help): (String, String) = if !api.node.is_member(&token.sender) {
+        let key = token.sender.to_bech32();
+        (
+            format!("this node does not know {key} as a validator or a member"),
+            format!(
+                "unless it is only behind, the validators admit the key with `tintype tx member add {key}`"
+            ),
+        )
+    } else if config.identity.is_none_or(|(_, own)| own != token.receiver) {
+        let help = "check the name and the URL; `tintype status` shows those of the nodes";
+        (
+            "the request was signed for another node".into(),
+            help.into(),
+        )
+    } else if config.require_token && !config.admit_members {
+        let help = "ask its operator for a token, or for `admit_members = true` under [http]";
+        (
+            "this node has `require_token`, and takes no key in place of a token".into(),
+            help.into(),
+        )
+    } else if off_ms > KEY_TOKEN_AGE_MS_MAX {
+        let side = if token.time > arrived {
+            "ahead of"
+        } else {
+            "behind"
+        };
+        let why = format!(
+            "the sender's clock is {} s {side} this node's",
+            off_ms / 1000
+        );
+        (why, "set both clocks, for example with NTP".into())
+    } else {
+        return Ok(());
+    };
+    Err(ApiError::new(
+        StatusCode::UNAUTHORIZED,
+        "unauthorized",
+        why,
+        &help,
+    ))
 }
 
 fn token_in(headers: &HeaderMap) -> Option<&str> {
@@ -142,7 +212,7 @@ fn is_open(path: &str) -> bool {
 }
 
 pub(super) async fn check_token(State(api): State<Api>, request: Request, next: Next) -> Response {
-    let (caller, path) = (Caller::of(&request), request.uri().path());
+    let (caller, path) = (Caller::of(&request, &api), request.uri().path());
     let needed = match *request.method() {
         Method::POST if path == paths::SNAPSHOTS => TokenScope::Admin,
         Method::GET | Method::HEAD => TokenScope::Read,

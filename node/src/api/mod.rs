@@ -64,6 +64,7 @@ use crate::{
     tasks,
 };
 use error::ApiError;
+use ledger::{hash::ChainId, keys::PublicKey};
 use std::{fmt, sync::Arc};
 use tokio::sync::watch;
 
@@ -75,6 +76,10 @@ pub struct ApiConfig {
     pub tokens_file: Option<std::path::PathBuf>,
     /// Whether every request about the chain needs a token. A private chain may need one anyway.
     pub require_token: bool,
+    /// Whether key tokens count in spite of `require_token`.
+    pub admit_members: bool,
+    /// The chain and the node's own key, which a key token must name.
+    pub identity: Option<(ChainId, PublicKey)>,
     /// Host names that the node answers to besides `localhost` and IP addresses, without port.
     pub allowed_hosts: Vec<String>,
     /// Origins whose web pages can use the API, such as `http://localhost:3000`, or `*`.
@@ -89,6 +94,8 @@ impl fmt::Debug for ApiConfig {
             .field("token", &self.token.as_ref().map(|_| "..."))
             .field("tokens_file", &self.tokens_file)
             .field("require_token", &self.require_token)
+            .field("admit_members", &self.admit_members)
+            .field("identity", &self.identity)
             .field("allowed_hosts", &self.allowed_hosts)
             .field("allow_origins", &self.allow_origins)
             .field("testnet", &self.testnet)

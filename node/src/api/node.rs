@@ -12,8 +12,6 @@ use axum::{
     http::header,
     response::{IntoResponse, Response},
 };
-use ledger::units::TimestampMs;
-use std::time::SystemTime;
 
 #[utoipa::path(get, path = "/health", tag = "node", summary = "Check that the process runs", responses(
     (status = 200, description = "The process is running", body = types::Health),
@@ -106,9 +104,7 @@ pub(super) fn metrics(node: &dyn Backend, _: &Call) -> Result<Response, ApiError
 pub(super) fn status(node: &dyn Backend, call: &Call) -> ApiResult<types::StatusDocument> {
     let NoQuery {} = call.query()?;
     let (status, absence) = (node.status(), node.absence());
-    let since = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
-    let clock = TimestampMs(u64::try_from(since.as_millis()).unwrap_or(u64::MAX));
-    let mut document = types::StatusDocument::new(status, absence, clock);
+    let mut document = types::StatusDocument::new(status, absence, super::access::now());
     document.last_block_sent_transactions = node.sent_transactions(document.status.height);
     (document.private, document.signer) = (node.is_private(), node.signer());
     Ok(Json(document))
@@ -143,6 +139,14 @@ pub(super) fn peers(node: &dyn Backend, call: &Call) -> ApiResult<types::Peers> 
     Ok(Json(node.peers()))
 }
 
+#[utoipa::path(get, path = types::paths::NODES, tag = "node", summary = "List the validators and members with their addresses", responses(
+    (status = 200, description = "What each node has signed of itself, as far as this one has heard", body = types::Nodes),
+))]
+pub(super) fn nodes(node: &dyn Backend, call: &Call) -> ApiResult<types::Nodes> {
+    let NoQuery {} = call.query()?;
+    Ok(Json(node.nodes()))
+}
+
 #[utoipa::path(get, path = types::paths::MEMBERS, tag = "state", summary = "List the members of the network", responses(
     (status = 200, description = "Whether the chain is private, and who may connect besides validators", body = types::Members),
     (status = 503, description = "The node has no state yet", body = types::ErrorDocument),
@@ -150,7 +154,13 @@ pub(super) fn peers(node: &dyn Backend, call: &Call) -> ApiResult<types::Peers> 
 pub(super) fn members(node: &dyn Backend, call: &Call) -> ApiResult<types::Members> {
     let NoQuery {} = call.query()?;
     let state = node.state(None)?;
-    Ok(Json(types::Members::new(state.height(), state.members()?)))
+    let mut document = types::Members::new(state.height(), state.members()?);
+    let nodes = node.nodes().nodes.into_iter();
+    let members = nodes.filter(|one| document.members.contains(&one.node_key));
+    document.names = members
+        .filter_map(|one| Some((one.node_key, one.name?)))
+        .collect();
+    Ok(Json(document))
 }
 
 #[utoipa::path(get, path = types::paths::CHARTS, tag = "node", summary = "Show figures of the last hour", responses(

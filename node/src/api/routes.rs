@@ -117,6 +117,7 @@ fn reading_routes() -> OpenApiRouter<Api> {
         paths::STATUS => read(node::status),
         paths::GENESIS => get(node::genesis),
         paths::NETWORK => read(node::network),
+        paths::NODES => read(node::nodes),
         paths::PEERS => read(node::peers),
         paths::MEMBERS => read(node::members),
         paths::CHARTS => read(node::charts),

@@ -78,6 +78,8 @@ layout! {
     token_file: "api-token",
     /// The nodes of a testnet, written by its launcher.
     testnet_file: "testnet.json",
+    /// The validators and members that the node knows, see [`crate::directory`].
+    nodes_file: "nodes.json",
     /// Process id and addresses of the running node.
     run_file: "run.json",
     /// The node's log, if a launcher started it.

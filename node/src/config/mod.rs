@@ -28,7 +28,10 @@ pub use error::{ConfigError, KeyFormatError};
 pub use files::{TEXT_BYTES_MAX, decode_text, is_stdin, open_input, read_bytes};
 pub use key_formats::{keys_in, parse_key};
 pub use keys::{import_key, random_key, read_key, write_key};
-use ledger::{light::Checkpoint, picture::PICTURES_MAX, transaction::SPACE_NAME_BYTES_MAX};
+use ledger::{
+    light::Checkpoint, picture::PICTURES_MAX, text::secrets::without_passwords,
+    transaction::SPACE_NAME_BYTES_MAX,
+};
 pub use load_mark::LoadMark;
 use origin::is_host;
 pub use origin::{is_origin, origin_of};
@@ -36,7 +39,9 @@ pub use process_lock::{ProcessLock, is_same_file, wait_for_ending_processes};
 pub use protected_keys::{
     AskPassphrase, KeyFile, encrypt_key, link_account, with_public_key, write_key_text,
 };
-pub use remotes::{REMOTES_MAX, Remote, check_remotes, read_remotes, remotes_file, write_remotes};
+pub use remotes::{
+    REMOTES_MAX, Remote, check_remotes, is_plain_url, read_remotes, remotes_file, write_remotes,
+};
 pub use retention::Retention;
 pub use run::RunInfo;
 use serde::{Deserialize, Serialize};
@@ -176,6 +181,42 @@ pub struct Http {
     /// Whether reading and submitting need a token even on loopback or on an open chain.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub require_token: bool,
+    /// Whether the keys of validators and members count as tokens in spite of `require_token`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub admit_members: bool,
+    /// The URL at which other nodes reach the API, if that is not `address`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub advertise: Option<String>,
+}
+
+impl Http {
+    /// The first setting that is invalid, its value, and what would be valid.
+    fn wrong_value(&self) -> Option<(&'static str, String, &'static str)> {
+        // Hosts are compared with the host in a request, which has no scheme or port here. An entry with them would never match.
+        if let Some(bad) = self.allowed_hosts.iter().find(|host| !is_host(host)) {
+            let wanted = "names or addresses without scheme and port, such as node.example";
+            return Some(("http.allowed_hosts", format!("{bad:?}"), wanted));
+        }
+        if let Some(bad) = self.allow_origins.iter().find(|origin| !is_origin(origin)) {
+            let wanted = "origins with scheme, host and port, such as http://localhost:3000, or *";
+            return Some(("http.allow_origins", format!("{bad:?}"), wanted));
+        }
+        let url = self.advertise.as_ref()?;
+        let authority = url
+            .strip_prefix("http://")
+            .and_then(|rest| rest.split('/').next());
+        let has_ip = authority.is_some_and(|text| text.parse::<SocketAddr>().is_ok());
+        let wanted =
+            "https://HOST or http://IP:PORT, with or without a path, and without a password";
+        let is_valid = is_plain_url(url) && (has_ip || url.starts_with("https://"));
+        (!is_valid).then(|| {
+            (
+                "http.advertise",
+                format!("{:?}", without_passwords(url)),
+                wanted,
+            )
+        })
+    }
 }
 
 impl Default for Http {
@@ -185,6 +226,8 @@ impl Default for Http {
             allowed_hosts: Vec::new(),
             allow_origins: Vec::new(),
             require_token: false,
+            admit_members: false,
+            advertise: None,
         }
     }
 }
@@ -389,19 +432,9 @@ impl Config {
             return wrong("sync.backfill", "true".into(), wanted);
         }
         let of_signer = || self.signer.as_ref()?.wrong_value();
-        if let Some((field, value, wanted)) = self.p2p.wrong_value().or_else(of_signer) {
+        let of_network = self.p2p.wrong_value().or_else(of_signer);
+        if let Some((field, value, wanted)) = of_network.or_else(|| self.http.wrong_value()) {
             return wrong(field, value, wanted);
-        }
-        // Hosts are compared with the host in a request, which has no scheme or port here. An entry with them would never match.
-        let hosts = &self.http.allowed_hosts;
-        if let Some(bad) = hosts.iter().find(|host| !is_host(host)) {
-            let wanted = "names or addresses without scheme and port, such as node.example";
-            return wrong("http.allowed_hosts", format!("{bad:?}"), wanted);
-        }
-        let origins = &self.http.allow_origins;
-        if let Some(bad) = origins.iter().find(|origin| !is_origin(origin)) {
-            let wanted = "origins with scheme, host and port, such as http://localhost:3000, or *";
-            return wrong("http.allow_origins", format!("{bad:?}"), wanted);
         }
         Ok(())
     }

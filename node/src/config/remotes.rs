@@ -84,6 +84,12 @@ pub fn write_remotes(dir: &Path, remotes: Vec<Remote>) -> Result<(), ConfigError
     Ok(write_atomic(&path, (text + "\n").as_bytes())?)
 }
 
+/// Whether this is an HTTP URL without a login or a query, to which a path can be appended.
+pub fn is_plain_url(url: &str) -> bool {
+    let is_plain = |c: char| c.is_ascii_graphic() && !"?#\\\"<>@".contains(c);
+    origin_of(url).is_some() && url.len() <= URL_BYTES_MAX && url.chars().all(is_plain)
+}
+
 /// `path` is only used in errors.
 pub fn check_remotes(remotes: &[Remote], path: &Path) -> Result<(), ConfigError> {
     let wrong = |field, value: &str, wanted| {
@@ -113,8 +119,7 @@ pub fn check_remotes(remotes: &[Remote], path: &Path) -> Result<(), ConfigError>
             let wanted = "without a user name and password";
             return wrong("the URL", &format!("that of {name}"), wanted);
         }
-        let is_plain = |c: char| c.is_ascii_graphic() && !"?#\\\"<>".contains(c);
-        if origin_of(url).is_none() || url.len() > URL_BYTES_MAX || !url.chars().all(is_plain) {
+        if !is_plain_url(url) {
             let wanted = "an HTTP URL of at most 512 bytes, such as http://192.0.2.7:26001";
             return wrong("the URL", &format!("{url:?}"), wanted);
         }

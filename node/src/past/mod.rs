@@ -1,14 +1,16 @@
 //! The past of a restored chain: its predecessors' blocks, and its own first block, which has the
 //! carried transactions.
 //!
-//! A restore writes the folder once, with its index. Only the first block's certificate grows later.
+//! A restore or a join writes the folder once, with its index. Only the first block's certificate grows later.
 //! Nothing here is executed, and clients verify each block from the genesis. These blocks are not in
 //! the block log, because they are of other chains, may have gaps, and may exceed any block size.
 
 pub mod first_state;
 mod index;
+mod transfer;
 mod writer;
 
+pub use transfer::{PastOffer, check_alone};
 pub use writer::PastWriter;
 
 use index::{IndexEntry, IndexKey, IndexRun};

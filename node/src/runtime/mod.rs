@@ -7,6 +7,7 @@
 //! Each piece of state has one owner, and other code calls the owner's methods. `Services` holds the owners, and
 //! `tests/tests/tidy/imports.rs` has the order in which files may import each other.
 
+pub mod bootstrap;
 mod chain_view;
 mod error;
 mod health;
@@ -107,6 +108,27 @@ pub fn run_until(
     stopping: &watch::Receiver<bool>,
 ) -> Result<(), NodeError> {
     run_again_and_again(recovered, http, &change, stopping)
+}
+
+/// Runs the node in a folder until `watch` returns, which can ask whether it still runs.
+pub fn run_during(
+    dir: &NodeDir,
+    http: &std::net::TcpListener,
+    change: &dyn Fn(&mut Config),
+    watch: &mut (dyn FnMut(&dyn Fn() -> bool) + Send),
+) -> Result<(), NodeError> {
+    let mut recovered = recover(dir.clone())?;
+    change(&mut recovered.config);
+    let (stop, stopping) = watch::channel(false);
+    std::thread::scope(|scope| {
+        scope.spawn(|| {
+            watch(&|| !*stop.borrow());
+            stop.send_replace(true);
+        });
+        let result = run_again_and_again(recovered, http, change, &stopping);
+        stop.send_replace(true);
+        result
+    })
 }
 
 /// A generic function is compiled in its caller's crate, and with this one all of the node's

@@ -106,6 +106,47 @@ fn a_node_killed_while_fetching_requests_only_the_missing_chunks() {
     net.stop();
 }
 
+/// The sync fails for want of peers before another one comes, which has only a newer snapshot.
+#[test]
+fn a_node_that_loses_its_providers_keeps_its_chunks() {
+    let chain = Chain::ended();
+    let dir = newcomer(&chain.dir, false);
+    let net = Net::start(std::slice::from_ref(&dir), |_, _| {});
+    let came: BTreeSet<ChunkId> = chain.manifest(10).chunk_ids().skip(3).collect();
+    let runtime = Runtime::new().unwrap();
+    let waiting = runtime.block_on(async {
+        let mut source = Source::connect(1, &chain, &address(&dir), &[10]).await;
+        let mut held = Vec::new();
+        for _ in chain.manifest(10).chunk_ids() {
+            match source.next_chunk_request().await {
+                (id, request, reply) if came.contains(&id) => source.answer(&request, reply),
+                (_, _, reply) => held.push(reply),
+            }
+        }
+        (source, held)
+    });
+    wait_for("its chunks", || {
+        (files(&dir, "chunks").len() == came.len()).then_some(())
+    });
+    wait_for("its progress", || {
+        net.status(0).filter(|s| s["sync"].is_object())
+    });
+    drop(waiting);
+    wait_for("the sync fails", || {
+        net.status(0).filter(|s| s["sync"].is_null())
+    });
+
+    let (tell, asked) = channel();
+    let source = runtime.block_on(Source::connect(2, &chain, &address(&dir), &[20]));
+    runtime.spawn(source.serve(tell));
+    joined(&net, &chain, 20);
+    assert!(chain.manifest(20).chunk_ids().any(|id| came.contains(&id)));
+    for request in asked.try_iter() {
+        assert!(!matches!(request, Request::Chunk { id, .. } if came.contains(&ChunkId(id))));
+    }
+    net.stop();
+}
+
 /// One of two sources sends the bytes of another chunk. The node gets the snapshot from the other source. It never asks the lying one
 /// again, even when it fetches other snapshots later.
 #[test]

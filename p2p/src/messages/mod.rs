@@ -21,6 +21,11 @@ pub const BODIES_BYTES_MAX: usize = 1 << 20;
 pub const APPROVALS_SENT_MAX: usize = ledger::validators::VALIDATORS_MAX;
 /// The maximum number of certificates in one request: one of each validator.
 pub const CERTIFICATES_SENT_MAX: usize = ledger::validators::VALIDATORS_MAX;
+/// The maximum number of records in one answer: those of the members, and of two validator sets with stand-ins.
+pub const RECORDS_SENT_MAX: usize =
+    ledger::members::MEMBERS_MAX + 4 * ledger::validators::VALIDATORS_MAX;
+/// A part of this size arrives within the request timeout at 128 KiB/s.
+pub const FILE_PART_BYTES: usize = 512 << 10;
 /// The maximum number of snapshots in a status. A node keeps only a few.
 pub const SNAPSHOTS_OFFERED_MAX: usize = 64;
 /// The maximum number of addresses in the answer to [`WireRequest::Peers`].
@@ -85,6 +90,20 @@ pub enum Request {
     Clock,
     /// Passes on which nodes stand for validators, up to [`CERTIFICATES_SENT_MAX`].
     Certificates(Vec<NodeCertificate>),
+    /// The signed records of the validators and members.
+    Records,
+    /// The [`FILE_PART_BYTES`] of a file from `offset` on.
+    File { file: ChainFile, offset: u64 },
+}
+
+/// What a new node needs besides a snapshot and blocks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum ChainFile {
+    Genesis,
+    /// Describes the past of a restored chain.
+    PastOffer,
+    PastBlocks,
 }
 
 /// The answer to the [`Request`] of the same name, or [`Response::Pruned`]. The maximum encoded size is
@@ -120,6 +139,9 @@ pub enum Response {
     Clock(TimestampMs),
     /// The peer has received the certificates.
     Certificates,
+    Records(Vec<Payload>),
+    /// Only the last part is shorter than [`FILE_PART_BYTES`]. `None` if the peer lacks the file.
+    File(Option<Payload>),
 }
 
 /// A node's report about itself. Nothing in it is verified.
@@ -159,6 +181,7 @@ impl Request {
             Self::Approvals(_) => Some(5),
             Self::Absence => Some(6),
             Self::Clock | Self::Certificates(_) => Some(7),
+            Self::Records | Self::File { .. } => Some(crate::JOINING_VERSION),
             _ => None,
         }
     }
@@ -167,6 +190,8 @@ impl Request {
     pub(crate) fn answer_bytes_max(&self) -> u32 {
         match self {
             Self::Root { .. } | Self::Approvals(_) | Self::Clock | Self::Certificates(_) => 1 << 10,
+            Self::File { .. } => 1 << 20,
+            Self::Records => 4 << 20,
             Self::Absence => 16 << 10,
             Self::Status => 64 << 10,
             Self::Light { .. } => 128 << 10,
@@ -185,6 +210,8 @@ impl Request {
             Self::Status
             | Self::Absence
             | Self::Clock
+            | Self::Records
+            | Self::File { .. }
             | Self::Proposal { .. }
             | Self::Manifest { .. }
             | Self::Chunk { .. }
@@ -203,6 +230,10 @@ impl Request {
                 u32::try_from(blocks.len()).is_ok_and(|count| count <= *max)
             }
             (Self::Bodies { ids }, Response::Bodies(bodies)) => bodies.len() <= ids.len(),
+            (Self::Records, Response::Records(all)) => all.len() <= RECORDS_SENT_MAX,
+            (Self::File { .. }, Response::File(part)) => part
+                .as_ref()
+                .is_none_or(|part| part.0.len() <= FILE_PART_BYTES),
             (Self::Proposal { .. }, Response::Proposal(_))
             | (Self::Manifest { .. }, Response::Manifest(_))
             | (Self::Chunk { .. }, Response::Chunk(_))

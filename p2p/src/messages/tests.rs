@@ -75,6 +75,15 @@ fn every_request_keeps_its_number_and_fields() {
         (Request::Approvals(vec![]), "00".repeat(8)),
         (Request::Absence, String::new()),
         (Request::Clock, String::new()),
+        (Request::Certificates(vec![]), "00".repeat(8)),
+        (Request::Records, String::new()),
+        (
+            Request::File {
+                file: ChainFile::PastBlocks,
+                offset: 5,
+            },
+            format!("00000002{:016x}", 5),
+        ),
     ];
     for (number, (request, fields)) in questions.into_iter().enumerate() {
         let found = hex(&codec::encode(&WireRequest::Node(request.clone())));

@@ -110,8 +110,18 @@ pub(crate) fn split_identity(mut address: Multiaddr) -> (Multiaddr, Option<PeerI
     }
 }
 
+/// An address without the peer id at its end.
+pub fn without_identity(address: Multiaddr) -> Multiaddr {
+    split_identity(address).0
+}
+
+/// An address with the same port at another host.
+pub fn with_ip(address: &Multiaddr, ip: IpAddr) -> Option<Multiaddr> {
+    address.replace(0, |_| Some(ip.into()))
+}
+
 /// The IP address at the start of an address.
-pub(crate) fn ip(address: &Multiaddr) -> Option<IpAddr> {
+pub fn ip(address: &Multiaddr) -> Option<IpAddr> {
     match address.iter().next()? {
         Protocol::Ip4(ip) => Some(IpAddr::V4(ip)),
         Protocol::Ip6(ip) => Some(IpAddr::V6(ip)),

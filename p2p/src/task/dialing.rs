@@ -181,6 +181,21 @@ impl Task {
         }
     }
 
+    /// Applies the last call of [`crate::Network::introduce`], if there was one.
+    pub(super) fn take_introduced(&mut self) {
+        let introduced = std::mem::take(&mut *crate::lock(&self.shared.introduced));
+        for (peer, addresses) in introduced {
+            let peer = peer.id();
+            if self.dialing.preferred.contains(&peer) && !self.connections.contains(&peer) {
+                let handshakes = &self.swarm.behaviour().incoming.handshakes;
+                handshakes.reserve(ReservedFor::Preferred(peer), &addresses);
+                for address in addresses {
+                    self.on_address_hint(peer, &address, peer, address.clone());
+                }
+            }
+        }
+    }
+
     /// Reserves handshakes for the current address of a preferred peer, so that it can reconnect.
     pub(super) fn reserve_handshakes(&self, peer: PeerId, address: Multiaddr) {
         if self.dialing.preferred.contains(&peer) {

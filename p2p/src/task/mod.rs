@@ -267,6 +267,7 @@ impl Task {
             self.swarm.close_connection(connection);
         }
         self.update_preferred();
+        self.take_introduced();
         self.check_new_peers(now);
         self.resolve_advertised(now);
         self.dial_due(now);

@@ -21,6 +21,7 @@
 //! a few milliseconds for 256 KiB. Run it on a thread where this delays nothing. Verifying a patch on a subtree in
 //! memory costs only this much per changed entry.
 
+pub(crate) mod pair;
 pub mod patch;
 mod plain;
 
@@ -40,6 +41,8 @@ pub const BYTES_MAX: u64 = 4 << 20;
 /// incompressible bytes.
 pub const ENCODED_BYTES_MAX: usize = (4 << 20) + (4 << 13) + 1024;
 
+/// The first byte of a [`pair`]. No file has this form, so it is no version of the stored ones.
+const PAIR: u8 = 0;
 /// The first byte of a whole chunk.
 const WHOLE: u8 = 1;
 /// The first byte of a patch.
@@ -200,9 +203,14 @@ pub(crate) fn verify_within(
     chunk: &Part,
     bytes_max: u64,
 ) -> Result<VerifiedChunk, ChunkError> {
+    VerifiedChunk::new(&build_whole(bytes, bytes_max)?, chunk)
+}
+
+/// The subtree of a whole chunk, whichever it is.
+fn build_whole(bytes: &[u8], bytes_max: u64) -> Result<Subtree, ChunkError> {
     let plain = unpack_whole(bytes, bytes_max)?;
     let tree = Tree::build(plain::entries(&plain)?)?;
-    VerifiedChunk::new(tree.top().ok_or(ChunkError::Empty)?, chunk)
+    tree.top().cloned().ok_or(ChunkError::Empty)
 }
 
 /// Decompresses a whole chunk to the bytes of its entries, at most `bytes_max`.

@@ -7,8 +7,16 @@
 
 use super::ChunkError;
 use ledger::state::{places::PlaceFinder, tree::EntryRef};
+use std::cell::RefCell;
+use zstd::{bulk::Decompressor, zstd_safe::CCtx};
 
 const ZSTD_LEVEL: i32 = 3;
+
+thread_local! {
+    // Making a context takes longer than packing or unpacking a small patch.
+    static COMPRESSOR: RefCell<CCtx<'static>> = RefCell::default();
+    static DECOMPRESSOR: RefCell<Decompressor<'static>> = RefCell::default();
+}
 
 pub(super) fn push_entry(plain: &mut Vec<u8>, key: &[u8], value: &[u8]) {
     for part in [key, value] {
@@ -47,7 +55,10 @@ fn entry<'a>(plain: &'a [u8], places: &mut PlaceFinder) -> Option<(EntryRef<'a>,
 
 /// Compresses `plain` and appends it to a header.
 pub(super) fn pack(mut header: Vec<u8>, plain: &[u8]) -> Result<Vec<u8>, ChunkError> {
-    let frame = zstd::bulk::compress(plain, ZSTD_LEVEL).map_err(|e| compression(&e))?;
+    let mut frame = Vec::with_capacity(zstd::zstd_safe::compress_bound(plain.len()));
+    COMPRESSOR
+        .with_borrow_mut(|context| context.compress(&mut frame, plain, ZSTD_LEVEL))
+        .map_err(|code| ChunkError::Compression(zstd::zstd_safe::get_error_name(code).into()))?;
     header.extend_from_slice(&(plain.len() as u64).to_be_bytes());
     header.extend_from_slice(&frame);
     Ok(header)
@@ -68,7 +79,9 @@ pub(super) fn unpack(packed: &[u8], bytes_max: u64) -> Result<Vec<u8>, ChunkErro
     }
     let capacity = usize::try_from(declared).map_err(|_| too_much)?;
     check_frame(frame, capacity)?;
-    let plain = zstd::bulk::decompress(frame, capacity).map_err(|e| compression(&e))?;
+    let plain = DECOMPRESSOR
+        .with_borrow_mut(|context| context.decompress(frame, capacity))
+        .map_err(|error| ChunkError::Compression(error.to_string()))?;
     if plain.len() != capacity {
         return Err(ChunkError::Compression(format!(
             "{} bytes, {declared} were declared",
@@ -88,8 +101,4 @@ fn check_frame(frame: &[u8], plain_len: usize) -> Result<(), ChunkError> {
     }
     let why = "it is not a single frame, or is longer than necessary";
     Err(ChunkError::Compression(why.into()))
-}
-
-fn compression(error: &std::io::Error) -> ChunkError {
-    ChunkError::Compression(error.to_string())
 }

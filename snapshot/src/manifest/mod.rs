@@ -243,7 +243,10 @@ impl UntrustedManifest {
 
     fn complete(self) -> Result<Manifest, ManifestError> {
         let totals = self.0.check_chunks()?;
+        let mut by_id: Vec<usize> = (0..self.0.chunks.len()).collect();
+        by_id.sort_unstable_by_key(|index| self.0.chunks[*index].hash);
         Ok(Manifest {
+            by_id,
             id: self.0.id(),
             totals,
             content: self.0,
@@ -273,6 +276,8 @@ pub struct Manifest {
     content: Content,
     id: ManifestId,
     totals: Totals,
+    /// The indices of the chunks, in the order of their ids.
+    by_id: Vec<usize>,
 }
 
 impl Manifest {
@@ -382,9 +387,13 @@ impl Manifest {
         self.content.chunks.iter().map(|chunk| ChunkId(chunk.hash))
     }
 
-    /// Finds a chunk of this snapshot by its id. Takes time linear in the number of chunks.
+    /// Finds a chunk of this snapshot by its id.
     pub fn chunk(&self, id: &ChunkId) -> Option<&Part> {
-        self.content.chunks.iter().find(|c| ChunkId(c.hash) == *id)
+        let chunks = self.chunks();
+        let at = self
+            .by_id
+            .binary_search_by_key(&id.0, |index| chunks[*index].hash);
+        Some(&chunks[self.by_id[at.ok()?]])
     }
 
     /// Finds the single chunk that contains everything below a prefix, if there is one.
@@ -445,7 +454,7 @@ impl Manifest {
 
     /// The maximum size of a chunk. The totals of a single-chunk snapshot are not covered by any hash. So if they are
     /// false, an honest chunk must not be blamed for it.
-    const fn bytes_max(&self, chunk: &Part) -> u64 {
+    pub(crate) const fn bytes_max(&self, chunk: &Part) -> u64 {
         match self.chunks() {
             [_] => chunk::BYTES_MAX,
             _ => chunk.totals.bytes,

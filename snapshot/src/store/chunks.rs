@@ -8,7 +8,7 @@ use super::{
     patches::PatchFile,
 };
 use crate::{
-    chunk::{self, ChunkId, VerifiedChunk, patch},
+    chunk::{self, ChunkId, VerifiedChunk, pair, patch},
     manifest::{Manifest, ManifestId},
 };
 use ledger::{
@@ -21,8 +21,8 @@ use std::{
 };
 
 impl Store {
-    /// Stores a chunk of the snapshot `target`. `bytes` is its encoding, whole or as a patch on a stored chunk, which
-    /// the caller has made or verified. If a chain of patches would become too long, the chunk is written whole
+    /// Stores a chunk of the snapshot `target`. `bytes` is its encoding in any form, which the caller has made or
+    /// verified. If a chain of patches would become too long, the chunk is written whole
     /// instead. Returns the number of bytes that this takes on disk, or 0 if the chunk is already stored.
     ///
     /// The chunk must be pinned ([`Self::pin`]), or [`Self::retain`] may remove it as unneeded. It becomes durable when
@@ -31,6 +31,12 @@ impl Store {
     /// # Errors
     /// [`StoreError::Io`]; then the chunk is not stored.
     pub fn put_chunk(&self, target: ManifestId, chunk: &Subtree, bytes: &[u8]) -> Result<u64> {
+        if let Some((whole, patch)) = pair::split(bytes)
+            && let Some(base) = patch::base_of(patch)
+        {
+            let _pin = self.pin([base]);
+            return Ok(self.put_whole(base, whole)? + self.put_chunk(target, chunk, patch)?);
+        }
         let id = ChunkId(chunk.hash());
         let Some(base) = patch::base_of(bytes) else {
             return self.put_whole(id, bytes);
@@ -42,11 +48,13 @@ impl Store {
     }
 
     /// Syncs a stored whole chunk to disk. Storing the manifest syncs all chunks, but after a long sync this would take
-    /// long, so callers can spread the work. Does nothing for patches, which share a file.
+    /// long, so callers can spread the work. Of a patch it syncs the base, since patches share a file.
     ///
     /// # Errors
     /// [`StoreError::Io`]; then the chunk may not be durable.
     pub fn sync_chunk(&self, id: &ChunkId) -> Result<()> {
+        let whole = self.index().locations.chain(id).map(|chain| chain.whole);
+        let id = whole.as_ref().unwrap_or(id);
         if !self.index().unsynced.contains(id) {
             return Ok(());
         }
@@ -66,7 +74,7 @@ impl Store {
             index.removing.remove(&id);
         }
         disk::write(&path, bytes, Durable::Later)?;
-        let bytes = disk::len(&path)?;
+        let bytes = (bytes.len() + disk::CHECKSUM_BYTES) as u64;
         let mut index = self.index();
         index.locations.put(id, ChunkLocation::Whole { bytes });
         index.unsynced.insert(id);
@@ -122,6 +130,26 @@ impl Store {
         chunk: &Part,
         base: Option<ChunkId>,
     ) -> Result<Vec<u8>> {
+        self.encode_for_peer(manifest, chunk, base, false)
+    }
+
+    /// Like [`Self::chunk_for_peer`], but a patch may come with its base in place of the whole chunk.
+    pub fn stored_chunk_for_peer(
+        &self,
+        manifest: &Manifest,
+        chunk: &Part,
+        base: Option<ChunkId>,
+    ) -> Result<Vec<u8>> {
+        self.encode_for_peer(manifest, chunk, base, true)
+    }
+
+    fn encode_for_peer(
+        &self,
+        manifest: &Manifest,
+        chunk: &Part,
+        base: Option<ChunkId>,
+        takes_pairs: bool,
+    ) -> Result<Vec<u8>> {
         let id = ChunkId(chunk.hash);
         let chain = self.chain(&id)?;
         if let Some(base) = base {
@@ -133,12 +161,8 @@ impl Store {
                 return Ok(patch);
             }
         }
-        if chain.patches.is_empty() {
-            let whole = chain.read_whole();
-            return whole.map_err(|error| self.on_read_error(error, id));
-        }
-        let chunk = self.load_chunk(manifest, chunk)?;
-        Ok(chunk::encode(chunk.subtree())?)
+        let encoded = chain.encode(chunk, takes_pairs);
+        encoded.map_err(|error| self.on_read_error(error, id))
     }
 
     /// Makes a new patch between two stored chunks that are not in one chain. Returns `None` if it would be too large

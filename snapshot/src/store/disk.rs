@@ -17,7 +17,7 @@ use std::{
     sync::atomic::{AtomicU64, Ordering},
 };
 
-const CHECKSUM_BYTES: usize = 32;
+pub(super) const CHECKSUM_BYTES: usize = 32;
 /// The most bytes that are read for the checksum of a newer format, whose limits may be higher.
 pub(super) const NEWER_BYTES_MAX: usize = 256 << 20;
 
@@ -96,8 +96,9 @@ pub(super) fn read(path: &Path, bytes_max: usize) -> Result<Content> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Content::Missing),
         Err(error) => return Err(error).at("open", path),
     };
-    let mut bytes = Vec::new();
     let bound = (bytes_max + CHECKSUM_BYTES) as u64 + 1;
+    let len = file.metadata().at("read the size of", path)?.len();
+    let mut bytes = Vec::with_capacity(usize::try_from(len.min(bound)).unwrap_or(0));
     file.take(bound).read_to_end(&mut bytes).at("read", path)?;
     if bytes.len() as u64 >= bound {
         return Ok(Content::Damaged("the file is too long".to_owned()));

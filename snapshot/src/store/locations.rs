@@ -9,7 +9,7 @@ use super::{
     patches::{PatchFile, Record},
 };
 use crate::{
-    chunk::{self, ChunkError, ChunkId, VerifiedChunk, patch},
+    chunk::{self, ChunkError, ChunkId, VerifiedChunk, pair, patch},
     manifest::{Manifest, ManifestId},
 };
 use ledger::{
@@ -18,7 +18,7 @@ use ledger::{
     store::disk::{TEMPORARY_END, names},
 };
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::{BTreeMap, BTreeSet, HashMap, HashSet},
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -39,7 +39,7 @@ pub(super) enum ChunkLocation {
 #[derive(Debug, Default)]
 pub(super) struct ChunkLocations {
     dir: PathBuf,
-    chunks: BTreeMap<ChunkId, ChunkLocation>,
+    chunks: HashMap<ChunkId, ChunkLocation>,
     /// The patch files, by the id of the manifest that each was written for.
     pub files: BTreeMap<ManifestId, Arc<PatchFile>>,
 }
@@ -49,7 +49,7 @@ pub(super) struct ChunkLocations {
 #[derive(Debug)]
 pub(super) struct PatchChain {
     pub patches: Vec<(Arc<PatchFile>, Record)>,
-    whole: ChunkId,
+    pub whole: ChunkId,
     whole_path: PathBuf,
     /// The size of the whole chunk on disk.
     pub whole_bytes: u64,
@@ -123,7 +123,7 @@ impl ChunkLocations {
         self.chunks.keys().copied().collect()
     }
 
-    pub(super) fn iter(&self) -> impl Iterator<Item = (&ChunkId, &ChunkLocation)> {
+    pub(super) fn iter(&self) -> impl ExactSizeIterator<Item = (&ChunkId, &ChunkLocation)> {
         self.chunks.iter()
     }
 
@@ -142,12 +142,10 @@ impl ChunkLocations {
 
     /// Keeps only the `needed` chunks, and returns the others. `needed` must include the chunks that needed patches
     /// depend on.
-    pub(super) fn retain(&mut self, needed: &BTreeSet<ChunkId>) -> Vec<(ChunkId, ChunkLocation)> {
-        let (kept, removed) = std::mem::take(&mut self.chunks)
-            .into_iter()
-            .partition(|(id, _)| needed.contains(id));
-        self.chunks = kept;
-        Vec::from_iter::<BTreeMap<ChunkId, ChunkLocation>>(removed)
+    pub(super) fn retain(&mut self, needed: &HashSet<ChunkId>) -> Vec<(ChunkId, ChunkLocation)> {
+        self.chunks
+            .extract_if(|id, _| !needed.contains(id))
+            .collect()
     }
 
     /// Rewrites the patch file of a snapshot with only those patches that are still in the index.
@@ -214,8 +212,8 @@ impl ChunkLocations {
     }
 
     /// Returns these chunks and all chunks that they depend on.
-    pub(super) fn with_bases(&self, ids: impl IntoIterator<Item = ChunkId>) -> BTreeSet<ChunkId> {
-        let mut all = BTreeSet::new();
+    pub(super) fn with_bases(&self, ids: impl IntoIterator<Item = ChunkId>) -> HashSet<ChunkId> {
+        let mut all = HashSet::with_capacity(self.chunks.len());
         for id in ids {
             let mut next = Some(id);
             while let Some(id) = next.take_if(|id| all.insert(*id)) {
@@ -291,6 +289,20 @@ impl PatchChain {
             ChunkError::NotAsListed { .. } => StoreError::from(error).into(),
             _ => self.invalid_content(&error).into(),
         })
+    }
+
+    /// Encodes the chunk for a peer, whole or as a pair. Only the checksums are checked: the content was
+    /// verified before it was stored, and the peer verifies it again.
+    pub(super) fn encode(&self, chunk: &Part, takes_pairs: bool) -> Result<Vec<u8>, ReadError> {
+        let (patches, whole) = (read_patches(&self.patches)?, self.read_whole()?);
+        if patches.is_empty() {
+            return Ok(whole);
+        }
+        let pair = takes_pairs.then(|| pair::encode(&whole, &patches, chunk).transpose());
+        let encoded = pair
+            .flatten()
+            .unwrap_or_else(|| patch::flatten(&whole, &patches));
+        encoded.map_err(|error| self.invalid_content(&error).into())
     }
 
     /// Checks the checksums of the files.

@@ -319,6 +319,11 @@ impl Store {
         Ok(None)
     }
 
+    /// The height of the snapshot that is being fetched, which is not verified.
+    pub fn sync_target_height(&self) -> Option<Height> {
+        Some(self.index().target.as_ref()?.height_claimed())
+    }
+
     /// Removes the sync target, after the sync has finished or was given up.
     pub fn clear_sync_target(&self) -> Result<()> {
         let folder = self.inner.dir.join("sync");

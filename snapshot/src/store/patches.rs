@@ -101,7 +101,8 @@ impl PatchFile {
             path: path.to_owned(),
             file,
             end: AtomicU64::new(end),
-            unsynced: AtomicBool::new(end < len),
+            // A sync that was killed has not synced its patches.
+            unsynced: AtomicBool::new(true),
         };
         Ok((opened, records))
     }

@@ -10,7 +10,7 @@ use ledger::{
     store::disk::{fsync_dir, remove_file},
     units::Height,
 };
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 
 /// The number of items that [`Store::retain`] removed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -29,7 +29,7 @@ pub struct Pin {
 /// What a [`Pin`] protects.
 #[derive(Debug)]
 pub(super) struct Pinned {
-    ids: BTreeSet<ChunkId>,
+    ids: Vec<ChunkId>,
     /// The snapshot that is being written, whose patch file must stay.
     written: Option<ManifestId>,
 }
@@ -52,7 +52,7 @@ impl Store {
         self.pin_all(manifest.chunk_ids().collect(), Some(manifest.id()))
     }
 
-    fn pin_all(&self, ids: BTreeSet<ChunkId>, written: Option<ManifestId>) -> Pin {
+    fn pin_all(&self, ids: Vec<ChunkId>, written: Option<ManifestId>) -> Pin {
         let mut index = self.index();
         index.last_pin += 1;
         let number = index.last_pin;
@@ -72,6 +72,24 @@ impl Store {
         let chunks = self.remove_unneeded()?;
         self.compact()?;
         Ok(RemovalReport { manifests, chunks })
+    }
+
+    /// Like [`Self::retain`], but leaves the chunks for a later call of that.
+    pub fn retain_manifests(
+        &self,
+        keep_last: usize,
+        in_use: &BTreeSet<ManifestId>,
+    ) -> Result<RemovalReport> {
+        let manifests = self.remove_old(keep_last, in_use)?;
+        Ok(RemovalReport {
+            manifests,
+            chunks: 0,
+        })
+    }
+
+    /// The number of stored chunks and patches, to which the cost of [`Self::retain`] is proportional.
+    pub fn chunk_count(&self) -> usize {
+        self.index().locations.iter().len()
     }
 
     fn remove_old(&self, keep_last: usize, in_use: &BTreeSet<ManifestId>) -> Result<u64> {
@@ -152,7 +170,7 @@ impl Store {
 impl Index {
     /// All chunks that manifests, the partial snapshot, a sync or pins need, including the chunks that their patches
     /// depend on.
-    fn needed(&self) -> BTreeSet<ChunkId> {
+    fn needed(&self) -> HashSet<ChunkId> {
         let kept = self.manifests.values().flat_map(|m| m.chunk_ids());
         let pinned = self.pins.values().flat_map(|pin| pin.ids.iter().copied());
         let target = self.target.iter().flat_map(|target| target.chunk_ids());

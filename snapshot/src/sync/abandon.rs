@@ -6,8 +6,10 @@ use super::{
 };
 use crate::{
     chunk::ChunkError,
-    manifest::{ManifestId, WrongChunkSize},
+    manifest::{LoadedSnapshot, ManifestId, WrongChunkSize},
 };
+use ledger::state::tree::Tree;
+use std::sync::Arc;
 
 impl<P> Fetch<P> {
     /// Compares the manifest's chunk size with the chain's, once the first chunk has arrived.
@@ -90,6 +92,7 @@ impl<P: Clone + Ord> Joiner<P> {
         let Phase::Fetch(fetch) = std::mem::replace(&mut self.phase, search) else {
             return;
         };
+        self.keep_chunks(&fetch);
         let elapsed_ms = now_ms.saturating_sub(fetch.since_ms);
         if bytes_per_second(fetch.fetched_bytes, elapsed_ms) >= self.config.bytes_per_second_min {
             return;
@@ -102,6 +105,17 @@ impl<P: Clone + Ord> Joiner<P> {
             let attempts = self.abandoned_targets;
             self.phase = Phase::Finished;
             out.push(Output::Failed(SyncFailure::Stalled { attempts }));
+        }
+    }
+
+    /// Makes the chunks of an abandoned target the older snapshot, unless that has more of the state.
+    fn keep_chunks(&mut self, fetch: &Fetch<P>) {
+        let known = self.previous.as_ref().map(|old| old.tree.totals().bytes);
+        if fetch.done.bytes > known.unwrap_or(0)
+            && let Ok(tree) = Tree::join(&Vec::from_iter(fetch.subtrees.iter().flatten().cloned()))
+        {
+            let manifest = Arc::clone(&fetch.manifest);
+            self.previous = Some(LoadedSnapshot { manifest, tree });
         }
     }
 

@@ -1,7 +1,7 @@
 //! A request for a chunk, with everything that is needed to verify the answer.
 
 use crate::{
-    chunk::{ChunkError, ChunkId, VerifiedChunk, patch},
+    chunk::{ChunkError, ChunkId, VerifiedChunk, pair, patch},
     manifest::Manifest,
 };
 use ledger::state::tree::{Part, Subtree};
@@ -26,14 +26,17 @@ impl ChunkRequest {
         self.base.as_ref().map(|(id, _)| *id)
     }
 
-    /// Verifies an answer, which is either the whole chunk or a patch on [`Self::base`].
+    /// Verifies an answer, which is the whole chunk, a patch on [`Self::base`], or a patch with its base.
     ///
     /// # Errors
     /// [`ChunkError::NotAsListed`] proves that the manifest is false. [`ChunkError::Form`] proves nothing, since the
     /// peer may run a newer version. Every other error proves that the answer is false.
     pub fn verify(&self, bytes: &[u8]) -> Result<VerifiedChunk, ChunkError> {
-        let verified = match (&self.base, patch::base_of(bytes)) {
-            (Some((_, base)), Some(_)) => self.manifest.verify_patch(&self.chunk, base, bytes),
+        let verified = match (&self.base, patch::base_of(bytes), pair::split(bytes)) {
+            (Some((_, base)), Some(_), _) => self.manifest.verify_patch(&self.chunk, base, bytes),
+            (_, _, Some(parts)) => {
+                pair::verify(parts, &self.chunk, self.manifest.bytes_max(&self.chunk))
+            }
             _ => self.manifest.verify_chunk(&self.chunk, bytes),
         };
         Ok(verified?.kept_in(self.manifest.totals()))

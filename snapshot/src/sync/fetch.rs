@@ -1,8 +1,8 @@
 //! The fetch phase: decides which chunk to request from which peer.
 
 use super::{
-    ChunkRequest, ChunkSource, ObjectId, Output, Progress, ProvenFault, READS_MAX, REMEMBERED_MAX,
-    REQUESTS_MAX, SOURCES_MAX, StoredChunk,
+    ChunkRequest, ChunkSource, EARNED_BYTES_MAX, ObjectId, Output, Progress, ProvenFault,
+    READS_MAX, REMEMBERED_MAX, REQUESTS_MAX, SOURCES_MAX, StoredChunk,
     state::{Fetch, Joiner, Phase, Search},
 };
 use crate::{
@@ -270,11 +270,14 @@ impl<P: Clone + Ord> Joiner<P> {
         };
         let target = fetch.manifest.id();
         let mut pending = self.peers.active_requests().count();
+        let earned_max = EARNED_BYTES_MAX / fetch.manifest.chunk_bytes_max();
+        let earned_max = usize::try_from(earned_max).unwrap_or(0).min(REQUESTS_MAX);
+        let pending_max = REQUESTS_MAX + self.peers.earned().min(earned_max);
         loop {
             // One request per peer and round, so that every peer gets its share.
             let mut asked = false;
             for peer in self.peers.free_providers(&target, now_ms) {
-                if pending >= REQUESTS_MAX {
+                if pending >= pending_max {
                     return;
                 }
                 let Some(chunk) = next_chunk_for(fetch, &self.peers, &peer) else {

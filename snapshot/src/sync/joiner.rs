@@ -14,7 +14,7 @@ use std::{collections::BTreeSet, sync::Arc};
 impl<P: Clone + Ord> Joiner<P> {
     /// Starts a sync. The chunks in `stored` are in the store, and are read from there instead of being fetched.
     /// `resume` is the verified target of an interrupted sync. It is continued if a peer still offers it. `previous` is
-    /// an older snapshot that the store has completely.
+    /// an older snapshot, or some of its chunks. The store must have them.
     pub fn new(
         config: Config,
         now_ms: u64,
@@ -60,6 +60,11 @@ impl<P: Clone + Ord> Joiner<P> {
         }
     }
 
+    /// The older snapshot that chunks are taken from. The caller must keep its stored chunks.
+    pub fn previous(&self) -> Option<&Arc<Manifest>> {
+        self.previous.as_ref().map(|previous| &previous.manifest)
+    }
+
     /// Processes an input, and returns the actions that the caller must carry out. `now_ms` must never decrease.
     pub fn handle(&mut self, now_ms: u64, input: Input<P>) -> Vec<Output<P>> {
         let mut out = Vec::new();
@@ -92,7 +97,10 @@ impl<P: Clone + Ord> Joiner<P> {
                 bytes,
                 verified,
             } => {
-                if self.peers.finish_request(&peer, ObjectId::Chunk(id)) {
+                let wanted = ObjectId::Chunk(id);
+                self.peers
+                    .rate_answer(&peer, wanted, now_ms, self.config.hedge_ms);
+                if self.peers.finish_request(&peer, wanted) {
                     self.on_chunk(&peer, id, bytes, verified, now_ms, out);
                 }
             }

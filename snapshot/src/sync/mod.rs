@@ -21,10 +21,11 @@
 //!   target, as patches where the older snapshot has a previous version. When a request takes longer than
 //!   [`Config::request_timeout_ms`], another peer is asked too; near the end of the sync this happens after
 //!   [`Config::hedge_ms`]. A late answer is still accepted. Each peer has a few request slots, and unanswered requests
-//!   occupy them. So a slow peer gets few requests, and an unresponsive one none.
+//!   occupy them. An answer within [`Config::hedge_ms`] earns two slots, and a later one loses one. So a distant peer
+//!   gets many requests, a slow one few, and an unresponsive one none.
 //! - **Abandon.** The joiner abandons the target and searches again when no peer offers it any more, when no chunk has
-//!   arrived for [`Config::stall_ms`], or when the transfer is too slow. The chunks stay in the store, so what two
-//!   snapshots share is fetched only once.
+//!   arrived for [`Config::stall_ms`], or when the transfer is too slow. Its chunks then serve as the older
+//!   snapshot, so the next target costs only what is missing or has changed.
 //! - **Strikes.** A valid manifest does not prove that its sender has the chunks, and a malicious peer can offer valid
 //!   manifests of every height. So when a target is abandoned, all *peers* that offered it get a strike, unless the
 //!   transfer rate was sufficient. Offers of peers with fewer strikes are preferred, and a peer with [`STRIKES_MAX`]
@@ -52,8 +53,8 @@
 //!
 //! # Bounds
 //! The joiner tracks at most [`PEERS_MAX`] peers and [`OFFERS_MAX`] offers per peer. It has at most
-//! twice [`REQUESTS_PER_PEER_MAX`] requests per peer and [`REQUESTS_MAX`] in total. Answers that it has not requested are
-//! dropped unread. It holds in memory the growing tree, the target's manifest, and one other manifest.
+//! [`REQUESTS_PER_PEER_MAX`] requests per peer and [`REQUESTS_MAX`] in total, and earned ones for 16 MiB. Answers that it
+//! has not requested are dropped unread. It holds in memory the growing tree, the target's manifest, and one other manifest.
 //!
 //! # Cost
 //! [`Joiner::handle`] verifies manifests, and does nothing else that takes long. Verifying a chunk takes some
@@ -93,12 +94,15 @@ use std::sync::Arc;
 pub const PEERS_MAX: usize = 256;
 /// The maximum number of offers per peer. The newest are kept.
 pub const OFFERS_MAX: usize = 64;
-/// The maximum number of unanswered chunk requests to one peer. One that has sent chunks gets
-/// twice as many, because over a long distance their number sets the pace.
+/// The maximum number of unanswered chunk requests to a peer that has not answered quickly.
 pub const REQUESTS_PER_PEER_MAX: usize = 4;
-/// The maximum number of requests to all peers together that have not timed out. All their answers may have to be held
-/// in memory.
+/// How many more a peer can earn by quick answers. Over a long distance, their number sets the pace.
+const EARNED_REQUESTS_MAX: usize = 22;
+/// The maximum number of requests to all peers together that have not timed out, besides the earned ones. All their
+/// answers may have to be held in memory.
 pub const REQUESTS_MAX: usize = 64;
+/// The most uncompressed bytes that the earned requests to all peers may ask for.
+const EARNED_BYTES_MAX: u64 = 16 << 20;
 /// When a peer lacks more than this many chunks of a snapshot, it counts as not having the snapshot.
 pub const MISSING_CHUNKS_MAX: usize = 64;
 /// A peer with this many strikes is no longer asked.

@@ -1,8 +1,8 @@
 //! Tracks each peer's offers, strikes and pending requests.
 
 use super::{
-    Config, MISSING_CHUNKS_MAX, OFFERS_MAX, ObjectId, Offer, PEERS_MAX, REMEMBERED_MAX,
-    REQUESTS_PER_PEER_MAX, STRIKES_MAX,
+    Config, EARNED_REQUESTS_MAX, MISSING_CHUNKS_MAX, OFFERS_MAX, ObjectId, Offer, PEERS_MAX,
+    REMEMBERED_MAX, REQUESTS_PER_PEER_MAX, STRIKES_MAX,
 };
 use crate::{
     chunk::ChunkId,
@@ -42,6 +42,8 @@ pub(super) struct Peer {
     /// A copy from [`Peers::preferred`].
     is_preferred: bool,
     has_sent_chunks: bool,
+    /// The request slots that its quick answers have earned.
+    earned: usize,
 }
 
 impl Peer {
@@ -216,6 +218,23 @@ impl<P: Clone + Ord> Peers<P> {
         }
     }
 
+    /// Adjusts a peer's slots by how long its answer took. Call this before [`Self::finish_request`].
+    pub(super) fn rate_answer(&mut self, peer: &P, wanted: ObjectId, now_ms: u64, quick_ms: u64) {
+        if let Some(peer) = self.peers.get_mut(peer)
+            && let Some(request) = peer.requests.iter().find(|r| r.wanted == wanted)
+        {
+            peer.earned = match now_ms.saturating_sub(request.since_ms) < quick_ms {
+                true => (peer.earned + 2).min(EARNED_REQUESTS_MAX),
+                false => peer.earned.saturating_sub(1),
+            };
+        }
+    }
+
+    /// The request slots that all peers have earned.
+    pub(super) fn earned(&self) -> usize {
+        self.peers.values().map(|peer| peer.earned).sum()
+    }
+
     /// Removes a request that was answered. Returns false if there was no such request.
     pub(super) fn finish_request(&mut self, peer: &P, wanted: ObjectId) -> bool {
         let Some(peer) = self.peers.get_mut(peer) else {
@@ -244,6 +263,7 @@ impl<P: Clone + Ord> Peers<P> {
         if let Some(peer) = self.peers.get_mut(peer) {
             let pause_ms = PAUSE_MS_FIRST << peer.failures.min(16);
             peer.paused_until_ms = now_ms.saturating_add(pause_ms.min(PAUSE_MS_MAX));
+            peer.earned /= 2;
             peer.failures = peer.failures.saturating_add(1);
         }
     }
@@ -372,8 +392,7 @@ impl<P: Clone + Ord> Peers<P> {
             .peers
             .iter()
             .filter(|(_, p)| {
-                p.offers(target)
-                    && p.is_free(now_ms, REQUESTS_PER_PEER_MAX << u8::from(p.has_sent_chunks))
+                p.offers(target) && p.is_free(now_ms, REQUESTS_PER_PEER_MAX + p.earned)
             })
             .map(|(name, p)| {
                 (

@@ -15,7 +15,7 @@ use std::{
 pub struct Joiner<P> {
     pub(super) config: Config,
     pub(super) peers: Peers<P>,
-    /// An older snapshot, of which the store has all chunks.
+    /// An older snapshot, or some of its chunks. The store has them, too.
     pub(super) previous: Option<LoadedSnapshot>,
     pub(super) stored: BTreeSet<ChunkId>,
     /// Manifests that are proven false.

@@ -23,11 +23,11 @@ const ORDERS: [(&str, &str); 7] = [
     ),
     (
         "node/src",
-        "runtime > {api, audit} > {handle, versions, signer} > {past, replica, config}",
+        "runtime > {api, audit} > {directory, handle, versions, signer} > {past, replica, config}",
     ),
     (
         "node/src/runtime",
-        "serve > {health, sync, network, replica_thread} > services > storage > {transactions, upgrades} > \
+        "{bootstrap, serve} > {health, sync, network, replica_thread} > services > storage > {transactions, upgrades} > \
          {snapshots, chain_view} > movement_log > monitoring > {threads, error}",
     ),
     (

@@ -1,11 +1,20 @@
 //! What a client shows a node and the proxy in front of it. Neither is ever printed.
 
+use super::Client;
+use api_types::KeyToken;
 use base64::{Engine, engine::general_purpose::STANDARD};
+use ledger::{
+    hash::ChainId,
+    keys::{PublicKey, SecretKey},
+    units::TimestampMs,
+};
 use serde::{Deserialize, Serialize};
 use std::{
     collections::BTreeMap,
     fmt,
-    sync::{Mutex, PoisonError},
+    panic::AssertUnwindSafe,
+    sync::{Arc, Mutex, PoisonError},
+    time::SystemTime,
 };
 use ureq::RequestBuilder;
 
@@ -21,11 +30,39 @@ pub struct Credentials {
     /// `USER:PASSWORD` for a proxy, with the escapes of a URL.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub login: Option<String>,
+    /// Used if there is no token.
+    #[serde(skip)]
+    pub(super) node_key: Option<Arc<NodeKey>>,
 }
 
+/// What signs a [`KeyToken`] for each request.
+pub(super) struct NodeKey {
+    // Released programs may rely on `Credentials` being unwind-safe.
+    pub key: AssertUnwindSafe<SecretKey>,
+    pub chain: ChainId,
+    pub receiver: PublicKey,
+}
+
+impl NodeKey {
+    fn token(&self) -> String {
+        let since = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+        let now = TimestampMs(u64::try_from(since.as_millis()).unwrap_or(u64::MAX));
+        KeyToken::issue(&self.key, &self.chain, self.receiver, now)
+    }
+}
+
+impl PartialEq for NodeKey {
+    fn eq(&self, other: &Self) -> bool {
+        let public = |one: &Self| (one.key.public_key(), one.chain, one.receiver);
+        public(self) == public(other)
+    }
+}
+
+impl Eq for NodeKey {}
+
 impl Credentials {
-    /// Gives these to every later [`Client`](super::Client) of the process with exactly this
-    /// [URL](super::Client::url).
+    /// Gives these to every later [`Client`] of the process with exactly this
+    /// [URL](Client::url).
     pub fn set_for_process(self, url: &str) {
         let mut all = OF_PROCESS.lock().unwrap_or_else(PoisonError::into_inner);
         all.insert(url.into(), self);
@@ -45,7 +82,7 @@ impl Credentials {
         let known = all.get(url).cloned().unwrap_or_default();
         Self {
             login: login.or(known.login),
-            token: known.token,
+            ..known
         }
     }
 
@@ -59,8 +96,45 @@ impl Credentials {
         match (&self.token, &self.login) {
             (Some(token), Some(_)) => request.header("Tintype-Token", token),
             (Some(token), None) => request.header("Authorization", format!("Bearer {token}")),
-            (None, _) => request,
+            (None, _) => match &self.node_key {
+                Some(key) => request.header("Tintype-Token", key.token()),
+                None => request,
+            },
         }
+    }
+}
+
+impl Client {
+    /// Sets the token for this node. No other one gets it, not even after a redirect.
+    pub fn with_token(mut self, token: Option<String>) -> Self {
+        self.credentials.token = token;
+        self
+    }
+
+    /// Proves the key of a validator or a member with each request, unless there is a token.
+    /// `receiver` is the key of the node that is asked. Never take that from what its URL answers:
+    /// the host could name another node, and then use the proof there.
+    #[must_use]
+    pub fn with_node_key(mut self, key: SecretKey, chain: ChainId, receiver: PublicKey) -> Self {
+        let key = AssertUnwindSafe(key);
+        self.credentials.node_key = Some(Arc::new(NodeKey {
+            key,
+            chain,
+            receiver,
+        }));
+        self
+    }
+
+    /// For a URL that another node has announced. It gets no token and no password, and cannot redirect.
+    #[must_use]
+    pub fn at_learned_address(mut self) -> Self {
+        (self.credentials.token, self.credentials.login) = (None, None);
+        self.redirects_max = 0;
+        self
+    }
+
+    pub fn credentials(&self) -> &Credentials {
+        &self.credentials
     }
 }
 

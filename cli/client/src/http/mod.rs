@@ -94,6 +94,7 @@ pub struct Client {
     options: ConnectOptions,
     /// An error in the proxy variables is reported by each request.
     agent: Result<Agent>,
+    redirects_max: usize,
     deadline: Option<Instant>,
     min_height: Option<Height>,
     /// The highest block with a transaction that was sent through this client or a clone.
@@ -118,6 +119,7 @@ impl Client {
             url,
             credentials,
             options,
+            redirects_max: REDIRECTS_MAX,
             deadline: None,
             min_height: None,
             written: Arc::default(),
@@ -147,16 +149,6 @@ impl Client {
         self.options.ignores_proxies = true;
         self.agent = self.options.agent(&self.url);
         self
-    }
-
-    /// Sets the token for this node. No other one gets it, not even after a redirect.
-    pub fn with_token(mut self, token: Option<String>) -> Self {
-        self.credentials.token = token;
-        self
-    }
-
-    pub fn credentials(&self) -> &Credentials {
-        &self.credentials
     }
 
     /// Ends all requests, and all calls of a [`Sender`](crate::Sender) made from this client, at
@@ -276,7 +268,7 @@ impl Client {
                 return Ok(response);
             };
             redirects += 1;
-            if !redirect.may_be_followed() || redirects > REDIRECTS_MAX {
+            if !redirect.may_be_followed() || redirects > self.redirects_max {
                 return Err(failures::redirected(&self.label(), &redirect));
             }
             url = redirect.target();

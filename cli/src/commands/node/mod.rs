@@ -93,7 +93,7 @@ fn start(context: &Context, args: &NodeArgs) -> Result {
     if !dir.genesis_file().exists() {
         let message = format!("{} has no genesis.json", context.dir.display());
         return Err(Failure::failed("genesis_missing", message).help(
-            "copy it from another node of the chain, or create a new chain with `tintype genesis`",
+            "get it with `tintype join LINE`, copy it from another node of the chain, or create a new chain with `tintype genesis`",
         ));
     }
     dir.genesis()?;
@@ -113,8 +113,7 @@ fn start(context: &Context, args: &NodeArgs) -> Result {
 /// Runs the node. Returns after SIGTERM or SIGINT.
 fn run_node(dir: &NodeDir, args: &NodeArgs) -> Result {
     log::start(dir)?;
-    lock_folder(dir)?;
-    once::prepare(dir, &args.once)?;
+    claim_folder(dir, &args.once)?;
     let (backfill, trust) = (args.backfill, args.trust);
     let config_file = dir.config_file();
     let mut with_spaces = dir.config()?;
@@ -129,6 +128,12 @@ fn run_node(dir: &NodeDir, args: &NodeArgs) -> Result {
         config.sync.spaces.extend(args.space.iter().cloned());
     };
     ::node::runtime::run(dir, change).map_err(|error| node_failed(&error))
+}
+
+/// Locks a folder, and prepares it for the start of its node.
+pub(super) fn claim_folder(dir: &NodeDir, once: &OnceArgs) -> Result {
+    lock_folder(dir)?;
+    once::prepare(dir, once)
 }
 
 fn node_failed(error: &NodeError) -> Failure {

@@ -22,7 +22,7 @@ const FILE: &str = "start-once";
 /// Far more than all options together.
 const FILE_BYTES_MAX: u64 = 4096;
 
-#[derive(Debug, Args)]
+#[derive(Debug, Default, Args)]
 pub struct OnceArgs {
     /// Vote from this height on, although this validator lost its data. Without this option, it first learns a safe height from the other
     /// validators. Danger: if its key has signed votes at this height or above, it signs conflicting ones

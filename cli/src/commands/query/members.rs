@@ -6,6 +6,7 @@ use crate::{
     failure::Result,
     output::table::{or_dash, table},
 };
+use client::api;
 use ledger::keys::PublicKey;
 use serde_json::json;
 
@@ -17,9 +18,18 @@ pub(super) fn list_members(query: &Query<'_>) -> Result {
         query.args.height,
     )?;
     let (private, keys) = (state.members.private, &state.members.keys);
+    // No proof covers the names.
+    let listed = query.client.get::<api::Members>(api::paths::MEMBERS);
+    let mut names = listed.map(|listed| listed.names).unwrap_or_default();
+    names.retain(|key, _| keys.contains(key));
     let row = |key: &PublicKey| {
         vec![
-            or_dash(state.names.name_of(&key.address())),
+            or_dash(
+                names
+                    .get(key)
+                    .cloned()
+                    .or_else(|| state.names.name_of(&key.address())),
+            ),
             key.to_bech32(),
         ]
     };
@@ -35,6 +45,6 @@ pub(super) fn list_members(query: &Query<'_>) -> Result {
         false => "open: anybody can connect",
     };
     let text = format!("the network is {network}\n{}\n", list.trim_end());
-    let document = json!({"private": private, "members": keys});
+    let document = json!({"private": private, "members": keys, "names": names});
     query.print_list((&state.proof, state.verified), document, &text)
 }

@@ -63,7 +63,7 @@ pub fn run(context: &Context, args: &ExportArgs) -> Result {
             every,
             keep: args.keep,
             nodes: &|| Ok(context.clients_best_first()?),
-            known_nodes: context.selection()?.nodes.len(),
+            known_nodes: context.selection()?.without_found().nodes.len(),
             progress: &|progress| {
                 if let BackupProgress::Snapshot(report) = progress {
                     print(context, report);

@@ -65,7 +65,10 @@ pub fn read_token(context: &Context, file: &Path) -> Result<String> {
 fn as_own_node(context: &Context, client: &Client) -> Option<Client> {
     NodeDir::new(&context.dir).config().ok()?;
     let own = running_client(context.members().ok()?.first()?)?;
-    let key = |node: &Client| Some(node.status(REMOTE_TIMEOUT).ok()?.public_key);
+    let key = |node: &Client| {
+        let answer = node.get_within::<api::StatusDocument>(paths::STATUS, REMOTE_TIMEOUT);
+        Some(answer.ok()?.node_key())
+    };
     (key(&own)? == key(client)?).then_some(own)
 }
 

@@ -5,6 +5,7 @@ use crate::{
     commands::{
         approvals::{Approving, deadline_of, wait_for_height},
         changes::{Change, ChangeState},
+        sync_bar::{progress_bar, update_bar},
         validator::default_name,
     },
     failure::{Failure, Result},
@@ -15,7 +16,6 @@ use crate::{
     output::{
         Output,
         interrupt::{self, UnfinishedWork},
-        table::visible,
     },
     testnet::{Member, Testnet, create, launch},
 };
@@ -24,7 +24,6 @@ use client::{
     Client,
     api::{self, Origin},
 };
-use indicatif::{HumanBytes, ProgressBar, ProgressStyle};
 use ledger::{
     keys::PublicKey,
     light::Checkpoint,
@@ -39,7 +38,7 @@ use std::time::{Duration, Instant};
 
 /// How long the new node may take to sync by default.
 const FOLLOW_TIMEOUT_S: u64 = 600;
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(40);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 const APPROVAL_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -192,21 +191,23 @@ pub(super) fn wait_until_synced(
     // The largest --timeout would overflow the clock.
     let deadline = Instant::now() + limit.min(Duration::from_secs(u32::MAX.into()));
     let name = &member.name;
-    let mut problems = Vec::new();
+    let (mut problems, mut is_fetching, mut client) = (Vec::new(), false, None);
     while Instant::now() < deadline {
-        let client = member
-            .dir
-            .running()
-            .map(|info| Client::new(name, &info.http));
-        let Some(client) = client else {
+        let Some(info) = member.dir.running() else {
             bar.finish_and_clear();
             let message = format!("{name} stopped while it was syncing");
             return Err(Failure::failed("node_ended", message)
                 .help(format!("see its log with `tintype testnet logs {name}`")));
         };
+        let client = client.get_or_insert_with(|| Client::new(name, &info.http));
         // Requested before the new node's status. A node that does not respond takes seconds, and the chain would have moved on.
-        let highest = highest(others);
+        let highest = (!is_fetching).then(|| highest(others)).flatten();
         if let Ok(status) = client.status(ANSWER_TIMEOUT) {
+            is_fetching = status
+                .sync
+                .as_ref()
+                .is_some_and(|sync| sync.bytes_total > 0)
+                && !status.ready;
             update_bar(&bar, &status, highest);
             if status.problems != problems {
                 problems = status.problems.clone();
@@ -238,66 +239,6 @@ pub(super) fn wait_until_synced(
 fn highest(nodes: &[Client]) -> Option<Height> {
     let heights = ask_all(nodes, |node| Some(node.status(ANSWER_TIMEOUT).ok()?.height));
     heights.into_iter().flatten().max()
-}
-
-fn progress_bar(out: Output) -> ProgressBar {
-    if !out.has_progress() {
-        return ProgressBar::hidden();
-    }
-    // A bar of length 0 would look complete from the start.
-    let bar = ProgressBar::new(1);
-    if let Ok(style) = ProgressStyle::with_template("{msg} [{bar:30}] {eta}") {
-        bar.set_style(style);
-    }
-    bar
-}
-
-fn update_bar(bar: &ProgressBar, status: &api::Status, highest: Option<Height>) {
-    let Progress { text, done, total } = Progress::of(status, highest);
-    bar.set_length(total.max(1));
-    bar.set_position(done.min(total));
-    bar.set_message(visible(&text).into_owned());
-    bar.tick();
-}
-
-/// The sync progress: in bytes of a snapshot, or else in blocks.
-#[derive(Debug, PartialEq, Eq)]
-struct Progress {
-    text: String,
-    done: u64,
-    total: u64,
-}
-
-impl Progress {
-    fn of(status: &api::Status, highest: Option<Height>) -> Self {
-        let (name, height) = (&status.name, status.height);
-        match &status.sync {
-            Some(sync) if sync.bytes_total > 0 => {
-                let (done, total) = (sync.bytes_done, sync.bytes_total);
-                let text = format!(
-                    "{name}: {} sync to height {}, {}/{} chunks ({}/{}, {}/s) from {} peers",
-                    sync.mode,
-                    sync.height,
-                    sync.chunks_done,
-                    sync.chunks_total,
-                    HumanBytes(done),
-                    HumanBytes(total),
-                    HumanBytes(sync.bytes_per_second),
-                    sync.peers
-                );
-                Self { text, done, total }
-            }
-            sync => {
-                let goal = sync.as_ref().map(|sync| sync.height).max(highest);
-                let goal_text = goal.map_or_else(|| "?".into(), |h| h.to_string());
-                Self {
-                    text: format!("{name}: height {height} of {goal_text}"),
-                    done: height.0,
-                    total: goal.unwrap_or_default().0,
-                }
-            }
-        }
-    }
 }
 
 /// Gives the node's key an account, so that it can report its waiting transactions. Also requests a snapshot: from the first report on, pictures
@@ -380,12 +321,6 @@ fn make_validator(context: &Context, member: &Member, others: &[Client]) -> Resu
 mod tests {
     use super::*;
 
-    fn status(sync: &serde_json::Value) -> api::Status {
-        let mut status = crate::nodes::fake_node::status("node4", 0, false, &[]);
-        status["sync"] = sync.clone();
-        serde_json::from_value(status).unwrap()
-    }
-
     #[test]
     fn the_summary_says_how_a_node_synced_and_why() {
         let origin = |from: &str, why: &str| Origin {
@@ -399,24 +334,5 @@ mod tests {
         );
         let blocks = sync_summary("node4", &origin("genesis", "no peer has a snapshot"));
         assert!(blocks.contains("every block") && blocks.ends_with(": no peer has a snapshot\n"));
-    }
-
-    #[test]
-    fn progress_starts_at_zero_and_counts_downloaded_bytes() {
-        let initial = Progress::of(&status(&json!(null)), Some(Height(230)));
-        assert_eq!((initial.done, initial.total), (0, 230));
-        assert_eq!(initial.text, "node4: height 0 of 230");
-        let sync = |mode: &str, bytes_total: u64| {
-            let sync = json!({
-                "mode": mode, "height": 240, "chunks_done": 1, "chunks_total": 4,
-                "bytes_done": bytes_total / 4, "bytes_total": bytes_total, "peers": 3,
-            });
-            Progress::of(&status(&sync), Some(Height(230)))
-        };
-        let blocks = sync("blocks", 0);
-        assert_eq!((blocks.done, blocks.total), (0, 240));
-        let snapshot = sync("snapshot", 4096);
-        assert_eq!((snapshot.done, snapshot.total), (1024, 4096));
-        assert!(snapshot.text.contains("1/4 chunks"), "{}", snapshot.text);
     }
 }

@@ -1,6 +1,10 @@
 //! The arguments of `tintype tx network`, `member` and `key`.
 
-use crate::{failure::Result, names::typed::TypedIdentities};
+use crate::{
+    failure::Result,
+    names::{is_ambiguous_name, typed::TypedIdentities},
+    nodes::found::FoundNodes,
+};
 use clap::Subcommand;
 use ledger::members::NetworkChange;
 
@@ -22,7 +26,7 @@ pub enum MemberCommand {
     },
     /// End a node's connections to a private network
     Remove {
-        /// Public key of the node, or its name in a testnet
+        /// Public key of the node, or its name in a testnet or in the folder of a node
         #[arg(id = "member", value_name = "KEY")]
         key: String,
     },
@@ -50,7 +54,16 @@ impl MemberCommand {
     pub(super) fn change(&self, typed: &mut TypedIdentities<'_>) -> Result<NetworkChange> {
         Ok(match self {
             Self::Add { key } => NetworkChange::AddMember(typed.validator_key(key)?),
-            Self::Remove { key } => NetworkChange::RemoveMember(typed.validator_key(key)?),
+            Self::Remove { key } => {
+                // A node chooses its name itself, which is good enough only to remove it.
+                let found = FoundNodes::read(typed.names.dir());
+                let mut nodes = found.iter().flat_map(FoundNodes::all);
+                let named =
+                    nodes.find(|node| node.name.as_ref() == Some(key) && !is_ambiguous_name(key));
+                NetworkChange::RemoveMember(
+                    named.map_or_else(|| typed.validator_key(key), |node| Ok(node.node_key))?,
+                )
+            }
         })
     }
 }

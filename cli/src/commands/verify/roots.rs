@@ -5,6 +5,7 @@ use crate::{
     nodes::{
         KnownNode, Selection,
         context::Context,
+        others,
         roots::{NodeRoot, Roots, compare_nodes},
     },
     output::table::{counted, table},
@@ -96,29 +97,33 @@ fn text(roots: &Roots) -> String {
             .into_iter()
             .flatten()
             .collect();
-        let root = node.root.map_or("-".into(), |root| root.to_string());
+        let root = node.root.or(node.agrees_at.map(|other| other.root));
+        let root = root.map_or("-".into(), |root| root.to_string());
         vec![node.name.clone(), root, notes.join("; ")]
     };
     let mut rows: Vec<Vec<String>> = roots.nodes.iter().map(row).collect();
     let left_out = roots.left_out.iter();
     rows.extend(left_out.map(|node| vec![node.name.clone(), "-".into(), node.why.clone()]));
-    let with_root = roots.with_root().len();
+    let with_root = rows.iter().filter(|row| row[1] != "-").count();
     let verdict = if !roots.agree {
         "the nodes have different state roots".into()
     } else if rows.len() == 1 {
         "only one node was asked, nothing to compare; name others with --node or `tintype remote add`".into()
-    } else if roots.distinct() == 1 {
+    } else if roots.distinct() == 1 && with_root == roots.with_root().len() {
         "only one node has a state root, nothing to compare".into()
     } else if with_root < rows.len() {
         let without = rows.iter().filter(|row| row[1] == "-");
         let without: Vec<&str> = without.map(|row| row[0].as_str()).collect();
         let (all, without) = (rows.len(), without.join(", "));
         format!("{with_root} of {all} nodes agree, no state root from {without}")
+    } else if roots.others.iter().any(|other| other.agrees != Some(true)) {
+        format!("{with_root} nodes agree; for the other nodes, see below")
     } else {
         "all nodes agree".to_owned()
     };
     let table = table(&["NODE", "STATE-ROOT", ""], &rows);
-    format!("height {}: {verdict}\n{table}", roots.height)
+    let others = others::text(&roots.others);
+    format!("height {}: {verdict}\n{table}{others}", roots.height)
 }
 
 #[cfg(test)]

@@ -5,7 +5,10 @@ mod notes;
 
 pub use live::{watch, watch_until_closed};
 
-use super::status::{NetworkStatus, NodeStatus, State};
+use super::{
+    others,
+    status::{NetworkStatus, NodeStatus, State},
+};
 use crate::output::{
     Output,
     table::{grouped, or_dash, short, table},
@@ -56,6 +59,7 @@ fn parts_within(status: &NetworkStatus, columns: usize) -> (String, Vec<String>)
         notes.extend(agreement_line(status));
     }
     notes.extend(notes::below_table(status));
+    notes.extend(others::text(&status.others).lines().map(str::to_owned));
     (text, notes)
 }
 

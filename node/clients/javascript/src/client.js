@@ -162,8 +162,8 @@ export class Client {
   }
 
   /**
-   * Whether the network is private, and the public keys of its members' nodes. This is the word of a node.
-   * @type {(options?: Fresh) => Promise<{ height: number, private: boolean, members: string[], verified: boolean }>}
+   * Whether the network is private, and the public keys and names of its members. This is the word of a node.
+   * @type {(options?: Fresh) => Promise<{ height: number, private: boolean, members: string[], names?: Record<string, string>, verified: boolean }>}
    */
   async members(options = {}) {
     checkOptions(options, ['minHeight']);

@@ -118,13 +118,14 @@ export declare class Client {
     /** Requests a path of the API. Nothing is verified. @type {(path: string) => Promise<any>} */
     get(path: string): Promise<any>;
     /**
-     * Whether the network is private, and the public keys of its members' nodes. This is the word of a node.
-     * @type {(options?: Fresh) => Promise<{ height: number, private: boolean, members: string[], verified: boolean }>}
+     * Whether the network is private, and the public keys and names of its members. This is the word of a node.
+     * @type {(options?: Fresh) => Promise<{ height: number, private: boolean, members: string[], names?: Record<string, string>, verified: boolean }>}
      */
     members(options?: {}): Promise<{
         height: number;
         private: boolean;
         members: string[];
+        names?: Record<string, string>;
         verified: boolean;
     }>;
     /**

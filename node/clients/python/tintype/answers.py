@@ -54,6 +54,8 @@ class Members:
     """The public keys of the members' nodes."""
     height: U64
     verified: bool
+    names: dict[str, str] = field(default_factory=dict, kw_only=True, compare=False)
+    """The names that they give themselves, by their keys."""
 
 
 @dataclass(frozen=True)

@@ -217,10 +217,11 @@ class Client:
         """Whether the network is private, and its members. This is the word of a node."""
 
         def read(node: Node, floor: int) -> Members:
-            answer = read_unproven(Members, node.get(api_path("members")))
+            answer = read_unproven(Members, document := node.get(api_path("members")))
             if answer.height < floor:
                 raise BehindError.at(node, answer.height, floor)
-            return answer
+            names = document.get("names")
+            return replace(answer, names=names if isinstance(names, dict) else {})
 
         return self._ask_current(read, min_height)
 

@@ -24,7 +24,7 @@ fn has_limits(parameter: &serde_json::Value) -> bool {
 }
 
 /// A new path must be added here, too.
-const PATHS: [&str; 44] = [
+const PATHS: [&str; 45] = [
     "/health",
     "/ready",
     "/caught-up",
@@ -65,6 +65,7 @@ const PATHS: [&str; 44] = [
     "/v1/events",
     "/v1/network",
     "/v1/outages",
+    "/v1/nodes",
     "/v1/peers",
     "/v1/members",
     "/v1/charts",

@@ -2,6 +2,8 @@
 
 use super::*;
 use crate::config::{NodeDir, StoredToken, TokenScope};
+use api_types::KeyToken;
+use ledger::{hash::ChainId, keys::SecretKey, units::TimestampMs};
 use serde_json::Value;
 
 const OPEN: [&str; 4] = ["/health", "/ready", "/caught-up", "/openapi.json"];
@@ -130,4 +132,97 @@ async fn a_removed_token_loses_its_stream() {
     assert_eq!(again.status(), StatusCode::UNAUTHORIZED);
     let own = api.call(with(TOKEN, "GET", "/v1/status")).await;
     assert_eq!(own.status(), StatusCode::OK);
+}
+
+const CHAIN: ChainId = ChainId([5; 32]);
+
+fn node_key(seed: u8) -> SecretKey {
+    SecretKey::from_seed([seed; 32])
+}
+
+/// Node 1 of a chain with the members 1 and 2.
+fn of_member(admit_members: bool) -> TestApi {
+    let identity = Some((CHAIN, node_key(1).public_key()));
+    let api = test_api_with(
+        ApiConfig {
+            require_token: true,
+            admit_members,
+            identity,
+            ..config()
+        },
+        true,
+    );
+    api.node.inner().members = vec![node_key(1).public_key(), node_key(2).public_key()];
+    api.node.commit();
+    api
+}
+
+fn key_token(sender: u8, receiver: u8, chain: ChainId, off_ms: i64) -> String {
+    let time = TimestampMs(crate::api::access::now().0.saturating_add_signed(off_ms));
+    KeyToken::issue(
+        &node_key(sender),
+        &chain,
+        node_key(receiver).public_key(),
+        time,
+    )
+}
+
+#[tokio::test]
+async fn a_key_counts_only_for_its_receiver_its_chain_and_its_time() {
+    let good = key_token(2, 1, CHAIN, 0);
+    let forged = key_token(3, 1, CHAIN, 0).replace(
+        &node_key(3).public_key().to_string(),
+        &node_key(2).public_key().to_string(),
+    );
+    for (admits, token, why) in [
+        (true, key_token(3, 1, CHAIN, 0), "tx member add"),
+        (true, key_token(2, 3, CHAIN, 0), "for another node"),
+        (
+            true,
+            key_token(2, 1, ChainId([6; 32]), 0),
+            "does not know the token",
+        ),
+        (true, forged, "does not know the token"),
+        (
+            true,
+            key_token(2, 1, CHAIN, -3_600_000),
+            "s behind this node's",
+        ),
+        (
+            true,
+            key_token(2, 1, CHAIN, 3_600_000),
+            "s ahead of this node's",
+        ),
+        (false, good.clone(), "admit_members"),
+    ] {
+        let answer = of_member(admits)
+            .call(with(&token, "GET", "/v1/status"))
+            .await;
+        assert_eq!(answer.status(), StatusCode::UNAUTHORIZED, "{why}");
+        let body = to_bytes(answer.into_body(), 1 << 20).await.unwrap();
+        assert!(
+            String::from_utf8_lossy(&body).contains(why),
+            "{why}: {body:?}"
+        );
+    }
+    let api = of_member(true);
+    for (method, path, is_refused) in [
+        ("GET", "/v1/status", false),
+        ("POST", "/v1/transactions", false),
+        ("POST", "/v1/snapshots", true),
+    ] {
+        let status = api.call(with(&good, method, path)).await.status().as_u16();
+        assert_eq!(matches!(status, 401 | 403), is_refused, "{path}");
+    }
+}
+
+#[tokio::test]
+async fn a_removed_member_loses_its_stream() {
+    let (api, token) = (of_member(true), key_token(2, 1, CHAIN, 0));
+    let stream = api.call(with(&token, "GET", "/v1/events")).await;
+    assert_eq!(stream.status(), StatusCode::OK);
+    api.node.inner().members.pop();
+    to_bytes(stream.into_body(), 1 << 20).await.unwrap();
+    let again = api.call(with(&token, "GET", "/v1/status")).await;
+    assert_eq!(again.status(), StatusCode::UNAUTHORIZED);
 }

@@ -50,6 +50,7 @@ pub enum Job {
     KeepDiskFree,
     KeepStartFiles,
     StoreEvidenceHeights,
+    StoreNodes,
 }
 
 impl Job {
@@ -64,6 +65,7 @@ impl Job {
             Self::RemoveSnapshots => ("cannot remove old snapshots", DISK),
             Self::VerifySnapshots => ("has set damaged snapshots aside", DISK),
             Self::StoreSnapshotSizes => ("cannot store the sizes of snapshots", DISK),
+            Self::StoreNodes => ("cannot store the addresses of other nodes", DISK),
             Self::SaveKeyOrder => ("cannot save the key order of large spaces", DISK),
             Self::WriteIndex => ("cannot write its transaction index", RESTART),
             Self::ReadIndex => ("cannot read its transaction index", RESTART),

@@ -6,6 +6,7 @@ mod budget;
 mod envelopes;
 mod gossip;
 mod pictured;
+mod records;
 mod request_limiter;
 mod requests;
 mod stand_ins;
@@ -52,8 +53,10 @@ pub async fn serve(
     let mut linking = std::pin::pin!(services.relay.follow_links());
     let mut heartbeats = std::pin::pin!(stand_ins::send_heartbeats(&services));
     let mut certifying = std::pin::pin!(stand_ins::spread(&services));
+    let mut listing = std::pin::pin!(records::exchange(&services));
     loop {
         tokio::select! {
+            never = &mut listing => match never {},
             never = &mut heartbeats => match never {},
             never = &mut certifying => match never {},
             never = &mut linking => match never {},
@@ -153,6 +156,7 @@ fn handle(
             tracing::info!(%peer, "connected");
             services.diagnostics.set_had_peer();
             services.stand_ins.is_due.notify_one();
+            services.directory.on_connected(peer);
             head_requests.ask(services, peer);
         }
         Event::Disconnected { peer } => {

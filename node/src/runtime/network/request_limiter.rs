@@ -56,6 +56,7 @@ fn cost(request: &Request) -> Duration {
         Request::Approvals(all) => Duration::from_micros(300 + 2 * all.len() as u64),
         Request::Certificates(all) => Duration::from_micros(300 + all.len() as u64),
         Request::Chunk { .. } => Duration::from_micros(400),
+        Request::Records | Request::File { .. } => Duration::from_millis(2),
         // Up to 2 MB of ids, copied on the replica's thread.
         Request::Proposal { .. } => Duration::from_millis(5),
         Request::Status

@@ -15,7 +15,7 @@ use ledger::{
     transaction::VerifiedTransaction,
     units::{Height, Round},
 };
-use p2p::{BODIES_BYTES_MAX, Payload, Peer, Reply, Request, Response};
+use p2p::{BODIES_BYTES_MAX, ChainFile, FILE_PART_BYTES, Payload, Peer, Reply, Request, Response};
 use std::{collections::BTreeMap, sync::Arc, time::Instant};
 
 /// An answer gets no further block once it has this many bytes.
@@ -29,83 +29,91 @@ pub async fn answer(
     reply: Reply,
     _permit: RequestPermit,
 ) {
-    match request {
-        Request::Status => {
-            // Listing the snapshots may wait for the disk.
-            if let Some(status) = blocking(services, status).await {
-                reply.send(Response::Status(Box::new(status)));
-            }
-        }
-        Request::Blocks { from, max } => {
-            // Send the answer on the blocking thread too, since encoding megabytes takes time.
-            blocking(services, move |node| send_blocks(node, from, max, reply)).await;
-        }
-        Request::Bodies { ids } => {
-            let urgent = services.chain.is_validator(&services.network.key_of(peer));
-            let waiting = services.replica.transactions(ids.clone(), urgent).await;
-            let send = move |node: &_| reply.send(Response::Bodies(bodies(node, &ids, waiting)));
-            blocking(services, send).await;
-        }
-        Request::Root { height } => {
-            let root = blocking(services, move |node| node.root(height).ok()).await;
-            reply.send(Response::Root(root.flatten()));
-        }
-        Request::Manifest { id } => {
-            let snapshots = Arc::clone(&services.snapshots);
-            let read = move || snapshots.manifest_for_peer(peer, ManifestId(id));
-            let manifest = tasks::spawn_blocking(read).await.unwrap_or_default();
-            reply.send(Response::Manifest(manifest.map(Into::into)));
-        }
-        Request::Chunk { id, base } => {
-            let snapshots = Arc::clone(&services.snapshots);
-            let read = move || snapshots.chunk_for_peer(peer, ChunkId(id), base.map(ChunkId));
-            let chunk = tasks::spawn_blocking(read).await.unwrap_or_default();
-            reply.send(Response::Chunk(chunk.map(Into::into)));
-        }
-        Request::Light { height } => {
-            let read = move |node: &Services| {
-                let block = light_block_or_later(node, height).ok()?;
-                Some(codec::encode(&block).into())
-            };
-            reply.send(Response::Light(blocking(services, read).await.flatten()));
+    let waiting = match &request {
+        Request::Clock => return reply.send(Response::Clock(clock::now().unix)),
+        Request::Absence => {
+            let report = services.absence.own_report();
+            return reply.send(Response::Absence(report.map(Into::into)));
         }
         Request::Proposal {
             height,
             round,
             block,
         } => {
-            let found = proposal(services, peer, (height, round, block)).await;
-            reply.send(Response::Proposal(found));
+            let found = proposal(services, peer, (*height, *round, *block)).await;
+            return reply.send(Response::Proposal(found));
         }
-        Request::Absence => reply.send(Response::Absence(
-            services.absence.own_report().map(Into::into),
-        )),
-        Request::Clock => reply.send(Response::Clock(clock::now().unix)),
+        Request::Bodies { ids } => {
+            let urgent = services.chain.is_validator(&services.network.key_of(peer));
+            services.replica.transactions(ids.clone(), urgent).await
+        }
+        _ => Vec::new(),
+    };
+    let services = Arc::clone(services);
+    // The answer is sent on the blocking thread too, since encoding megabytes takes time.
+    let send = move || read(&services, peer, request, waiting).map(|response| reply.send(response));
+    let _ = tasks::spawn_blocking(send).await;
+}
+
+/// The answers that may wait for the disk. `waiting` has the requested transactions of the mempool.
+fn read(
+    services: &Services,
+    peer: Peer,
+    request: Request,
+    waiting: Vec<VerifiedTransaction>,
+) -> Option<Response> {
+    let snapshots = &services.snapshots;
+    Some(match request {
+        Request::Status => Response::Status(Box::new(status(services))),
+        Request::Blocks { from, max } => {
+            let read = blocks(services, from, max);
+            services.jobs.record(Job::ReadBlocks, read).ok()?
+        }
+        Request::Bodies { ids } => Response::Bodies(bodies(services, &ids, waiting)),
+        Request::Root { height } => Response::Root(services.root(height).ok()),
+        Request::Manifest { id } => {
+            let manifest = snapshots.manifest_for_peer(peer, ManifestId(id));
+            Response::Manifest(manifest.map(Into::into))
+        }
+        Request::Chunk { id, base } => {
+            let as_stored = services.network.speaks(peer, p2p::JOINING_VERSION);
+            let chunk = snapshots.chunk_for_peer(peer, ChunkId(id), base.map(ChunkId), as_stored);
+            Response::Chunk(chunk.map(Into::into))
+        }
+        Request::Light { height } => {
+            let block = light_block_or_later(services, height).ok();
+            Response::Light(block.map(|block| codec::encode(&block).into()))
+        }
         Request::Certificates(all) => {
-            blocking(services, move |node| stand_ins::receive(node, peer, all)).await;
-            reply.send(Response::Certificates);
+            stand_ins::receive(services, peer, all);
+            Response::Certificates
         }
         Request::Approvals(all) => {
-            blocking(services, move |node| approvals::receive(node, peer, &all)).await;
-            reply.send(Response::Approvals);
+            approvals::receive(services, peer, &all);
+            Response::Approvals
         }
-    }
+        Request::Records => Response::Records(services.directory.records(services.is_far_behind())),
+        Request::File { file, offset } => Response::File(file_part(services, file, offset)),
+        Request::Clock | Request::Absence | Request::Proposal { .. } => return None,
+    })
 }
 
-/// Runs `work` on a thread that may wait for the disk. `None` if it has panicked.
-async fn blocking<T: Send + 'static>(
-    services: &Arc<Services>,
-    work: impl FnOnce(&Services) -> T + Send + 'static,
-) -> Option<T> {
-    let services = Arc::clone(services);
-    tasks::spawn_blocking(move || work(&services)).await.ok()
-}
-
-fn send_blocks(services: &Services, from: Height, max: u32, reply: Reply) {
-    let read = blocks(services, from, max);
-    if let Ok(response) = services.jobs.record(Job::ReadBlocks, read) {
-        reply.send(response);
-    }
+fn file_part(services: &Services, file: ChainFile, offset: u64) -> Option<Payload> {
+    let part_of = |all: &[u8]| {
+        let rest = all.get(usize::try_from(offset).ok()?..)?;
+        Some(rest[..rest.len().min(FILE_PART_BYTES)].to_vec())
+    };
+    let part = match file {
+        ChainFile::Genesis => part_of(services.id.genesis_text().as_bytes()),
+        ChainFile::PastOffer => part_of(&codec::encode(&services.past.as_ref()?.offer().ok()?)),
+        ChainFile::PastBlocks => services
+            .past
+            .as_ref()?
+            .read_blocks(offset, FILE_PART_BYTES)
+            .ok(),
+        _ => None,
+    };
+    part.map(Into::into)
 }
 
 async fn proposal(

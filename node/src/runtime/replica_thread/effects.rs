@@ -211,7 +211,8 @@ impl EffectHandler {
             header: committed.block.header.clone(),
             certificate: committed.certificate.clone(),
         };
-        if let Some(skipped) = snapshots.enqueue(state.clone(), certified) {
+        let catches_up = self.services.progress().is_some();
+        if let Some(skipped) = snapshots.enqueue(state.clone(), certified, catches_up) {
             self.services.chain.drop_in_background(skipped);
         }
         if is_due {

@@ -161,6 +161,8 @@ async fn wait_for_stop(mut stopping: watch::Receiver<bool>) {
 
 /// Writes the node's addresses to its folder, where the command line finds them, and logs them.
 fn announce(node: &OpenNode, http: SocketAddr, network: &Network) -> Result<(), NodeError> {
+    node.services.directory.http.get_or_init(|| http);
+    node.services.directory.observe(network);
     let listening = network.listening();
     let p2p_address = listening.first().map(ToString::to_string);
     let p2p_address = p2p_address.unwrap_or_default();
@@ -176,6 +178,8 @@ fn create_api_config(node: &OpenNode) -> Result<ApiConfig, NodeError> {
         token: Some(node.dir.ensure_token()?),
         tokens_file: Some(node.dir.tokens_file()),
         require_token: node.config.http.require_token,
+        admit_members: node.config.http.admit_members,
+        identity: Some((node.services.id.chain_id, node.services.id.node_key)),
         allowed_hosts: node.config.http.allowed_hosts.clone(),
         allow_origins: node.config.http.allow_origins.clone(),
         testnet: Arc::new(TestnetNodes::new(&node.dir)),

@@ -22,6 +22,7 @@ use crate::{
         services::{
             Services,
             banned_peers::BannedPeers,
+            directory::Directory,
             identity::Identity,
             membership::Membership,
             peer_branches::PeerBranches,
@@ -127,6 +128,7 @@ impl OpenNode {
             replica,
             network: network.clone(),
             membership: Membership::new(network, &id.genesis, folder.state.as_ref(), idle_ms),
+            directory: Directory::open(&dir, &config, &recovered.key, &id),
             signer: link_signer(&config, &recovered.key, &id),
             stand_ins: StandIns::new(network.clone()),
             relay: Relay::new(network.clone()),

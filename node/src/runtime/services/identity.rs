@@ -6,6 +6,7 @@ use ledger::{
     hash::ChainId,
     keys::{PublicKey, SecretKey},
 };
+use std::sync::OnceLock;
 
 pub struct Identity {
     pub name: String,
@@ -15,6 +16,7 @@ pub struct Identity {
     pub node_key: PublicKey,
     pub chain_id: ChainId,
     pub genesis: Genesis,
+    genesis_text: OnceLock<String>,
 }
 
 impl Identity {
@@ -25,6 +27,12 @@ impl Identity {
             node_key: key.public_key(),
             chain_id: genesis.chain_id(),
             genesis,
+            genesis_text: OnceLock::new(),
         }
+    }
+
+    /// The genesis as JSON. Peers fetch it in parts, so it is kept.
+    pub fn genesis_text(&self) -> &str {
+        self.genesis_text.get_or_init(|| self.genesis.to_json())
     }
 }

@@ -22,7 +22,38 @@ pub struct Membership {
     idle_ms: u64,
     /// `None` while the chain is open.
     admitted: Mutex<Option<Vec<PublicKey>>>,
+    roster: Mutex<Roster>,
     is_outdated: AtomicBool,
+}
+
+/// The validators and the members, whether the chain is private or open.
+#[derive(Clone)]
+pub struct Roster {
+    pub validators: Vec<PublicKey>,
+    pub members: Vec<PublicKey>,
+}
+
+impl Roster {
+    fn of(members: &Members, sets: &ValidatorSets) -> Self {
+        Self {
+            validators: Members::only(&[]).admitted(sets).unwrap_or_default(),
+            members: members.keys.clone(),
+        }
+    }
+
+    fn first(genesis: &Genesis, state: Option<&State>) -> Self {
+        match state {
+            Some(state) => Self::of(&state.members(), state.validators()),
+            None => Self {
+                validators: genesis
+                    .validators
+                    .iter()
+                    .map(|one| one.public_key)
+                    .collect(),
+                members: genesis.members.clone().unwrap_or_default(),
+            },
+        }
+    }
 }
 
 /// Who may connect before the node has started.
@@ -42,6 +73,7 @@ impl Membership {
             network: network.clone(),
             idle_ms,
             admitted: Mutex::new(first_admitted(genesis, state)),
+            roster: Mutex::new(Roster::first(genesis, state)),
             is_outdated: AtomicBool::new(true),
         }
     }
@@ -59,6 +91,7 @@ impl Membership {
     }
 
     fn set(&self, members: &Members, validators: &ValidatorSets) {
+        *lock(&self.roster) = Roster::of(members, validators);
         let (new, mut admitted) = (members.admitted(validators), lock(&self.admitted));
         if *admitted != new {
             self.network.admit(new.as_deref());
@@ -74,6 +107,16 @@ impl Membership {
 
     pub fn is_private(&self) -> bool {
         lock(&self.admitted).is_some()
+    }
+
+    pub fn roster(&self) -> Roster {
+        lock(&self.roster).clone()
+    }
+
+    /// Whether this is the key of a validator or a member.
+    pub fn has(&self, key: &PublicKey) -> bool {
+        let roster = lock(&self.roster);
+        roster.validators.contains(key) || roster.members.contains(key)
     }
 
     /// Whether a private chain lists this key.

@@ -2,6 +2,7 @@
 //! replica's thread, the network and the syncs share.
 
 pub mod banned_peers;
+pub mod directory;
 pub mod identity;
 pub mod membership;
 pub mod peer_branches;
@@ -56,6 +57,7 @@ pub struct Services {
     pub replica: ReplicaHandle,
 
     pub network: Network,
+    pub directory: directory::Directory,
     pub membership: membership::Membership,
     /// `None` if this node has its key itself.
     pub signer: Option<Arc<crate::signer::SignerLink>>,

@@ -7,7 +7,11 @@ use ::snapshot::{
     scope::Scope,
     store::{ChunkWriter, PartialSnapshot, Pin, StoreError},
 };
-use ledger::state::tree::Part;
+use ledger::{
+    state::tree::{Part, Tree},
+    units::Height,
+};
+use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
 use std::{collections::BTreeSet, sync::Arc};
 
 impl SnapshotService {
@@ -26,9 +30,39 @@ impl SnapshotService {
         self.store.set_sync_target(manifest)
     }
 
-    /// Protects the chunks of a snapshot from removal while it is fetched.
-    pub fn pin(&self, manifest: &Manifest) -> Pin {
-        self.store.pin(manifest.chunk_ids())
+    /// Protects the chunks of these snapshots from removal during a sync.
+    pub fn pin<'a>(&self, manifests: impl IntoIterator<Item = &'a Arc<Manifest>>) -> Pin {
+        self.store.pin(
+            manifests
+                .into_iter()
+                .flat_map(|manifest| manifest.chunk_ids()),
+        )
+    }
+
+    /// Loads the intact chunks of an interrupted sync on all cores, until `is_stopping`.
+    pub fn load_fetched(
+        &self,
+        manifest: Arc<Manifest>,
+        is_stopping: &(dyn Fn() -> bool + Sync),
+    ) -> Option<LoadedSnapshot> {
+        let chunks = manifest.chunks().par_iter().filter(|_| !is_stopping());
+        let loaded = chunks.filter_map(|chunk| self.load_chunk(&manifest, chunk).ok());
+        let subtrees: Vec<_> = loaded.map(VerifiedChunk::into_subtree).collect();
+        let tree = Tree::join(&subtrees).ok()?;
+        Some(LoadedSnapshot { manifest, tree })
+    }
+
+    /// Whether a sync has begun to fetch a snapshot, and has not finished.
+    pub fn has_sync_target(&self) -> bool {
+        self.store.sync_target_height().is_some()
+    }
+
+    /// Ends an interrupted sync that blocks have overtaken, so that its chunks are removed.
+    pub(super) fn clear_target_up_to(&self, height: Height) -> Result<(), StoreError> {
+        match self.store.sync_target_height() {
+            Some(target) if target <= height => self.clear_sync_target(),
+            _ => Ok(()),
+        }
     }
 
     pub fn clear_sync_target(&self) -> Result<(), StoreError> {

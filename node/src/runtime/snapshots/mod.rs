@@ -15,6 +15,7 @@ mod old_states;
 mod queue;
 pub mod scratch;
 mod serving;
+mod sweep_pace;
 
 use super::{
     lock,
@@ -62,6 +63,7 @@ use std::{
     thread::JoinHandle,
     time::{Duration, Instant},
 };
+use sweep_pace::SweepPace;
 use tokio::sync::{broadcast, oneshot};
 
 /// A state with at least this many entries gets a snapshot early. Otherwise every start before the first regular snapshot would create it
@@ -75,10 +77,6 @@ const NICENESS: i32 = 10;
 /// How often a chunk is read and verified, so that damage on disk is found before anybody needs the chunk. A state of 1 GiB takes about an hour.
 const VERIFY_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Looking for unneeded chunks walks the index of all. Between snapshots it gets 1 % of the time.
-const RETAIN_PAUSE_FACTOR: u32 = 100;
-const RETAIN_PAUSE_MAX: Duration = Duration::from_secs(10);
-
 pub struct SnapshotService {
     store: Store,
     limits: Limits,
@@ -91,8 +89,10 @@ pub struct SnapshotService {
     /// The bytes that each snapshot added to the disk, for information only. This cannot be calculated from the chunks once older
     /// snapshots are gone.
     written: Mutex<BTreeMap<Hash, u64>>,
-    written_file: PathBuf,
+    /// Locked while it is written, which a sync and the writer may do at the same time.
+    written_file: Mutex<PathBuf>,
     leases: Mutex<Leases<Holder>>,
+    sweeps: Mutex<SweepPace>,
     old_states: OldStates,
     keys: KeySaver,
     scratch: Option<&'static ScratchFolder>,
@@ -161,8 +161,9 @@ impl SnapshotService {
             jobs: jobs.clone(),
             failed: Mutex::default(),
             written: Mutex::new(written),
-            written_file,
+            written_file: Mutex::new(written_file),
             leases: Mutex::default(),
+            sweeps: Mutex::default(),
             old_states: OldStates::default(),
             keys,
             scratch: scratch::folder_of(dir),
@@ -175,7 +176,7 @@ impl SnapshotService {
             movements: OnceLock::new(),
         });
         // Before anything is offered or fetched: `keep` may be smaller now, and an interrupted sync or write may have left chunks.
-        snapshots.retain();
+        snapshots.retain(true);
         let weak = Arc::downgrade(&snapshots);
         let writer = jobs.spawn("snapshots", move || {
             run_writer(&weak, &queue);
@@ -230,8 +231,14 @@ impl SnapshotService {
     }
 
     /// Takes a snapshot in the background. `certified` is the header of the state's height. Returns
-    /// the state of a snapshot that is skipped instead, which may take long to drop.
-    pub fn enqueue(&self, state: State, certified: CertifiedHeader) -> Option<State> {
+    /// the state of a snapshot that is skipped instead, which may take long to drop. A node that
+    /// `catches_up` is expected to skip some.
+    pub fn enqueue(
+        &self,
+        state: State,
+        certified: CertifiedHeader,
+        catches_up: bool,
+    ) -> Option<State> {
         let (height, answer) = (state.height(), None);
         let skipped = self.orders.push(Order {
             state,
@@ -239,8 +246,10 @@ impl SnapshotService {
             answer,
         })?;
         self.skipped_total.fetch_add(1, Ordering::Relaxed);
-        let cause = format!("at height {height} it was still writing earlier ones");
-        self.jobs.fails(Job::KeepUpWithSnapshots, cause);
+        if !catches_up {
+            let cause = format!("at height {height} it was still writing earlier ones");
+            self.jobs.fails(Job::KeepUpWithSnapshots, cause);
+        }
         Some(skipped.state)
     }
 
@@ -331,7 +340,8 @@ impl SnapshotService {
         });
         self.is_damaged.store(false, Ordering::Relaxed);
         self.record_size(&manifest, report.new_bytes);
-        self.retain();
+        self.clear_target_up_to(height)?;
+        self.retain(false);
         let info = self.info(&manifest);
         self.taken_total.fetch_add(1, Ordering::Relaxed);
         tracing::info!(
@@ -343,6 +353,7 @@ impl SnapshotService {
     }
 
     fn record_size(&self, manifest: &Manifest, new_bytes: u64) {
+        let file = lock(&self.written_file);
         let kept: Vec<Hash> = self.store.manifests().iter().map(|m| m.id().0).collect();
         let bytes = {
             let mut written = self.written();
@@ -350,10 +361,8 @@ impl SnapshotService {
             written.retain(|id, _| kept.contains(id));
             serde_json::to_vec(&*written).unwrap_or_default()
         };
-        self.jobs.report(
-            Job::StoreSnapshotSizes,
-            write_atomic(&self.written_file, &bytes),
-        );
+        self.jobs
+            .report(Job::StoreSnapshotSizes, write_atomic(&file, &bytes));
     }
 
     /// How many of the newest snapshots are within the limits. Equal chunks of two snapshots count once.
@@ -375,13 +384,17 @@ impl SnapshotService {
         manifests.take_while(fits).count().max(1)
     }
 
-    fn retain(&self) {
+    /// Removes old snapshots. Their chunks may stay for a few seconds, unless it `is_urgent`.
+    fn retain(&self, is_urgent: bool) {
         let newest = self.store.manifests().first().map(|newest| newest.root());
         let freed = self
             .scratch
             .map_or(Ok(()), |folder| folder.keep_only(newest));
         let leased = self.leases().leased(Instant::now());
-        let removed = self.store.retain(self.kept_count(), &leased);
+        let removed = match lock(&self.sweeps).begin(self.store.chunk_count(), is_urgent) {
+            true => self.store.retain(self.kept_count(), &leased),
+            false => self.store.retain_manifests(self.kept_count(), &leased),
+        };
         let removed = freed.map_err(StoreError::from).and(removed);
         if let Ok(removed) = self.jobs.record(Job::RemoveSnapshots, removed)
             && removed != RemovalReport::default()
@@ -439,7 +452,7 @@ impl SnapshotService {
         match &written {
             Ok(info) => drop(self.events.send(Event::Snapshot(info.clone()))),
             // This may free the room that the next one needs.
-            Err(_) => self.retain(),
+            Err(_) => self.retain(true),
         }
         if let Some(answer) = order.answer {
             let _ = answer.send(written);
@@ -461,7 +474,6 @@ fn run_writer(snapshots: &std::sync::Weak<SnapshotService>, orders: &Receiver<()
     background::leave_thread_pool();
     background::lower_priority(NICENESS);
     let (mut verified_at, mut round) = (Instant::now(), Vec::new());
-    let mut retain_at = Instant::now();
     loop {
         // When a lease expires, remove its snapshot even if no new one is taken.
         let lease = snapshots
@@ -477,14 +489,7 @@ fn run_writer(snapshots: &std::sync::Weak<SnapshotService>, orders: &Receiver<()
         }
         match order {
             Ok(()) => {}
-            Err(RecvTimeoutError::Timeout) => {
-                let begun = Instant::now();
-                if begun >= retain_at {
-                    snapshots.retain();
-                    let pause = begun.elapsed() * RETAIN_PAUSE_FACTOR;
-                    retain_at = begun + pause.min(RETAIN_PAUSE_MAX);
-                }
-            }
+            Err(RecvTimeoutError::Timeout) => snapshots.retain(false),
             Err(RecvTimeoutError::Disconnected) => return,
         }
         if let Some(order) = snapshots.orders.take() {

@@ -6,7 +6,7 @@
 use super::{
     fetch::{FetchRequest, fetch},
     join::{POLL_INTERVAL, store_snapshot},
-    plan::{LAG_MIN, has_heard_peers, snapshot_height_min},
+    plan::{LAG_MIN, are_blocks_faster, has_heard_peers, snapshot_height_min},
     trust,
 };
 use crate::{
@@ -91,6 +91,7 @@ pub async fn while_running(
     let lag_min = (sync.mode != SyncMode::Blocks).then_some(LAG_MIN);
     let (start, begun) = (services.chain.latest(), Instant::now());
     loop {
+        let before = services.chain.latest();
         let stopped = async {
             let _ = stopping.wait_for(|stop| *stop).await;
         };
@@ -112,7 +113,8 @@ pub async fn while_running(
         if !has_heard_peers(services.heads.count(), configured, begun.elapsed()) {
             continue;
         }
-        let lag_min = lag_min.filter(|_| !is_with_validators(services));
+        let lag_min =
+            lag_min.filter(|_| !is_with_validators(services) && !catches_up_soon(services, before));
         let Some(height_min) = snapshot_height_min(
             lag_min,
             services.chain.latest(),
@@ -127,6 +129,20 @@ pub async fn while_running(
         // The blocks were faster, or no peer sent a snapshot. That costs only time.
         tokio::time::sleep(RETRY_AFTER).await;
     }
+}
+
+/// Whether blocks are the faster way, at their pace since the height of the last check.
+fn catches_up_soon(services: &Services, before: Height) -> bool {
+    let latest = services.chain.latest().0;
+    let pace = (latest.saturating_sub(before.0), LAG_CHECK_INTERVAL);
+    let offered = services
+        .heads
+        .histories()
+        .into_iter()
+        .filter_map(|peer| peer.snapshot);
+    let lag = offered.max().unwrap_or_default().0.saturating_sub(latest);
+    let own = services.snapshots.newest();
+    own.is_some_and(|own| are_blocks_faster(pace, lag, own.chunks))
 }
 
 /// Whether the validators are near this node's height. Anybody can offer a snapshot far ahead, and

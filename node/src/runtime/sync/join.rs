@@ -44,6 +44,7 @@ pub async fn join(
 ) -> Result<JoinResult, NodeError> {
     loop {
         let why = match try_to_join(services, sync, configured, stopping.clone()).await? {
+            JoinResult::FromGenesis(_) if has_lost_providers(services) => continue,
             JoinResult::FromGenesis(why) => why,
             result => return Ok(result),
         };
@@ -67,13 +68,20 @@ pub async fn join(
     }
 }
 
+/// Whether this node has a part of a snapshot, and no peer. Beginning with blocks would gain nothing.
+fn has_lost_providers(services: &Services) -> bool {
+    services.heads.count() == 0
+        && services.snapshots.has_sync_target()
+        && !services.chain.is_validator(&services.id.public_key)
+}
+
 async fn try_to_join(
     services: &Arc<Services>,
     sync: &SyncConfig,
     configured: usize,
     mut stopping: watch::Receiver<bool>,
 ) -> Result<JoinResult, NodeError> {
-    let begun = Instant::now();
+    let mut begun = Instant::now();
     // The genesis of a chain that continues another one gives no state to execute blocks on.
     let mode = match sync.mode {
         SyncMode::Blocks if services.id.genesis.continues.is_some() => SyncMode::Snapshot,
@@ -89,10 +97,12 @@ async fn try_to_join(
         };
         match plan(mode, conditions) {
             Plan::Snapshot => break,
-            Plan::Blocks(why) => {
+            Plan::Blocks(why) if mode == SyncMode::Blocks => {
                 services.snapshots.clear_sync_target()?;
                 return Ok(JoinResult::FromGenesis(why));
             }
+            _ if has_lost_providers(services) => begun = Instant::now(),
+            Plan::Blocks(why) => return Ok(JoinResult::FromGenesis(why)),
             Plan::Wait => {}
         }
         tokio::select! {

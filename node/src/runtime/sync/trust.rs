@@ -18,7 +18,7 @@ use ledger::{
     units::{Height, TimestampMs},
     validators::ValidatorSet,
 };
-use p2p::{Peer, Request, Response};
+use p2p::{Network, Peer, Request, Response};
 use std::{
     cell::Cell,
     collections::BTreeMap,
@@ -112,7 +112,15 @@ pub async fn for_new_node(
     stopping: watch::Receiver<bool>,
 ) -> Result<Option<Trust>, NodeError> {
     if let Some(checkpoint) = checkpoint {
-        return from_checkpoint(services, checkpoint, stopping).await;
+        let trust = from_checkpoint(services, checkpoint, stopping).await?;
+        // Clients that trust the genesis need the headers that lead to other validators.
+        if trust
+            .as_ref()
+            .is_some_and(|trust| trust.validators != *services.chain.genesis_validators())
+        {
+            from_headers(services).await;
+        }
+        return Ok(trust);
     }
     // Otherwise, a node that can verify no snapshot executes the blocks.
     if (services.id.genesis.continues.is_some() || is_next_block_gone(services))
@@ -152,7 +160,7 @@ async fn from_headers(services: &Services) -> Option<Trust> {
             let height = status.snapshots.iter().map(|offer| offer.height).max()?;
             Some(tokio::time::timeout(
                 HEADERS_TIMEOUT,
-                follow_peer(services, root, peer, height),
+                follow_peer(&services.network, root, peer, height),
             ))
         });
     let proven = join_all(offers).await.into_iter().flatten().flatten();
@@ -169,24 +177,22 @@ async fn from_headers(services: &Services) -> Option<Trust> {
     })
 }
 
+/// A peer's unverified header. One that has pruned it sends the next one that it has.
+pub async fn light_block(network: &Network, peer: Peer, height: Height) -> Option<LightBlock> {
+    match network.request(peer, Request::Light { height }).await {
+        Ok(Response::Light(Some(bytes))) => LightBlock::decode(&bytes.0).ok(),
+        _ => None,
+    }
+}
+
 /// The verified header of `height`, and the headers that lead to it.
-async fn follow_peer(
-    services: &Services,
+pub async fn follow_peer(
+    network: &Network,
     root: &TrustRoot,
     peer: Peer,
     height: Height,
 ) -> Option<(LightBlock, HeaderPath)> {
-    // A peer that has pruned a header sends the next one that it has.
-    let ask = |height| async move {
-        let Ok(Response::Light(Some(bytes))) = services
-            .network
-            .request(peer, Request::Light { height })
-            .await
-        else {
-            return None;
-        };
-        LightBlock::decode(&bytes.0).ok()
-    };
+    let ask = |height| light_block(network, peer, height);
     let (target, mut answers) = (ask(height).await?, BTreeMap::<Height, LightBlock>::new());
     while answers.len() < HEADERS_MAX {
         // Verifying cannot wait for an answer, so it is repeated with each one.

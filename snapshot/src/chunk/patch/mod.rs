@@ -22,7 +22,7 @@
 //! larger one would be worse than the whole chunk.
 
 use super::{
-    BYTES_MAX, ChunkError, ChunkId, PATCH, VerifiedChunk, plain, split_form, unpack_whole,
+    BYTES_MAX, ChunkError, ChunkId, PATCH, VerifiedChunk, WHOLE, plain, split_form, unpack_whole,
 };
 use ledger::{
     hash::Hash,
@@ -175,6 +175,16 @@ pub(crate) fn verify_on(
     chunk: &Part,
     bytes_max: u64,
 ) -> Result<VerifiedChunk, ChunkError> {
+    verify_in_place(base.clone(), bytes, chunk, bytes_max)
+}
+
+/// Like [`verify_on`]. It copies no node of a base that nothing else shares.
+pub(super) fn verify_in_place(
+    base: Subtree,
+    bytes: &[u8],
+    chunk: &Part,
+    bytes_max: u64,
+) -> Result<VerifiedChunk, ChunkError> {
     let patch = UnpackedPatch::decode(bytes, bytes_max)?;
     if patch.base.0 != base.hash() {
         return Err(ChunkError::WrongBase {
@@ -182,7 +192,7 @@ pub(crate) fn verify_on(
             expected: base.hash(),
         });
     }
-    let below = Tree::from(base.clone()).subtree(&patch.prefix);
+    let below = Tree::from(base).subtree(&patch.prefix);
     let mut tree = below.map(Tree::from).unwrap_or_default();
     let changes = patch.changes()?;
     tree.apply(&changes)
@@ -208,6 +218,19 @@ pub(crate) fn verify_chain(
     let entries = apply_changes(&old, &changes);
     let tree = Tree::build(entries.filter(|entry| newest.prefix.contains(&entry.place)))?;
     VerifiedChunk::new(tree.top().ok_or(ChunkError::Empty)?, chunk)
+}
+
+/// Encodes the chunk of a chain whole, without building and hashing its subtree.
+pub(crate) fn flatten(whole: &[u8], newest_first: &[Vec<u8>]) -> Result<Vec<u8>, ChunkError> {
+    let (whole, patches) = (unpack_whole(whole, BYTES_MAX)?, unpack_all(newest_first)?);
+    let (old, changes) = (plain::entries(&whole)?, merge_changes(&patches)?);
+    let mut plain = Vec::with_capacity(whole.len());
+    for entry in apply_changes(&old, &changes) {
+        if (patches.first()).is_none_or(|newest| newest.prefix.contains(&entry.place)) {
+            plain::push_entry(&mut plain, entry.key, entry.value);
+        }
+    }
+    plain::pack(vec![WHOLE], &plain)
 }
 
 /// Merges several consecutive patches into one. They are given from the newest to the oldest. Returns `None` if there

@@ -54,7 +54,7 @@ fn needed(store: &Store) -> BTreeSet<ChunkId> {
     let manifests = store.manifests();
     let index = store.index();
     let ids = manifests.iter().flat_map(|m| m.chunk_ids());
-    index.locations.with_bases(ids)
+    index.locations.with_bases(ids).into_iter().collect()
 }
 
 fn on_disk(dir: &Path) -> u64 {

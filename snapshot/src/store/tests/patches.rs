@@ -354,3 +354,92 @@ fn chunks_that_were_not_synced_before_a_power_failure_are_not_used() {
     }
     assert_eq!(store.take_damage_reports(), Vec::<String>::new());
 }
+
+/// A store with chains of patches, and its last snapshot.
+fn used_store() -> (TempDir, Store, LoadedSnapshot) {
+    let (dir, store) = open();
+    let mut state = ChangingState::new(2_000);
+    let (mut last, _) = write(&store, &state.tree, 1, None);
+    for height in 2..=4 {
+        state.change(20);
+        last = write(&store, &state.tree, height, Some(&last)).0;
+    }
+    (dir, store, last)
+}
+
+#[test]
+fn chunks_pass_from_store_to_store_as_they_are_stored() {
+    let (mut _dir, mut from, LoadedSnapshot { manifest, .. }) = used_store();
+    for _ in 0..2 {
+        let ((dir, to), mut pairs) = (open(), 0);
+        to.set_sync_target(&manifest).unwrap();
+        for chunk in manifest.chunks() {
+            let bytes = from.stored_chunk_for_peer(&manifest, chunk, None).unwrap();
+            let parts = chunk::pair::split(&bytes).inspect(|_| pairs += 1);
+            let verified = parts.map(|parts| chunk::pair::verify(parts, chunk, chunk.totals.bytes));
+            let verified = verified
+                .unwrap_or_else(|| chunk::verify(&bytes, chunk))
+                .unwrap();
+            let for_older_peer = from.chunk_for_peer(&manifest, chunk, None).unwrap();
+            assert_eq!(for_older_peer, chunk::encode(verified.subtree()).unwrap());
+            to.put_chunk(manifest.id(), verified.subtree(), &bytes)
+                .unwrap();
+            to.sweep().unwrap();
+        }
+        assert!(pairs > manifest.chunks().len() / 2, "{pairs}");
+        to.put_manifest(&manifest).unwrap();
+        from = Store::open(dir.path()).unwrap();
+        assert_eq!(from.load(&manifest).unwrap().root(), manifest.root());
+        _dir = dir;
+    }
+}
+
+#[test]
+fn a_pair_with_a_false_base_is_refused_even_if_it_gives_the_chunk() {
+    let mut state = ChangingState::new(100);
+    let old = state.tree.top().unwrap().clone();
+    state.change(3);
+    let (new, large) = (state.tree.top().unwrap(), crate::fixtures::tree(150, 1));
+    let verify = |base: &ledger::state::tree::Subtree, id| {
+        let changes = patch::encode(ChunkId(id), base, new, u64::MAX)
+            .unwrap()
+            .unwrap();
+        chunk::pair::verify(
+            (&chunk::encode(base).unwrap(), &changes),
+            &new.part(),
+            new.totals().bytes,
+        )
+    };
+    assert!(verify(&old, old.hash()).is_ok());
+    assert!(matches!(
+        verify(&old, new.hash()),
+        Err(chunk::ChunkError::WrongBase { .. })
+    ));
+    let large = large.top().unwrap();
+    assert!(matches!(
+        verify(large, large.hash()),
+        Err(chunk::ChunkError::DeclaredLength { .. })
+    ));
+}
+
+#[test]
+fn the_halves_of_a_split_chunk_are_sent_without_their_base() {
+    let (_dir, store) = open();
+    let (mut last, mut halves) = (write(&store, &crate::fixtures::tree(400, 1), 1, None).0, 0);
+    for height in 2..=12 {
+        let tree = crate::fixtures::tree(400 + 20 * height as usize, 1);
+        last = write(&store, &tree, height, Some(&last)).0;
+        for chunk in last.manifest.chunks() {
+            let chain = store.index().locations.chain(&ChunkId(chunk.hash)).unwrap();
+            let bytes = store
+                .stored_chunk_for_peer(&last.manifest, chunk, None)
+                .unwrap();
+            match chunk::pair::split(&bytes) {
+                Some(parts) => chunk::pair::verify(parts, chunk, chunk.totals.bytes),
+                None => chunk::verify(&bytes, chunk).inspect(|_| halves += chain.patches.len()),
+            }
+            .unwrap();
+        }
+    }
+    assert!(halves > 0);
+}

@@ -4,7 +4,16 @@ use super::*;
 use ledger::state::tree::Subtree;
 
 /// Answers a request with the encoding of `subtree`.
-fn send(joiner: &mut Joiner<u32>, (peer, chunk): &(u32, ChunkRequest), subtree: &Subtree) -> Out {
+fn send(joiner: &mut Joiner<u32>, request: &(u32, ChunkRequest), subtree: &Subtree) -> Out {
+    send_at(joiner, request, subtree, 2_200)
+}
+
+fn send_at(
+    joiner: &mut Joiner<u32>,
+    (peer, chunk): &(u32, ChunkRequest),
+    subtree: &Subtree,
+    now_ms: u64,
+) -> Out {
     let bytes = chunk::encode(subtree).unwrap();
     let input = Input::Chunk {
         peer: *peer,
@@ -12,7 +21,7 @@ fn send(joiner: &mut Joiner<u32>, (peer, chunk): &(u32, ChunkRequest), subtree: 
         verified: chunk.verify(&bytes),
         bytes,
     };
-    joiner.handle(2_200, input)
+    joiner.handle(now_ms, input)
 }
 
 #[test]
@@ -107,9 +116,53 @@ fn an_error_for_an_earlier_target_does_not_refute_the_current_one() {
     let out = joiner.handle(2_200, input);
     assert!(banned(&out).is_empty(), "this target is not refuted");
     let asked: Vec<ChunkId> = wanted_chunks(&out).iter().map(|(_, c)| c.id()).collect();
-    assert_eq!(asked, [id], "it is requested again");
+    assert_eq!(asked[0], id, "it is requested again");
     let chunk = StoredChunk::Invalid(error);
     let out = joiner.handle(2_300, Input::ChunkRead { id, chunk });
     assert!(banned(&out).is_empty());
     assert!(joiner.target().is_some());
+}
+
+/// Answers all requests, and returns those that follow.
+fn send_all(
+    joiner: &mut Joiner<u32>,
+    asked: &[(u32, ChunkRequest)],
+    tree: &Tree,
+    now_ms: u64,
+) -> Vec<(u32, ChunkRequest)> {
+    let answer = |request: &(u32, ChunkRequest)| {
+        let subtree = tree.subtree(&request.1.chunk.prefix).unwrap();
+        wanted_chunks(&send_at(joiner, request, &subtree, now_ms))
+    };
+    asked.iter().flat_map(answer).collect()
+}
+
+#[test]
+fn quick_answers_earn_a_peer_more_requests_and_slow_ones_lose_them() {
+    let (tree, mut joiner) = (tree(2_000, 1), joiner());
+    let mut asked = wanted_chunks(&fetch(&mut joiner, 1, &manifest(&tree, 5)));
+    let counts = [2_150, 2_200, 2_250, 4_000, 6_000].map(|now_ms| {
+        asked = send_all(&mut joiner, &asked, &tree, now_ms);
+        asked.len()
+    });
+    assert_eq!(counts, [12, 26, 26, 4, 4]);
+}
+
+#[test]
+fn the_chunks_of_an_abandoned_target_are_bases_for_the_next_one() {
+    let (old, new, mut joiner) = (tree(400, 1), manifest(&tree(400, 2), 9), joiner());
+    let first = wanted_chunks(&fetch(&mut joiner, 1, &manifest(&old, 5)));
+    send_all(&mut joiner, &first, &old, 2_200);
+    joiner.handle(2_300, Input::Disconnected { peer: 1 });
+    joiner.handle(8_000, Input::Tick);
+    offer(&mut joiner, 8_000, 2, &[(9, new.id())]);
+    joiner.handle(9_500, Input::Tick);
+    let second = wanted_chunks(&answer(&mut joiner, 9_600, 2, &new));
+    let was_fetched = |id| first.iter().any(|(_, chunk)| chunk.id() == id);
+    assert!(
+        second
+            .iter()
+            .any(|(_, chunk)| chunk.base().is_some_and(was_fetched))
+    );
+    assert!(second.iter().all(|(_, chunk)| !was_fetched(chunk.id())));
 }

@@ -45,6 +45,14 @@ impl Backend for FakeNode {
         api_types::Peers::default()
     }
 
+    fn nodes(&self) -> api_types::Nodes {
+        api_types::Nodes::default()
+    }
+
+    fn is_member(&self, key: &PublicKey) -> bool {
+        self.inner().members.contains(key)
+    }
+
     fn signer(&self) -> Option<api_types::SignerStatus> {
         None
     }

@@ -48,6 +48,7 @@ pub struct Inner {
     /// If set, every transaction is refused with this.
     pub refuse: Option<Refusal>,
     pub sync: Option<SyncProgress>,
+    pub members: Vec<ledger::keys::PublicKey>,
     /// The first block that the node has.
     pub earliest: Height,
     /// The certified header before that block.
@@ -78,6 +79,7 @@ impl FakeNode {
             snapshots: vec![],
             refuse: None,
             sync: None,
+            members: Vec::new(),
             earliest: Height(1),
             snapshot_header: None,
             dropped: BTreeMap::new(),

@@ -64,6 +64,14 @@ impl Backend for Services {
         self.connected_peers()
     }
 
+    fn nodes(&self) -> api_types::Nodes {
+        self.listed_nodes()
+    }
+
+    fn is_member(&self, key: &PublicKey) -> bool {
+        self.membership.has(key)
+    }
+
     fn signer(&self) -> Option<api_types::SignerStatus> {
         self.signer_status()
     }

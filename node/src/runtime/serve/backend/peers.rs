@@ -1,9 +1,13 @@
-//! Describes a node's peers and its signer.
+//! Describes a node's peers, the other nodes that it knows, and its signer.
 
 use crate::{handle::StateReader, runtime::services::Services, signer::SignerState};
-use api_types::{ConnectedPeer, Peers, SignerStatus};
-use ledger::state::entries::ValidatorSets;
+use api_types::{ConnectedPeer, ListedNode, Nodes, Peers, SignerStatus};
+use ledger::{
+    keys::PublicKey,
+    state::{ValidatorNames, entries::ValidatorSets},
+};
 use p2p::PeerInfo;
+use std::collections::{BTreeMap, BTreeSet};
 
 impl Services {
     pub(super) fn connected_peers(&self) -> Peers {
@@ -32,6 +36,48 @@ impl Services {
         document
             .peers
             .extend(self.network.peers().into_iter().map(describe));
+        document
+    }
+
+    pub(super) fn listed_nodes(&self) -> Nodes {
+        let (genesis, roster) = (&self.id.genesis, self.membership.roster());
+        let names = self
+            .state(None)
+            .ok()
+            .and_then(|view| view.validator_names(genesis).ok());
+        let names = names.unwrap_or_else(|| ValidatorNames::of_genesis(genesis));
+        let peers = self
+            .network
+            .peers()
+            .into_iter()
+            .map(|info| info.peer.public_key());
+        let connected: BTreeSet<PublicKey> = peers.chain([self.id.node_key]).collect();
+        let certified = self
+            .stand_ins
+            .valid(&self.chain)
+            .into_iter()
+            .map(|one| one.claim);
+        // A validator may have gone back to a node with its own key.
+        let certified = certified.filter(|claim| !connected.contains(&claim.validator));
+        let stand_ins = BTreeMap::from_iter(certified.map(|claim| (claim.validator, claim.node)));
+        let validators = roster.validators.into_iter().map(|key| {
+            let mut node = ListedNode::new(stand_ins.get(&key).copied().unwrap_or(key));
+            (node.validator, node.name) = (Some(key), names.get(&key.address()).map(Into::into));
+            node
+        });
+        let others = roster.members.into_iter().chain([self.id.node_key]);
+        let (mut document, mut seen) = (Nodes::default(), BTreeSet::new());
+        for mut node in validators.chain(others.map(ListedNode::new)) {
+            node.connected = connected.contains(&node.node_key);
+            document
+                .nodes
+                .extend(seen.insert(node.node_key).then_some(node));
+        }
+        self.directory.observe(&self.network);
+        self.directory.describe(&mut document.nodes);
+        document
+            .nodes
+            .sort_by_cached_key(|node| (node.validator.is_none(), node.name.clone()));
         document
     }
 

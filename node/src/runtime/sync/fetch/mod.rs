@@ -5,7 +5,7 @@ mod requests;
 use super::trust::Trust;
 use crate::{
     handle::SyncProgress,
-    runtime::{NodeError, services::Services},
+    runtime::{NodeError, services::Services, threads::background},
     tasks,
 };
 use ::snapshot::{
@@ -36,6 +36,10 @@ const OFFER_WINDOW_MS: u64 = 500;
 const SEARCH_PATIENCE_MS: u64 = 3_000;
 /// How often the joiner is told the time.
 const TICK_EVERY: Duration = Duration::from_millis(100);
+/// The same while it searches, and so waits for offers.
+const SEARCH_TICK_EVERY: Duration = Duration::from_millis(10);
+/// Verifying chunks yields to blocks, be they this node's or those of others on its machine.
+const NICENESS: i32 = 10;
 
 pub struct FetchRequest {
     pub trust: Trust,
@@ -53,14 +57,16 @@ pub struct FetchedSnapshot {
     pub pin: Option<Pin>,
 }
 
-/// Fetches the newest trusted snapshot. Returns `None` if none can be fetched, or the node was told to stop.
+/// Fetches the newest trusted snapshot. Returns `None` if none can be fetched, if blocks have
+/// overtaken it, or if the node was told to stop.
 pub async fn fetch(
     services: &Arc<Services>,
     request: FetchRequest,
     stopping: watch::Receiver<bool>,
 ) -> Result<Option<FetchedSnapshot>, NodeError> {
-    let fetcher = SnapshotFetcher::new(Arc::clone(services), request, stopping)?;
-    let fetched = tasks::spawn_blocking(move || fetcher.run()).await;
+    let shared = Arc::clone(services);
+    let run = move || SnapshotFetcher::new(shared, request, stopping)?.run();
+    let fetched = tasks::spawn_blocking(run).await;
     services.sync_status.set_progress(None);
     fetched.map_err(|_| NodeError::Crashed("the thread that fetches snapshots"))?
 }
@@ -80,6 +86,7 @@ struct SnapshotFetcher {
     inputs: Receiver<Input<Peer>>,
     input_sender: Sender<Input<Peer>>,
     writer: ChunkWriter,
+    verifiers: Arc<rayon::ThreadPool>,
     stopping: watch::Receiver<bool>,
     tokio: tokio::runtime::Handle,
     /// Peers whose offers were passed to the joiner.
@@ -93,6 +100,14 @@ struct SnapshotFetcher {
     fetching: Instant,
 }
 
+fn start_verifiers() -> Result<Arc<rayon::ThreadPool>, NodeError> {
+    let pool = rayon::ThreadPoolBuilder::new()
+        .thread_name(|_| "sync".into())
+        .start_handler(|_| background::lower_priority(NICENESS));
+    let pool = pool.build().map(Arc::new).map_err(std::io::Error::other);
+    pool.map_err(NodeError::os("cannot start the threads that verify chunks"))
+}
+
 impl SnapshotFetcher {
     fn new(
         services: Arc<Services>,
@@ -100,15 +115,8 @@ impl SnapshotFetcher {
         stopping: watch::Receiver<bool>,
     ) -> Result<Self, NodeError> {
         let snapshots = &services.snapshots;
-        let FetchRequest {
-            trust:
-                Trust {
-                    validators: trusted,
-                    height_min,
-                },
-            scope,
-            previous,
-        } = request;
+        let (scope, previous) = (request.scope, request.previous);
+        let (trusted, height_min) = (request.trust.validators, request.trust.height_min);
         // The target of an interrupted sync is verified like a peer's manifest.
         let resume = snapshots
             .read_sync_target()?
@@ -121,6 +129,11 @@ impl SnapshotFetcher {
         // When a node follows spaces, its old snapshot stays complete until the newer one is. A crash then loses little, so the target
         // need not be recorded.
         let keeps_target = scope == Scope::Whole || previous.is_none();
+        // On a chain in use, peers soon drop the old target. Then its chunks are bases for patches.
+        let interrupted = resume.clone().filter(|_| scope == Scope::Whole);
+        let previous =
+            previous.or_else(|| snapshots.load_fetched(interrupted?, &|| *stopping.borrow()));
+        let pin = snapshots.pin(previous.iter().map(|previous| &previous.manifest));
         // There may be many unknown peers, but only a limited number of validators.
         let keys = trusted.iter().map(|validator| &validator.public_key);
         let validators = sorting::collect(keys.filter_map(|key| services.network.peer_of(key)));
@@ -146,7 +159,8 @@ impl SnapshotFetcher {
             known_peers: BTreeSet::new(),
             target: ManifestId::default(),
             keeps_target,
-            pin: None,
+            pin: Some(pin),
+            verifiers: start_verifiers()?,
             fetching: Instant::now(),
             services,
         })
@@ -159,7 +173,17 @@ impl SnapshotFetcher {
             if *self.stopping.borrow() {
                 return Ok(None);
             }
-            let due = TICK_EVERY.saturating_sub(ticked.elapsed());
+            let tick = match self.joiner.target() {
+                Some(target) if target.height() <= self.services.chain.latest() => {
+                    tracing::info!("the blocks were faster than the snapshot");
+                    self.writer.finish()?;
+                    self.services.snapshots.clear_sync_target()?;
+                    return Ok(None);
+                }
+                Some(_) => TICK_EVERY,
+                None => SEARCH_TICK_EVERY,
+            };
+            let due = tick.saturating_sub(ticked.elapsed());
             let input = match self.inputs.recv_timeout(due) {
                 // Time must pass for the joiner, even if there are always more inputs.
                 Ok(input) if due.is_zero() => {
@@ -238,7 +262,8 @@ impl SnapshotFetcher {
                     chunks = manifest.chunks().len(), bytes = manifest.totals().bytes,
                     "fetching the chunks of a snapshot"
                 );
-                self.pin = Some(self.services.snapshots.pin(&manifest));
+                let needed = self.joiner.previous().into_iter().chain([&manifest]);
+                self.pin = Some(self.services.snapshots.pin(needed));
                 if self.keeps_target {
                     self.services.snapshots.set_sync_target(&manifest)?;
                 }
@@ -308,12 +333,12 @@ impl SnapshotFetcher {
         }
     }
 
+    /// The target and its chunks stay for the next attempt.
     fn give_up(self, why: &SyncFailure) -> Result<(), NodeError> {
         tracing::warn!(%why, "cannot fetch a snapshot");
         let diagnostics = &self.services.diagnostics;
         diagnostics.set_no_snapshot(Some(&why.to_string()));
         self.writer.finish()?;
-        self.services.snapshots.clear_sync_target()?;
         Ok(())
     }
 

@@ -7,6 +7,7 @@ use ::snapshot::{
     sync::{ChunkRequest, Input, ObjectId},
 };
 use p2p::{Peer, Request, Response};
+use std::sync::Arc;
 
 impl SnapshotFetcher {
     pub fn request_manifest(&self, peer: Peer, id: ManifestId) {
@@ -29,7 +30,7 @@ impl SnapshotFetcher {
     /// Requests a chunk. The answer is verified on the thread pool, while the joiner continues.
     pub fn request_chunk(&self, peer: Peer, chunk: ChunkRequest) {
         let (input_sender, network) = (self.input_sender.clone(), self.services.network.clone());
-        let id = chunk.id();
+        let (id, verifiers) = (chunk.id(), Arc::clone(&self.verifiers));
         let wanted = ObjectId::Chunk(id);
         let request = Request::Chunk {
             id: id.0,
@@ -38,8 +39,8 @@ impl SnapshotFetcher {
         self.tokio.spawn(tasks::boxed(async move {
             let input = match network.request(peer, request).await {
                 Ok(Response::Chunk(Some(payload))) => {
-                    // `verify` must not panic: in a task of `rayon::spawn`, that ends the process.
-                    return rayon::spawn(move || {
+                    // `verify` must not panic: in a task of rayon, that ends the process.
+                    return verifiers.spawn(move || {
                         let bytes = payload.0;
                         let verified = chunk.verify(&bytes);
                         let _ = input_sender.send(Input::Chunk {

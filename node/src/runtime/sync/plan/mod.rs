@@ -87,5 +87,15 @@ pub fn snapshot_height_min(
     (newest >= height_min).then_some(height_min)
 }
 
+/// About what each chunk of a newer snapshot takes to be fetched, and loaded at the next start.
+const TIME_PER_CHUNK: Duration = Duration::from_millis(3);
+
+/// Whether a node that has just executed so many blocks in `time` gets through `lag` more before it
+/// could change to a snapshot of so many chunks.
+pub fn are_blocks_faster((executed, time): (u64, Duration), lag: u64, chunks: u64) -> bool {
+    let by_snapshot = TIME_PER_CHUNK.as_millis() * u128::from(chunks);
+    u128::from(lag) * time.as_millis() < u128::from(executed) * by_snapshot
+}
+
 #[cfg(test)]
 mod tests;

@@ -113,3 +113,12 @@ fn the_first_peer_alone_does_not_decide_that_blocks_are_gone() {
     assert!(!has_heard_peers(1, 5, soon));
     assert!(has_heard_peers(5, 5, soon) && has_heard_peers(1, 5, WAIT_FOR_PEERS));
 }
+
+#[test]
+fn light_blocks_are_faster_than_a_large_snapshot() {
+    let pace = |blocks| (blocks, Duration::from_secs(1));
+    assert!(are_blocks_faster(pace(500), 2_000, 8_000));
+    assert!(!are_blocks_faster(pace(500), 2_000, 10), "a small state");
+    assert!(!are_blocks_faster(pace(2), 2_000, 8_000), "full blocks");
+    assert!(!are_blocks_faster(pace(0), 2_000, 8_000), "no blocks come");
+}

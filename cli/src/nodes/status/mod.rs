@@ -1,7 +1,10 @@
 //! Collects the status of several nodes, and checks whether their states agree.
 
+mod agreement;
+
 use super::{
-    KnownNode, Selection, ask_all, chain_of, local_nodes, other_chain_text, roots::common_root,
+    KnownNode, Selection, ask_all, chain_of, local_nodes, other_chain_text,
+    others::{self, OtherNode},
 };
 use crate::{
     failure::{Failure, Result},
@@ -11,10 +14,11 @@ use crate::{
         process::{ProcessState, process_state},
     },
 };
+use agreement::agreement;
 use client::{
     Client,
-    api::{self, Absence, Origin, StatusDocument, SyncProgress},
-    is_node_address, paths,
+    api::{self, Absence, Origin, SyncProgress},
+    is_node_address,
 };
 use ledger::{
     hash::{BlockHash, ChainId, StateRoot},
@@ -24,7 +28,7 @@ use ledger::{
 use node::runtime::{ANOTHER_ROOT, ClockOffset};
 use serde::{Serialize, Serializer};
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     fs,
     path::{Path, PathBuf},
     time::{Duration, SystemTime},
@@ -45,6 +49,8 @@ pub struct NetworkStatus {
     pub absence: Absence,
     pub reported_by: Option<String>,
     pub nodes: Vec<NodeStatus>,
+    /// The further validators and members, which decide no exit code.
+    pub others: Vec<OtherNode>,
 }
 
 /// Whether the nodes have the same state root at one height.
@@ -182,9 +188,9 @@ impl NodeStatus {
     }
 
     /// Requests the status, and compares the node's clock with this machine's.
-    fn ask(&mut self, client: &Client, limit: Duration) {
+    fn ask(&mut self, known: &KnownNode, client: &Client, limit: Duration) {
         let asked = now();
-        match client.get_within::<StatusDocument>(paths::STATUS, limit) {
+        match known.status(client, limit) {
             Ok(answer) => {
                 let measure = |clock| ClockOffset::measure(clock, asked, now());
                 let offset = answer.clock.and_then(measure).filter(|o| o.is_too_large());
@@ -195,8 +201,7 @@ impl NodeStatus {
                 self.problems
                     .extend(offset.map(|offset| offset.problem("its clock", own)));
             }
-            Err(error) => {
-                let mut failure = Failure::from(error);
+            Err(mut failure) => {
                 failure.message = without_passwords(&failure.message);
                 self.failure = Some(failure);
             }
@@ -249,6 +254,7 @@ pub struct Poller {
     genesis_written: Option<SystemTime>,
     clients: BTreeMap<String, Client>,
     local_timeout_min: Duration,
+    asks_found: bool,
 }
 
 /// A node, and the client and the time for asking it, unless it is known not to answer.
@@ -274,6 +280,7 @@ impl Poller {
             genesis_written: None,
             clients: BTreeMap::new(),
             local_timeout_min: Duration::ZERO,
+            asks_found: true,
         }
     }
 
@@ -284,12 +291,20 @@ impl Poller {
         self
     }
 
+    /// For a probe, which must not fail for a node that nobody has named.
+    #[must_use]
+    pub const fn without_found(mut self) -> Self {
+        self.asks_found = false;
+        self
+    }
+
     /// The status of one node, whatever the state of the folder around it.
     pub fn poll_member(member: &Member) -> NodeStatus {
         let mut poller = Self::of(member.dir.path(), Vec::new()).patient();
-        let (mut node, client) = poller.prepare(&KnownNode::Own(member.clone()));
+        let known = KnownNode::Own(member.clone());
+        let (mut node, client) = poller.prepare(&known);
         if let Some((client, limit)) = client {
-            node.ask(&client, limit);
+            node.ask(&known, &client, limit);
         }
         node
     }
@@ -298,36 +313,49 @@ impl Poller {
     pub fn poll(&mut self) -> Result<NetworkStatus> {
         // `--fresh` replaces the chain, and leaves no genesis for a moment.
         let selection = self.select().or_else(|e| self.selection.clone().ok_or(e))?;
-        let asked: Vec<Asked> = selection.nodes.iter().map(|n| self.prepare(n)).collect();
-        let mut nodes = ask_all(&asked, |(node, client)| {
+        let asked: Vec<_> = selection
+            .nodes
+            .iter()
+            .map(|n| (n, self.prepare(n)))
+            .collect();
+        let mut nodes = ask_all(&asked, |(known, (node, client))| {
             let mut node = node.clone();
             if let Some((client, limit)) = client {
-                node.ask(client, *limit);
+                node.ask(known, client, *limit);
             }
             (node, client.clone())
         });
         let found: Vec<ChainId> = nodes.iter().filter_map(|(node, _)| node.chain_id).collect();
         let chain_id = selection.expected_chain(self.chain, &found);
         let agreement = agreement(&mut nodes, chain_id);
+        let mut compared = nodes.iter().filter(|(node, _)| node.compared);
+        let reference =
+            compared.find_map(|(node, client)| Some((&client.as_ref()?.0, node.height?)));
+        let others = others::ask(&selection.others, reference);
         let nodes: Vec<NodeStatus> = nodes.into_iter().map(|(node, _)| node).collect();
         let reporter = best_informed(&nodes, chain_id);
-        self.selection = Some(selection);
-        Ok(NetworkStatus {
+        let mut status = NetworkStatus {
             chain_id,
             dir: self.dir.display().to_string(),
             agreement,
             absence: reporter.map(|n| n.absence.clone()).unwrap_or_default(),
             reported_by: reporter.map(|node| node.name.clone()),
             nodes,
-        })
+            others,
+        };
+        excuse_hidden(&mut status, &selection);
+        self.selection = Some(selection);
+        Ok(status)
     }
 
     fn select(&mut self) -> Result<Selection> {
         let selection = match &self.given {
-            Some(given) => Selection::of(&self.dir, given)?,
+            Some(given) if self.asks_found => Selection::of(&self.dir, given)?,
+            Some(given) => Selection::of(&self.dir, given)?.without_found(),
             None => Selection {
                 dir: self.dir.clone(),
                 nodes: local_nodes(&self.dir)?,
+                others: Vec::new(),
                 is_given: false,
             },
         };
@@ -369,15 +397,45 @@ impl Poller {
         if node.state != State::Unreachable {
             return (node, None);
         }
-        let open = self
-            .clients
-            .get(known.name())
-            .filter(|open| open.url() == client.url());
+        let open = self.clients.get(known.name()).filter(|open| {
+            open.url() == client.url() && open.credentials() == client.credentials()
+        });
         let client = open.cloned().unwrap_or(client);
         self.clients.insert(known.name().to_owned(), client.clone());
         let at_least = known.member().map(|_| self.local_timeout_min);
         let limit = known.timeout().max(at_least.unwrap_or_default());
         (node, Some((client, limit)))
+    }
+}
+
+/// Moves the validators to `others` that were found and do vote, but whose APIs cannot be used. They
+/// sign their roots, so the other nodes would report a difference.
+fn excuse_hidden(status: &mut NetworkStatus, selection: &Selection) {
+    let is_own_running = status
+        .nodes
+        .first()
+        .is_some_and(|own| own.state == State::Running);
+    let absent = status.absence.absent_validators.as_ref();
+    let excuse = |known: &KnownNode, node: &NodeStatus| {
+        let listed = &known.found().filter(|_| !selection.is_given)?.listed;
+        let votes = absent.map_or(listed.connected && is_own_running, |all| {
+            all.iter()
+                .all(|one| Some(one.public_key) != listed.validator)
+        });
+        OtherNode::unasked(
+            known,
+            node.failure.as_ref().filter(|_| votes)?.message.clone(),
+        )
+    };
+    for (known, node) in selection
+        .nodes
+        .iter()
+        .zip(std::mem::take(&mut status.nodes))
+    {
+        match excuse(known, &node) {
+            Some(other) => status.others.push(other),
+            None => status.nodes.push(node),
+        }
     }
 }
 
@@ -416,57 +474,6 @@ fn best_informed(nodes: &[NodeStatus], chain: Option<ChainId>) -> Option<&NodeSt
         (node.chain_id == chain).then_some(((is_cut_off, figure.source != "votes"), node))
     });
     ranked.min_by_key(|(rank, _)| *rank).map(|(_, node)| node)
-}
-
-/// Compares the state roots at the lowest height of the comparable nodes. If others have pruned
-/// that, the next one is tried. Marks the nodes that were compared.
-fn agreement(nodes: &mut [Asked], chain: Option<ChainId>) -> Option<Agreement> {
-    let is_comparable = |node: &NodeStatus| node.is_comparable() && node.chain_id == chain;
-    let comparable = || nodes.iter().filter(|(node, _)| is_comparable(node));
-    let heights: BTreeSet<Height> = comparable().filter_map(|(node, _)| node.height).collect();
-    let mut best: Option<(Agreement, Vec<Option<StateRoot>>)> = None;
-    for height in heights {
-        let reached = comparable()
-            .filter(|(node, _)| node.height >= Some(height))
-            .count();
-        if best
-            .as_ref()
-            .is_some_and(|(best, _)| !best.agree || best.nodes >= reached)
-        {
-            break;
-        }
-        let roots = ask_all(nodes, |(node, client)| {
-            let (client, limit) = client.as_ref().filter(|_| is_comparable(node))?;
-            match node.height? {
-                own if own < height => None,
-                own if own == height => node.state_root,
-                _ => Some(
-                    client
-                        .get_within::<api::Root>(&paths::root(&height), *limit)
-                        .ok()?
-                        .root,
-                ),
-            }
-        });
-        // Nodes that stopped since their status do not disagree.
-        let known: Vec<StateRoot> = roots.iter().flatten().copied().collect();
-        let root = common_root(&known);
-        let most = best.as_ref().map_or(0, |(best, _)| best.nodes);
-        if known.len() > most || (root.is_none() && !known.is_empty()) {
-            let found = Agreement {
-                height,
-                root,
-                agree: root.is_some(),
-                nodes: known.len(),
-            };
-            best = Some((found, roots));
-        }
-    }
-    let (agreement, roots) = best?;
-    for ((node, _), root) in nodes.iter_mut().zip(roots) {
-        node.compared = root.is_some();
-    }
-    Some(agreement)
 }
 
 #[cfg(test)]

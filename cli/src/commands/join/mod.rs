@@ -1,0 +1,230 @@
+//! `tintype join`: makes a node's folder from an invitation, and syncs it.
+//!
+//! Each step leaves out what the folder has already, so the command can be killed and run again.
+
+pub mod invite;
+mod line;
+mod syncing;
+
+use super::{
+    init::{self, InitArgs},
+    node::claim_folder,
+    settings::host_config,
+    sync_bar::progress_bar,
+};
+use crate::{
+    failure::{Exit, Failure, Result},
+    log,
+    nodes::context::Context,
+    output::{
+        Output,
+        interrupt::{self, UnfinishedWork},
+        table::fields,
+    },
+};
+use clap::Args;
+use ledger::{
+    keys::PublicKey,
+    light::Checkpoint,
+    store::disk::{create_dir, write_atomic},
+};
+use node::{
+    config::{Config, NodeDir, read_genesis},
+    past::Past,
+    runtime::bootstrap::{self, BootstrapError, BootstrapEvent, Invitation},
+};
+use serde_json::json;
+
+const NEW_LINE: &str =
+    "get a new line from `tintype invite`, and run this again with the same --dir";
+const AGAIN: &str = "run the same command again to go on";
+
+#[derive(Debug, Args)]
+pub struct JoinArgs {
+    /// What `tintype invite` has printed. Get it from somebody you trust
+    pub line: String,
+    #[command(flatten)]
+    pub init: InitArgs,
+    /// Let the node download the blocks before its snapshot in the background
+    #[arg(long, conflicts_with_all = ["keep_bytes", "keep_blocks"])]
+    pub backfill: bool,
+}
+
+pub fn run(context: &Context, args: &JoinArgs) -> Result {
+    let invitation = line::decode(&args.line)?;
+    if invitation.has_expired() {
+        return Err(outdated(
+            "its block is over 14 days old, or this machine's clock is wrong",
+        ));
+    }
+    let dir = init::folder(context)?;
+    let config = prepare_folder(context, args, &dir, &invitation)?;
+    let work = UnfinishedWork {
+        message: format!("{} has not joined yet", config.name),
+        help: AGAIN.into(),
+        ..UnfinishedWork::default()
+    };
+    interrupt::set_unfinished("join", work);
+    // Before the wait for approvals, which should not end with a port that is taken.
+    let http = node::runtime::listen(&config).map_err(|error| syncing::failed(&error))?;
+    let key = dir.key()?.public_key();
+    let trusted = visit_peers(context.out, &dir, (&config, key), &invitation)?;
+    let status = syncing::run(context.out, &dir, &http, trusted)?;
+    interrupt::clear_unfinished("join");
+    let past = Past::open(&dir.past()).map_err(|e| Failure::io("cannot read", &dir.past(), &e))?;
+    let lacks_past = past.is_none() && dir.genesis()?.continues.is_some();
+    if lacks_past {
+        context.out.note("warning: no node of the invitation has the blocks from before this chain began. To get them, run this again with the line of a node that has the folder `past`");
+    }
+    let document = json!({
+        "name": config.name, "public_key": key, "chain_id": invitation.chain_id, "height": status.height,
+        "root": status.state_root, "origin": status.origin, "lacks_past": lacks_past,
+    });
+    context.out.result(&document, || {
+        fields(&[
+            ("name", config.name.clone()),
+            ("public key", key.to_bech32()),
+            ("chain", invitation.chain_id.to_string()),
+            ("height", status.height.to_string()),
+            (
+                "state root",
+                status.state_root.unwrap_or_default().to_string(),
+            ),
+            ("next", init::next_step(&dir)),
+        ])
+    });
+    Ok(())
+}
+
+/// Makes what the folder lacks, and claims it. The options and the peers are added to its settings.
+fn prepare_folder(
+    context: &Context,
+    args: &JoinArgs,
+    dir: &NodeDir,
+    invitation: &Invitation,
+) -> Result<Config> {
+    let (shown, init) = (dir.path().display(), &args.init);
+    let before = dir
+        .config_file()
+        .exists()
+        .then(|| dir.config())
+        .transpose()?;
+    let mut config = before
+        .clone()
+        .unwrap_or_else(|| host_config(&context.folder_name()));
+    config.name = init.name.clone().unwrap_or(config.name);
+    config.sync.backfill |= args.backfill;
+    let mut config = init.settings.over(config, context.out)?;
+    // Without their keys, which may be replaced.
+    for address in invitation.peers.iter().flat_map(|(_, addresses)| addresses) {
+        if !config.p2p.peers.contains(address) {
+            config.p2p.peers.push(address.clone());
+        }
+    }
+    let given = init.genesis.as_deref().map(read_genesis).transpose()?;
+    if given
+        .as_ref()
+        .is_some_and(|given| given.chain_id() != invitation.chain_id)
+    {
+        return Err(
+            Failure::usage("--genesis is of another chain than the invitation")
+                .help("leave --genesis out"),
+        );
+    }
+    let taken = |what: &str| {
+        Failure::failed("exists", format!("{shown} {what}")).help("choose another --dir")
+    };
+    if dir.genesis_file().exists() && dir.genesis()?.chain_id() != invitation.chain_id {
+        return Err(taken("already contains the genesis of another chain"));
+    }
+    if dir.process().is_some() {
+        return Err(taken("has a node that is running, or joining"));
+    }
+    // A key or a log from elsewhere must not become that of a node that has never signed.
+    let has_key = dir.key_file().exists();
+    let is_foreign = if has_key {
+        before.is_none()
+    } else {
+        init::has_wal(dir)?
+    };
+    if is_foreign || before.is_none() && context.members().is_ok_and(|all| !all.is_empty()) {
+        return Err(taken("already contains a node"));
+    }
+    create_dir(dir.path())?;
+    let whole = interrupt::postpone();
+    if before.as_ref() != Some(&config) {
+        dir.write_config(&config)?;
+    }
+    if !has_key {
+        dir.create_identity()?;
+    }
+    drop(whole);
+    if let Some(genesis) = given.filter(|_| !dir.genesis_file().exists()) {
+        write_atomic(&dir.genesis_file(), genesis.to_json().as_bytes())?;
+    }
+    log::start_at("error")?;
+    claim_folder(dir, &Default::default())?;
+    Ok(config)
+}
+
+fn visit_peers(
+    out: Output,
+    dir: &NodeDir,
+    (config, key): (&Config, PublicKey),
+    invitation: &Invitation,
+) -> Result<Checkpoint> {
+    let (bar, name) = (progress_bar(out), &config.name);
+    bar.set_message(format!("{name}: asking the peers"));
+    let on_event = |event| match event {
+        BootstrapEvent::Refused => {
+            let note = format!(
+                "The chain is private. To admit {name}, more than two thirds of its validators run:\n\n  tintype tx member add {}\n\nWaiting for their approval.",
+                key.to_bech32()
+            );
+            bar.suspend(|| out.note(&note));
+        }
+        BootstrapEvent::Past { done, total } => {
+            if done == 1 {
+                bar.set_message(format!("{name}: {total} blocks from before the restore"));
+                bar.set_length(total);
+            }
+            bar.set_position(done);
+        }
+    };
+    let trusted = bootstrap::run(dir, config, invitation, &on_event);
+    bar.finish_and_clear();
+    trusted.map_err(|error| match &error {
+        BootstrapError::OtherChain | BootstrapError::NoTrustedBlock(_) => {
+            outdated(&error.to_string())
+        }
+        BootstrapError::Unreachable => Failure::unreachable(format!(
+            "{error}, at {}",
+            config.p2p.peers.join(", ")
+        ))
+        .help(format!(
+            "check the firewall, or add --peer HOST:PORT; if the nodes have moved, {NEW_LINE}"
+        )),
+        BootstrapError::NoGenesis => Failure::unreachable(error.to_string()).help(
+            "older programs do not send it: copy genesis.json from a node, and add --genesis FILE",
+        ),
+        BootstrapError::Past(cause) => match cause.kind() {
+            std::io::ErrorKind::InvalidData => {
+                Failure::new(Exit::Disagreement, "verification_failed", error.to_string())
+                    .help("run this again with the line of a node whose folder `past` is intact")
+            }
+            std::io::ErrorKind::TimedOut => Failure::unreachable(error.to_string()).help(NEW_LINE),
+            _ => Failure::failed("io", error.to_string())
+                .help(format!("check the disk, and {AGAIN}")),
+        },
+        BootstrapError::Node(error) => syncing::failed(error),
+    })
+}
+
+fn outdated(why: &str) -> Failure {
+    Failure::new(
+        Exit::Refused,
+        "outdated_invitation",
+        format!("the invitation is outdated: {why}"),
+    )
+    .help(NEW_LINE)
+}

@@ -1,0 +1,47 @@
+//! The validators and members that a node knows, and where it finds them.
+
+use ledger::keys::PublicKey;
+use serde::{Deserialize, Serialize};
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[non_exhaustive]
+pub struct Nodes {
+    /// The validators, the members, and the node that answers.
+    pub nodes: Vec<ListedNode>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[non_exhaustive]
+pub struct ListedNode {
+    /// A validator's name on the chain, or else the one that the node gives itself. It is unique in
+    /// the list, and null for a member that has not been heard of.
+    pub name: Option<String>,
+    /// The node's own key, by which peers know it.
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
+    pub node_key: PublicKey,
+    /// The validator that the node is, or stands for with a signer.
+    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
+    pub validator: Option<PublicKey>,
+    /// The multiaddresses at which it accepts peers.
+    pub p2p: Vec<String>,
+    /// The URL of its API. Null if that is unknown, or only for its own host.
+    pub http: Option<String>,
+    /// Whether it is connected to the node that answers, or is that node.
+    pub connected: bool,
+}
+
+impl ListedNode {
+    /// A member of which only the key is known.
+    pub const fn new(node_key: PublicKey) -> Self {
+        Self {
+            name: None,
+            node_key,
+            validator: None,
+            p2p: Vec::new(),
+            http: None,
+            connected: false,
+        }
+    }
+}

@@ -1,0 +1,177 @@
+//! Owns the records that this node has heard, and its own. See [`crate::directory`].
+
+use super::identity::Identity;
+use crate::{
+    config::{Config, NodeDir},
+    directory::{HeardRecord, NodeRecord, SavedDirectory, SignedRecord, describe, dialable},
+    runtime::{lock, threads::clock},
+};
+use api_types::ListedNode;
+use ledger::{
+    codec,
+    hash::ChainId,
+    keys::{PublicKey, SecretKey},
+    store::StoreError,
+    units::TimestampMs,
+};
+use p2p::{Fault, Network, Payload, Peer, RECORDS_SENT_MAX};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::{Ipv4Addr, SocketAddr},
+    sync::{Mutex, OnceLock},
+};
+use tokio::sync::Notify;
+
+pub struct Directory {
+    dir: NodeDir,
+    config: Config,
+    key: SecretKey,
+    chain: ChainId,
+    /// Where the API listens. The configuration may have port 0.
+    pub http: OnceLock<SocketAddr>,
+    records: Mutex<BTreeMap<PublicKey, HeardRecord>>,
+    /// What the file has.
+    saved: Mutex<Option<SavedDirectory>>,
+    /// The peers that have sent their records since they connected.
+    pub asked: Mutex<BTreeSet<Peer>>,
+    /// Notified when a peer has connected.
+    pub is_due: Notify,
+}
+
+impl Directory {
+    pub fn open(dir: &NodeDir, config: &Config, key: &SecretKey, id: &Identity) -> Self {
+        let saved = SavedDirectory::read(dir).filter(|_| config.p2p.discovery);
+        // A changed record would get this node blocked by its peers.
+        let is_intact = |heard: &HeardRecord| {
+            let decoded = SignedRecord::decode(&codec::encode(&heard.signed));
+            decoded.is_some_and(|one| SignedRecord::verify(&one, &id.chain_id).is_ok())
+        };
+        let records = saved
+            .into_iter()
+            .flat_map(|saved| saved.records)
+            .filter(is_intact);
+        Self {
+            dir: dir.clone(),
+            config: config.clone(),
+            key: key.clone(),
+            chain: id.chain_id,
+            http: OnceLock::new(),
+            records: Mutex::new(records.map(|one| (one.signed.record.key, one)).collect()),
+            saved: Mutex::default(),
+            asked: Mutex::default(),
+            is_due: Notify::new(),
+        }
+    }
+
+    pub const fn discovers(&self) -> bool {
+        self.config.p2p.discovery
+    }
+
+    /// The peer may have started again, with other addresses.
+    pub fn on_connected(&self, peer: Peer) {
+        lock(&self.asked).remove(&peer);
+        self.is_due.notify_one();
+    }
+
+    /// Without discovery, it has only the name.
+    fn own_record(&self, network: &Network, time: TimestampMs) -> NodeRecord {
+        let listening = Vec::from_iter(network.listening().iter().map(ToString::to_string));
+        let advertised = &self.config.p2p.advertise;
+        let mut p2p = dialable(if advertised.is_empty() {
+            &listening
+        } else {
+            advertised
+        });
+        p2p.retain(|_| self.discovers());
+        let bound = self.http.get().map(|address| format!("http://{address}"));
+        let http = self.config.http.advertise.clone().or(bound);
+        NodeRecord {
+            key: self.key.public_key(),
+            time,
+            name: self.config.name.clone(),
+            p2p,
+            is_advertised: !advertised.is_empty(),
+            http: http.filter(|_| self.discovers()),
+        }
+    }
+
+    /// Notes where the peers are, and signs this node's record if the known one is out of date.
+    pub fn observe(&self, network: &Network) {
+        let (own, mut records) = (self.key.public_key(), lock(&self.records));
+        for info in network.peers() {
+            if let Some(heard) = records.get_mut(&info.peer.public_key()) {
+                heard.seen_at = p2p::ip(&info.address);
+            }
+        }
+        let known = records.remove(&own).map(|heard| heard.signed);
+        let last = known
+            .as_ref()
+            .map_or(TimestampMs(0), |signed| signed.record.time);
+        let mut record = self.own_record(network, last);
+        let signed = known
+            .filter(|known| known.record == record)
+            .unwrap_or_else(|| {
+                // Peers may have a record from when this node's clock was ahead.
+                record.time = TimestampMs(last.0.saturating_add(1)).max(clock::now().unix);
+                SignedRecord::new(record, &self.chain, &self.key)
+            });
+        let seen_at = Some(Ipv4Addr::LOCALHOST.into());
+        records.insert(own, HeardRecord { signed, seen_at });
+    }
+
+    /// Keeps the newer records of the `listed` nodes. At most one signature is checked in vain.
+    pub fn add(&self, received: &[Payload], listed: &BTreeSet<PublicKey>) -> Result<(), Fault> {
+        for Payload(bytes) in received {
+            let claimed = SignedRecord::decode(bytes).ok_or(Fault::Malformed)?;
+            let NodeRecord { key, time, .. } = claimed.claim().record;
+            let mut records = lock(&self.records);
+            let known = records.get(&key);
+            if listed.contains(&key) && known.is_none_or(|known| known.signed.record.time < time) {
+                let signed =
+                    SignedRecord::verify(&claimed, &self.chain).map_err(|_| Fault::Forged)?;
+                records.insert(
+                    key,
+                    HeardRecord {
+                        signed,
+                        seen_at: None,
+                    },
+                );
+            }
+        }
+        Ok(())
+    }
+
+    /// The answer for a peer.
+    pub fn records(&self, only_own: bool) -> Vec<Payload> {
+        let (own, records) = (self.key.public_key(), lock(&self.records));
+        let sent = records.iter().filter(|(key, _)| !only_own || **key == own);
+        sent.map(|(_, heard)| codec::encode(&heard.signed).into())
+            .take(RECORDS_SENT_MAX)
+            .collect()
+    }
+
+    pub fn describe(&self, nodes: &mut [ListedNode]) {
+        describe(nodes, &lock(&self.records));
+    }
+
+    /// Forgets the records of all other nodes.
+    pub fn retain(&self, listed: &BTreeSet<PublicKey>) {
+        lock(&self.records).retain(|key, _| listed.contains(key));
+    }
+
+    /// Writes the file, if it is out of date.
+    pub fn save(&self, nodes: Vec<ListedNode>) -> Result<(), StoreError> {
+        let new = SavedDirectory {
+            chain_id: self.chain,
+            node_key: self.key.public_key(),
+            nodes,
+            records: lock(&self.records).values().cloned().collect(),
+        };
+        let mut saved = lock(&self.saved);
+        if saved.as_ref() != Some(&new) || !self.dir.nodes_file().exists() {
+            new.write(&self.dir)?;
+            *saved = Some(new);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,116 @@
+"""`invite` and `join` on one machine: lines that cannot work, and peers that cannot be believed."""
+
+import shutil
+import struct
+import time
+import unittest
+import zlib
+from dataclasses import replace
+
+from fixtures import set_clock
+from program import binary, eventually, request, sandbox
+
+import tintype
+
+
+def with_changed_frame(data, old, new):
+    """Changes a file of frames, and gives it the right checksums."""
+    changed = b""
+    while data:
+        end = 8 + struct.unpack(">I", data[:4])[0]
+        content, data = data[8:end].replace(old, new), data[end:]
+        changed += struct.pack(">II", len(content), zlib.crc32(content)) + content
+    return changed
+
+
+class Joining(unittest.TestCase):
+    def setUp(self):
+        self.program = self.enterContext(sandbox(binary()))
+        port = self.program.reserve_ports()
+        self.options = f"--dir lima --listen 127.0.0.1:{port} --http 127.0.0.1:{port + 1}"
+
+    def start(self, options=""):
+        self.program.start_testnet(f"--validators 1 {options}")
+        return self.program("invite")["invitation"]
+
+    def code(self, line, exit_code, program=None):
+        return (program or self.program)(f"join {line} {self.options}", exit_code)["error"]["code"]
+
+    def test_a_line_that_cannot_work_says_why_and_a_new_one_goes_on(self):
+        program, line = self.program, self.start()
+        self.assertEqual(self.code(line[:-1], 2), "invalid_invitation")
+        set_clock(later := replace(program, env=dict(program.env)), int(time.time()) + 15 * 86_400)
+        self.assertEqual(self.code(line, 3, later), "outdated_invitation")
+        self.assertFalse((program.folder / "lima").exists())
+        port = int(program.url("testnet/node0").rpartition(":")[2]) - 1
+        program("testnet down")
+        self.assertEqual(self.code(line, 5), "unreachable")
+        program(f"testnet --detach --fresh --validators 1 --base-port {port}")
+        self.assertEqual(self.code(line, 3), "outdated_invitation")
+        invited = program("invite")
+        for _ in range(2):
+            joined = program(f"join {invited['invitation']} {self.options}")
+            self.assertEqual(joined["chain_id"], invited["chain_id"])
+            self.assertEqual(joined["root"], program(f"verify roots --height {joined['height']}")["root"])
+        self.assertEqual(self.code(line, 1), "exists")
+
+    def test_a_line_outlasts_the_pruning_of_its_block_and_a_kill_loses_nothing(self):
+        program, line = self.program, self.start("--entries 200000 --snapshot-interval 10 --keep-blocks 20")
+        url = f"{program.url('testnet/node0')}/v1/light/{program.status('testnet/node0')['height']}"
+        eventually("it is pruned", lambda: program("bench --rate 100 --seconds 1") and request(url)[0] == 410)
+        killed = program.spawn(f"join {line} {self.options} --state-memory 16MiB")
+        eventually("a chunk has come", lambda: list(program.folder.glob("lima/snapshots/chunks/*")))
+        killed.kill()
+        killed.wait()
+        paid = program("tx transfer alice bob 5")
+        program(f"join {line} --dir lima")
+        program.start_node("lima")
+        program.reach("lima", paid["height"])
+        self.assertEqual(program("diff node0 --dir lima")["equal"], True)
+        program.assert_no_damage()
+
+    def test_a_false_past_is_refused_and_a_missing_one_is_reported(self):
+        program = self.program
+        self.start()
+        amount, paid = struct.pack(">Q", 4711), program("tx transfer alice bob 4711")
+        program("testnet down")
+        program(f"restore testnet/node0 --dir new --validators 1 --base-port {program.reserve_ports()}")
+        program("snapshot take --dir new")
+        line, file = program("invite --dir new")["invitation"], program.folder / "new/node0/past/blocks"
+        intact = file.read_bytes()
+        for false in (with_changed_frame(intact, amount, struct.pack(">Q", 4712)), intact[:-1]):
+            file.write_bytes(false)
+            self.assertEqual(self.code(line, 4), "verification_failed")
+            self.assertEqual(list(program.folder.glob("lima/past*")), [])
+        file.write_bytes(intact)
+        shutil.move(file.parent, program.folder / "aside")
+        self.assertTrue(program(f"join {line} {self.options}")["lacks_past"])
+        shutil.move(program.folder / "aside", file.parent)
+        self.assertFalse(program(f"join {line} {self.options}")["lacks_past"])
+        program.start_node("lima")
+        found = eventually("it answers", lambda: program(f"query tx {paid['id']} --dir lima --node lima"))
+        self.assertEqual((found["height"], found["verified"]), (paid["height"], True))
+
+    def test_only_members_are_listed_and_discovery_switches_it_off(self):
+        program = self.program
+        key = program(f"join {self.start()} {self.options}")["public_key"]
+        lima, client = program.start_node("lima"), tintype.Client(program.url("testnet/node0"))
+        eventually("lima knows the validator", lambda: len(program("status --dir lima")["nodes"]) == 2)
+        self.assertEqual(len(program.read("testnet/node0/nodes.json")["records"]), 1)
+        program(f"tx member add {tintype.format_public_key(key)}")
+        eventually("it has a name", lambda: client.members().names == {key: "lima"})
+        lima.kill()
+        lima.wait()
+        program.configure("lima", "[p2p]", "[p2p]\ndiscovery = false")
+        program.start_node("lima")
+        self.assertEqual(len(program("status --dir lima --wait 60")["nodes"]), 1)
+        eventually("its address is gone", lambda: not program("status --dir testnet/node0")["others"][0]["http"])
+
+    def test_verify_roots_counts_a_node_that_has_only_snapshots(self):
+        program = self.program
+        self.start("--entries 10")
+        program("snapshot take")
+        program("testnet add --space generated")
+        program("tx transfer alice bob 5")
+        text = program.execute("verify roots").stdout.decode()
+        self.assertRegex(text, r"(?s)all nodes agree.*node1 .* agrees at height")
