@@ -2,6 +2,7 @@
 
 use crate::{
     Event, Fault, Metrics, Multiaddr, Peer, PeerInfo, PublishOutcome, Request, Response, Verdict,
+    admission::Notice,
     commands::{Command, CommandQueues, SharedState},
     config::Config,
     direct::{DirectLink, GREETING_BYTES_MAX, Link},
@@ -64,6 +65,7 @@ impl Network {
         let local = Peer::from_public_key(&config.key.public_key())
             .ok_or_else(|| Error::Setup("the node's key is not a valid Ed25519 key".to_owned()))?;
         let shared = Arc::new(SharedState::default());
+        shared.admission.set_chain(&config.chain);
         shared.admission.set(config.admitted.as_deref());
         let (commands, commands_receiver) = mpsc::channel(COMMANDS_MAX);
         let (bulk, bulk_receiver) = mpsc::channel(BULK_MAX);
@@ -146,7 +148,12 @@ impl Network {
 
     /// Whether a peer has lately refused this node because its network is private.
     pub fn is_refused(&self) -> bool {
-        self.0.shared.admission.is_refused()
+        self.0.shared.admission.has_notice(Notice::NotAdmitted)
+    }
+
+    /// Whether a peer of another private chain has lately refused this node.
+    pub fn is_refused_by_other_chain(&self) -> bool {
+        self.0.shared.admission.has_notice(Notice::OtherChain)
     }
 
     /// Says which node stands for each validator whose key is with a signer.

@@ -58,7 +58,7 @@ pub(crate) fn new(
             let muxer = StreamMuxerBox::new(muxer);
             match endpoint.is_dialer() || admission.admits(&peer) {
                 true => Ok((peer, muxer)),
-                false => Err(admission::refuse(muxer).await),
+                false => Err(admission::refuse(muxer, admission.notice_name()).await),
             }
         })
         .map(move |(peer, muxer), _| {

@@ -24,6 +24,8 @@ PROOFS = 1000
 WRITES = 64_000
 PIECE_BYTES, PIECES = 24 << 10, 2000
 DROP_SECONDS = 0.1
+# With 100 M entries, each node needs 40 GB of disk.
+JOINED_ENTRIES_MAX = 20_000_000
 
 
 def option(entries: int) -> str:

@@ -143,7 +143,7 @@ def own_table(rows: Mapping[str, Sequence[Mapping[str, Any]]]) -> str:
 
 
 def release(settings: Settings) -> Result:
-    """small and large chains, near and distant, in memory and on disk, and a join, beside the last release (two runs)"""
+    """small and large chains, near and distant, in memory and on disk, a join: beside the last release (two runs)"""
     names, runs, programs = settings.rows or list(ROWS), settings.runs or RUNS, {OURS: settings.program}
     if settings.baseline:
         programs[settings.baseline_commit or "the baseline"] = settings.baseline

@@ -46,7 +46,7 @@ class Joining(unittest.TestCase):
         for one in self.four[1:]:
             hand_over(one, f"{one.name}.json", self.paris, f"{one.name}.json")
         changes = {"ADDRESS": printed("address", do(self.paris, GENESIS.command("tintype keys add")))}
-        changes["--member NODE_KEY"] = "--snapshot-interval 10"
+        changes["--private"] = "--private --snapshot-interval 10"
         do(self.paris, Section("private-networks.md#start-a-private-chain").command("tintype genesis", changes))
         for one in self.four[1:]:
             hand_over(self.paris, "genesis.json", one, "genesis.json")
@@ -99,7 +99,7 @@ class Joining(unittest.TestCase):
         self.assertEqual(lima.ask("tintype query account treasury --node paris", 3)["error"]["code"], "unauthorized")
 
         self.assertIsNone(uninvited.poll())
-        own = {"key", "signer", "tintype.toml", "process.lock", "wal"}
+        own = {"key", "signer", "tintype.toml", "process.lock", "wal", "joining"}
         self.assertEqual({file.name for file in folder(self.stranger).iterdir()}, own)
         urls = [f"{paris.url}/{path}" for path in (*CLOSED_PATHS, "v1/nodes", "v1/genesis")]
         self.assertEqual(set(self.stranger.host.statuses(urls).values()), {401})
@@ -107,7 +107,18 @@ class Joining(unittest.TestCase):
     def test_status_fails_for_a_validator_that_is_down_and_not_for_a_closed_api(self):
         paris, bern, file = self.paris, self.bern, folder(self.bern) / "tintype.toml"
         bern.stop()
-        eventually("status fails", lambda: "bern is unreachable" in paris.ask("tintype status", 1)["error"]["message"])
+        eventually("it has left", lambda: '"connected":false' in (folder(paris) / "nodes.json").read_text())
+        self.assertIn("bern is unreachable", paris.ask("tintype status", 1)["error"]["message"])
+        bern.ask("tintype status", 5)
+        # As if it had never started.
+        for one in self.four[:3]:
+            one.stop()
+            (folder(one) / "nodes.json").unlink()
+        for one in self.four[:3]:
+            one.start()
+        eventually("three run", lambda: paris.do("tintype status paris rome oslo --ready"))
+        self.assertIn("bern is unreachable", paris.ask("tintype status", 1)["error"]["message"])
+        paris.ask("tintype verify roots", 5)
         paris.do("tintype status --ready")
         file.write_text(file.read_text().replace("[http]", "[http]\nrequire_token = true"))
         bern.start()
@@ -165,7 +176,9 @@ class Joining(unittest.TestCase):
         paris, lima = self.paris, self.lima
         erin = printed("address", paris.do(CHECK.command("tintype keys add")))
         paid = paris.ask(CHECK.command("tintype tx transfer"))
+        old = self.invite()
         self.restore()
+        self.assertEqual(lima.ask(f"tintype join {old}", 3)["error"]["code"], "outdated_invitation")
         early = self.invite()
         for one in self.four[1:]:
             key = printed("public key", one.do(ROTATE.command("tintype keys add")))
@@ -173,7 +186,7 @@ class Joining(unittest.TestCase):
             for line in ROTATE.script("systemctl stop"):
                 one.do(line)
             self.await_nodes(paris, NAMES)
-        height = paris.ask("tintype query block latest")["header"]["height"]
+        height = paris.ask("tintype status")["nodes"][0]["height"]
         eventually("a snapshot", lambda: paris.ask("tintype status")["nodes"][0]["snapshot"]["height"] > height)
         for one, line in ((lima, self.invite()), (self.stranger, early)):
             self.join(one, line)

@@ -66,7 +66,7 @@ class Year(Consortium):
         options += [] if self.old_program or self.is_private else [f"--protocol {OLD_PROTOCOL}"]
         line = make.command("tintype genesis", {"ADDRESS": treasury})
         if self.is_private:
-            changes = {"ADDRESS": treasury, " --member NODE_KEY": ""}
+            changes = {"ADDRESS": treasury}
             line = Section("private-networks.md#start-a-private-chain").command("tintype genesis", changes)
         paris.do(" ".join([line, *options]))
         for operator in (*self.members[1:], self.office):

@@ -53,6 +53,7 @@ class Joining(unittest.TestCase):
             self.assertEqual(joined["chain_id"], invited["chain_id"])
             self.assertEqual(joined["root"], program(f"verify roots --height {joined['height']}")["root"])
         self.assertEqual(self.code(line, 1), "exists")
+        self.assertEqual(self.code(f"{invited['invitation']} --name quito", 1), "exists")
 
     def test_a_line_outlasts_the_pruning_of_its_block_and_a_kill_loses_nothing(self):
         program, line = self.program, self.start("--entries 200000 --snapshot-interval 10 --keep-blocks 20")
@@ -62,6 +63,7 @@ class Joining(unittest.TestCase):
         eventually("a chunk has come", lambda: list(program.folder.glob("lima/snapshots/chunks/*")))
         killed.kill()
         killed.wait()
+        self.assertEqual(program("node --dir lima", 1)["error"]["code"], "not_joined")
         paid = program("tx transfer alice bob 5")
         program(f"join {line} --dir lima")
         program.start_node("lima")
@@ -105,6 +107,24 @@ class Joining(unittest.TestCase):
         program.start_node("lima")
         self.assertEqual(len(program("status --dir lima --wait 60")["nodes"]), 1)
         eventually("its address is gone", lambda: not program("status --dir testnet/node0")["others"][0]["http"])
+
+    def test_a_mirror_waits_for_its_own_node_although_a_validator_answers(self):
+        program, line = self.program, self.start("--snapshot-interval 10 --keep-blocks 20")
+        program(f"join {line} {self.options}")
+        lima = program.start_node("lima")
+        program("status --dir lima --wait 60")
+        mirrored = program("mirror books.sqlite --once --dir lima")
+        url = f"{program.url('testnet/node0')}/v1/light/{mirrored['height'] + 2}"
+        eventually("it is pruned", lambda: program("bench --rate 20 --seconds 1") and request(url)[0] == 410)
+        lima.terminate()
+        lima.wait()
+        mirror = program.spawn("mirror books.sqlite --dir lima")
+        time.sleep(3)
+        mirror.kill()
+        mirror.wait()
+        program.start_node("lima")
+        program("status --dir lima --wait 60")
+        self.assertEqual(program("mirror books.sqlite --once --dir lima")["gaps"], mirrored["gaps"])
 
     def test_verify_roots_counts_a_node_that_has_only_snapshots(self):
         program = self.program

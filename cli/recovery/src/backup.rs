@@ -88,7 +88,7 @@ pub struct Backup<'a> {
     pub keep: Option<u64>,
     /// Returns the running nodes, at least one, and the best one first.
     pub nodes: &'a (dyn Fn() -> Result<Vec<Client>> + Sync),
-    /// How many nodes there are, with those that do not answer.
+    /// How many nodes are configured, with those that do not answer.
     pub known_nodes: usize,
     pub progress: &'a (dyn Fn(BackupProgress<'_>) + Sync),
 }
@@ -244,9 +244,10 @@ impl Backup<'_> {
         while begun.elapsed() < SILENT_NODES_TIMEOUT {
             let nodes = (self.nodes)().unwrap_or_default();
             let fetch = |node: &Client| fetch_page::<CommittedBlock>(node, &paths::log(&height));
+            let answering = nodes.iter().filter(|node| !node.is_learned()).count();
             match from_any_unless_pruned(&nodes, fetch) {
                 Ok(Some(_)) => return true,
-                Ok(None) if nodes.len() >= self.known_nodes => return false,
+                Ok(None) if answering >= self.known_nodes => return false,
                 _ if !std::mem::replace(&mut reported, true) => self.exporter.observer.note(&format!(
                     "warning: no node that answers has block {height}; waiting up to {} s for the others",
                     SILENT_NODES_TIMEOUT.as_secs()

@@ -140,7 +140,7 @@ impl Cli {
         let given = [self.command.named_nodes(), &self.node].concat();
         match self.command {
             Command::Node(_) | Command::Signer(_) | Command::Remote(_) => Ok(()),
-            _ => crate::nodes::credentials::apply(&context.dir, &given),
+            _ => crate::nodes::credentials::apply(context.out, &context.dir, &given),
         }
     }
 

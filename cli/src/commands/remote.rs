@@ -135,6 +135,7 @@ fn add(context: &Context, client: &Client, chain_id: Option<ChainId>) -> Result 
         node_key,
     )?;
     credentials::store(&context.dir, &remote.url, client.credentials())?;
+    let replaces_found = all.len() == 1 && FoundNodes::read(&context.dir).is_some();
     write_remotes(&context.dir, all)?;
     if let Some(genesis) = &genesis {
         write_atomic(&folder.genesis_file(), genesis)?;
@@ -142,6 +143,9 @@ fn add(context: &Context, client: &Client, chain_id: Option<ChainId>) -> Result 
     context.out.result(&document(&remote), || {
         let mut text = format!("added {name}: {}", remote.url);
         text.extend(remote.chain_id.map(|chain| format!(", chain {chain}")));
+        if replaces_found {
+            text += "\nfrom now on the remotes decide the exit code of `status`, instead of the validators";
+        }
         if genesis.is_some() {
             text += &format!("\nsaved {}", folder.genesis_file().display());
         } else if !has_genesis {
@@ -169,6 +173,16 @@ fn ask(dir: &Path, client: &Client) -> Result<StatusDocument> {
         match answer {
             Err(failure) if failure.code == "unauthorized" && may_be_found => {
                 std::thread::sleep(RECORD_WAIT / 20)
+            }
+            Err(failure) if failure.code == "unauthorized" => {
+                let mut all = found.iter().flat_map(FoundNodes::others);
+                let announced = all
+                    .find(|one| one.name == client.name())
+                    .and_then(|one| one.listed.http);
+                return Err(match announced.filter(|url| url != client.url()) {
+                    Some(url) => failure.help(format!("give --token-file, or the URL that it has announced, which needs no token: {url}")),
+                    None => failure,
+                });
             }
             answer => return answer,
         }

@@ -104,8 +104,9 @@ fn check_ready(status: &NetworkStatus) -> Result {
 }
 
 fn check_answers(status: &NetworkStatus) -> Result {
-    if status.nodes.iter().all(|node| node.state != State::Running) {
-        let failures = status.nodes.iter().map(|node| {
+    let configured = || status.nodes.iter().filter(|node| !node.is_found);
+    if configured().all(|node| node.state != State::Running) {
+        let failures = configured().map(|node| {
             let message = format!("{} is {}", node.name, node.state.name());
             let unknown = || Failure::unreachable(message);
             node.failure.clone().unwrap_or_else(unknown)

@@ -3,7 +3,10 @@
 //! They are not in `remotes.json`, which all hosts may share and a node publishes.
 
 use super::found::FoundNodes;
-use crate::failure::{Failure, Result};
+use crate::{
+    failure::{Failure, Result},
+    output::Output,
+};
 use client::{Client, Credentials, is_node_address};
 use ledger::store::disk::remove_file;
 use node::config::{decode_text, read_bytes, read_remotes, write_key_text};
@@ -78,12 +81,13 @@ pub fn token_of_environment() -> Result<Option<String>> {
 /// Gives each client of this process the credentials of its URL. The token of the environment goes
 /// only to a node that is the only one: the one in `given`, or else a remote that is all
 /// the folder knows, and has none.
-pub fn apply(dir: &Path, given: &[String]) -> Result {
+pub fn apply(out: Output, dir: &Path, given: &[String]) -> Result {
     let stored = read(dir)?;
     for (url, credentials) in &stored {
         credentials.clone().set_for_process(url);
     }
-    if let Some(found) = FoundNodes::read(dir) {
+    let found = FoundNodes::read(dir);
+    if let Some(found) = &found {
         let announced = found.all().iter().filter_map(|node| node.http.as_ref());
         for url in announced.chain(given.iter().filter(|text| is_node_address(text))) {
             let client = found.prove(Client::new(url, url));
@@ -105,6 +109,9 @@ pub fn apply(dir: &Path, given: &[String]) -> Result {
         ([], [only]) if !has_token(&only.url) && !has_own_nodes() => Some(&only.url),
         _ => None,
     };
+    if url.is_none() && found.is_some_and(|all| all.others().any(|one| given == [one.name])) {
+        out.note(&format!("warning: {TOKEN_VARIABLE} is not sent to an address that a node has announced; give --node the URL"));
+    }
     if let Some(client) = url.map(|url| Client::new(url, url).with_token(Some(token))) {
         client.credentials().clone().set_for_process(client.url());
     }

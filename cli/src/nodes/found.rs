@@ -1,8 +1,8 @@
 //! The validators and members that the node of a folder has found, see [`node::directory`].
 //!
 //! Requests to them prove the folder's node key. A proof names its receiver, and goes only to an
-//! address of that node's signed record. A name is not enough: a remote may still have the URL of
-//! a host whose name has passed to another.
+//! address of that node's signed record, or to the one from which the node has connected. A name is
+//! not enough: a remote may still have the URL of a host whose name has passed to another.
 
 use crate::failure::{Failure, Result};
 use client::{
@@ -11,7 +11,7 @@ use client::{
 };
 use ledger::keys::{PublicKey, SecretKey};
 use node::{
-    config::NodeDir,
+    config::{NodeDir, Remote, read_remotes},
     directory::{SavedDirectory, with_key},
 };
 use std::{net::SocketAddr, path::Path};
@@ -25,9 +25,11 @@ pub struct FoundNode {
 
 impl FoundNode {
     pub fn client(&self) -> Result<Client> {
-        self.client.clone().ok_or_else(|| {
-            Failure::unreachable(format!("{} has announced no API for other hosts", self.name))
-                .help("set `http.address` or `http.advertise` on its host, or name it with `tintype remote add NAME URL`")
+        self.client.clone().ok_or_else(|| match self.listed.missing {
+            true => Failure::unreachable(format!("{} is not connected, and does not vote", self.name))
+                .help("start it, and check its `p2p.peers` and the firewall"),
+            false => Failure::unreachable(format!("{} has announced no API for other hosts", self.name))
+                .help("name it with `tintype remote add NAME URL`; or give its host this program, and set `http.address` or `http.advertise` there"),
         })
     }
 
@@ -44,6 +46,7 @@ impl FoundNode {
 pub struct FoundNodes {
     saved: SavedDirectory,
     own_name: String,
+    remotes: Vec<Remote>,
     /// `None` if it is another user's.
     key: Option<SecretKey>,
 }
@@ -59,6 +62,7 @@ impl FoundNodes {
         (config.p2p.discovery && !may_be_copy).then_some(Self {
             saved,
             own_name: config.name,
+            remotes: read_remotes(dir.path()).unwrap_or_default(),
             key,
         })
     }
@@ -119,10 +123,18 @@ impl FoundNodes {
             };
             own == url || socket(url).zip(socket(own)).is_some_and(has_host)
         };
-        self.all()
+        // Two nodes may announce one URL.
+        let stored = self
+            .remotes
             .iter()
-            .filter(is_there)
-            .min_by_key(|node| !node.connected)
+            .find(|one| one.url == url)
+            .and_then(|one| one.public_key);
+        self.all().iter().filter(is_there).min_by_key(|node| {
+            (
+                stored != node.validator.or(Some(node.node_key)),
+                !node.connected,
+            )
+        })
     }
 
     /// Lets a client prove the folder's key, if a node has announced its URL.

@@ -222,7 +222,7 @@ pub fn local_nodes(dir: &Path) -> Result<Vec<KnownNode>> {
     Ok(members.map(KnownNode::OfTestnet).collect())
 }
 
-/// The local nodes, and then the remotes, or without any the validators that have an API.
+/// The local nodes, and then the remotes, or without any the validators that have an API or are missing.
 pub fn known_nodes(dir: &Path) -> Result<Vec<KnownNode>> {
     Ok(known_and_other_nodes(dir)?.0)
 }
@@ -249,7 +249,9 @@ fn known_and_other_nodes(dir: &Path) -> Result<(Vec<KnownNode>, Vec<KnownNode>)>
         if at_remotes.contains(&key) || remotes.iter().any(is_remote) {
             continue;
         }
-        let decides = remotes.is_empty() && listed.validator.is_some() && listed.http.is_some();
+        let decides = remotes.is_empty()
+            && listed.validator.is_some()
+            && (listed.http.is_some() || listed.missing);
         let list = if decides && nodes.len() <= REMOTES_MAX {
             &mut nodes
         } else {

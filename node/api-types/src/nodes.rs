@@ -16,7 +16,7 @@ pub struct Nodes {
 #[non_exhaustive]
 pub struct ListedNode {
     /// A validator's name on the chain, or else the one that the node gives itself. It is unique in
-    /// the list, and null for a member that has not been heard of.
+    /// the list, and null for a member that has sent no record.
     pub name: Option<String>,
     /// The node's own key, by which peers know it.
     #[cfg_attr(feature = "schema", schema(value_type = String))]
@@ -30,6 +30,9 @@ pub struct ListedNode {
     pub http: Option<String>,
     /// Whether it is connected to the node that answers, or is that node.
     pub connected: bool,
+    /// Whether it is a validator whose votes reach the node that answers neither directly nor through
+    /// others. Only a validator can tell, and it does so before it reports an absence.
+    pub missing: bool,
 }
 
 impl ListedNode {
@@ -42,6 +45,7 @@ impl ListedNode {
             p2p: Vec::new(),
             http: None,
             connected: false,
+            missing: false,
         }
     }
 }

@@ -80,6 +80,8 @@ layout! {
     testnet_file: "testnet.json",
     /// The validators and members that the node knows, see [`crate::directory`].
     nodes_file: "nodes.json",
+    /// Exists until `tintype join` has checked the folder's first state against the invitation.
+    joining_file: "joining",
     /// Process id and addresses of the running node.
     run_file: "run.json",
     /// The node's log, if a launcher started it.

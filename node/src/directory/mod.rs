@@ -13,7 +13,7 @@ mod record;
 #[cfg(test)]
 mod tests;
 
-pub use record::{HeardRecord, NodeRecord, SignedRecord};
+pub use record::{NodeRecord, SignedRecord, StoredRecord};
 
 use crate::config::{NodeDir, is_name, read_bytes};
 use api_types::ListedNode;
@@ -36,7 +36,7 @@ pub struct SavedDirectory {
     /// The key of the node that wrote it.
     pub node_key: PublicKey,
     pub nodes: Vec<ListedNode>,
-    pub records: Vec<HeardRecord>,
+    pub records: Vec<StoredRecord>,
 }
 
 impl SavedDirectory {
@@ -54,19 +54,19 @@ impl SavedDirectory {
 }
 
 /// Completes the nodes from their records. Of the validators, `nodes` has the names on the chain.
-pub(crate) fn describe(nodes: &mut [ListedNode], records: &BTreeMap<PublicKey, HeardRecord>) {
+pub(crate) fn describe(nodes: &mut [ListedNode], records: &BTreeMap<PublicKey, StoredRecord>) {
     let mut own_names = Vec::new();
     for node in nodes.iter_mut() {
-        let heard = records.get(&node.node_key);
-        let own = heard.map(|heard| heard.signed.record.name.clone());
+        let stored = records.get(&node.node_key);
+        let own = stored.map(|stored| stored.signed.record.name.clone());
         // A signer's nodes keep their names when one takes over from the other.
         let is_stand_in = node.validator != Some(node.node_key) && own.is_some();
         node.name
             .take_if(|name| !is_name(name) || is_stand_in && own.as_ref() != Some(name));
         own_names.push(own.filter(|_| node.name.is_none()));
-        if let Some(heard) = heard {
-            node.p2p = heard.p2p().iter().map(ToString::to_string).collect();
-            node.http = heard.http();
+        if let Some(stored) = stored {
+            node.p2p = stored.p2p().iter().map(ToString::to_string).collect();
+            node.http = stored.http();
         }
     }
     let (mut seen, mut shared) = (BTreeSet::new(), BTreeSet::new());

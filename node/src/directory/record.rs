@@ -72,13 +72,13 @@ impl SignedRecord {
 /// A verified record.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub struct HeardRecord {
+pub struct StoredRecord {
     pub signed: SignedRecord,
     /// The other end of the last connection to its node. Behind NAT, the node does not know this.
     pub seen_at: Option<IpAddr>,
 }
 
-impl HeardRecord {
+impl StoredRecord {
     fn may_use(&self, ip: IpAddr) -> bool {
         let is_same_host = self
             .seen_at

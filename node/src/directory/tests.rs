@@ -1,3 +1,5 @@
+//! Records: their signatures, their addresses and their names.
+
 use super::*;
 use ledger::{codec, keys::SecretKey, units::TimestampMs};
 
@@ -7,7 +9,7 @@ fn key(seed: u8) -> PublicKey {
     SecretKey::from_seed([seed; 32]).public_key()
 }
 
-fn heard(seed: u8, name: &str, http: &str, seen_at: &str) -> HeardRecord {
+fn stored(seed: u8, name: &str, http: &str, seen_at: &str) -> StoredRecord {
     let hosts = ["127.0.0.1", "169.254.0.7", "10.0.0.2"];
     let record = NodeRecord {
         key: key(seed),
@@ -17,7 +19,7 @@ fn heard(seed: u8, name: &str, http: &str, seen_at: &str) -> HeardRecord {
         is_advertised: false,
         http: Some(http.into()),
     };
-    HeardRecord {
+    StoredRecord {
         signed: SignedRecord::new(record, &CHAIN, &SecretKey::from_seed([seed; 32])),
         seen_at: seen_at.parse().ok(),
     }
@@ -25,7 +27,7 @@ fn heard(seed: u8, name: &str, http: &str, seen_at: &str) -> HeardRecord {
 
 #[test]
 fn a_record_counts_only_unchanged_and_on_its_chain() {
-    let bytes = codec::encode(&heard(1, "rome", "http://0.0.0.0:1", "").signed);
+    let bytes = codec::encode(&stored(1, "rome", "http://0.0.0.0:1", "").signed);
     let counts = |bytes: &[u8], chain| {
         SignedRecord::decode(bytes).is_some_and(|one| SignedRecord::verify(&one, chain).is_ok())
     };
@@ -36,7 +38,7 @@ fn a_record_counts_only_unchanged_and_on_its_chain() {
         assert!(!counts(&changed, &CHAIN), "byte {at}");
     }
     assert!(!counts(
-        &codec::encode(&heard(1, "\u{1b}[2J", "", "").signed),
+        &codec::encode(&stored(1, "\u{1b}[2J", "", "").signed),
         &CHAIN
     ));
 }
@@ -57,9 +59,9 @@ fn another_host_cannot_name_this_one_or_a_link_local_address() {
         "https://rome.example@127.0.0.1",
         "http://192.0.2.2/?",
     ] {
-        assert_eq!(heard(1, "rome", url, "192.0.2.2").http(), None, "{url}");
+        assert_eq!(stored(1, "rome", url, "192.0.2.2").http(), None, "{url}");
     }
-    let addresses = heard(1, "rome", "", "192.0.2.2").p2p();
+    let addresses = stored(1, "rome", "", "192.0.2.2").p2p();
     let hosts = addresses
         .iter()
         .filter_map(p2p::ip)
@@ -94,7 +96,7 @@ fn an_api_is_found_where_its_node_was_seen() {
         ),
     ] {
         assert_eq!(
-            heard(1, "rome", url, seen_at).http().as_deref(),
+            stored(1, "rome", url, seen_at).http().as_deref(),
             Some(found)
         );
     }
@@ -105,7 +107,7 @@ fn no_node_takes_the_name_of_another() {
     let own = ["tintype", "spare", "Paris", "lima", "lima", "oslo"];
     let records = (0..)
         .zip(own)
-        .map(|(seed, name)| (key(seed), heard(seed, name, "", "")));
+        .map(|(seed, name)| (key(seed), stored(seed, name, "", "")));
     let mut nodes = Vec::from_iter((0..7).map(|seed| ListedNode::new(key(seed))));
     (nodes[0].name, nodes[0].validator) = (Some("paris".into()), Some(key(0)));
     (nodes[1].name, nodes[1].validator) = (Some("bern".into()), Some(key(9)));

@@ -230,7 +230,7 @@ fn a_silent_peer_gets_one_request_at_a_time() {
     Runtime::new().unwrap().block_on(async {
         let mut silent = TestPeer::connect(1, scene.chain, &scene.address).await;
         let mut other = TestPeer::connect(2, scene.chain, &scene.address).await;
-        let is_asked = |event: &Event| matches!(event, Event::Request { .. });
+        let is_asked = |event: &Event| matches!(event, Event::Request { request, .. } if *request != Request::Records);
         let kept = silent.until(is_asked).await;
         for _ in 0..4 {
             drop(other.until(is_asked).await);

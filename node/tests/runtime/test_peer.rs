@@ -46,7 +46,7 @@ impl TestPeer {
     pub async fn next_request(&mut self) -> (Request, Reply) {
         self.first(|_, event| match event {
             Event::Request { request, reply, .. }
-                if !matches!(request, Request::Status | Request::Clock) =>
+                if !matches!(request, Request::Status | Request::Clock | Request::Records) =>
             {
                 Some((request, reply))
             }

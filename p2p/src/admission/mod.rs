@@ -10,11 +10,11 @@
 mod notice;
 mod only_admitted;
 
-pub(crate) use notice::refuse;
+pub(crate) use notice::{Notice, refuse};
 pub(crate) use only_admitted::OnlyAdmitted;
 
 use crate::{lock, peer::Peer};
-use ledger::keys::PublicKey;
+use ledger::{hash::ChainId, keys::PublicKey};
 use libp2p::{
     Multiaddr, PeerId,
     core::{Endpoint, transport::PortUse},
@@ -43,10 +43,19 @@ struct Rules {
     /// `None` admits everybody.
     peers: Option<HashSet<PeerId>>,
     dials_sources: bool,
-    refused_at: Option<Instant>,
+    notice_name: String,
+    refused_at: HashMap<Notice, Instant>,
 }
 
 impl Admission {
+    pub(crate) fn set_chain(&self, chain: &ChainId) {
+        lock(&self.0).notice_name = notice::name_for(chain);
+    }
+
+    pub(crate) fn notice_name(&self) -> String {
+        lock(&self.0).notice_name.clone()
+    }
+
     pub(crate) fn set(&self, keys: Option<&[PublicKey]>) {
         let id = |key| Some(Peer::from_public_key(key)?.id());
         let peers = keys.map(|keys| keys.iter().filter_map(id).collect());
@@ -67,9 +76,9 @@ impl Admission {
         self.admits(peer) || lock(&self.0).dials_sources
     }
 
-    /// Whether a peer has lately said that this node is not admitted.
-    pub(crate) fn is_refused(&self) -> bool {
-        let refused_at = lock(&self.0).refused_at;
+    /// Whether a peer has lately sent this notice.
+    pub(crate) fn has_notice(&self, notice: Notice) -> bool {
+        let refused_at = lock(&self.0).refused_at.get(&notice).copied();
         refused_at.is_some_and(|at| at.elapsed() < NOTICE_COUNTS)
     }
 }
@@ -116,7 +125,7 @@ impl Gate {
             return Err(ConnectionDenied::new(NotAdmitted));
         }
         self.connections.insert(connection, (peer, is_admitted));
-        Ok(NoticeHandler::default())
+        Ok(NoticeHandler::new(self.admission.notice_name()))
     }
 }
 
@@ -155,8 +164,10 @@ impl NetworkBehaviour for Gate {
         self.connections.remove(&ended);
     }
 
-    fn on_connection_handler_event(&mut self, _: PeerId, _: ConnectionId, (): ()) {
-        lock(&self.admission.0).refused_at = Some(Instant::now());
+    fn on_connection_handler_event(&mut self, _: PeerId, _: ConnectionId, notice: Notice) {
+        lock(&self.admission.0)
+            .refused_at
+            .insert(notice, Instant::now());
     }
 
     fn poll(&mut self, _: &mut Context<'_>) -> Poll<ToSwarm<Infallible, THandlerInEvent<Self>>> {

@@ -1,13 +1,20 @@
 //! Tells a refused peer that the network is private: by opening a stream whose name says so.
+//!
+//! Three names are proposed in turn, and the peer takes the first that it knows: one for this chain,
+//! one for all others, and the one that programs before peer protocol 8 know.
 
 use super::NotAdmitted;
+use ledger::hash::{ChainId, Domain, hash};
 use libp2p::{
     StreamProtocol,
     core::{
         muxing::{StreamMuxerBox, StreamMuxerExt},
-        upgrade::{DeniedUpgrade, ReadyUpgrade},
+        upgrade::{DeniedUpgrade, ReadyUpgrade, SelectUpgrade},
     },
-    futures::{AsyncReadExt, AsyncWriteExt, future::poll_fn},
+    futures::{
+        AsyncReadExt, AsyncWriteExt,
+        future::{Either, poll_fn},
+    },
     swarm::{
         ConnectionHandler, ConnectionHandlerEvent, SubstreamProtocol, handler::ConnectionEvent,
     },
@@ -20,19 +27,38 @@ use std::{
 };
 
 const PROTOCOL: &str = "/tintype/private";
-/// How multistream-select proposes [`PROTOCOL`]. Each line follows its length.
-const PROPOSAL: &[u8] = b"\x13/multistream/1.0.0\n\x11/tintype/private\n";
+const OTHER_CHAIN: &str = "/tintype/private/other";
 /// How long a refused peer has to read it.
 const TIMEOUT: Duration = Duration::from_secs(1);
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Notice {
+    NotAdmitted,
+    OtherChain,
+}
+
+/// The name for peers of this chain. It does not tell a stranger the chain's id.
+pub(super) fn name_for(chain: &ChainId) -> String {
+    let digest = hash(
+        Domain::NodeCertificate,
+        &[&chain.0, PROTOCOL.as_bytes()].concat(),
+    );
+    format!("{PROTOCOL}/{digest:.16}")
+}
+
 /// Sends the notice on a connection that no protocol has seen, and ends it.
-pub(crate) async fn refuse(mut muxer: StreamMuxerBox) -> io::Error {
+pub(crate) async fn refuse(mut muxer: StreamMuxerBox, name: String) -> io::Error {
+    // In multistream-select, each line follows its length.
+    let line = |text: &str| [&[text.len() as u8 + 1], text.as_bytes(), b"\n"].concat();
+    let proposal = ["/multistream/1.0.0", &name, OTHER_CHAIN, PROTOCOL]
+        .map(line)
+        .concat();
     let tell = async {
         let mut stream = poll_fn(|context| muxer.poll_outbound_unpin(context)).await?;
         let exchange = async {
-            stream.write_all(PROPOSAL).await?;
+            stream.write_all(&proposal).await?;
             stream.flush().await?;
-            let mut echo = stream.take(2 * PROPOSAL.len() as u64);
+            let mut echo = stream.take(2 * proposal.len() as u64);
             echo.read_to_end(&mut Vec::new()).await.map(drop)
         };
         let run = poll_fn(|context| muxer.poll_unpin(context));
@@ -47,27 +73,43 @@ pub(crate) async fn refuse(mut muxer: StreamMuxerBox) -> io::Error {
 }
 
 /// Reports that the peer has sent the notice.
-#[derive(Default)]
 pub(crate) struct NoticeHandler {
+    name: StreamProtocol,
     /// Kept until the notice is reported, because the peer hangs up when it ends.
-    notice: Option<libp2p::Stream>,
+    notice: Option<(Notice, libp2p::Stream)>,
 }
+
+impl NoticeHandler {
+    pub(super) fn new(name: String) -> Self {
+        let name = StreamProtocol::try_from_owned(name).unwrap_or(StreamProtocol::new(PROTOCOL));
+        Self { name, notice: None }
+    }
+}
+
+type Named = ReadyUpgrade<StreamProtocol>;
 
 impl ConnectionHandler for NoticeHandler {
     type FromBehaviour = Infallible;
-    type ToBehaviour = ();
-    type InboundProtocol = ReadyUpgrade<StreamProtocol>;
+    type ToBehaviour = Notice;
+    type InboundProtocol = SelectUpgrade<SelectUpgrade<Named, Named>, Named>;
     type OutboundProtocol = DeniedUpgrade;
     type InboundOpenInfo = ();
     type OutboundOpenInfo = ();
 
     fn listen_protocol(&self) -> SubstreamProtocol<Self::InboundProtocol> {
-        SubstreamProtocol::new(ReadyUpgrade::new(StreamProtocol::new(PROTOCOL)), ())
+        let [older, other] = [PROTOCOL, OTHER_CHAIN]
+            .map(StreamProtocol::new)
+            .map(Named::new);
+        let own = SelectUpgrade::new(Named::new(self.name.clone()), older);
+        SubstreamProtocol::new(SelectUpgrade::new(own, other), ())
     }
 
-    fn poll(&mut self, _: &mut Context<'_>) -> Poll<ConnectionHandlerEvent<DeniedUpgrade, (), ()>> {
+    fn poll(
+        &mut self,
+        _: &mut Context<'_>,
+    ) -> Poll<ConnectionHandlerEvent<DeniedUpgrade, (), Notice>> {
         match self.notice.take() {
-            Some(_) => Poll::Ready(ConnectionHandlerEvent::NotifyBehaviour(())),
+            Some((notice, _)) => Poll::Ready(ConnectionHandlerEvent::NotifyBehaviour(notice)),
             None => Poll::Pending,
         }
     }
@@ -81,7 +123,10 @@ impl ConnectionHandler for NoticeHandler {
         event: ConnectionEvent<'_, Self::InboundProtocol, DeniedUpgrade>,
     ) {
         if let ConnectionEvent::FullyNegotiatedInbound(stream) = event {
-            self.notice = Some(stream.protocol);
+            self.notice = Some(match stream.protocol {
+                Either::Left(stream) => (Notice::NotAdmitted, stream.into_inner()),
+                Either::Right(stream) => (Notice::OtherChain, stream),
+            });
         }
     }
 }

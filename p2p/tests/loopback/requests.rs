@@ -202,14 +202,14 @@ async fn requests_past_the_bounds_are_not_sent() {
 #[tokio::test]
 async fn requests_to_one_peer_are_bounded() {
     let (a, mut b) = pair().await;
-    let asks: Vec<_> = (0..40)
+    let asks: Vec<_> = (0..56)
         .map(|_| {
             let (network, peer) = (a.network.clone(), b.peer());
             tokio::spawn(async move { network.request(peer, Request::Status).await })
         })
         .collect();
     let mut replies = Vec::new();
-    for _ in 0..16 {
+    for _ in 0..32 {
         replies.push(asked(&mut b).await.2);
     }
     crate::net::eventually("the others have failed", || {
@@ -225,7 +225,7 @@ async fn requests_to_one_peer_are_bounded() {
             other => panic!("{other:?}"),
         }
     }
-    assert_eq!(counts, (16, 24), "refused, busy");
+    assert_eq!(counts, (32, 24), "refused, busy");
     let again = exchange(&a, &mut b, Request::Status, drop).await;
     assert_eq!(again, Err(RequestError::Refused), "there is room again");
 }
@@ -240,7 +240,7 @@ async fn unresponsive_peers_do_not_block_requests_to_others() {
         let mut peer = Node::new(seed, &[a.address()]).await;
         a.connected(peer.peer()).await;
         peer.connected(a.peer()).await;
-        for _ in 0..40 {
+        for _ in 0..56 {
             let (network, to) = (a.network.clone(), peer.peer());
             asks.push(tokio::spawn(async move {
                 network.request(to, Request::Status).await

@@ -129,8 +129,13 @@ impl Client {
     #[must_use]
     pub fn at_learned_address(mut self) -> Self {
         (self.credentials.token, self.credentials.login) = (None, None);
-        self.redirects_max = 0;
+        self.is_learned = true;
         self
+    }
+
+    /// Whether this is a client [`Self::at_learned_address`].
+    pub const fn is_learned(&self) -> bool {
+        self.is_learned
     }
 
     pub fn credentials(&self) -> &Credentials {

@@ -94,7 +94,7 @@ pub struct Client {
     options: ConnectOptions,
     /// An error in the proxy variables is reported by each request.
     agent: Result<Agent>,
-    redirects_max: usize,
+    is_learned: bool,
     deadline: Option<Instant>,
     min_height: Option<Height>,
     /// The highest block with a transaction that was sent through this client or a clone.
@@ -119,7 +119,7 @@ impl Client {
             url,
             credentials,
             options,
-            redirects_max: REDIRECTS_MAX,
+            is_learned: false,
             deadline: None,
             min_height: None,
             written: Arc::default(),
@@ -268,7 +268,7 @@ impl Client {
                 return Ok(response);
             };
             redirects += 1;
-            if !redirect.may_be_followed() || redirects > self.redirects_max {
+            if !redirect.may_be_followed() || self.is_learned || redirects > REDIRECTS_MAX {
                 return Err(failures::redirected(&self.label(), &redirect));
             }
             url = redirect.target();

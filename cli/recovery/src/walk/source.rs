@@ -256,7 +256,8 @@ impl Nodes<'_> {
         let running = (self.running)()?;
         let ask = |node: &Client| Some((node.clone(), node.status(PROBE_TIMEOUT).ok()?));
         let mut found: Vec<_> = running.iter().filter_map(ask).collect();
-        self.answering = found.len();
+        // A validator that was found does not end the wait for a configured node.
+        self.answering = found.iter().filter(|(node, _)| !node.is_learned()).count();
         if self.answering >= self.patience.0 {
             self.waiting_since = None;
         }

@@ -26,7 +26,7 @@ use clap::Args;
 use ledger::{
     keys::PublicKey,
     light::Checkpoint,
-    store::disk::{create_dir, write_atomic},
+    store::disk::{create_dir, remove_file, write_atomic},
 };
 use node::{
     config::{Config, NodeDir, read_genesis},
@@ -70,6 +70,9 @@ pub fn run(context: &Context, args: &JoinArgs) -> Result {
     let key = dir.key()?.public_key();
     let trusted = visit_peers(context.out, &dir, (&config, key), &invitation)?;
     let status = syncing::run(context.out, &dir, &http, trusted)?;
+    if dir.joining_file().exists() {
+        remove_file(&dir.joining_file())?;
+    }
     interrupt::clear_unfinished("join");
     let past = Past::open(&dir.past()).map_err(|e| Failure::io("cannot read", &dir.past(), &e))?;
     let lacks_past = past.is_none() && dir.genesis()?.continues.is_some();
@@ -103,7 +106,7 @@ fn prepare_folder(
     dir: &NodeDir,
     invitation: &Invitation,
 ) -> Result<Config> {
-    let (shown, init) = (dir.path().display(), &args.init);
+    let init = &args.init;
     let before = dir
         .config_file()
         .exists()
@@ -131,31 +134,16 @@ fn prepare_folder(
                 .help("leave --genesis out"),
         );
     }
-    let taken = |what: &str| {
-        Failure::failed("exists", format!("{shown} {what}")).help("choose another --dir")
-    };
-    if dir.genesis_file().exists() && dir.genesis()?.chain_id() != invitation.chain_id {
-        return Err(taken("already contains the genesis of another chain"));
-    }
-    if dir.process().is_some() {
-        return Err(taken("has a node that is running, or joining"));
-    }
-    // A key or a log from elsewhere must not become that of a node that has never signed.
-    let has_key = dir.key_file().exists();
-    let is_foreign = if has_key {
-        before.is_none()
-    } else {
-        init::has_wal(dir)?
-    };
-    if is_foreign || before.is_none() && context.members().is_ok_and(|all| !all.is_empty()) {
-        return Err(taken("already contains a node"));
-    }
+    refuse_taken(context, dir, before.as_ref(), (&config, invitation))?;
     create_dir(dir.path())?;
     let whole = interrupt::postpone();
     if before.as_ref() != Some(&config) {
         dir.write_config(&config)?;
     }
-    if !has_key {
+    if !dir.genesis_file().exists() {
+        write_atomic(&dir.joining_file(), b"")?;
+    }
+    if !dir.key_file().exists() {
         dir.create_identity()?;
     }
     drop(whole);
@@ -165,6 +153,39 @@ fn prepare_folder(
     log::start_at("error")?;
     claim_folder(dir, &Default::default())?;
     Ok(config)
+}
+
+/// `before` are the settings that the folder has.
+fn refuse_taken(
+    context: &Context,
+    dir: &NodeDir,
+    before: Option<&Config>,
+    (config, invitation): (&Config, &Invitation),
+) -> Result {
+    let taken = |what: &str| {
+        Failure::failed("exists", format!("{} {what}", dir.path().display()))
+            .help("choose another --dir")
+    };
+    let has_genesis = dir.genesis_file().exists();
+    if has_genesis && dir.genesis()?.chain_id() != invitation.chain_id {
+        return Err(taken("already contains the genesis of another chain"));
+    }
+    if dir.process().is_some() {
+        return Err(taken("has a node that is running, or joining"));
+    }
+    let has_joined = has_genesis && !dir.joining_file().exists();
+    if let Some(other) = before.filter(|before| has_joined && before.name != config.name) {
+        return Err(taken(&format!("already contains the node {}", other.name)));
+    }
+    // A key or a log from elsewhere must not become that of a node that has never signed.
+    let is_foreign = match dir.key_file().exists() {
+        true => before.is_none(),
+        false => init::has_wal(dir)?,
+    };
+    if is_foreign || before.is_none() && context.members().is_ok_and(|all| !all.is_empty()) {
+        return Err(taken("already contains a node"));
+    }
+    Ok(())
 }
 
 fn visit_peers(
@@ -194,6 +215,8 @@ fn visit_peers(
     let trusted = bootstrap::run(dir, config, invitation, &on_event);
     bar.finish_and_clear();
     trusted.map_err(|error| match &error {
+        BootstrapError::OtherChain if dir.genesis_file().exists() => outdated(&error.to_string())
+            .help("this folder is of the old chain: get a new line from `tintype invite`, and join with another --dir"),
         BootstrapError::OtherChain | BootstrapError::NoTrustedBlock(_) => {
             outdated(&error.to_string())
         }
@@ -212,7 +235,7 @@ fn visit_peers(
                 Failure::new(Exit::Disagreement, "verification_failed", error.to_string())
                     .help("run this again with the line of a node whose folder `past` is intact")
             }
-            std::io::ErrorKind::TimedOut => Failure::unreachable(error.to_string()).help(NEW_LINE),
+            std::io::ErrorKind::TimedOut => Failure::unreachable(error.to_string()).help("run this again with the line of a node that this host reaches"),
             _ => Failure::failed("io", error.to_string())
                 .help(format!("check the disk, and {AGAIN}")),
         },

@@ -25,7 +25,8 @@ use std::{path::PathBuf, time::Duration};
 const FOLDER_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The codes of failures that last until somebody changes a file or the command line.
-const LASTING_CODES: [&str; 9] = [
+const LASTING_CODES: [&str; 10] = [
+    "not_joined",
     "bad_config",
     "config_malformed",
     "genesis_malformed",
@@ -90,6 +91,14 @@ fn start(context: &Context, args: &NodeArgs) -> Result {
     // Reports errors in the files before anything is opened.
     dir.config()?;
     dir.key()?;
+    if dir.joining_file().exists() {
+        let message = format!(
+            "`tintype join` has not finished in {}",
+            context.dir.display()
+        );
+        return Err(Failure::failed("not_joined", message)
+            .help("run it again; to trust a genesis.json instead of the invitation, delete the file `joining`"));
+    }
     if !dir.genesis_file().exists() {
         let message = format!("{} has no genesis.json", context.dir.display());
         return Err(Failure::failed("genesis_missing", message).help(

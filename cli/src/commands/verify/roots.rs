@@ -65,7 +65,10 @@ fn failure(selection: &Selection, roots: &Roots, is_alone: bool) -> Option<Failu
         let message = format!("not compared: {reasons}");
         return Some(Failure::new(Exit::Disagreement, "other_chain", message).help(help));
     }
-    if is_alone {
+    // A validator that was found and does not answer is no reason to report a disagreement.
+    let lacks_answers =
+        !reasons.is_empty() && selection.nodes.iter().any(|node| node.found().is_some());
+    if is_alone && !lacks_answers {
         let mut message = format!("nothing was compared: only one node has height {height}");
         message.extend((!reasons.is_empty()).then(|| format!("; {reasons}")));
         return Some(Failure::new(Exit::Disagreement, "not_compared", message).help(catch_up));

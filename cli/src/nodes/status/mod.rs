@@ -145,6 +145,9 @@ pub struct NodeStatus {
     pub compared: bool,
     #[serde(flatten)]
     pub absence: Absence,
+    /// Whether the folder's node has found it, and nobody has named it.
+    #[serde(skip)]
+    pub is_found: bool,
     /// Why it did not answer.
     #[serde(rename = "error", serialize_with = "error_document")]
     pub failure: Option<Failure>,
@@ -383,13 +386,15 @@ impl Poller {
         let validator = self.validators.iter().any(|name| name == known.name());
         let name = without_passwords(known.name());
         let mut node = NodeStatus::without_details(&name, State::Unreachable, validator);
+        node.is_found = known.found().is_some() && self.given.as_ref().is_some_and(Vec::is_empty);
         if let Some(member) = known.member() {
             read_process(member, &mut node);
         }
         let client = match known.client() {
             Ok(client) => client,
             Err(stopped) => {
-                node.failure = Some(stopped).filter(|_| node.state == State::Stopped);
+                node.failure = Some(stopped)
+                    .filter(|_| node.state == State::Stopped || known.found().is_some());
                 return (node, None);
             }
         };
@@ -424,7 +429,11 @@ fn excuse_hidden(status: &mut NetworkStatus, selection: &Selection) {
         });
         OtherNode::unasked(
             known,
-            node.failure.as_ref().filter(|_| votes)?.message.clone(),
+            node.failure
+                .as_ref()
+                .filter(|_| votes && !listed.missing)?
+                .message
+                .clone(),
         )
     };
     for (known, node) in selection

@@ -69,7 +69,7 @@ pub enum BootstrapEvent {
 pub enum BootstrapError {
     #[error("no node of the invitation answers")]
     Unreachable,
-    #[error("the nodes of the invitation run another chain now")]
+    #[error("the nodes that answer run another chain, as after a restore")]
     OtherChain,
     #[error("no peer has block {0} of the invitation, or a later one of its validators")]
     NoTrustedBlock(Height),
@@ -133,13 +133,15 @@ impl Visit<'_> {
     fn await_admission(&self, met_other_chain: &AtomicBool) -> Result<(), BootstrapError> {
         let (mut since, mut was_refused) = (Instant::now(), false);
         while self.peers().is_empty() {
-            if met_other_chain.load(Relaxed) && since.elapsed() > PATIENCE {
-                return Err(BootstrapError::OtherChain);
-            } else if self.network.is_refused() && !met_other_chain.load(Relaxed) {
+            let is_other =
+                met_other_chain.load(Relaxed) || self.network.is_refused_by_other_chain();
+            if self.network.is_refused() {
                 since = Instant::now();
                 if !std::mem::replace(&mut was_refused, true) {
                     (self.on_event)(BootstrapEvent::Refused);
                 }
+            } else if is_other && since.elapsed() > PATIENCE {
+                return Err(BootstrapError::OtherChain);
             } else if !was_refused && since.elapsed() > PATIENCE {
                 return Err(BootstrapError::Unreachable);
             }

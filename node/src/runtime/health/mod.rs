@@ -181,6 +181,9 @@ impl<'a> Health<'a> {
                  `tintype tx member add {key}`"
             ));
         }
+        if network.is_refused_by_other_chain() && network.peers().is_empty() {
+            return Some("a peer runs another chain, which is private: compare genesis.json and `p2p.peers` with those of the other nodes".into());
+        }
         let own = id.public_key.address();
         if chain.next_validators().iter().all(|v| v.address == own) {
             let no_snapshot = diagnostics.no_snapshot();

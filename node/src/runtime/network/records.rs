@@ -9,7 +9,7 @@ use crate::{
     tasks,
 };
 use api_types::ListedNode;
-use futures_util::{StreamExt, stream::FuturesUnordered};
+use futures_util::{FutureExt, StreamExt, stream::FuturesUnordered};
 use ledger::keys::PublicKey;
 use p2p::{JOINING_VERSION, Peer, Request, Response};
 use std::{
@@ -31,6 +31,7 @@ const ASKED_AT_ONCE_MAX: usize = 8;
 pub async fn exchange(services: &Arc<Services>) -> Infallible {
     let (mut listed, mut repeat_at, mut turn) = (Arc::default(), Instant::now(), 0_usize);
     let (directory, mut asking) = (&services.directory, FuturesUnordered::new());
+    let mut awaited = BTreeSet::new();
     loop {
         let shared = Arc::clone(services);
         let nodes = tasks::spawn_blocking(move || save(&shared))
@@ -55,18 +56,18 @@ pub async fn exchange(services: &Arc<Services>) -> Infallible {
         {
             let mut asked = lock(&directory.asked);
             asked.retain(|peer| !has_changed && peers.contains(peer) && Some(*peer) != repeated);
-            let due = peers.into_iter().filter(|peer| asked.insert(*peer));
-            for peer in due.take(ASKED_AT_ONCE_MAX - asking.len()) {
-                asking.push(tasks::spawn(ask(
-                    Arc::clone(services),
-                    peer,
-                    Arc::clone(&listed),
-                )));
+            let due = peers
+                .into_iter()
+                .filter(|peer| !awaited.contains(peer) && asked.insert(*peer));
+            for peer in Vec::from_iter(due.take(ASKED_AT_ONCE_MAX - asking.len())) {
+                let answer = tasks::spawn(ask(Arc::clone(services), peer, Arc::clone(&listed)));
+                asking.push(answer.map(move |_| peer));
+                awaited.insert(peer);
             }
         }
         sleep(PAUSE).await;
         tokio::select! {
-            Some(_) = asking.next() => {}
+            Some(peer) = asking.next() => drop(awaited.remove(&peer)),
             _ = timeout(CHECK_EVERY, directory.is_due.notified()) => {}
         }
     }

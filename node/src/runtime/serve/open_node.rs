@@ -95,6 +95,10 @@ pub struct OpenNode {
 /// folder until [`Services`] is dropped, and what they are writing is complete.
 pub type FolderThreads = Vec<JoinHandle<()>>;
 
+fn folder_threads(writers: [JoinHandle<()>; 2], loader: Option<JoinHandle<()>>) -> FolderThreads {
+    writers.into_iter().chain(loader).collect()
+}
+
 impl OpenNode {
     /// Creates the owners of a recovered node's state.
     pub fn open(
@@ -156,8 +160,7 @@ impl OpenNode {
             events,
             jobs,
         });
-        let writers = [accepted.1, snapshot_writer].into_iter();
-        let threads = writers.chain(recovered.state_loader).collect();
+        let threads = folder_threads([accepted.1, snapshot_writer], recovered.state_loader);
         let node = Self {
             dir,
             config,

@@ -1,9 +1,9 @@
-//! Owns the records that this node has heard, and its own. See [`crate::directory`].
+//! Owns the records that this node has received, and its own. See [`crate::directory`].
 
 use super::identity::Identity;
 use crate::{
     config::{Config, NodeDir},
-    directory::{HeardRecord, NodeRecord, SavedDirectory, SignedRecord, describe, dialable},
+    directory::{NodeRecord, SavedDirectory, SignedRecord, StoredRecord, describe, dialable},
     runtime::{lock, threads::clock},
 };
 use api_types::ListedNode;
@@ -29,7 +29,7 @@ pub struct Directory {
     chain: ChainId,
     /// Where the API listens. The configuration may have port 0.
     pub http: OnceLock<SocketAddr>,
-    records: Mutex<BTreeMap<PublicKey, HeardRecord>>,
+    records: Mutex<BTreeMap<PublicKey, StoredRecord>>,
     /// What the file has.
     saved: Mutex<Option<SavedDirectory>>,
     /// The peers that have sent their records since they connected.
@@ -42,8 +42,8 @@ impl Directory {
     pub fn open(dir: &NodeDir, config: &Config, key: &SecretKey, id: &Identity) -> Self {
         let saved = SavedDirectory::read(dir).filter(|_| config.p2p.discovery);
         // A changed record would get this node blocked by its peers.
-        let is_intact = |heard: &HeardRecord| {
-            let decoded = SignedRecord::decode(&codec::encode(&heard.signed));
+        let is_intact = |stored: &StoredRecord| {
+            let decoded = SignedRecord::decode(&codec::encode(&stored.signed));
             decoded.is_some_and(|one| SignedRecord::verify(&one, &id.chain_id).is_ok())
         };
         let records = saved
@@ -99,11 +99,11 @@ impl Directory {
     pub fn observe(&self, network: &Network) {
         let (own, mut records) = (self.key.public_key(), lock(&self.records));
         for info in network.peers() {
-            if let Some(heard) = records.get_mut(&info.peer.public_key()) {
-                heard.seen_at = p2p::ip(&info.address);
+            if let Some(stored) = records.get_mut(&info.peer.public_key()) {
+                stored.seen_at = p2p::ip(&info.address);
             }
         }
-        let known = records.remove(&own).map(|heard| heard.signed);
+        let known = records.remove(&own).map(|stored| stored.signed);
         let last = known
             .as_ref()
             .map_or(TimestampMs(0), |signed| signed.record.time);
@@ -116,7 +116,7 @@ impl Directory {
                 SignedRecord::new(record, &self.chain, &self.key)
             });
         let seen_at = Some(Ipv4Addr::LOCALHOST.into());
-        records.insert(own, HeardRecord { signed, seen_at });
+        records.insert(own, StoredRecord { signed, seen_at });
     }
 
     /// Keeps the newer records of the `listed` nodes. At most one signature is checked in vain.
@@ -131,7 +131,7 @@ impl Directory {
                     SignedRecord::verify(&claimed, &self.chain).map_err(|_| Fault::Forged)?;
                 records.insert(
                     key,
-                    HeardRecord {
+                    StoredRecord {
                         signed,
                         seen_at: None,
                     },
@@ -145,7 +145,7 @@ impl Directory {
     pub fn records(&self, only_own: bool) -> Vec<Payload> {
         let (own, records) = (self.key.public_key(), lock(&self.records));
         let sent = records.iter().filter(|(key, _)| !only_own || **key == own);
-        sent.map(|(_, heard)| codec::encode(&heard.signed).into())
+        sent.map(|(_, stored)| codec::encode(&stored.signed).into())
             .take(RECORDS_SENT_MAX)
             .collect()
     }

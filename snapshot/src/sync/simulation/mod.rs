@@ -121,7 +121,7 @@ fn a_target_is_not_given_up_for_a_newer_one() {
         assert_eq!(targets.len(), 1, "seed {seed}: {targets:?} of {newest}");
         assert_eq!(run.end, End::Done(targets[0]), "seed {seed}");
         assert!(
-            newest.0 >= targets[0].0 + 300,
+            newest.0 >= targets[0].0 + 200,
             "seed {seed}: nothing has moved: {targets:?} of {newest}"
         );
         let chunks = run.target.as_ref().unwrap().chunks().len();

@@ -97,6 +97,10 @@ impl AbsenceWatch {
         lock(&self.roll).record_vote(vote, is_direct, Instant::now());
     }
 
+    pub fn is_relayed(&self, validator: &Address) -> bool {
+        lock(&self.roll).is_relayed(validator)
+    }
+
     pub fn record_own_vote(&self, vote: &Vote) {
         lock(&self.roll).record_own_vote(vote, Instant::now());
     }

@@ -60,6 +60,7 @@ impl Services {
         // A validator may have gone back to a node with its own key.
         let certified = certified.filter(|claim| !connected.contains(&claim.validator));
         let stand_ins = BTreeMap::from_iter(certified.map(|claim| (claim.validator, claim.node)));
+        let sees_votes = roster.validators.contains(&self.id.public_key) && !self.is_spare();
         let validators = roster.validators.into_iter().map(|key| {
             let mut node = ListedNode::new(stand_ins.get(&key).copied().unwrap_or(key));
             (node.validator, node.name) = (Some(key), names.get(&key.address()).map(Into::into));
@@ -69,6 +70,8 @@ impl Services {
         let (mut document, mut seen) = (Nodes::default(), BTreeSet::new());
         for mut node in validators.chain(others.map(ListedNode::new)) {
             node.connected = connected.contains(&node.node_key);
+            let is_silent = |key: PublicKey| !self.absence.is_relayed(&key.address());
+            node.missing = sees_votes && !node.connected && node.validator.is_some_and(is_silent);
             document
                 .nodes
                 .extend(seen.insert(node.node_key).then_some(node));

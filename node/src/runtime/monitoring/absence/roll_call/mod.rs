@@ -70,6 +70,8 @@ enum Standing {
 #[derive(Clone, Copy, Debug, Default)]
 struct Voter {
     last: Option<VotePosition>,
+    /// The height of the last vote that the validator has sent to this node itself.
+    last_direct: Option<Height>,
     silence: Option<Silence>,
     standing: Standing,
 }
@@ -154,6 +156,7 @@ impl RollCall {
             return;
         };
         self.missed.record_vote(&vote.validator, vote.height);
+        voter.last_direct = voter.last_direct.max(is_direct.then_some(vote.height));
         let position = Some(position(vote));
         // Any peer can repeat the old votes of a dead validator. That must not hide a validator
         // for whom the chain waits.
@@ -162,6 +165,14 @@ impl RollCall {
             voter.answer();
             self.witnessed_at = Some(now);
         }
+    }
+
+    /// Whether other nodes pass this validator's votes on. Then it needs no connection to this one.
+    pub fn is_relayed(&self, validator: &Address) -> bool {
+        self.voters.get(validator).is_none_or(|voter| {
+            voter.standing == Standing::Present
+                && voter.last_height() > voter.last_direct.map(Height::next)
+        })
     }
 
     /// Records that this node sends a vote, for the first time or again.
