@@ -71,7 +71,7 @@ class Comparisons(unittest.TestCase):
 
     def test_the_page_gets_only_the_figures_of_this_program(self):
         rows = compared({release.OURS: [{release.P50: 7}], "old": [{release.P50: 9}]})
-        self.assertEqual(release.own_table({"latency": rows}).splitlines()[-1], "| `latency` | - | 7 | - | - |")
+        self.assertEqual(release.own_table({"latency": rows}).splitlines()[-1], "| `latency` | - | 7 | - | - | - | - |")
 
     def test_there_is_no_ratio_to_zero(self):
         [row] = compared({"new": [{"pause": 1}], "old": [{"pause": 0}]})

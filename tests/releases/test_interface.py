@@ -25,7 +25,7 @@ class Interface(unittest.TestCase):
 
     def test_the_next_recording_has_the_later_steps(self):
         seen = {re.sub(r"exit (0: )?|:", "", subject) for subject in self.today}
-        steps = {step.partition(" > ")[0] for step in (PROGRAMS + BOOKS + ACCESS).splitlines() if step}
+        steps = {step.partition(" > ")[0].replace(":", "") for step in (PROGRAMS + BOOKS + ACCESS).splitlines() if step}
         self.assertEqual(steps - seen, set())
 
     def test_each_kind_of_loss_is_noticed_in_each_release(self):

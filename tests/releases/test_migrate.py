@@ -102,6 +102,15 @@ class Migration(unittest.TestCase):
             _, found = program.run(f"query tx {one['id']} --dir {node}")
             self.assert_same(without(one, "elapsed_ms") | {"verified": True}, found)
 
+    def test_an_invited_node_gets_the_old_blocks(self):
+        program = self.program
+        program("migrate")
+        program("testnet --detach")
+        program(f"join {program('invite')['invitation']} --dir lima --listen 127.0.0.1:0 --http 127.0.0.1:0")
+        program.start_node("lima")
+        self.assert_state("lima", self.old)
+        self.assert_past("lima", self.old)
+
     def test_a_testnet_keeps_everything_and_goes_on(self):
         program, old, before = self.program, self.old, self.files("testnet")
         rehearsal = program("migrate --dry-run")

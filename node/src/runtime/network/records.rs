@@ -90,6 +90,10 @@ fn save(services: &Services) -> Vec<ListedNode> {
 }
 
 fn introduce_validators(services: &Services, nodes: &[ListedNode]) {
+    // Operators cut a copy of a node off by emptying its list of peers.
+    if !services.directory.has_configured_peers() && services.network.peers().is_empty() {
+        return;
+    }
     let known = nodes
         .iter()
         .filter(|node| node.validator.is_some() && !node.p2p.is_empty());

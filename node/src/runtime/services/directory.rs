@@ -67,6 +67,10 @@ impl Directory {
         self.config.p2p.discovery
     }
 
+    pub const fn has_configured_peers(&self) -> bool {
+        !self.config.p2p.peers.is_empty()
+    }
+
     /// The peer may have started again, with other addresses.
     pub fn on_connected(&self, peer: Peer) {
         lock(&self.asked).remove(&peer);
