@@ -141,7 +141,8 @@ def distant_join(settings: Settings) -> Result:
         with distant(program, f"--entries {entries} --snapshot-interval {NEVER}") as (_, hosts, wires):
             *validators, newcomer = hosts
             for host in validators:
-                Chain(host, program, url(host)).await_snapshot()
+                (chain := Chain(host, program, url(host))).await_snapshot()
+                chain.await_rest()
             begun, before, log = time.monotonic(), cpu_seconds(wires), newcomer.folder / "node.log"
             start(newcomer, program)
             fetch = eventually("the newcomer has the snapshot", lambda: fetch_seconds(log))
