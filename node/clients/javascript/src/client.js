@@ -163,9 +163,9 @@ export class Client {
 
   /**
    * Whether the network is private, and the public keys and names of its members. This is the word of a node.
-   * @type {(options?: Fresh) => Promise<{ height: number, private: boolean, members: string[], names?: Record<string, string>, verified: boolean }>}
+   * @returns {Promise<{ height: number, private: boolean, members: string[], names?: Record<string, string>, verified: boolean }>}
    */
-  async members(options = {}) {
+  async members(/** @type {Fresh} */ options = {}) {
     checkOptions(options, ['minHeight']);
     return { ...(await this.#askFresh({ minHeight: options.minHeight }, (node) => request(node, '/v1/members'))), verified: false };
   }
@@ -209,8 +209,8 @@ export class Client {
     return this.#entry(pathOf(space, key), { kind: 'record', space, key_hex }, at);
   }
 
-  /** A page of all accounts. @type {(page?: PageOptions) => Promise<Source & { accounts: Account[], next_after: string | null }>} */
-  accounts(page = {}) {
+  /** A page of all accounts. @returns {Promise<Source & { accounts: Account[], next_after: string | null }>} */
+  accounts(/** @type {PageOptions} */ page = {}) {
     return this.#page('/v1/accounts', 'accounts', '', page);
   }
 
@@ -275,9 +275,9 @@ export class Client {
 
   /**
    * The programs among a page of all spaces. A page can have none, although `next_after` is set.
-   * @type {(page?: PageOptions) => Promise<Source & { programs: Awaited<ReturnType<Client['program']>>[], next_after: string | null }>}
+   * @returns {Promise<Source & { programs: Awaited<ReturnType<Client['program']>>[], next_after: string | null }>}
    */
-  async programs(page = {}) {
+  async programs(/** @type {PageOptions} */ page = {}) {
     return programsAmong(this, await this.spaces(page));
   }
 
@@ -302,9 +302,9 @@ export class Client {
 
   /**
    * The result, events and fuel of a transaction with programs. Its block proves them.
-   * @type {(id: string, options?: Fresh) => Promise<Receipt & { height: number, verified: boolean }>}
+   * @returns {Promise<Receipt & { height: number, verified: boolean }>}
    */
-  async receipt(id, options = {}) {
+  async receipt(/** @type {string} */ id, /** @type {Fresh} */ options = {}) {
     /** @type {any} */
     const { id: full, height, block_hash, operations, verified } = await this.transaction(id, options);
     if (!height || (operations && !usesPrograms(operations))) {
@@ -338,8 +338,8 @@ export class Client {
     return this.#askFresh({ minHeight }, read, ({ height }) => (name === 'latest' ? height : Infinity));
   }
 
-  /** @type {(id: string, options?: Fresh) => Promise<TransactionStatus>} */
-  async transaction(id, options = {}) {
+  /** @returns {Promise<TransactionStatus>} */
+  async transaction(/** @type {string} */ id, /** @type {Fresh} */ options = {}) {
     if (isMapped(arguments)) options = {};
     checkOptions(options, ['minHeight']);
     id = digitsOf('the id of a transaction', id, /^[0-9a-f]{8,64}$/);

@@ -34,3 +34,10 @@ test('the types are correct and current', () => {
     rmSync(made, { recursive: true });
   }
 });
+
+// With `@type` on a method, TypeScript declares such a parameter by its default, and so accepts any option.
+test('no parameter with a default has lost its type', () => {
+  for (const name of readdirSync(join(root, 'types'))) {
+    assert.equal(readFileSync(join(root, 'types', name), 'utf8').match(/.*\?: (\{\}|never\[\])[,)].*/g), null, name);
+  }
+});

@@ -119,9 +119,9 @@ export declare class Client {
     get(path: string): Promise<any>;
     /**
      * Whether the network is private, and the public keys and names of its members. This is the word of a node.
-     * @type {(options?: Fresh) => Promise<{ height: number, private: boolean, members: string[], names?: Record<string, string>, verified: boolean }>}
+     * @returns {Promise<{ height: number, private: boolean, members: string[], names?: Record<string, string>, verified: boolean }>}
      */
-    members(options?: {}): Promise<{
+    members(/** @type {Fresh} */ options?: Fresh): Promise<{
         height: number;
         private: boolean;
         members: string[];
@@ -151,8 +151,8 @@ export declare class Client {
      * @returns {Promise<SpaceRecord & Source>}
      */
     record(space: string, key: string | Uint8Array, at?: AtHeight): Promise<SpaceRecord & Source>;
-    /** A page of all accounts. @type {(page?: PageOptions) => Promise<Source & { accounts: Account[], next_after: string | null }>} */
-    accounts(page?: {}): Promise<Source & {
+    /** A page of all accounts. @returns {Promise<Source & { accounts: Account[], next_after: string | null }>} */
+    accounts(/** @type {PageOptions} */ page?: PageOptions): Promise<Source & {
         accounts: Account[];
         next_after: string | null;
     }>;
@@ -198,9 +198,9 @@ export declare class Client {
     }>;
     /**
      * The programs among a page of all spaces. A page can have none, although `next_after` is set.
-     * @type {(page?: PageOptions) => Promise<Source & { programs: Awaited<ReturnType<Client['program']>>[], next_after: string | null }>}
+     * @returns {Promise<Source & { programs: Awaited<ReturnType<Client['program']>>[], next_after: string | null }>}
      */
-    programs(page?: {}): Promise<Source & {
+    programs(/** @type {PageOptions} */ page?: PageOptions): Promise<Source & {
         programs: Awaited<ReturnType<Client['program']>>[];
         next_after: string | null;
     }>;
@@ -217,9 +217,9 @@ export declare class Client {
     }): Promise<Source & Pick<Receipt, 'result' | 'fuel' | 'events'>>;
     /**
      * The result, events and fuel of a transaction with programs. Its block proves them.
-     * @type {(id: string, options?: Fresh) => Promise<Receipt & { height: number, verified: boolean }>}
+     * @returns {Promise<Receipt & { height: number, verified: boolean }>}
      */
-    receipt(id: string, options?: {}): Promise<import("./programs.js").Receipt & {
+    receipt(/** @type {string} */ id: string, /** @type {Fresh} */ options?: Fresh): Promise<Receipt & {
         height: number;
         verified: boolean;
     }>;
@@ -232,8 +232,8 @@ export declare class Client {
     block(name?: number | string, options?: Fresh & {
         details?: boolean;
     }): Promise<Block>;
-    /** @type {(id: string, options?: Fresh) => Promise<TransactionStatus>} */
-    transaction(id: string, options?: {}): Promise<TransactionStatus>;
+    /** @returns {Promise<TransactionStatus>} */
+    transaction(/** @type {string} */ id: string, /** @type {Fresh} */ options?: Fresh): Promise<TransactionStatus>;
     /**
      * The transactions of an account, a space or a record, newest first. `before` is `next` of the page before. Each one is verified with its
      * block, unless `verify` is false. That none is missing is the word of the node. `past` adds the chains that this one continues.
