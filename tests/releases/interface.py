@@ -41,7 +41,7 @@ def commands(binary: Path, *words: str) -> Interface:
         for choices in re.findall(r"\[possible values: (.*?)\]", rest):
             names |= {f"{flag}={choice}" for choice in choices.split(", ")}
     found = {" ".join(("command tintype", *words)): names}
-    for section in re.findall(r"^Commands:\n((?:.+\n)+)", text, re.MULTILINE):
+    for section in re.findall(r"^Commands.*:\n((?:.+\n)+)", text, re.MULTILINE):
         for name in re.findall(r"^  (?!help )(\S+)", section, re.MULTILINE):
             found |= commands(binary, *words, name)
     return found

@@ -1,5 +1,6 @@
 //! The command line: the global options. The commands and their options are in `commands`.
 
+mod groups;
 mod numbers;
 
 use crate::{
@@ -35,8 +36,9 @@ Getting started:
   tintype testnet add                    # add a fifth node; it syncs from a snapshot
 
 With nodes on other hosts:
-  tintype remote add rome http://192.0.2.7:26001
-  tintype status
+  tintype invite                         # prints a line
+  tintype join LINE --dir lima           # on the new host
+  tintype node --dir lima
 
 Run `tintype help COMMAND` for details on a command.
 
@@ -105,8 +107,9 @@ impl Cli {
             parsed.push(text.to_owned());
             Ok::<_, Infallible>(text.to_owned())
         };
-        let mut command = numbers::with_grouped_digits(Self::command())
-            .mut_arg("node", |arg| arg.value_parser(collect));
+        let command = groups::with_grouped_commands(Self::command());
+        let mut command =
+            numbers::with_grouped_digits(command).mut_arg("node", |arg| arg.value_parser(collect));
         let words: Vec<OsString> = words.into_iter().map(Into::into).collect();
         let matches = command.try_get_matches_from_mut(&words)?;
         let cli = Self::from_arg_matches(&matches).map_err(|error| error.format(&mut command))?;

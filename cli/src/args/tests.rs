@@ -105,3 +105,21 @@ fn every_node_counts_wherever_it_stands() {
         ["a", "b", "c", "d"]
     );
 }
+
+#[test]
+fn the_help_has_each_command_under_one_task() {
+    let help = Cli::read(["tintype", "--help"]).unwrap_err().to_string();
+    let groups = help
+        .split("\n\n")
+        .filter(|part| part.starts_with("Commands to "));
+    let rows = groups.flat_map(|group| group.lines().skip(1));
+    let mut listed = Vec::from_iter(rows.filter_map(|row| row.split_whitespace().next()));
+    let cli = Cli::command();
+    let visible = cli
+        .get_subcommands()
+        .filter(|command| !command.is_hide_set());
+    let mut all = Vec::from_iter(visible.map(clap::Command::get_name));
+    listed.sort_unstable();
+    all.sort_unstable();
+    assert_eq!(listed, all);
+}
