@@ -1,5 +1,5 @@
 //! The peer-to-peer network: gossip on three channels, direct streams for votes, requests with answers, and connections that are restored when
-//! they are lost. It carries bytes and knows nothing of consensus, blocks or states.
+//! they are lost. Its requests name blocks, transactions and chunks, whose contents it carries as bytes.
 //!
 //! # Specification
 //! - **Identity.** A peer is identified by its Ed25519 node key. Noise authenticates it on every connection, so

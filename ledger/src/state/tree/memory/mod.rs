@@ -12,6 +12,9 @@
 //! | a quarter | recent versions ([`StateMemory::versions_bytes_max`]) |
 //! | an eighth | sorted keys ([`StateMemory::keys_bytes_max`]) |
 //!
+//! The nodes above the pieces take a fiftieth of a tree's size, and over twice that if most pieces
+//! change between two snapshots.
+//!
 //! # Reading
 //! A borrowed entry must stay valid as long as its tree. So [`Tree::get`], [`Tree::iter`] and
 //! [`Tree::changes`] keep each piece that they meet in memory. Code that can meet a large state uses
