@@ -49,7 +49,14 @@ pub(super) fn name_for(chain: &ChainId) -> String {
 /// Sends the notice on a connection that no protocol has seen, and ends it.
 pub(crate) async fn refuse(mut muxer: StreamMuxerBox, name: String) -> io::Error {
     // In multistream-select, each line follows its length.
-    let line = |text: &str| [&[text.len() as u8 + 1], text.as_bytes(), b"\n"].concat();
+    let line = |text: &str| {
+        [
+            &[u8::try_from(text.len() + 1).unwrap_or(0)],
+            text.as_bytes(),
+            b"\n",
+        ]
+        .concat()
+    };
     let proposal = ["/multistream/1.0.0", &name, OTHER_CHAIN, PROTOCOL]
         .map(line)
         .concat();
