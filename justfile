@@ -7,9 +7,10 @@ gate_simulator := "--locked -p tintype-tests --bin simulate"
 default:
     @just --list --unsorted
 
-# Run everything that continuous integration runs.
-ci:
-    .ci/run
+# Run the gate, or one step such as `just ci promises -k restore`; `just ci help` lists them.
+[positional-arguments]
+ci *STEP:
+    .ci/run "$@"
 
 # Run the checks that take too long for `just ci`, on an optimised program. Do so before a release.
 ci-long:
@@ -28,8 +29,9 @@ fmt:
     cargo fmt --all
 
 # Run all lints.
-lint:
-    cargo clippy --workspace --all-targets --locked -- -D warnings
+lint: python-packages
+    .ci/lint-rust
+    .ci/lint
 
 # Check the types for macOS on Apple silicon; nothing is linked or run.
 check-macos:
@@ -44,9 +46,7 @@ references:
     TINTYPE_WRITE_DOCS=1 cargo test --locked --workspace --test tidy -- references error_codes
 
 # Run the commands of the README and of docs/tour.md, in bash and in zsh.
-tour:
-    cargo build --release --locked
-    PYTHONPATH=tests/releases python3 -m unittest discover -s tests/terminal -p test_tour.py
+tour: (ci "terminal" "-p" "test_tour.py")
 
 # Run all tests several times while all cores are busy, to find tests that fail now and then.
 steady TIMES="3":
@@ -64,31 +64,22 @@ steady TIMES="3":
     done
 
 # Test snapshots in an object store, with a real S3 server.
-objects: program-with-s3 python-client
-    TINTYPE_S3="$PWD/target/release/tintype-with-s3" cargo test --locked --manifest-path tests/objects/Cargo.toml --target-dir target
-    PYTHONPATH=tests/releases:tests/recovery target/python/bin/python -m unittest discover -s tests/objects
-
-[private]
-program-with-s3:
-    cargo build --release --locked --features s3,postgres
-    cp target/release/tintype target/release/tintype-with-s3
+objects: (ci "objects")
 
 # Upgrade a running testnet of an earlier release to this program, under load.
-upgrade-test *ARGS: python-client
-    cargo build --release --locked
-    target/python/bin/python tests/releases/upgrade.py {{ARGS}}
+upgrade-test *ARGS: (script "releases/upgrade.py" ARGS)
 
 # Run random steps of users and operators on real processes, and judge all answers with a model.
-drill *ARGS="--seeds 200 --all-pairs": python-client
+search *ARGS="--seeds 200 --all-pairs": python-packages
     cargo build --release --locked --workspace --bin tintype --bin rust-user
-    PYTHONPATH=tests/releases target/python/bin/python tests/search/search.py {{ARGS}}
+    TINTYPE="${TINTYPE:-target/release/tintype}" target/python/bin/python tests/search/search.py {{ARGS}}
 
 # Measure how far `tintype backup` is behind a chain under load.
-backup-lag *ARGS: (recovery-script "backup_lag.py" ARGS)
+backup-lag *ARGS: (script "recovery/backup_lag.py" ARGS)
 
 # Test pruning, volumes, proxies, monitoring and packages with real programs; needs root and `just tools`.
-operations *ARGS: program-with-s3 python-client
-    PYTHONPATH=tests/releases target/python/bin/python -m unittest discover -s tests/operations {{ARGS}}
+operations *ARGS:
+    .ci/run operations {{ARGS}}
 
 # Check the package with lintian, and a rolling update of the StatefulSet without a quorum.
 deploy-checks: (operations "-p 'slow_*.py'")
@@ -98,47 +89,36 @@ deb *ARGS:
     node/deploy/debian/build {{ARGS}}
 
 # Play an operator's year on four hosts in network namespaces, by the commands of the manual.
-year *ARGS: (operations-script "year.py" ARGS)
+year *ARGS:
+    .ci/run year {{ARGS}}
 
 # Check that disk, memory and restart follow the state and not the age, in about an hour.
-soak *ARGS: (operations-script "soak.py" ARGS)
+soak *ARGS: (script "operations/soak.py" ARGS)
 
 [private]
-operations-script NAME *ARGS: python-client
+script FILE *ARGS: python-packages
     cargo build --release --locked
-    PYTHONPATH=tests/releases target/python/bin/python tests/operations/{{NAME}} {{ARGS}}
-
-[private]
-recovery-script NAME *ARGS: python-client
-    cargo build --release --locked
-    TINTYPE="$PWD/target/release/tintype" PYTHONPATH=tests/releases target/python/bin/python tests/recovery/{{NAME}} {{ARGS}}
+    TINTYPE="${TINTYPE:-target/release/tintype}" target/python/bin/python tests/{{FILE}} {{ARGS}}
 
 # Record the fixtures of a release with its own program.
-record-release COMMIT *ARGS: python-client
+record-release COMMIT *ARGS: python-packages
     target/python/bin/python tests/releases/record.py {{COMMIT}} {{ARGS}}
 
-[private]
-python-client:
-    python3 -m venv target/python
-    target/python/bin/pip install --quiet ./node/clients/python
+# Install the Python client and the test harness into target/python.
+python-packages:
+    .ci/python-packages
 
 # Attack a testnet on this machine; `just hostile list` shows the attacks.
 hostile *ARGS="list":
     cargo run --release --locked -p tintype-hostile -- {{ARGS}}
 
 # Measure scenarios of docs/benchmarks.md; `just benchmark --help` lists them.
-benchmark *ARGS: python-client
-    PYTHONPATH=tests/releases:tests/operations target/python/bin/python tests/benchmarks/benchmark.py {{ARGS}}
+benchmark *ARGS: python-packages
+    target/python/bin/python tests/benchmarks/benchmark.py {{ARGS}}
 
 # Run the benchmarks of the state tree. For a whole network, use `tintype bench`.
 bench:
     cargo bench --locked -p tintype-ledger
-
-# Compare the state tree with the crate `jmt`.
-peers: (benchmark "jmt --sizes 1000000")
-
-# Write the tables and plots of large states in docs/benchmarks.md, in about 40 minutes.
-figures: (benchmark "tree jmt proofs store index starts replay large-snapshots pauses flame profiles --write")
 
 # Measure what a feature costs, for example `just compare history --accounts 100000`.
 compare FEATURE *ARGS: (benchmark FEATURE ARGS)
@@ -170,37 +150,33 @@ mutants *ARGS:
             *) status=1 ;;
         esac
     }
-    run certificates -p tintype-ledger-core -f ledger/src/certificate.rs -f ledger/src/block/rules.rs \
+    run certificates -p tintype-ledger-core -f ledger/core/src/certificate.rs -f ledger/core/src/block/rules.rs \
         -C --lib -- -- certificate block::tests light::tests::headers
-    run bodies -p tintype-ledger-core -f ledger/src/block/mod.rs -C --lib -- -- block::
-    run light -p tintype-ledger-core -f 'ledger/src/light/**' -e deprecated.rs -C --lib -- -- light::
-    run deprecated -p tintype-ledger-core --test-package tintype-ledger -f ledger/src/light/deprecated.rs -C --test=ledger -- -- deprecated::
+    run bodies -p tintype-ledger-core -f ledger/core/src/block/mod.rs -C --lib -- -- block::
+    run light -p tintype-ledger-core -f 'ledger/core/src/light/**' -e deprecated.rs -C --lib -- -- light::
+    run deprecated -p tintype-ledger-core --test-package tintype-ledger -f ledger/core/src/light/deprecated.rs -C --test=ledger -- -- deprecated::
     run replica -p tintype-node -f '**/replica/consensus/{guard,verify}.rs' -f '**/replica/inputs/peer_blocks.rs' \
         -C --lib -- -- replica::consensus replica::tests::{certificates,fetching,late}
     run validation -p tintype-node -f '**/replica/validation.rs' -C --lib -- -- replica::tests
     exit "$status"
 
-# Simulate a network of four replicas from a seed.
-sim SEED *ARGS="":
-    cargo run --release --locked -p tintype-tests --bin simulate -- --seed {{SEED}} {{ARGS}}
+# Run the simulator; by default 100,000 seeds, each with a network and faults of its own.
+simulate *ARGS="--swarm --seeds 100000":
+    cargo run --release --locked -p tintype-tests --bin simulate -- {{ARGS}}
 
-# Search for violations in the simulated networks of COUNT seeds, on all cores.
-search FIRST="1" COUNT="100000":
-    cargo run --release --locked -p tintype-tests --bin simulate -- --search --seed {{FIRST}} --seeds {{COUNT}}
-
-# Check that the search finds the stall of `two-orders` without its defence. Edits files in place.
-search-undefended COUNT="2000":
+# Check that the simulator finds the stall of `two-orders` without its defence. Edits files in place.
+simulate-undefended COUNT="2000":
     #!/usr/bin/env bash
     set -eu
     patch=tests/src/simulation/undefended.patch
     git apply "$patch"
     trap 'git apply --reverse "$patch"' EXIT
     cargo build {{gate_simulator}}
-    found="$(cargo run --quiet {{gate_simulator}} -- --search --seeds {{COUNT}})" || true
+    found="$(cargo run --quiet {{gate_simulator}} -- --swarm --seeds {{COUNT}})" || true
     echo "$found"
-    [[ "$found" == *"after the faults height"* ]] || { echo "error: the search found no stall" >&2; exit 1; }
+    [[ "$found" == *"after the faults height"* ]] || { echo "error: the simulator found no stall" >&2; exit 1; }
 
-# Run one seed of the search again, and print everything that happens.
+# Run one seed of the simulator again, and print everything that happens.
 replay SEED:
     cargo run {{gate_simulator}} -- --replay --seed {{SEED}}
 

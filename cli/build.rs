@@ -1,14 +1,10 @@
-//! Finds the commit that the program is built from, for `tintype --version`, and collects the SDK.
+//! Finds the commit that the program is built from, for `tintype --version`.
 //!
 //! A build without the git folder, such as that of a package, can set `TINTYPE_COMMIT`.
-
-#[path = "build/sdk.rs"]
-mod sdk;
 
 use std::{env, path::Path, process::Command};
 
 fn main() {
-    sdk::write_list();
     println!("cargo::rerun-if-env-changed=TINTYPE_COMMIT");
     let commit = env::var("TINTYPE_COMMIT").ok().or_else(commit_of_checkout);
     let commit = commit.unwrap_or_else(|| "unknown".to_owned());

@@ -1,5 +1,7 @@
 //! The program `tintype`: its commands, and a launcher for testnets on one machine.
 //!
+//! **Internal.** This API can change in any release. Apps use `tintype-client`.
+//!
 //! A command parses its arguments, calls a node's HTTP API or a library, and prints the result.
 //! [`commands`] has a file or folder for each, [`nodes`] chooses whom they ask, [`testnet`] is the
 //! launcher, and [`output`] prints. Backups and restores are the crate [`recovery`], and

@@ -1,4 +1,6 @@
 //! A Tintype node: the pure [`replica`], and around it the runtime that carries its effects out.
+//!
+//! **Internal.** This API can change in any release. Apps use `tintype-client`.
 
 pub mod api;
 pub mod audit;

@@ -1,6 +1,8 @@
 //! The peer-to-peer network: gossip on three channels, direct streams for votes, requests with answers, and connections that are restored when
 //! they are lost. Its requests name blocks, transactions and chunks, whose contents it carries as bytes.
 //!
+//! **Internal.** This API can change in any release. Apps use `tintype-client`.
+//!
 //! # Specification
 //! - **Identity.** A peer is identified by its Ed25519 node key. Noise authenticates it on every connection, so
 //!   [`Peer::public_key`] can be trusted. Peers with any other kind of key are disconnected.

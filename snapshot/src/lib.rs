@@ -1,5 +1,7 @@
 //! Verifiable snapshots of the ledger's state, on disk and between peers.
 //!
+//! **Internal.** This API can change in any release. Apps use `tintype-client`.
+//!
 //! A snapshot consists of a *manifest* (a certified header, the validator set, and the upper part of the state tree)
 //! and *chunks* (the subtrees below it). The state's content alone determines them, so all nodes produce the same
 //! chunks with the same ids.

@@ -27,7 +27,7 @@ import programs
 import release
 import speed
 import states
-from program import ROOT
+from harness.program import LAST_RELEASE, ROOT
 from results import Result, machine, with_section
 from settings import RUNS, SECONDS, Settings
 
@@ -95,7 +95,7 @@ def parser() -> argparse.ArgumentParser:
     add("--write", action="store_true", help="also write tables and plots into docs/benchmarks.md")
     add = made.add_argument_group("options of `release`, whose chains have at most --sizes accounts").add_argument
     add("--rows", type=rows, metavar="ROW,ROW", help=f"some of {', '.join(release.ROWS)} [default: all]")
-    add("--alone", action="store_true", help=f"do not compare with {release.LAST_RELEASE}")
+    add("--alone", action="store_true", help=f"do not compare with {LAST_RELEASE}")
     add("--chains", type=Path, metavar="DIR", help="keep the prepared chains here, and use them again")
     return made
 

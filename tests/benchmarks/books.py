@@ -11,9 +11,9 @@ from statistics import median
 from typing import Any
 
 from chains import Chain, testnet
-from hosts import ENV
+from harness.hosts import ENV
+from harness.program import eventually
 from meter import output, peak_and_resident_bytes
-from program import eventually
 from results import Figures, Result, markdown, measured, number
 from settings import Settings
 

@@ -13,8 +13,8 @@ from pathlib import Path
 from statistics import harmonic_mean, quantiles
 
 from chains import NEVER, Chain, fetch_seconds, stopped_testnet
+from harness.program import eventually
 from meter import output, peak_and_resident_bytes, thread_seconds
-from program import eventually
 from results import Figures, Result
 from settings import Settings
 from states import by_size, crate_bench, peer_bench, timed

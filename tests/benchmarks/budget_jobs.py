@@ -7,9 +7,9 @@ import time
 
 from budget import await_key_order, option
 from chains import NEVER, Chain, testnet
-from hosts import ENV
+from harness.hosts import ENV
+from harness.program import eventually
 from meter import peak_and_resident_bytes, processes_in, thread_seconds
-from program import eventually
 from results import Figures, Result
 from settings import Settings
 from states import by_size

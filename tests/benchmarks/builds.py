@@ -12,7 +12,7 @@ from contextlib import nullcontext
 from functools import partial
 from pathlib import Path
 
-from program import ROOT, sandbox, source_of
+from harness.program import ROOT, sandbox, source_of
 from results import Figures, Result, markdown, number
 from settings import RUNS, Settings
 

@@ -9,9 +9,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from hosts import Host, network
+from harness.hosts import Host, network
+from harness.program import eventually
 from meter import COMMAND_SECONDS_MAX, Counters, counters, cpu_seconds, processes_in, sampled, under_load
-from program import eventually
 
 # No benchmark reaches this snapshot interval.
 NEVER = 1_000_000_000

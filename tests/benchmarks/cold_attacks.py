@@ -14,8 +14,8 @@ from pathlib import Path
 
 from budget import option, without_page_cache
 from chains import NEVER, Chain, testnet
+from harness.program import example
 from meter import peak_and_resident_bytes
-from program import example
 from results import Figures, Result
 from settings import Settings
 from states import by_size

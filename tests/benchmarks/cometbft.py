@@ -17,9 +17,9 @@ from typing import Any
 
 from chains import LOW_RATE
 from cometbft_client import TRANSACTION_BYTES
-from hosts import Host, checked, network
+from harness.hosts import Host, checked, network
+from harness.program import eventually
 from meter import Counters, counters, output, processes_in, sampled, under_load
-from program import eventually
 from results import Figures, Result
 from settings import Settings
 from speed import BLOCK_CPU, P50, RATE, at_full_load, at_low_rate

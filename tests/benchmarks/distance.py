@@ -16,9 +16,9 @@ from pathlib import Path
 from statistics import median
 
 from chains import LOW_RATE, NEVER, Chain, fetch_seconds
-from hosts import Host, child_of, network
+from harness.hosts import Host, child_of, network
+from harness.program import eventually
 from meter import cpu_seconds
-from program import eventually
 from results import Figures, Result
 from settings import Settings
 

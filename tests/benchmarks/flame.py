@@ -8,6 +8,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, nullcontext
 
 from chains import LOW_RATE, Chain, testnet
+from harness.program import TARGET
 from results import Result, markdown, number
 from settings import Settings
 from speed import SETTLE_SECONDS
@@ -106,11 +107,6 @@ def flame(settings: Settings) -> Result:
         stacks = stacks_during(chain, load, 199)
     parts = shares(stacks)
     table = markdown(["part", "share, %"], ([part, number(100 * share)] for part, share in parts.items()))
-    result = Result([parts], table, f"--seconds {settings.seconds}")
-    if settings.writes:
-        draw = ["inferno-flamegraph", "--minwidth", "0.2", "--title", "Four validators under full load"]
-        lines = "".join(f"{stack} {samples}\n" for stack, samples in stacks.items())
-        svg = subprocess.run(draw, input=lines, stdout=subprocess.PIPE, text=True, check=True).stdout
-        # Without the comments in the library's script.
-        result.plots["flame.svg"] = "".join(line for line in svg.splitlines(True) if not line.lstrip().startswith("//"))
-    return result
+    (TARGET / "flame.folded").write_text("".join(f"{stack} {samples}\n" for stack, samples in stacks.items()))
+    drawing = "`inferno-flamegraph target/flame.folded` draws the stacks."
+    return Result([parts], f"{table}\n\n{drawing}", f"--seconds {settings.seconds}")

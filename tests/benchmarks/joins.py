@@ -13,7 +13,7 @@ from statistics import quantiles
 
 from budget import option
 from chains import LOW_RATE, Chain, testnet
-from hosts import ENV
+from harness.hosts import ENV
 from meter import peak_and_resident_bytes
 from results import Figures, Result
 from settings import Settings

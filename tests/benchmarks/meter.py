@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TypeVar
 
-from hosts import ENV, Host, Words
+from harness.hosts import ENV, Host, Words
 
 T = TypeVar("T")
 

@@ -6,8 +6,8 @@ from pathlib import Path
 from statistics import median
 
 from chains import NEVER, testnet
+from harness.program import BURNER, example
 from meter import output
-from program import BURNER, example
 from results import Figures, Result, markdown, number
 from settings import Settings
 from states import cargo

@@ -16,15 +16,14 @@ from typing import Any
 
 from chains import LOW_RATE, Chain, stopped_testnet, testnet
 from distance import distant, url
+from harness.program import LAST_RELEASE, build
 from joins import LOADED, P99, loaded_join
 from meter import peak_and_resident_bytes
-from program import build
 from results import Figures, Plot, Result, compared, comparison_table, in_turns, markdown, with_spread
 from settings import LARGE_ENTRIES_MIN, Settings
 from speed import P50, RATE
 from states import by_size
 
-LAST_RELEASE = "c937a96"
 OURS = "this program"
 RUNS = 2
 TOLERANCE = 0.15

@@ -121,7 +121,7 @@ def drawn(plot: Plot, rows: Sequence[Figures], unit: str) -> str:
 def with_section(page: str, scenario: str, text: str) -> str:
     """Replaces what stands between the markers of a scenario."""
     between = re.compile(rf"(<!-- just benchmark {re.escape(scenario)} -->\n).*?(<!-- end -->)", re.DOTALL)
-    assert between.search(page), f"the page lacks the markers of `{scenario}`"
+    assert between.search(page), f"the page has no table for `{scenario}`: leave out --write"
     return between.sub(lambda found: f"{found[1]}\n{text}\n\n{found[2]}", page, count=1)
 
 

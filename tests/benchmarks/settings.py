@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from functools import cached_property, partial
 from pathlib import Path
 
-from program import ROOT, TARGET, build
+from harness.program import ROOT, TARGET, build
 from results import Figures, Result, compared, comparison_table, in_turns
 
 RUNS = 5

@@ -11,8 +11,8 @@ from functools import partial
 from pathlib import Path
 
 from chains import NEVER, fetch_seconds, stopped_testnet, testnet
+from harness.program import ROOT, TARGET, eventually
 from meter import peak_and_resident_bytes, thread_seconds
-from program import ROOT, TARGET, eventually
 from results import Figures, Plot, Result, drawn, measured, sizes_table
 from settings import Settings
 
@@ -70,8 +70,7 @@ def starts(settings: Settings) -> Result:
                 "join: peak memory, MB": peak_and_resident_bytes(chain.pids()[-1])[0] / 1e6,
             }
 
-    plot = Plot("starts.svg", "Until a node serves", ["restart, s", "join: follows the chain, s"])
-    return by_size(settings, measure, SIZES, plot)
+    return by_size(settings, measure, SIZES)
 
 
 def replay(settings: Settings) -> Result:
@@ -144,8 +143,7 @@ def tree(settings: Settings) -> Result:
             figures[f"{kind}, quiet, ns an update"] = 1e9 / cases[case]["quiet_updates_per_second"]
         return {**figures, "memory per entry, bytes": cases["memory"]["bytes_per_entry"]}
 
-    lines = [f"{kind}, quiet, ns an update" for kind in kinds.values()]
-    return by_size(settings, measure, SIZES, Plot("tree-cost.svg", "Time of one update in a batch of 10,000", lines))
+    return by_size(settings, measure, SIZES)
 
 
 def jmt(settings: Settings) -> Result:
@@ -191,8 +189,7 @@ def store(settings: Settings) -> Result:
             figures["a hundred: peak disk space per byte of the state"] = series["disk_times_state"]
         return figures
 
-    plot = Plot("snapshots.svg", "Whole snapshots", ["written, entries/s", "loaded and verified, entries/s"])
-    return by_size(settings, measure, SIZES, plot)
+    return by_size(settings, measure, SIZES)
 
 
 def index(settings: Settings) -> Result:

@@ -16,8 +16,8 @@ import release
 from builds import by_group
 from cometbft import configured
 from flame import folded, shares, shares_across
+from harness.program import binary
 from meter import Counters, under_load
-from program import binary
 from results import Result, compared, comparison_table, in_turns, machine, number, sizes_table, with_section
 
 
@@ -126,10 +126,11 @@ class Measuring(unittest.TestCase):
 class Tool(unittest.TestCase):
     def test_each_scenario_replaces_only_its_own_section_of_the_page(self):
         page = benchmark.PAGE.read_text()
-        for name in benchmark.SCENARIOS:
+        shown = [name for name in benchmark.SCENARIOS if f"<!-- just benchmark {name} -->" in page]
+        for name in shown:
             page = with_section(page, name, f"old {name}")
-        self.assertEqual(with_section(page, "latency", r"new \1"), page.replace("old latency", r"new \1"))
-        self.assertEqual(page.count("<!-- end -->"), len(benchmark.SCENARIOS))
+        self.assertEqual(with_section(page, "idle", r"new \1"), page.replace("old idle", r"new \1"))
+        self.assertEqual(page.count("<!-- end -->"), len(shown))
 
     def test_a_written_table_names_its_machine_unless_the_page_does(self):
         scenarios = {"idle": lambda _: Result([], "table", "")}

@@ -7,8 +7,8 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from typing import Any
 
-from program import eventually
-from scene import Scene
+from harness.program import eventually
+from harness.scene import Scene
 
 Payments = list[tuple[str, int]]
 

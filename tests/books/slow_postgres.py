@@ -8,7 +8,7 @@ import tempfile
 from pathlib import Path
 
 import test_mirror
-from program import eventually, stop
+from harness.program import eventually, stop
 
 
 class Postgres(test_mirror.Contents):

@@ -8,7 +8,7 @@ import sqlite3
 from contextlib import closing
 
 from bookkeeping import Books, address, payments, sums
-from program import TIMEOUT_SECONDS, eventually, fetch, text_of
+from harness.program import TIMEOUT_SECONDS, eventually, fetch, text_of
 
 HOLDERS = [(address(("holder", n)), 10**9 + n) for n in range(984)]
 
@@ -162,8 +162,16 @@ class FourValidators(Books):
     def test_each_list_has_its_columns_in_csv(self):
         self.program("tx space create listed --from dave")
         self.program("snapshot take")
-        for line in ("query accounts", "query spaces", "query validators", "query history dave",
-                     "query statement dave", "keys list", "snapshot list", "picture list"):
+        for line in (
+            "query accounts",
+            "query spaces",
+            "query validators",
+            "query history dave",
+            "query statement dave",
+            "keys list",
+            "snapshot list",
+            "picture list",
+        ):
             rows = list(csv.DictReader(io.StringIO(text_of(self.program, f"{line} --csv"))))
             empty = [name for name in rows[0] if not any(row[name] for row in rows)]
             self.assertLessEqual(set(empty), {"failure", "waiting", "missing"}, line)

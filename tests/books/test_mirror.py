@@ -6,7 +6,7 @@ from contextlib import closing
 from datetime import datetime, timezone
 
 from bookkeeping import Books, address, payments
-from program import eventually, example, stop
+from harness.program import eventually, example, stop
 
 LARGE = 2**63 + 5
 EDITS = [

@@ -9,7 +9,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
 from urllib.parse import urlsplit
 
-from program import Program
+from harness.program import Program
 
 # `me:se cret` for basic authentication.
 AUTHORIZATION = "Basic bWU6c2UgY3JldA=="

@@ -8,7 +8,7 @@ import subprocess
 from dataclasses import dataclass
 from pathlib import Path
 
-from program import ROOT, Program, eventually, stop
+from harness.program import ROOT, Program, eventually, stop
 
 # The names in each certificate. Only a test's own proxy knows the second one.
 NAMES = "DNS:localhost,DNS:node.test"

@@ -15,8 +15,8 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
-from hosts import SYSTEM_FOLDERS, Host, Words
-from program import ROOT, binary, eventually
+from harness.hosts import SYSTEM_FOLDERS, Host, Words
+from harness.program import ROOT, binary, eventually
 
 DEPLOY = ROOT / "node" / "deploy"
 API = "http://127.0.0.1:26001"

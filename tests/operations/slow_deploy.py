@@ -5,7 +5,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from program import eventually
+from harness.program import eventually
 from services import API, await_block, build_package, status
 from stateful_set import await_probe, begin_chain, stateful_set
 

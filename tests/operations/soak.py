@@ -22,7 +22,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
-from program import TIMEOUT_SECONDS, Program, binary, request, sandbox, stop
+from harness.program import TIMEOUT_SECONDS, Program, binary, request, sandbox, stop
 
 NODE = "testnet/node0"
 LIMITED = ("ledger", "index", "history", "movements")

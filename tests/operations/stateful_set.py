@@ -4,8 +4,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 import yaml
-from hosts import network
-from program import eventually
+from harness.hosts import network
+from harness.program import eventually
 from services import DEPLOY, Image, Pod, empty_bucket, status
 
 MANIFEST = DEPLOY / "kubernetes.yaml"

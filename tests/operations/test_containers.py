@@ -10,8 +10,8 @@ from dataclasses import replace
 from typing import Any
 
 import yaml
-from hosts import network
-from program import eventually
+from harness.hosts import network
+from harness.program import eventually
 from services import DEPLOY, Image, Pod, await_backup, await_block, compose_service, empty_bucket
 from stateful_set import MANIFEST, Cluster, await_probe, begin_chain, stateful_set
 

@@ -3,8 +3,8 @@
 import json
 import unittest
 
-from hosts import Host, network
-from program import eventually
+from harness.hosts import Host, network
+from harness.program import eventually
 from services import API, await_backup, await_block, build_package, empty_bucket, status, unit, unit_settings
 
 DIR = "/var/lib/tintype"

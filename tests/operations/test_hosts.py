@@ -4,8 +4,8 @@ import sys
 import unittest
 from pathlib import Path
 
-from hosts import network
-from program import eventually
+from harness.hosts import network
+from harness.program import eventually
 
 
 class Hosts(unittest.TestCase):

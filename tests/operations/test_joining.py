@@ -6,9 +6,9 @@ import signal
 import unittest
 from contextlib import ExitStack
 
-from hosts import network
-from program import binary, eventually
-from runbooks import NODE_FOLDER, Operator, Section, hand_over, printed
+from harness.hosts import network
+from harness.program import binary, eventually
+from harness.runbooks import NODE_FOLDER, Operator, Section, hand_over, printed
 from year_access import CLOSED_PATHS, Vault
 
 NAMES = ("paris", "rome", "oslo", "bern")

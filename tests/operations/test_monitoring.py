@@ -7,7 +7,7 @@ import unittest
 from typing import Any
 from urllib.parse import urlencode
 
-from program import HTTP, ROOT, TIMEOUT_SECONDS, Program, binary, eventually, fetch, request, sandbox, stop
+from harness.program import HTTP, ROOT, TIMEOUT_SECONDS, Program, binary, eventually, fetch, request, sandbox, stop
 
 FILES = ROOT / "node/deploy/monitoring"
 VALIDATORS = ["node0", "node1", "node2", "node3"]

@@ -15,7 +15,7 @@ from urllib.parse import urljoin, urlsplit
 
 import forward_proxy
 import nginx
-from program import TIMEOUT_SECONDS, binary, eventually, sandbox
+from harness.program import TIMEOUT_SECONDS, binary, eventually, sandbox
 
 import tintype
 from tintype.node import Node

@@ -4,7 +4,7 @@ import subprocess
 import unittest
 from contextlib import ExitStack
 
-from program import ROOT, binary, eventually, fetch, request, sandbox
+from harness.program import ROOT, binary, eventually, fetch, request, sandbox
 
 from tintype import Client, Genesis, SecretKey, Sender, Transfer
 

@@ -3,9 +3,9 @@
 import unittest
 from dataclasses import replace
 
-import bucket
 import nginx
-from program import binary, sandbox
+from harness import bucket
+from harness.program import binary, sandbox
 
 VERIFY = f"snapshot verify {bucket.URL} --trust 1:{'ab' * 32}"
 

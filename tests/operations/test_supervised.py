@@ -3,8 +3,8 @@
 import shutil
 import unittest
 
-from hosts import network
-from program import Program, binary, eventually, sandbox, stop
+from harness.hosts import network
+from harness.program import Program, binary, eventually, sandbox, stop
 
 
 def init(program: Program, node: str) -> None:

@@ -8,7 +8,7 @@ import sys
 import unittest
 from pathlib import Path
 
-from program import Program, binary, eventually, sandbox, stop
+from harness.program import Program, binary, eventually, sandbox, stop
 
 FOLDERS = ("ledger", "wal", "snapshots", "index", "history")
 VOLUME_MIB = 64

@@ -18,9 +18,9 @@ from contextlib import ExitStack
 from http import HTTPStatus
 from pathlib import Path
 
-from hosts import network
-from program import binary, build, eventually
-from runbooks import NODE_FOLDER, Section, hand_over, printed, replaced
+from harness.hosts import network
+from harness.program import binary, build, eventually
+from harness.runbooks import NODE_FOLDER, Section, hand_over, printed, replaced
 from year_access import MEMBERS
 from year_clients import CLIENTS
 from year_consortium import (

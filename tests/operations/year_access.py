@@ -7,9 +7,9 @@ from collections.abc import Sequence
 from http import HTTPStatus
 from typing import Any
 
-from hosts import Host
-from program import eventually
-from runbooks import NODE_FOLDER, Operator, Section, hand_over, printed, replaced
+from harness.hosts import Host
+from harness.program import eventually
+from harness.runbooks import NODE_FOLDER, Operator, Section, hand_over, printed, replaced
 
 MEMBERS = Section("private-networks.md#members")
 TOKENS = Section("private-networks.md#tokens-for-remotes")

@@ -22,7 +22,7 @@ from itertools import count, cycle
 from pathlib import Path
 from typing import Any
 
-from program import HTTP
+from harness.program import HTTP
 
 from tintype import Client, CreateSpace, Genesis, Put, SecretKey, Transaction, Transfer
 

@@ -14,9 +14,9 @@ from subprocess import PIPE
 from typing import Any, TypeVar
 
 import year_clients
-from hosts import ENV, Host
-from program import HERE, ROOT, eventually, example
-from runbooks import NODE_FOLDER, Operator, Section, hand_over, replaced
+from harness.hosts import ENV, Host
+from harness.program import ROOT, eventually, example
+from harness.runbooks import NODE_FOLDER, Operator, Section, hand_over, replaced
 from year_access import MEMBERS, Stranger, Vault, grant
 from year_clients import AGREES, CLIENTS, TOKENS_FILE, Record, Sent, acknowledged
 
@@ -132,8 +132,7 @@ class Consortium:
         host, urls = self.office.host, [member.url for member in self.members]
         self.tokens |= {member.url: grant(member, "clients", "send") for member in self.members}
         (host.folder / TOKENS_FILE).write_text(json.dumps(self.tokens))
-        path = {"PYTHONPATH": f"{HERE}:{Path(tintype.__file__).parent.parent}"}
-        line = host.command([sys.executable, "-B", year_clients.__file__, "genesis.json", *urls], path)
+        line = host.command([sys.executable, "-B", year_clients.__file__, "genesis.json", *urls])
         with (host.folder / "clients.log").open("a") as log:
             self.load = subprocess.Popen(line, env=ENV, stdin=PIPE, stdout=PIPE, stderr=log, text=True)
         self.cleanup.enter_context(self.load)

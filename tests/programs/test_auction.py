@@ -7,8 +7,8 @@ import subprocess
 from pathlib import Path
 from unittest import mock
 
-from program import ROOT, TARGET, eventually
-from scene import Scene
+from harness.program import ROOT, TARGET, eventually
+from harness.scene import Scene
 
 import tintype
 
@@ -98,6 +98,19 @@ class Auction(Scene):
 
     def test_the_program_in_the_manual_passes_its_test(self):
         self.write_and_test(re.search(r"```rust\n(.*?)```", (ROOT / "docs/programs.md").read_text(), re.DOTALL)[1])
+
+    def test_tests_round_no_integer_and_need_no_installed_program(self):
+        self.program("program new alone")
+        project = self.program.folder / "alone"
+        with (project / "src/lib.rs").open("a") as source:
+            source.write('#[test] fn exact() { assert!(tintype_sdk::json!(u128::MAX).to_string().ends_with("455")); }')
+        # Now the SDK is of another version than any installed program.
+        with (project / ".tintype/engine/src/main.rs").open("a") as source:
+            source.write("\n")
+        variables = os.environ | {"CARGO_TARGET_DIR": str(TARGET / "programs")}
+        done = subprocess.run(["cargo", "test"], cwd=project, env=variables, capture_output=True, text=True)
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+        self.assertIn("Compiling tintype-engine", done.stderr)
 
     def test_a_program_can_allocate_much(self):
         self.write_and_test(HOARDER)

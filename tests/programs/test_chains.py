@@ -3,8 +3,8 @@
 import json
 import subprocess
 
-from program import BURNER, example
-from scene import PAYEE, Scene, outcomes
+from harness.program import BURNER, example
+from harness.scene import PAYEE, Scene, outcomes
 
 import tintype
 from tintype import CreateSpace, Put, TakeSnapshot

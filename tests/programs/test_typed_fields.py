@@ -4,9 +4,9 @@ import csv
 import hashlib
 import json
 
-from interface import routes
-from program import BURNER, eventually, example, fetch, text_of
-from scene import Backup, Scene
+from harness.openapi import routes
+from harness.program import BURNER, eventually, example, fetch, text_of
+from harness.scene import Backup, Scene
 
 import tintype
 

@@ -7,7 +7,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from program import binary, sandbox
+from harness.program import binary, sandbox
 
 # The stream of events has no end.
 OPTIONS = """--exclude-path /v1/events --phases coverage,fuzzing --max-time 15 --continue-on-failure --warnings off

@@ -2,7 +2,7 @@
 
 import zlib
 
-from scene import PAY, Backup, Network, Scene, ids
+from harness.scene import PAY, Backup, Network, Scene, ids
 
 from tintype import TakeSnapshot
 

@@ -5,7 +5,7 @@ import signal
 import time
 import unittest
 
-from program import TIMEOUT_SECONDS, binary, eventually, sandbox
+from harness.program import TIMEOUT_SECONDS, binary, eventually, sandbox
 
 BATCHES, RECORDS, VALUE_BYTES = 8, 4, 60_000
 

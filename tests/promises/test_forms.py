@@ -4,7 +4,7 @@ import json
 import shlex
 import unittest
 
-from program import ROOT, binary, sandbox
+from harness.program import ROOT, binary, sandbox
 
 TABLE = json.loads((ROOT / "docs/vectors/forms.json").read_text())
 CAUSES = {

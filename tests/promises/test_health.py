@@ -7,8 +7,8 @@ import unittest
 from contextlib import ExitStack
 from dataclasses import replace
 
-from fixtures import set_clock
-from program import Program, binary, eventually, fetch, request, sandbox
+from harness.fixtures import set_clock
+from harness.program import Program, binary, eventually, fetch, request, sandbox
 
 NODES = ["node0", "node1", "node2", "node3"]
 

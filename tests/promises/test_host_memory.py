@@ -12,7 +12,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from http.client import HTTPException
 from pathlib import Path
 
-from program import binary, eventually, request, sandbox
+from harness.program import binary, eventually, request, sandbox
 
 MIB = 1 << 20
 # A module with one page of memory, whose method `grow` has the body that follows.

@@ -7,8 +7,8 @@ import unittest
 import zlib
 from dataclasses import replace
 
-from fixtures import set_clock
-from program import binary, eventually, request, sandbox
+from harness.fixtures import set_clock
+from harness.program import binary, eventually, request, sandbox
 
 import tintype
 

@@ -3,8 +3,8 @@
 import signal
 import subprocess
 
-from program import eventually, stop
-from scene import Scene, addresses, hurry
+from harness.program import eventually, stop
+from harness.scene import Scene, addresses, hurry
 
 
 class AccountKeys(Scene):
@@ -40,20 +40,14 @@ class AccountKeys(Scene):
         program("tx transfer alice leaked 100 --yes")
         before = program("tx space create notes --from leaked")["height"]
         program("keys add fresh")
-        self.assertEqual(
-            program("tx key replace bob --from leaked", 2)["error"]["code"], "usage"
-        )
+        self.assertEqual(program("tx key replace bob --from leaked", 2)["error"]["code"], "usage")
         program("tx key replace fresh --from leaked")
-        self.assertEqual(
-            program("tx transfer leaked bob 1", 3)["error"]["code"], "wrong_key"
-        )
+        self.assertEqual(program("tx transfer leaked bob 1", 3)["error"]["code"], "wrong_key")
         written = program("tx put notes a b --from fresh")
         self.assertEqual(program(f"query tx {written['id']}")["sender"], address)
         self.assertEqual(program("query record notes a")["writer"], address)
         program("tx space owner notes bob --from fresh")
-        self.assertEqual(
-            program("tx put notes a c --from fresh", 3)["error"]["code"], "not_a_writer"
-        )
+        self.assertEqual(program("tx put notes a c --from fresh", 3)["error"]["code"], "not_a_writer")
         program("testnet stop node0")
         self.addCleanup(program, "testnet start node0")
         self.restore(f"testnet/node0 --to-height {before}", "again")
@@ -68,15 +62,10 @@ class Signers(Scene):
     def setUp(self):
         program, self.running = self.program, {}
         options = addresses(program, ["plain", "main", "spare", "vault"])
-        keys = {
-            node: program(f"init --dir {node} {line}")["public_key"]
-            for node, line in options.items()
-        }
+        keys = {node: program(f"init --dir {node} {line}")["public_key"] for node, line in options.items()}
         payer = program("keys add payer --dir plain")["address"]
         members = f"--private --member {keys['main']} --member {keys['spare']}"
-        program(
-            f"genesis plain vault {members} --account payer={payer}=1000 --snapshot-interval 10 --yes"
-        )
+        program(f"genesis plain vault {members} --account payer={payer}=1000 --snapshot-interval 10 --yes")
         self.address = f"127.0.0.1:{program.reserve_ports()}"
         self.signer = f"signer --dir vault --listen {self.address} --allow {keys['main']},{keys['spare']}"
         for node in ("plain", "main", "spare"):
@@ -96,9 +85,7 @@ class Signers(Scene):
         )
 
     def goes_on(self, node):
-        self.program.reach(
-            node, self.program("tx transfer payer vault 1 --dir plain")["height"] + 3
-        )
+        self.program.reach(node, self.program("tx transfer payer vault 1 --dir plain")["height"] + 3)
 
     def test_a_spare_goes_on_and_the_validator_never_signs_twice(self):
         program = self.program
@@ -108,9 +95,7 @@ class Signers(Scene):
         self.goes_on("main")
         nodes["spare"] = program.start_node("spare")
         self.goes_on("spare")
-        self.assertEqual(
-            [self.state(node) for node in ("main", "spare")], ["active", "spare"]
-        )
+        self.assertEqual([self.state(node) for node in ("main", "spare")], ["active", "spare"])
         self.assertEqual(program.status("spare")["problems"], [])
 
         signer.kill()
@@ -131,15 +116,11 @@ class Signers(Scene):
         nodes["main"].wait()
         program.start_node("main")
         self.goes_on("main")
-        self.assertEqual(
-            [self.state(node) for node in ("main", "spare")], ["spare", "active"]
-        )
+        self.assertEqual([self.state(node) for node in ("main", "spare")], ["spare", "active"])
 
         program.reach("plain", program.status("plain")["height"] + 25)
         height = program.status("plain")["height"] // 10 * 10 - 10
         self.assertTrue(program(f"picture show {height} --dir plain")["complete"])
-        approval = program(
-            "tx fees --per-kib 1 --collector payer --key vault/key --dir plain"
-        )
+        approval = program("tx fees --per-kib 1 --collector payer --key vault/key --dir plain")
         self.assertEqual(approval["status"], "committed")
         program.assert_no_damage()

@@ -4,7 +4,7 @@ import unittest
 from itertools import islice
 from typing import Any
 
-from program import HTTP, TIMEOUT_SECONDS, Program, binary, eventually, request, sandbox, stop
+from harness.program import HTTP, TIMEOUT_SECONDS, Program, binary, eventually, request, sandbox, stop
 
 START_BALANCE = 1_000_000
 

@@ -5,8 +5,8 @@ import threading
 import urllib.request
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
-from program import HTTP, eventually, fetch, request, stop, text_of
-from scene import Scene, hurry
+from harness.program import HTTP, eventually, fetch, request, stop, text_of
+from harness.scene import Scene, hurry
 
 
 def status_of(url, **headers):
@@ -26,9 +26,7 @@ class Members(Scene):
         """A node with the genesis and one address. Returns its key."""
         program = self.program
         address = program.status(f"{testnet}/{peer}")["p2p"][0]
-        key = program(
-            f"init --dir {node} --listen /ip4/127.0.0.1/tcp/0 --http 127.0.0.1:0 --peer {address}"
-        )
+        key = program(f"init --dir {node} --listen /ip4/127.0.0.1/tcp/0 --http 127.0.0.1:0 --peer {address}")
         program.write(f"{node}/genesis.json", program.read(f"{testnet}/genesis.json"))
         hurry(program, node)
         self.addCleanup(stop, program.start_node(node))
@@ -36,11 +34,7 @@ class Members(Scene):
 
     def await_refusal(self, node):
         def problem():
-            return [
-                text
-                for text in self.program.status(node)["problems"]
-                if "tintype tx member add ttpub1" in text
-            ]
+            return [text for text in self.program.status(node)["problems"] if "tintype tx member add ttpub1" in text]
 
         eventually(f"{node} says why it is refused", problem)
 
@@ -49,18 +43,12 @@ class Members(Scene):
         self.start("closed", "--private")
         key = self.outsider("guest", "closed")
         self.await_refusal("guest")
-        self.assertEqual(
-            [program.status("guest")[field] for field in ("height", "peers")], [0, 0]
-        )
+        self.assertEqual([program.status("guest")[field] for field in ("height", "peers")], [0, 0])
         program(f"tx member add {key} --yes --dir closed")
         self.assertEqual(program("query members --dir closed")["members"], [key])
-        program.reach(
-            "guest", program("tx transfer alice bob 1 --dir closed")["height"]
-        )
+        program.reach("guest", program("tx transfer alice bob 1 --dir closed")["height"])
         [node] = program("status node0 --peers --dir closed")["nodes"]
-        self.assertEqual(
-            sorted(peer["role"] for peer in node["peers"]), ["member", "validator"]
-        )
+        self.assertEqual(sorted(peer["role"] for peer in node["peers"]), ["member", "validator"])
         removed = program(f"tx member remove {key} --dir closed")
         self.assertEqual(removed["cut_off"], [key])
         self.await_refusal("guest")
@@ -76,10 +64,7 @@ class Members(Scene):
         program.reach("late", program("tx transfer alice bob 1 --dir grown")["height"])
 
         def roles():
-            return sorted(
-                peer["role"]
-                for peer in fetch(f"{program.url('late')}/v1/peers")["peers"]
-            )
+            return sorted(peer["role"] for peer in fetch(f"{program.url('late')}/v1/peers")["peers"])
 
         eventually(
             "it is a peer like the others",
@@ -96,9 +81,7 @@ class Members(Scene):
         self.assertEqual(status_of(url, Forwarded="for=192.0.2.1"), 200)
         self.assertEqual(program("tx network private --dir open")["cut_off"], [key])
         self.await_refusal("visitor")
-        self.assertEqual(
-            (status_of(url), status_of(url, Forwarded="for=192.0.2.1")), (200, 401)
-        )
+        self.assertEqual((status_of(url), status_of(url, Forwarded="for=192.0.2.1")), (200, 401))
         program("testnet down --dir open")
         self.restore(f"open/node0 --to-height {before}", "again")
         self.assertTrue(program("query members --dir again")["private"])
@@ -130,9 +113,7 @@ class Tokens(Scene):
     def test_a_token_has_its_scope_until_it_is_removed(self):
         program = self.program
         token = program("token add reader --scope read")["token"]
-        self.assertNotIn(
-            token, (program.folder / "testnet/node0/tokens.json").read_text()
-        )
+        self.assertNotIn(token, (program.folder / "testnet/node0/tokens.json").read_text())
         self.assertIn(
             {"name": "reader", "scope": "read", "node": "node0"},
             program("token list")["tokens"],
@@ -157,17 +138,13 @@ class Tokens(Scene):
 
     def test_a_remote_keeps_a_token_and_a_password_to_itself(self):
         program, node, seen = self.program, self.url, []
-        (program.folder / "token").write_text(
-            text_of(program, "token add shop --scope send")
-        )
+        (program.folder / "token").write_text(text_of(program, "token add shop --scope send"))
 
         class Proxy(BaseHTTPRequestHandler):
             def do_GET(self):
                 seen.append(self.headers["Authorization"])
                 headers = {"Tintype-Token": self.headers["Tintype-Token"]}
-                body = HTTP.open(
-                    urllib.request.Request(node + self.path, headers=headers)
-                ).read()
+                body = HTTP.open(urllib.request.Request(node + self.path, headers=headers)).read()
                 self.send_response(200)
                 self.end_headers()
                 self.wfile.write(body)
@@ -183,18 +160,14 @@ class Tokens(Scene):
             f"127.0.0.1:{server.server_port}",
             program("status")["nodes"][0]["chain_id"],
         )
-        program(
-            f"remote add rome http://me:p%40ss@{url} --token-file token --chain-id {chain} --dir app"
-        )
+        program(f"remote add rome http://me:p%40ss@{url} --token-file token --chain-id {chain} --dir app")
         self.assertTrue(program("query validators --dir app")["verified"])
         self.assertEqual(set(seen), {f"Basic {base64.b64encode(b'me:p@ss').decode()}"})
         self.assertEqual(
             [remote["url"] for remote in program.read("app/remotes.json")["remotes"]],
             [f"http://{url}"],
         )
-        self.assertEqual(
-            (program.folder / "app/credentials.json").stat().st_mode & 0o777, 0o600
-        )
+        self.assertEqual((program.folder / "app/credentials.json").stat().st_mode & 0o777, 0o600)
         self.assertEqual(
             program(f"query validators --dir app --node {node}", 3)["error"]["code"],
             "unauthorized",

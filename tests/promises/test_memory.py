@@ -5,8 +5,8 @@ import shutil
 import unittest
 from functools import partial
 
-from program import binary, eventually, request, sandbox
-from scene import Scene
+from harness.program import binary, eventually, request, sandbox
+from harness.scene import Scene
 
 from tintype import Put, SecretKey, Transaction
 from tintype.entries import record_key

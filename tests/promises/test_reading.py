@@ -5,8 +5,8 @@ import re
 import shutil
 import subprocess
 
-from program import ROOT, TIMEOUT_SECONDS, eventually, stop, text_of
-from scene import PAY, PAYEE, Network, Scene
+from harness.program import ROOT, TIMEOUT_SECONDS, eventually, stop, text_of
+from harness.scene import PAY, PAYEE, Network, Scene
 
 import tintype
 from tintype import CreateSpace, Put

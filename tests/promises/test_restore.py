@@ -5,9 +5,9 @@ import shlex
 import shutil
 import subprocess
 
-from program import BURNER, ROOT, eventually, text_of
-from runbooks import Section
-from scene import ACCOUNTS, PAY, PAYEE, Backup, Network, Scene, addresses, contents, damage, outcomes
+from harness.program import BURNER, ROOT, eventually, text_of
+from harness.runbooks import Section
+from harness.scene import ACCOUNTS, PAY, PAYEE, Backup, Network, Scene, addresses, contents, damage, outcomes
 
 from tintype import CreateSpace, Put, Transfer
 from tintype.programs import call, deploy

@@ -6,9 +6,9 @@ import signal
 from contextlib import contextmanager
 from unittest import mock
 
-from program import TIMEOUT_SECONDS, eventually, fetch, request
-from proxy import proxy
-from scene import Scene
+from harness.program import TIMEOUT_SECONDS, eventually, fetch, request
+from harness.proxy import proxy
+from harness.scene import Scene
 
 import tintype
 from tintype import Client, CreateSpace, Put, SecretKey, Sender, Transaction, Transfer

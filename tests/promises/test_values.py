@@ -3,8 +3,8 @@
 import json
 import os
 
-from program import eventually, text_of
-from scene import Network, Scene
+from harness.program import eventually, text_of
+from harness.scene import Network, Scene
 from test_reading import javascript
 
 import tintype

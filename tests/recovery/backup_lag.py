@@ -11,7 +11,7 @@ import subprocess
 import time
 from threading import Thread
 
-from program import HTTP, TIMEOUT_SECONDS, Program, binary, eventually, sandbox
+from harness.program import HTTP, TIMEOUT_SECONDS, Program, binary, eventually, sandbox
 
 from tintype.events import read_events
 

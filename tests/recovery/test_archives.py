@@ -1,8 +1,8 @@
 """An archive has every transaction that waited, with its certified outcome, or says what it lacks."""
 
-from program import eventually
-from proxy import without_paths
-from scene import ACCOUNTS, LAST_VALID, PAY, PAYEE, Network, Scene, ids, outcomes
+from harness.program import eventually
+from harness.proxy import without_paths
+from harness.scene import ACCOUNTS, LAST_VALID, PAY, PAYEE, Network, Scene, ids, outcomes
 
 from tintype import CreateSpace, Put, TakeSnapshot, Transaction, Transfer
 from tintype.transactions import ReportWaiting

@@ -3,7 +3,7 @@
 from itertools import product
 from os import remove
 
-from scene import PAY, Backup, Network, Scene, contents, damage
+from harness.scene import PAY, Backup, Network, Scene, contents, damage
 
 from tintype import Approve, ChangeValidator, CreateSpace, Put
 

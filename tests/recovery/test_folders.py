@@ -2,8 +2,8 @@
 
 import shutil
 
-from program import eventually, fetch, request
-from scene import PAY, PAYEE, Network, Scene, addresses, contents, damage, hurry, ids, outcomes
+from harness.program import eventually, fetch, request
+from harness.scene import PAY, PAYEE, Network, Scene, addresses, contents, damage, hurry, ids, outcomes
 
 from tintype import SecretKey, Transfer
 

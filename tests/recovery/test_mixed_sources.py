@@ -1,6 +1,6 @@
 """Sources of several chains, and folders of archives."""
 
-from scene import PAY, Backup, Network, Scene
+from harness.scene import PAY, Backup, Network, Scene
 
 
 class MixedSources(Scene):

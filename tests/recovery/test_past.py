@@ -5,8 +5,8 @@ import subprocess
 import warnings
 from urllib.request import Request
 
-from program import HTTP, ROOT, TIMEOUT_SECONDS, eventually, request, stop
-from scene import PAYEE, Backup, Network, Scene, addresses, hurry
+from harness.program import HTTP, ROOT, TIMEOUT_SECONDS, eventually, request, stop
+from harness.scene import PAYEE, Backup, Network, Scene, addresses, hurry
 
 import tintype
 

@@ -3,8 +3,8 @@
 import json
 import signal
 
-from program import eventually, request
-from scene import PAY, Backup, Network, Scene
+from harness.program import eventually, request
+from harness.scene import PAY, Backup, Network, Scene
 
 from tintype import Approve, ChangeValidator
 

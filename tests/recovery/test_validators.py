@@ -1,6 +1,6 @@
 """Commands follow changes of the validators, and a validator with an old folder signs nothing twice."""
 
-from scene import PAY, PAYEE, Backup, Network, Scene
+from harness.scene import PAY, PAYEE, Backup, Network, Scene
 
 
 class ChangedValidators(Scene):

@@ -20,8 +20,8 @@ import time
 from pathlib import Path
 from typing import Any
 
-from fixtures import LONG_LIVED, pack
-from program import TIMEOUT_SECONDS, Program, eventually, fetch, sandbox
+from harness.fixtures import LONG_LIVED, pack
+from harness.program import TIMEOUT_SECONDS, Program, eventually, fetch, sandbox
 
 PRIVATE, LARGE, BOOKS = "private.tar.xz", "large.tar.xz", "books.tar.xz"
 PLAIN, MAIN, VAULT = "private/plain", "private/main", "private/vault"

@@ -7,14 +7,17 @@ import json
 import re
 import subprocess
 import sys
+import tarfile
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
 
-from program import HERE, Program, fetch, request, sandbox
+from harness.openapi import routes
+from harness.program import RELEASES, Program, fetch, request, sandbox
 from tour import Interface, Tour
 
 FILE = "interface.json"
+DECLARATIONS_FILE = "declarations.tar.xz"
+TYPES = "node/clients/javascript/types"
 # In a1a4e2f, only unit tests called the function that returned this code.
 UNREACHABLE_CODES = {"other_block"}
 
@@ -47,33 +50,6 @@ def commands(binary: Path, *words: str) -> Interface:
     return found
 
 
-def routes(api: Any) -> Interface:
-    """Flattens an OpenAPI document, so that the names of its schemas do not matter."""
-
-    def fields(schema: Any, path: str, inside: tuple[str, ...] = ()) -> Iterator[str]:
-        yield path
-        if (name := schema.get("$ref", "").rpartition("/")[2]) and name not in inside:
-            yield from fields(api["components"]["schemas"][name], path, (*inside, name))
-        yield from (f"{path}={value}" for value in schema.get("enum", []))
-        for part in schema.get("allOf", []) + schema.get("anyOf", []) + schema.get("oneOf", []):
-            yield from fields(part, path, inside)
-        for field, inner in schema.get("properties", {}).items():
-            yield from fields(inner, f"{path}.{field}", inside)
-        if schema.get("items"):
-            yield from fields(schema["items"], f"{path}[]", inside)
-
-    found = {}
-    for path, methods in api["paths"].items():
-        for method, route in methods.items():
-            names = {f"?{parameter['name']}" for parameter in route.get("parameters", []) if parameter["in"] == "query"}
-            for kind, body in {"request": route.get("requestBody", {}), **route["responses"]}.items():
-                for media, content in body.get("content", {}).items():
-                    schema = {} if media == "application/octet-stream" else content.get("schema", {})
-                    names.update(fields(schema, kind if kind in ("request", "200") else "error"))
-            found[f"route {method.upper()} {re.sub('{.*?}', '{}', path)}"] = names
-    return found
-
-
 def configuration_keys(program: Program, section: str = "") -> Iterator[str]:
     """The error about an unknown key lists the known ones, also those that `init` leaves out."""
     (program.folder / "configured/tintype.toml").write_text(f"{section}no_such_key = 1\n")
@@ -101,7 +77,7 @@ def clients(source: Path) -> Interface:
     found: Interface = {}
     for language, runner, script in (("python", sys.executable, "names.py"), ("javascript", "node", "names.mjs")):
         if (folder := source / "node/clients" / language).exists():
-            names = json.loads(subprocess.check_output([runner, HERE / script, folder]))
+            names = json.loads(subprocess.check_output([runner, RELEASES / script, folder]))
             found |= {f"{language} {name}": set(members) for name, members in names.items()}
     return found
 
@@ -118,3 +94,11 @@ def save(interface: Interface, file: Path) -> None:
 
 def load(release: Path) -> Interface:
     return {subject: set(names) for subject, names in json.loads((release / FILE).read_text()).items()}
+
+
+def save_declarations(binary: Path, source: Path, file: Path) -> None:
+    with sandbox(binary) as program, tarfile.open(file, "w:xz") as archive:
+        program.start_testnet("--validators 1")
+        program.write("openapi.json", fetch(f"{program.url('testnet/node0')}/openapi.json"))
+        for one in (program.folder / "openapi.json", *sorted((source / TYPES).iterdir())):
+            archive.add(one, one.name)

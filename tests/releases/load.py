@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from http.client import HTTPException
 from typing import Any
 
-from program import Program, eventually, fetch
+from harness.program import Program, eventually, fetch
 
 from tintype import CreateSpace, Put, SecretKey, Transaction, Transfer
 

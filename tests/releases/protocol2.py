@@ -13,12 +13,12 @@ import time
 from pathlib import Path
 from typing import Any
 
-import fixtures
-from program import HERE, Program, build, eventually, fetch, sandbox, stop
+from harness import fixtures
+from harness.program import RELEASES, Program, build, eventually, fetch, sandbox, stop
 
 from tintype import CreateSpace, Delete, Operation, Put, SecretKey, Transaction, Transfer
 
-RELEASE = HERE / "a1a4e2f"
+RELEASE = RELEASES / "a1a4e2f"
 FULL_NODES = [f"testnet/node{index}" for index in range(5)]
 
 

@@ -6,10 +6,10 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-import fixtures
 import further_chains
 import interface
-from program import HERE, ROOT, build, sandbox, source_of
+from harness import fixtures
+from harness.program import RELEASES, ROOT, build, sandbox, source_of
 
 EXAMPLES = ("ledger", "cli/client", "node/clients/python", "node/clients/javascript")
 
@@ -25,7 +25,7 @@ def main() -> None:
     commit = subprocess.run(resolve, cwd=ROOT, stdout=subprocess.PIPE, text=True).stdout[:7]
     if not commit:
         parser.error(f"git does not know the commit {args.commit}")
-    if (HERE / commit).exists():
+    if (RELEASES / commit).exists():
         parser.error(f"{commit} is already recorded, and a recording never changes")
     binary = args.binary.resolve() if args.binary else build(commit, "s3")
     with source_of(commit) as source, tempfile.TemporaryDirectory() as temporary:
@@ -38,8 +38,9 @@ def main() -> None:
             with sandbox(binary) as program:
                 fixtures.write(program, (args.s3_binary or binary).resolve(), staged / fixtures.FILE)
         interface.save(interface.observe(binary, source), staged / interface.FILE)
-        shutil.move(staged, HERE)
-    print(f"recorded {(HERE / commit).relative_to(ROOT)}")
+        interface.save_declarations(binary, source, staged / interface.DECLARATIONS_FILE)
+        shutil.move(staged, RELEASES)
+    print(f"recorded {(RELEASES / commit).relative_to(ROOT)}")
 
 
 if __name__ == "__main__":

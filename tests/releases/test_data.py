@@ -4,9 +4,9 @@ import functools
 import json
 import unittest
 
-import fixtures
 import protocol2
-from program import binary, eventually, fetch, releases, request, sandbox, stop
+from harness import fixtures
+from harness.program import binary, eventually, fetch, releases, request, sandbox, stop
 
 DAY_SECONDS = 86_400
 ALICE = "--key testnet/keys/alice"

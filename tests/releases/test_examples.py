@@ -7,7 +7,7 @@ import subprocess
 import sys
 import unittest
 
-from program import HERE, ROOT, TARGET, TIMEOUT_SECONDS, binary, eventually, fetch, releases, sandbox, stop
+from harness.program import RELEASES, ROOT, TARGET, TIMEOUT_SECONDS, binary, eventually, fetch, releases, sandbox, stop
 
 GENESIS = "testnet/genesis.json"
 # A package outside the workspace gets only the features that a user's program gets, and the
@@ -51,7 +51,6 @@ class Examples(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.program = program = cls.enterClassContext(sandbox(binary()))
-        program.env["PYTHONPATH"] = str(ROOT / "node/clients/python")
         program.start_testnet("--validators 1")
         program("tx space create notes")
         program("tx put notes hello world")
@@ -72,7 +71,7 @@ class Examples(unittest.TestCase):
         return self.program("query account bob")["balance"]
 
     def test_every_example_has_a_test(self):
-        for example in HERE.glob("*/examples/*.*"):
+        for example in RELEASES.glob("*/examples/*.*"):
             self.assertIn("test_" + example.name.replace(".", "_").replace("-", "_"), dir(self))
 
     def test_verify_query_rs(self):
@@ -113,5 +112,5 @@ class Examples(unittest.TestCase):
     def test_payment_html(self):
         for example in copies("payment.html"):
             before, page = self.balance(), self.beside_library(example)
-            self.output("node", HERE / "page.mjs", page, self.url, GENESIS, "testnet/keys/dave", self.bob)
+            self.output("node", RELEASES / "page.mjs", page, self.url, GENESIS, "testnet/keys/dave", self.bob)
             self.assertEqual(self.balance(), before + 5)

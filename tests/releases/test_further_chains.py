@@ -9,7 +9,7 @@ import urllib.request
 from contextlib import closing
 
 from further_chains import BOOKS, LARGE, MAIN, PASSPHRASE, PAY, PLAIN, PRIVATE, VAULT, has_step, shelf, start_private
-from program import HTTP, TIMEOUT_SECONDS, eventually, fetch, request
+from harness.program import HTTP, TIMEOUT_SECONDS, eventually, fetch, request
 from test_data import Recorded, for_each_release
 
 

@@ -7,7 +7,7 @@ import unittest
 from pathlib import Path
 
 import interface
-from program import ROOT, binary, releases
+from harness.program import ROOT, binary, releases
 from tour import ACCESS, BOOKS, PROGRAMS, fields
 
 

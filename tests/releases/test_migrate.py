@@ -13,9 +13,9 @@ from dataclasses import asdict, replace
 from itertools import islice
 from unittest import mock
 
-import fixtures
 import tomllib
-from program import HERE, TIMEOUT_SECONDS, binary, eventually, fetch, sandbox
+from harness import fixtures
+from harness.program import RELEASES, TIMEOUT_SECONDS, binary, eventually, fetch, sandbox
 from protocol2 import FULL_NODES, RELEASE
 
 from tintype import Approve, ChangeParameters, Client, Genesis, NotVerifiedError
@@ -223,7 +223,7 @@ class Migration(unittest.TestCase):
         self.assert_python_reads(self.client("new/node0"), old, ids)
         genesis = (program.folder / "new/genesis.json").read_text()
         given = json.dumps({"url": program.url("new/node0"), "genesis": genesis, "old": old, "ids": ids})
-        subprocess.run(["node", HERE / "past.mjs"], input=given, text=True, check=True, timeout=TIMEOUT_SECONDS)
+        subprocess.run(["node", RELEASES / "past.mjs"], input=given, text=True, check=True, timeout=TIMEOUT_SECONDS)
 
     def assert_python_reads(self, client, old, ids):
         self.assertEqual(list(client.history(space="notes", key=b"hello")), [])

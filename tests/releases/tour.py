@@ -13,8 +13,8 @@ import threading
 from collections.abc import Iterator
 from typing import Any
 
-from fixtures import busy_picture
-from program import TIMEOUT_SECONDS, Program, eventually, request
+from harness.fixtures import busy_picture
+from harness.program import TIMEOUT_SECONDS, Program, eventually, request
 
 Interface = dict[str, set[str]]
 

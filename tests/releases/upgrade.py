@@ -8,8 +8,8 @@ from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
+from harness.program import Program, binary, build, eventually, fetch, sandbox, stop
 from load import Load
-from program import Program, binary, build, eventually, fetch, sandbox, stop
 
 from tintype import SecretKey
 

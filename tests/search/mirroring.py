@@ -10,9 +10,9 @@ from pathlib import Path
 from typing import Any
 
 from certified import Chain
+from harness.program import stop
 from model import Model
 from nodes import CommandOptions, command, wait
-from program import stop
 from promises import Promise, expect
 from sending import can_send
 from statements import heights_in

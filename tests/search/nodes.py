@@ -14,8 +14,8 @@ from typing import Any, TypeVar
 from urllib.request import Request
 
 import tomllib
-from fixtures import set_clock
-from program import HTTP, TIMEOUT_SECONDS, Program, stop
+from harness.fixtures import set_clock
+from harness.program import HTTP, TIMEOUT_SECONDS, Program, stop
 from promises import Broken, Promise, expect
 
 from tintype import SecretKey

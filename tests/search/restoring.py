@@ -8,10 +8,10 @@ from pathlib import Path
 from typing import Any
 
 from certified import Block, Outcome, is_of_a_user
+from harness.program import stop
 from members import judge_members
 from nodes import Network, Node, addresses, command, succeed, wait
 from orders import Order
-from program import stop
 from promises import Promise, expect
 from rekeying import judge_keys
 from sending import send_a_burst

@@ -20,11 +20,11 @@ import lists  # noqa: F401
 import restoring  # noqa: F401
 import statements  # noqa: F401
 import tokens  # noqa: F401
+from harness.program import binary, example, sandbox
 from members import judge_members
 from mirroring import judge_mirror
 from nodes import CommandOptions, succeed
 from operating import heal_all
-from program import binary, example, sandbox
 from promises import Broken, Findings, Promise, expect
 from reading import balances
 from rekeying import judge_keys

@@ -4,8 +4,8 @@ from http import HTTPStatus
 from urllib.error import HTTPError
 from urllib.request import Request
 
+from harness.program import HTTP
 from nodes import PROBE_SECONDS, Node, succeed
-from program import HTTP
 from promises import Promise, expect
 from world import World, step
 

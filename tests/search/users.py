@@ -15,9 +15,9 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, Protocol
 
+from harness.program import TIMEOUT_SECONDS, Program, binary
 from model import own_operations, words_of
 from nodes import Network, Node, command
-from program import TIMEOUT_SECONDS, Program, binary
 from promises import Promise, expect
 
 from tintype import CreateSpace, Delete, Operation, Put, SetWriters, Transaction, Transfer, call_of, format_public_key

@@ -8,9 +8,9 @@ from random import Random
 from typing import Any
 
 from certified import Chain, Logs
+from harness.program import Program
 from nodes import Network, Node, succeed, wait
 from orders import Order, Orders, Verdict
-from program import Program
 from promises import Promise, expect
 from sheets import write_sheet
 from users import LIBRARIES, CommandLine, Library, User, order_for

@@ -4,7 +4,7 @@ import os
 import pty
 import unittest
 
-from program import binary, sandbox
+from harness.program import binary, sandbox
 
 UNKNOWN = "12" * 32
 

@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
 
-from program import ROOT, binary, sandbox
+from harness.program import ROOT, binary, sandbox
 
 PAGES = ("README.md", "docs/tour.md", "docs/books.md")
 SHELLS = ("bash", "zsh")

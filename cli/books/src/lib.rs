@@ -1,5 +1,7 @@
 //! Files into a chain, and a chain into SQL. `docs/books.md` is the manual.
 //!
+//! **Internal.** This API can change in any release. Apps use `tintype-client`.
+//!
 //! - [`rows`] reads CSV, TSV, JSON and JSON Lines as people save them.
 //! - [`bulk`] pays or writes each row of such a file exactly once.
 //! - [`mirror`] follows a chain into SQLite or PostgreSQL, and verifies the tables.

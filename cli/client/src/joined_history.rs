@@ -196,7 +196,7 @@ fn join(pages: Vec<History>, limit: usize) -> History {
     let to_height = pages.iter().map(|page| page.to_height).max();
     let all = pages.into_iter().flat_map(|page| page.transactions);
     let mut transactions: Vec<_> = all.filter(|one| Some(at(one)) >= cut).collect();
-    ledger::sorting::by_key(&mut transactions, |one| Reverse(at(one)));
+    transactions.sort_by_key(|one| Reverse(at(one)));
     transactions.dedup_by_key(|one| at(one));
     if transactions.len() > limit {
         transactions.truncate(limit);

@@ -91,7 +91,7 @@ pub fn get_first_records(
 }
 
 fn keep_first(records: &mut Vec<SpaceRecord>, range: &KeyRange, limit: usize) {
-    ledger::sorting::by(records, |a, b| a.key_hex.cmp(&b.key_hex));
+    records.sort_by(|a, b| a.key_hex.cmp(&b.key_hex));
     if range.reverse {
         records.reverse();
     }

@@ -37,9 +37,9 @@ pub struct ChainTip {
 impl ChainTip {
     /// Loads the newest snapshot that is intact, and returns its header too. Or else the genesis.
     pub fn load(sources: &mut Sources) -> Result<(Self, Option<LightBlock>)> {
-        ledger::sorting::by_key(&mut sources.snapshots, |candidate| {
-            candidate.manifest.height()
-        });
+        sources
+            .snapshots
+            .sort_by_key(|candidate| candidate.manifest.height());
         for candidate in std::mem::take(&mut sources.snapshots).into_iter().rev() {
             let BaseCandidate {
                 source, manifest, ..

@@ -1,5 +1,7 @@
 //! Backups and recovery, as a library. `docs/recovery.md` is the runbook.
 //!
+//! **Internal.** This API can change in any release. Apps use `tintype-client`.
+//!
 //! ```text
 //! nodes ── export, backup ──► archive, backup ─┐
 //!                              node folders ───┴─► Sources ── replay ──► Recovery ── successor ──► new chain

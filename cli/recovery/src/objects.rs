@@ -397,7 +397,7 @@ pub fn manifests(bucket: &BackupPlace) -> Result<Vec<(Height, ManifestId)>> {
     bucket.list(MANIFESTS, &mut |name, _| {
         found.extend(parse_manifest_name(name))
     })?;
-    ledger::sorting::by_key(&mut found, |(height, id)| (*height, id.0));
+    found.sort_by_key(|(height, id)| (*height, id.0));
     Ok(found)
 }
 

@@ -156,7 +156,7 @@ impl<'a> OlderBlocks<'a> {
 
     /// Stores the highest wanted blocks, or learns to ask for fewer.
     fn store_page(&mut self, nodes: &[Client]) -> Result {
-        ledger::sorting::by_key(&mut self.record.wanted, |range| *range.end());
+        self.record.wanted.sort_by_key(|range| *range.end());
         let Some((lowest, top)) = self.record.wanted.last().map(|r| (*r.start(), *r.end())) else {
             return Ok(());
         };

@@ -36,7 +36,7 @@ pub fn list_older(place: &BackupPlace) -> Result<Heights> {
     };
     let mut found = Heights::new();
     place.list(OLDER, &mut |name, _| found.extend(parse(name)))?;
-    ledger::sorting::by_key(&mut found, |range| *range.start());
+    found.sort_by_key(|range| *range.start());
     Ok(found)
 }
 

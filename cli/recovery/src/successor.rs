@@ -38,7 +38,7 @@ impl Recovery {
         mut validators: Vec<GenesisValidator>,
         accounts: Vec<GenesisAccount>,
     ) -> Result<Genesis> {
-        ledger::sorting::by(&mut validators, |a, b| a.name.cmp(&b.name));
+        validators.sort_by(|a, b| a.name.cmp(&b.name));
         let mut genesis = Genesis {
             protocol_version: self.state.protocol_version(),
             chain_name: String::new(),

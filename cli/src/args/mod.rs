@@ -117,9 +117,7 @@ impl Cli {
         // It parses those of a subcommand first, but the order is that of preference.
         let texts = words.iter().filter_map(|word| word.to_str());
         let typed = texts.flat_map(|word| word.trim_start_matches("--node=").split(','));
-        ledger::sorting::by_key(&mut node, |node| {
-            typed.clone().position(|text| text == node)
-        });
+        node.sort_by_key(|node| typed.clone().position(|text| text == node));
         Ok(Self { node, ..cli })
     }
 

@@ -42,7 +42,7 @@ pub fn best_informed(context: &Context) -> Result<(Client, Upgrade)> {
     for validator in &mut upgrade.validators {
         validator.name = (validator.name.take()).or_else(|| names.name_of(&validator.address));
     }
-    ledger::sorting::by_key(&mut upgrade.validators, name);
+    upgrade.validators.sort_by_key(name);
     Ok((client, upgrade))
 }
 

@@ -109,7 +109,7 @@ impl Selection {
         }
         let probes = self.probe_all();
         let mut answering = self.of_one_chain(chain_of(&self.dir)?, &probes)?;
-        ledger::sorting::by_key(&mut answering, |probe| probe.readiness);
+        answering.sort_by_key(|probe| probe.readiness);
         Ok(answering.iter().map(|probe| probe.client.clone()).collect())
     }
 

@@ -33,7 +33,7 @@ impl Selection {
             return Ok(Box::new(std::iter::once(node.client()?)));
         }
         let (mut found, late) = self.probe()?;
-        ledger::sorting::by_key(&mut found, |probe| probe.readiness);
+        found.sort_by_key(|probe| probe.readiness);
         if let Some(newer) = self.newer_than_first(&found) {
             found[..=newer].rotate_right(1);
         }
@@ -115,7 +115,7 @@ impl Selection {
         let first = found.first()?;
         let mut newer: Vec<_> = found.iter().enumerate().collect();
         newer.retain(|(_, other)| other.height > first.height);
-        ledger::sorting::by_key(&mut newer, |(_, other)| Reverse(other.height));
+        newer.sort_by_key(|(_, other)| Reverse(other.height));
         let (deadline, mut height) = (Instant::now() + HEAD_START, first.height);
         let highest = newer.first()?.1.height;
         while height < highest && Instant::now() < deadline {

@@ -136,7 +136,7 @@ impl Testnet {
                 members.push(Member { name, dir });
             }
         }
-        ledger::sorting::by_key(&mut members, |m| natural_sort_key(&m.name));
+        members.sort_by_key(|m| natural_sort_key(&m.name));
         Ok(members)
     }
 
@@ -169,7 +169,7 @@ impl Testnet {
     pub fn wipe(&self) -> Result {
         let mut entries = self.entries()?;
         // The genesis first: if this is interrupted, the rest is not mistaken for a complete testnet.
-        ledger::sorting::by_key(&mut entries, |(name, _)| name != "genesis.json");
+        entries.sort_by_key(|(name, _)| name != "genesis.json");
         for (name, path) in entries {
             if !is_testnet_entry(&path)
                 || matches!(

@@ -257,7 +257,7 @@ pub fn list(testnet: &Testnet) -> Result<Vec<SavedTestnet>> {
     };
     let complete = entries.flatten().filter(|e| e.file_name() != INCOMPLETE);
     let mut all: Vec<SavedTestnet> = complete.filter_map(|e| read(&e.path())).collect();
-    ledger::sorting::by(&mut all, |a, b| a.name.cmp(&b.name));
+    all.sort_by(|a, b| a.name.cmp(&b.name));
     Ok(all)
 }
 

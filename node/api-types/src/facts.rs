@@ -11,15 +11,13 @@ use ledger::{
     hash::{Address, Hash, TxId},
     keys::PublicKey,
     meaning::{Meaning, Reason, Role},
-    members::NetworkChange,
     movement::MovementKind,
-    program::{Action, Program},
     state::Code,
     transaction::{Operation, Transaction},
     units::{Amount, Height, Power},
 };
-use serde::Serialize;
-use serde_json::Value;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 use std::collections::HashMap;
 
 /// A document with further fields in the same JSON object.
@@ -175,7 +173,7 @@ pub struct PlacedAction {
 }
 
 /// An operation on a program, a key or an owner, or an approval. Later versions may add kinds.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(tag = "kind", rename_all = "snake_case")]
 #[non_exhaustive]
@@ -277,72 +275,16 @@ pub enum TypedAction {
 impl TypedAction {
     /// `None` for what an [`Operation`](super::Operation) shows plainly, such as a transfer. Repeating
     /// the values of records would double the size of an answer.
+    #[expect(clippy::needless_pass_by_value, reason = "the signature is released")]
     pub fn of(meaning: Meaning<'_>) -> Option<Self> {
-        Some(match meaning {
-            Meaning::Program { program, action } => Self::on_program(program.into(), action)?,
-            Meaning::ApproveValidator(change) => Self::ApproveValidator {
-                public_key: change.public_key,
-                power: change.power,
-                name: change.name,
-                replaces: change.replaces,
-            },
-            Meaning::ApproveFees(fees) => Self::ApproveFees {
-                per_kib: fees.per_kib,
-                per_million_fuel: fees.per_million_fuel,
-                collector: fees.collector,
-            },
-            Meaning::ApproveProtocol(version) => Self::ApproveProtocol { version },
-            Meaning::Receipts(_) => Self::Receipts,
-            Meaning::Step { id, .. } => Self::Step { id },
-            Meaning::ApproveNetwork(change) => Self::on_network(change)?,
-            Meaning::ReplaceKey(public_key) => Self::ReplaceKey { public_key },
-            Meaning::SignFor { account } => Self::SignFor { account },
-            Meaning::SetSpaceOwner { space, owner } => Self::SetSpaceOwner {
-                space: space.into(),
-                owner,
-            },
-            Meaning::SetProgramOwner { program, owner } => Self::SetProgramOwner {
-                program: program.into(),
-                owner,
-            },
-            _ => return None,
-        })
-    }
-
-    fn on_network(change: NetworkChange) -> Option<Self> {
-        let member = |public_key, member| Self::ApproveMember { public_key, member };
-        Some(match change {
-            NetworkChange::Private => Self::ApproveNetwork { private: true },
-            NetworkChange::Open => Self::ApproveNetwork { private: false },
-            NetworkChange::AddMember(key) => member(key, true),
-            NetworkChange::RemoveMember(key) => member(key, false),
-            _ => return None,
-        })
-    }
-
-    fn on_program(program: String, action: Action<'_>) -> Option<Self> {
-        Some(match action {
-            Action::Deploy { code } => Self::Deploy {
-                program,
-                code_hash: Program::new(Address::default(), code).code_hash,
-                code_bytes: code.len(),
-            },
-            Action::Call {
-                method,
-                amount,
-                arguments,
-            } => Self::Call {
-                program,
-                method: method.into(),
-                amount,
-                arguments: std::str::from_utf8(arguments)
-                    .ok()
-                    .and_then(exact_json)
-                    .unwrap_or_default(),
-            },
-            Action::Renounce => Self::Renounce { program },
-            _ => return None,
-        })
+        if meaning.is_plain() {
+            return None;
+        }
+        let mut action = serde_json::from_value(json!(meaning.description())).ok()?;
+        if let Self::Call { arguments, .. } = &mut action {
+            *arguments = arguments.as_str().and_then(exact_json).unwrap_or_default();
+        }
+        Some(action)
     }
 }
 

@@ -1,5 +1,7 @@
 //! The JSON documents and the paths of the API. Clients read answers with the same types that the node writes them with.
 //!
+//! **Internal.** Use these types through `tintype-client`, which keeps them stable.
+//!
 //! Hashes, keys and signatures are lower-case hex. Heights, amounts and other quantities are numbers. Later versions may add fields, so
 //! clients must ignore fields they do not know.
 

@@ -1,7 +1,10 @@
 // Sentences, addresses, and text that wants to deceive.
 
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
+import { decode } from '../../clients/javascript/src/codec.js';
+import { operation } from '../../clients/javascript/src/formats.js';
 import { h, textOf } from '../lib/element.js';
 import { Names } from '../lib/names.js';
 import { atHeight, chainIn, link, parse, text } from '../lib/routes.js';
@@ -18,6 +21,11 @@ names.add([
 
 /** @type {(operations: any[], outcome?: string) => string} */
 const say = (operations, outcome = 'applied') => textOf(sentence({ sender: ALICE, operations, outcome }, names));
+
+test('each kind of operation has a sentence', () => {
+  const { vectors } = JSON.parse(readFileSync(new URL('../../../docs/vectors/operations.json', import.meta.url), 'utf8'));
+  for (const vector of vectors) assert.doesNotMatch(say([decode(operation, vector.operation)]), /does not know|undefined|wrote {2}/, vector.name);
+});
 
 test('members, keys and owners are sentences', () => {
   const put = (key, value = '') => ({ kind: 'put', space: '', key, value });

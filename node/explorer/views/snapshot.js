@@ -1,5 +1,6 @@
 // The whole system at a snapshot height: what waited where, and what became of it.
 
+import { paidBy } from '../../clients/javascript/src/meaning.js';
 import { caption, drawPicture, legend } from '../drawings/picture.js';
 import { timeline } from '../drawings/timeline.js';
 import { conflicts, isCity, trafficMap } from '../drawings/traffic-map.js';
@@ -134,8 +135,8 @@ function sums(money, genesis, waiting, waited) {
   const total = money && money.balances + money.deposits;
   const isSame = total === first;
   const isKnown = waited.length > 0 && waited.length === waiting.length && waited.every(({ height }) => height);
-  const transfers = waited.filter(({ code }) => !code).flatMap(({ operations = [] }) => operations.filter(({ kind }) => kind === 'transfer'));
-  const moved = transfers.reduce((sum, { amount }) => sum + BigInt(amount), 0n);
+  const transfers = waited.filter(({ code }) => !code).flatMap(({ operations = [] }) => operations.filter(paidBy));
+  const moved = transfers.reduce((sum, operation) => sum + paidBy(operation), 0n);
   if (total === null && !isKnown) return null;
   return card(
     'text',

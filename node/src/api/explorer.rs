@@ -12,7 +12,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use flate2::{Compression, write::GzEncoder};
-use ledger::{sorting, units::TimestampMs};
+use ledger::units::TimestampMs;
 use std::{
     io::Write,
     sync::LazyLock,
@@ -126,7 +126,7 @@ fn content_policy(api: &Api) -> String {
     let mut sources = vec!["'self'".to_owned()];
     sources.extend(listed.is_testnet().then(|| "http://127.0.0.1:*".to_owned()));
     sources.extend(listed.remote_origins().iter().map(|origin| source(origin)));
-    sorting::by(&mut sources, Ord::cmp);
+    sources.sort();
     sources.dedup();
     let sources = sources.join(" ");
     format!(

@@ -9,7 +9,6 @@ use super::{
 };
 use crate::handle::{Backend, BlockName, HistoryPage, Position};
 use ledger::{
-    sorting,
     state::{entries::Key, failed_calls},
     units::Height,
 };
@@ -112,7 +111,7 @@ pub(super) fn merge(mut page: HistoryPage, other: HistoryPage, limit: usize) -> 
     let cut = page.next.max(other.next);
     page.positions.extend(other.positions);
     page.positions.retain(|at| Some(*at) >= cut);
-    sorting::by(&mut page.positions, |a, b| b.cmp(a));
+    page.positions.sort_by(|a, b| b.cmp(a));
     let has_more = page.positions.len() > limit;
     page.positions.truncate(limit);
     page.next = page.positions.last().copied().filter(|_| has_more).or(cut);

@@ -9,7 +9,6 @@ use crate::handle::{Backend, BlockName, ReadError, TransactionStatus};
 use ledger::{
     hash::TxId,
     picture::{PicturePart, TxIdPrefix, listed_by_prefix, waiting},
-    sorting,
     transaction::SignedTransaction,
     units::Height,
 };
@@ -97,11 +96,10 @@ impl BodySearch {
         if last == head {
             return Ok(());
         }
-        let later: BTreeSet<Height> = sorting::collect(
-            parts
-                .iter()
-                .flat_map(|part| self.blocks_after(node, part, last)),
-        );
+        let later: BTreeSet<Height> = parts
+            .iter()
+            .flat_map(|part| self.blocks_after(node, part, last))
+            .collect();
         later
             .into_iter()
             .try_for_each(|height| self.read_block(node, height))

@@ -13,7 +13,6 @@ use axum::extract::State;
 use ledger::{
     codec,
     picture::{Picture, PicturePart, Pictures},
-    sorting,
     transaction::SignedTransaction,
     units::Height,
 };
@@ -85,7 +84,7 @@ fn parts(picture: &Picture, reports: &[SignedTransaction]) -> Result<Vec<Picture
         let report = signed.transaction.report()?;
         Some((signed.id(), report.clone()))
     });
-    let parts = picture.parts(&sorting::collect(pages));
+    let parts = picture.parts(&pages.into_iter().collect());
     parts.ok_or_else(|| ApiError::internal("a report of the picture is missing".to_owned()))
 }
 

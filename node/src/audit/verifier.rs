@@ -4,7 +4,6 @@ use ledger::{
     block::{Block, CommittedBlock, Header, rules::HeaderContext},
     certificate::Certificate,
     hash::{BlockHash, ChainId, Hash, ValidatorSetHash},
-    sorting,
     state::{Execution, State},
     store::BlockRecord,
     units::{Height, TimestampMs},
@@ -112,7 +111,10 @@ impl ChainVerifier {
             previous: Previous::Unknown,
             state: None,
             executed_from: None,
-            known_sets: sorting::collect(known_sets.into_iter().map(|set| (set.hash(), set))),
+            known_sets: known_sets
+                .into_iter()
+                .map(|set| (set.hash(), set))
+                .collect(),
             blocks_not_executed: 0,
             blocks_with_unknown_validators: 0,
             first_parent_unknown: false,

@@ -9,7 +9,6 @@ use ledger::{
     genesis::Genesis,
     keys::SecretKey,
     light::{HeaderPath, LightBlock},
-    sorting,
     store::disk::write_atomic,
 };
 use std::{
@@ -109,7 +108,7 @@ impl NodeDir {
         let files = fs::read_dir(self.validators().join("headers"));
         let read = |file: fs::DirEntry| LightBlock::decode(&fs::read(file.path()).ok()?).ok();
         let blocks = files.into_iter().flatten().flatten().filter_map(read);
-        sorting::collect(blocks.map(|block| (block.header.height, block)))
+        blocks.map(|block| (block.header.height, block)).collect()
     }
 
     pub fn config(&self) -> Result<Config, ConfigError> {

@@ -11,7 +11,6 @@ use ledger::{
     hash::{Address, BlockHash, TxId},
     meaning::Role,
     program::receipt::{PAGES_BYTES_MAX, PAGES_MAX},
-    sorting,
     state::ExecutedBlock,
     transaction::VerifiedTransaction,
     units::{Round, TimestampMs},
@@ -427,7 +426,7 @@ impl Candidates {
         let mut rounds: Vec<Round> = complete
             .chain(self.incomplete.values().map(|i| i.round))
             .collect();
-        sorting::by(&mut rounds, Ord::cmp);
+        rounds.sort();
         let extra = |of_round: &[Round]| of_round.len().saturating_sub(BLOCKS_PER_ROUND_MAX);
         rounds.last().is_none_or(|last| is_within_reach(*last))
             && rounds.chunk_by(Round::eq).map(extra).sum::<usize>() <= extra_max

@@ -12,7 +12,6 @@ use ledger::{
     },
     hash::{Address as LedgerAddress, BlockHash, ChainId},
     keys::{PublicKey, Signature},
-    sorting,
     units::{Height as LedgerHeight, Round as LedgerRound},
     validators::{Validator as LedgerValidator, ValidatorSet as LedgerSet},
 };
@@ -376,7 +375,7 @@ pub fn to_ledger_certificate(certificate: &core::CommitCertificate<Chain>) -> Op
             signature: s.signature,
         })
         .collect();
-    sorting::by_key(&mut signatures, |s| s.validator);
+    signatures.sort_by_key(|s| s.validator);
     signatures.dedup_by_key(|s| s.validator);
     Some(Certificate {
         height: certificate.height.0,

@@ -8,7 +8,6 @@
 //! hints per host are accepted, and they are dialled slowly.
 
 use crate::peer::ip;
-use ledger::sorting;
 use libp2p::{Multiaddr, PeerId};
 use std::{
     collections::HashMap,
@@ -218,7 +217,7 @@ impl AddressBook {
             .iter_mut()
             .filter(|(peer, entry)| entry.next_try <= now && wanted(peer))
             .collect();
-        sorting::by_key(&mut due, |(_, entry)| entry.attempts);
+        due.sort_by_key(|(_, entry)| entry.attempts);
         let attempt = |(peer, entry): (&PeerId, &mut Entry)| {
             let mut addresses = Vec::from_iter(entry.reached_at.clone());
             let pauses: Duration = entry.hints.iter().map(|_| UNREACHED_PAUSE).sum();

@@ -7,7 +7,6 @@
 //! blocks that it has missed.
 
 use crate::{layer::Layer, lock};
-use ledger::sorting;
 use libp2p::{
     core::muxing::SubstreamBox,
     futures::{AsyncRead, AsyncWrite, task::AtomicWaker},
@@ -102,7 +101,7 @@ impl Backlogs {
             }
         }
         drop(streams);
-        sorting::by_key(&mut waiting, |(bytes, _)| *bytes);
+        waiting.sort_by_key(|(bytes, _)| *bytes);
         let mut all: u64 = waiting.iter().map(|(bytes, _)| bytes).sum();
         let mut closed = 0;
         while let Some((bytes, connection)) = waiting.pop()

@@ -14,7 +14,7 @@ pub use outbox::GREETING_BYTES_MAX;
 
 use crate::peer::Peer;
 use handler::{DirectHandler, StreamEvent};
-use ledger::{hash::ChainId, sorting};
+use ledger::hash::ChainId;
 use libp2p::{
     Multiaddr, PeerId, StreamProtocol,
     core::{Endpoint, transport::PortUse},
@@ -100,7 +100,7 @@ impl Direct {
         let mut used: Vec<_> = greeted
             .filter_map(|c| Some((c.greeted?, &c.outbox)))
             .collect();
-        sorting::by_key(&mut used, |(greeted, _)| *greeted);
+        used.sort_by_key(|(greeted, _)| *greeted);
         used.dedup_by_key(|((instance, _), _)| *instance);
         Some(DirectLink {
             serial: used.iter().map(|((_, serial), _)| *serial).max()?,

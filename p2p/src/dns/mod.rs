@@ -8,7 +8,6 @@
 mod txt;
 
 use crate::peer::split_identity;
-use ledger::sorting;
 use libp2p::{Multiaddr, multiaddr::Protocol};
 use std::{collections::VecDeque, io, net::SocketAddr, time::Duration};
 
@@ -89,7 +88,7 @@ fn addresses_in(records: &[String], asked: &Multiaddr) -> Vec<Multiaddr> {
         }
     };
     let mut addresses: Vec<_> = records.iter().filter_map(select).collect();
-    sorting::by(&mut addresses, Ord::cmp);
+    addresses.sort();
     addresses
 }
 

@@ -7,7 +7,6 @@
 
 use super::Task;
 use crate::{batching::FEW_STRANGERS_MAX, behaviour::Gossipsub, gossip::Channel};
-use ledger::sorting;
 use libp2p::PeerId;
 use std::{
     collections::{HashMap, HashSet},
@@ -50,7 +49,7 @@ impl Audience {
 
 /// The strangers that are not favoured, of those with the serial numbers of their direct streams.
 fn crowd_of(mut strangers: Vec<(Option<u64>, PeerId)>) -> HashSet<PeerId> {
-    sorting::by(&mut strangers, Ord::cmp);
+    strangers.sort();
     let first_observer = strangers.partition_point(|(serial, _)| serial.is_none());
     strangers.drain(first_observer..strangers.len().min(first_observer + OBSERVERS_MAX));
     strangers.into_iter().map(|(_, peer)| peer).collect()

@@ -11,7 +11,6 @@ use crate::{
     peer::{Peer, PeerInfo, can_know, is_dialable, split_identity},
     versions::{PROTOCOL_VERSION, Software, negotiate},
 };
-use ledger::sorting;
 use libp2p::{
     Multiaddr, PeerId,
     core::ConnectedPoint,
@@ -102,7 +101,7 @@ impl Connections {
                 })
             })
             .collect();
-        sorting::by_key(&mut infos, |info| info.peer);
+        infos.sort_by_key(|info| info.peer);
         infos
     }
 

@@ -26,7 +26,6 @@ use connection_events::ConnectionEvents;
 use connections::Connections;
 use dialing::Dialing;
 use gossip::{Rates, SlowPeers};
-use ledger::sorting;
 use libp2p::{
     Multiaddr, PeerId, Swarm, core::transport::ListenerId, futures::StreamExt,
     gossipsub::TopicHash, multiaddr::Protocol, swarm::SwarmEvent,
@@ -336,7 +335,7 @@ impl Task {
         let addresses: HashSet<_> = self.swarm.listeners().cloned().collect();
         let with_identity = addresses.into_iter().map(|a| a.with(identity.clone()));
         let mut sorted: Vec<_> = with_identity.collect();
-        sorting::by(&mut sorted, Ord::cmp);
+        sorted.sort();
         self.shared.set_listening(sorted);
     }
 

@@ -6,7 +6,6 @@
 use crate::{chunk::VerifiedChunk, manifest::Manifest};
 use ledger::{
     hash::Hash,
-    sorting,
     state::tree::{Difference, JoinError, Part, Prefix, Tree},
 };
 use std::collections::BTreeSet;
@@ -33,9 +32,7 @@ pub fn differing_parts(old: &[Part], new: &[Part]) -> Vec<DifferingParts> {
     let of_old = of_old.map(|part| (false, *part));
     let mut sides: Vec<(bool, Part)> = of_old.chain(of_new.map(|part| (true, *part))).collect();
     // A prefix sorts before the prefixes that it covers.
-    sorting::by_key(&mut sides, |(_, part)| {
-        (*part.prefix.bits(), part.prefix.bit_count())
-    });
+    sides.sort_by_key(|(_, part)| (*part.prefix.bits(), part.prefix.bit_count()));
     let mut places: Vec<DifferingParts> = Vec::new();
     let mut covering: Option<Prefix> = None;
     for (is_new, part) in sides {

@@ -19,7 +19,6 @@ use crate::{
     manifest::{Manifest, UntrustedManifest},
 };
 use ledger::{
-    sorting,
     state::tree::{JoinError, Part, Tree},
     store::disk::{TEMPORARY_END, names},
 };
@@ -94,7 +93,9 @@ impl Inspector {
             };
             found.unreadable.push(format!("{}: {what}", path.display()));
         }
-        sorting::by_key(&mut found.manifests, UntrustedManifest::height_claimed);
+        found
+            .manifests
+            .sort_by_key(UntrustedManifest::height_claimed);
         Ok(found)
     }
 

@@ -10,10 +10,7 @@ use crate::{
     manifest::{LoadedSnapshot, Manifest},
     scope::totals,
 };
-use ledger::{
-    sorting,
-    state::tree::{Part, Subtree, Totals, Tree},
-};
+use ledger::state::tree::{Part, Subtree, Totals, Tree};
 use std::{
     collections::{BTreeSet, HashMap, VecDeque},
     sync::Arc,
@@ -311,7 +308,7 @@ impl<P: Clone + Ord> Joiner<P> {
             .filter(|r| now_ms.saturating_sub(r.since_ms) >= self.config.hedge_ms)
             .map(|r| (r.since_ms, r.wanted))
             .collect();
-        sorting::by(&mut slow, Ord::cmp);
+        slow.sort();
         for (_, asked) in slow {
             let ObjectId::Chunk(id) = asked else { continue };
             let Some((_, chunk)) = fetch.chunk(&id) else {

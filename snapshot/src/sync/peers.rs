@@ -8,7 +8,7 @@ use crate::{
     chunk::ChunkId,
     manifest::{Manifest, ManifestId},
 };
-use ledger::{sorting, units::Height};
+use ledger::units::Height;
 use std::{
     cmp::Reverse,
     collections::{BTreeMap, BTreeSet},
@@ -141,14 +141,14 @@ impl<P: Clone + Ord> Peers<P> {
             return;
         }
         offers.retain(|o| o.height >= height_min);
-        sorting::by_key(&mut offers, |o| Reverse((o.height, o.manifest)));
+        offers.sort_by_key(|o| Reverse((o.height, o.manifest)));
         offers.truncate(OFFERS_MAX);
         let strikes = self.strikes.get(peer).copied().unwrap_or(0);
         let is_preferred = self.preferred.contains(peer);
         let peer = self.peers.entry(peer.clone()).or_default();
         peer.strikes = strikes;
         peer.is_preferred = is_preferred;
-        peer.offers = sorting::collect(offers.iter().map(|o| (o.manifest, o.height)));
+        peer.offers = offers.iter().map(|o| (o.manifest, o.height)).collect();
         let Peer {
             offers, rejected, ..
         } = peer;
@@ -345,7 +345,7 @@ impl<P: Clone + Ord> Peers<P> {
                 id,
             })
             .collect();
-        sorting::by_key(&mut candidates, |c| Reverse((c.rank, c.id)));
+        candidates.sort_by_key(|c| Reverse((c.rank, c.id)));
         candidates
     }
 
@@ -401,7 +401,7 @@ impl<P: Clone + Ord> Peers<P> {
                 )
             })
             .collect();
-        sorting::by(&mut free, Ord::cmp);
+        free.sort();
         free.into_iter().map(|(_, name)| name.clone()).collect()
     }
 

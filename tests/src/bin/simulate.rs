@@ -2,7 +2,7 @@
 //!
 //! The same seed gives the same run, so a failure in continuous integration can be replayed locally. With `--from`, the networks continue a real
 //! one from an exported snapshot: they have its state, and each transaction waits where it waited in the picture. So many seeds show what can
-//! happen next. With `--search`, each seed also chooses the size of its network and the faults.
+//! happen next. With `--swarm`, each seed also chooses the size of its network and the faults.
 
 #![allow(
     clippy::print_stdout,
@@ -28,7 +28,7 @@ use tests::simulation::{
 
 /// The least number of simulated validators, so that one may crash.
 const VALIDATORS_MIN: usize = 4;
-/// A search says how far it is after this many seeds.
+/// A swarm says how far it is after this many seeds.
 const SEEDS_PER_LINE: u64 = 1_000;
 
 /// Run simulated networks whose messages get lost and whose nodes crash, and check that they agree
@@ -51,9 +51,9 @@ struct Arguments {
     from: Option<String>,
     /// Let each seed choose its network and faults, and check that it recovers. Uses all cores
     #[arg(long, conflicts_with_all = ["heights", "calm", "from"])]
-    search: bool,
-    /// Run one seed of the search, and print its world and each message, block and fault
-    #[arg(long, conflicts_with_all = ["heights", "calm", "from", "search", "seeds"])]
+    swarm: bool,
+    /// Run one seed of the swarm, and print its world and each message, block and fault
+    #[arg(long, conflicts_with_all = ["heights", "calm", "from", "swarm", "seeds"])]
     replay: bool,
 }
 
@@ -127,7 +127,7 @@ fn print(seed: u64, report: &Report) {
     line(format_args!("trace         {}", report.trace));
 }
 
-fn search(seeds: Range<u64>) -> Result<(), String> {
+fn swarm(seeds: Range<u64>) -> Result<(), String> {
     let mut findings = Findings::default();
     let mut next = seeds.start;
     while next < seeds.end {
@@ -135,7 +135,7 @@ fn search(seeds: Range<u64>) -> Result<(), String> {
             seeds.end.min(next.saturating_add(SEEDS_PER_LINE)),
             findings.failures.len(),
         );
-        findings.search(next..end);
+        findings.run(next..end);
         for failure in &findings.failures[known..] {
             line(format_args!("{failure}"));
         }
@@ -143,7 +143,7 @@ fn search(seeds: Range<u64>) -> Result<(), String> {
         let (first, last, failed) = (seeds.start, end - 1, findings.failures.len());
         let resume = match seeds.end - end {
             0 => String::new(),
-            left => format!("; resume: just search {end} {left}"),
+            left => format!("; resume: just simulate --swarm --seed {end} --seeds {left}"),
         };
         line(format_args!(
             "seeds {first} to {last}: {failed} failed{resume}"
@@ -176,8 +176,8 @@ fn run() -> Result<(), String> {
     let arguments = Arguments::parse();
     let end = arguments.seed.checked_add(arguments.seeds);
     let seeds = arguments.seed..end.ok_or("--seed plus --seeds must be below 2^64")?;
-    if arguments.search {
-        return search(seeds);
+    if arguments.swarm {
+        return swarm(seeds);
     }
     if arguments.replay {
         return replay(arguments.seed);

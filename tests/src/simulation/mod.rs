@@ -3,7 +3,7 @@
 //! Everything follows from a seed, so each failure can be replayed. `docs/reliability.md` lists the
 //! faults and the checks.
 //!
-//! - The world: `world` has the settings, `swarm` chooses them from a seed, `search` runs many.
+//! - The world: `world` has the settings, `swarm` chooses them from a seed, `findings` runs many.
 //! - A node: `effects` drives its replica, beside `disk`, `clocks`, `machines`, `fetching` and
 //!   `pruning`. All that it sends goes through `network`, and its votes through `routing` before.
 //! - What happens to it: `clients`, `programs`, `upgrades`, `partitions`, `crashes`, `malicious`.
@@ -17,6 +17,7 @@ mod crashes;
 mod disk;
 mod effects;
 mod fetching;
+mod findings;
 mod machines;
 mod malicious;
 mod network;
@@ -28,15 +29,14 @@ mod pruning;
 mod random;
 mod recovery;
 mod routing;
-mod search;
 mod swarm;
 mod upgrades;
 mod world;
 
+pub use findings::{Failure, Findings, run_seed};
 pub use machines::Hardware;
 pub use origin::{Origin, waiting_with};
 pub use random::Random;
-pub use search::{Failure, Findings, run_seed};
 pub use world::{Malice, Report, Violation, World};
 
 use accepted::Accepted;

@@ -19,7 +19,7 @@ const SMALL_MEMPOOL: Limits = Limits {
 };
 
 impl World {
-    /// The world that the search runs for a seed.
+    /// The world of a seed.
     pub fn of_seed(seed: u64) -> Self {
         // The run itself draws from `seed`, and must not repeat these numbers.
         let random = &mut Random::new(Random::new(seed).number());

@@ -240,7 +240,7 @@ pub struct Report {
 }
 
 impl Report {
-    /// What a search adds up, to show that its worlds did have their faults.
+    /// What a swarm adds up, to show that its worlds did have their faults.
     pub fn counts(&self) -> [(&'static str, u64); 22] {
         [
             ("worlds", 1),

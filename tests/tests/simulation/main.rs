@@ -34,9 +34,9 @@ fn run_all(worlds: impl Iterator<Item = World>, height: u64) -> Vec<Report> {
 
 /// `docs/reliability.md` lists what each world checks.
 #[test]
-fn a_thousand_searched_worlds_keep_every_promise() {
+fn a_thousand_random_worlds_keep_every_promise() {
     let mut findings = Findings::default();
-    findings.search(1..1_001);
+    findings.run(1..1_001);
     let failures: Vec<String> = findings.failures.iter().map(ToString::to_string).collect();
     assert!(failures.is_empty(), "{}", failures.join("\n"));
     assert_eq!(findings.totals[0], ("worlds", 1_000));
@@ -46,7 +46,7 @@ fn a_thousand_searched_worlds_keep_every_promise() {
 }
 
 #[test]
-fn the_search_has_every_size_and_combines_its_faults() {
+fn the_swarm_has_every_size_and_combines_its_faults() {
     let worlds: Vec<World> = (1..1_001).map(World::of_seed).collect();
     for size in 4..=13 {
         assert!(worlds.iter().any(|world| world.nodes == size), "{size}");

@@ -1,7 +1,7 @@
 //! Checks the dependencies of each crate, and code that is allowed only in some files.
 
 use crate::files::{File, assert_none, files, patterns, root, rust};
-use std::{collections::BTreeSet, fs};
+use std::{collections::BTreeSet, fs, path::Path};
 
 /// Each entry names a crate, the crates of this repository that it may depend on, and libraries that it must not use. Dependencies of tests
 /// are not checked.
@@ -125,12 +125,12 @@ fn what_is_pure_stays_pure() {
     // Verifying signatures in a batch needs random factors, and a hash table of users' keys a
     // random seed. The results do not depend on them.
     let random_but = [
-        "ledger/src/keys/batch.rs",
-        "ledger/src/state/execute/overlay.rs",
+        "ledger/core/src/keys/batch.rs",
+        "ledger/core/src/state/execute/overlay.rs",
     ];
     let is_pure = |file: &File| {
         file.is_within("node/src/replica/")
-            || (file.is_within("ledger/src/") && !file.is_within("ledger/src/store"))
+            || (file.is_within("ledger/core/src/") && !file.is_within("ledger/core/src/store"))
             || (file.is_within("snapshot/src/") && !file.is_within("snapshot/src/store"))
     };
     let pure: Vec<_> = rust()
@@ -158,7 +158,7 @@ fn only_what_reads_the_own_log_takes_blocks_as_verified() {
     let may = [
         "cli/recovery/src/sources/left_out.rs",
         "cli/recovery/src/walk/mod.rs",
-        "ledger/src/block/mod.rs",
+        "ledger/core/src/block/mod.rs",
         "node/src/replica/proposal.rs",
         "node/src/replica/tests/mod.rs",
         "node/src/replica/tests/late.rs",
@@ -169,7 +169,7 @@ fn only_what_reads_the_own_log_takes_blocks_as_verified() {
     ];
     let (inside, outside): (Vec<File>, Vec<File>) = rust()
         .into_iter()
-        .filter(|file| file.path != "ledger/src/transaction.rs")
+        .filter(|file| file.path != "ledger/core/src/transaction.rs")
         .partition(|file| may.contains(&file.path.as_str()));
     let call = patterns(&["from_own_log"]);
     let breaches: Vec<_> = outside.iter().flat_map(|file| file.find(&call)).collect();
@@ -189,7 +189,7 @@ fn only_what_reads_the_own_log_takes_blocks_as_verified() {
 #[test]
 fn only_the_decoders_know_how_meanings_are_encoded() {
     let decoders = [
-        "ledger/src/meaning/",
+        "ledger/core/src/meaning/",
         "node/clients/python/tintype/meaning.py",
         "node/clients/javascript/src/meaning.js",
     ];
@@ -247,4 +247,51 @@ fn every_decoder_has_a_fuzz_target() {
     let targets: BTreeSet<&str> = names.collect();
     let decoders: BTreeSet<&str> = tests::decoders::ALL.iter().map(|d| d.name).collect();
     assert_eq!(targets, decoders);
+}
+
+/// A packaged crate has only its own folder. Cargo also mistakes the files outside it for those of
+/// another checkout, if both share a target folder.
+#[test]
+fn no_crate_compiles_a_file_from_outside() {
+    let crate_of = |path: &Path| {
+        let path = path.canonicalize().unwrap();
+        let mut folders = path.ancestors();
+        folders
+            .find(|one| one.join("Cargo.toml").exists())
+            .map(Path::to_owned)
+    };
+    let mut breaches = Vec::new();
+    for file in rust()
+        .iter()
+        .filter(|file| !file.is_test() && !file.is_within("tests/"))
+    {
+        let path = root().join(&file.path);
+        let text = fs::read_to_string(&path)
+            .unwrap()
+            .replace("#[cfg(test)]\n#[path", "");
+        let openings = ["include_str!(\"", "include_bytes!(\"", "#[path = \""];
+        for rest in openings.iter().flat_map(|one| text.split(one).skip(1)) {
+            let named = path.with_file_name(rest.split('"').next().unwrap());
+            if crate_of(&named) != crate_of(&path) {
+                breaches.push(file.path.clone());
+            }
+        }
+    }
+    assert_none("sources outside of their crate", &breaches);
+}
+
+#[test]
+fn new_projects_get_what_this_repository_tests() {
+    let read = |path: &str| fs::read_to_string(root().join(path)).unwrap();
+    let template = |name: &str| read(&format!("cli/templates/{name}"));
+    let tested = |path: &str| read(&format!("ledger/programs/{path}"));
+    assert_eq!(template("counter.rs"), tested("counter/src/lib.rs"));
+    assert_eq!(template("config.toml"), tested(".cargo/config.toml"));
+    let table = |text: String| text.parse::<toml::Table>().unwrap();
+    let needs = |text| table(text)["dependencies"].as_table().unwrap().clone();
+    assert_eq!(needs(template("sdk.toml")), needs(tested("sdk/Cargo.toml")));
+    let workspace = &table(read("Cargo.toml"))["workspace"]["dependencies"];
+    for (name, version) in needs(template("engine.toml")) {
+        assert_eq!(version, workspace[&name], "{name}");
+    }
 }

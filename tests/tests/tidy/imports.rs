@@ -10,8 +10,8 @@ use crate::{
 /// everything.
 const ORDERS: [(&str, &str); 7] = [
     (
-        "ledger/src",
-        "test_chain > {light, scratch_folder} > state > {block, envelope, movement, upgrade} > meaning > {fees, program, validator_change} > transaction > {certificate, picture} > genesis > {members, validators} > {keys, store}",
+        "ledger/core/src",
+        "test_engine > test_chain > {light, scratch_folder} > state > {block, envelope, movement, upgrade} > meaning > {fees, program, validator_change} > transaction > {certificate, picture} > genesis > {members, validators} > {keys, store}",
     ),
     (
         "snapshot/src",

@@ -85,7 +85,7 @@ impl HistoryGap {
             }
             Ok(())
         })?;
-        ledger::sorting::by_key(&mut all, |gap| gap.from);
+        all.sort_by_key(|gap| gap.from);
         Ok(all)
     }
 }

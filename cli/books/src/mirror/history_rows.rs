@@ -5,9 +5,9 @@ use crate::spreadsheet::iso_time;
 use client::api;
 use ledger::{
     block::CommittedBlock,
-    meaning::{Meaning, Reason},
+    meaning::{FieldValue, Reason},
     movement::{BlockMovements, Movement, MovementKind, transfers},
-    program::{Action, receipt::BlockReceipts},
+    program::receipt::BlockReceipts,
     state::legacy::transaction_id,
     transaction::Operation,
 };
@@ -120,66 +120,30 @@ fn word_of(json: &serde_json::Value) -> Field {
 
 /// The cells from `kind` to `raw_value`.
 fn operation_fields(operation: &Operation) -> [Field; 7] {
-    use Field::Null;
-    let text = |text: &str| Field::lossy(text.as_bytes());
-    let (kind, space, key, amount, [value, raw_value]) = match operation.meaning() {
-        Meaning::Transfer { to, amount } => {
-            return [
-                text("transfer"),
-                Field::hex(to),
-                Field::Number(amount.0),
-                Null,
-                Null,
-                Null,
-                Null,
-            ];
+    let meaning = operation.meaning();
+    let description = meaning.description();
+    let [mut recipient, mut amount, mut space, mut key] = [const { Field::Null }; 4];
+    let mut content = [Field::Null, Field::Null];
+    // Payments, records and calls fit the columns. The others have the JSON of the HTTP API as their value.
+    let has_item = description
+        .values()
+        .any(|value| matches!(value, FieldValue::Item(_)));
+    let fits = has_item || meaning.payment().is_some();
+    for value in description.values() {
+        match value {
+            FieldValue::Space(name) => space = Field::lossy(name.as_bytes()),
+            FieldValue::Item(bytes) => key = Field::lossy(bytes),
+            FieldValue::Content(bytes) => content = Field::value(bytes),
+            FieldValue::Recipient(to) if fits => recipient = Field::hex(to),
+            FieldValue::Amount(its) if fits => amount = Field::Number(its.0),
+            _ => {}
         }
-        Meaning::Put {
-            space, key, value, ..
-        } => (
-            text("put"),
-            text(space),
-            Field::lossy(key),
-            Null,
-            Field::value(value),
-        ),
-        Meaning::Delete { space, key, .. } => (
-            text("delete"),
-            text(space),
-            Field::lossy(key),
-            Null,
-            [Null, Null],
-        ),
-        Meaning::Program {
-            program,
-            action:
-                Action::Call {
-                    method,
-                    amount,
-                    arguments,
-                },
-        } => (
-            text("call"),
-            text(program),
-            text(method),
-            Field::Number(amount.0),
-            Field::value(arguments),
-        ),
-        // The others have the JSON of the HTTP API as their value.
-        meaning => {
-            let json = api::TypedAction::of(meaning).map_or_else(
-                || json!(api::Operation::from(operation)),
-                |action| json!(action),
-            );
-            let space = json["space"].as_str().or(json["program"].as_str());
-            (
-                word_of(&json["kind"]),
-                space.map_or(Null, text),
-                Null,
-                Null,
-                [Field::Text(json.to_string()), Null],
-            )
-        }
-    };
-    [kind, Null, amount, space, key, value, raw_value]
+    }
+    let (kind, [mut value, raw_value]) = (Field::word(description.kind), content);
+    if !fits {
+        let plain = || json!(api::Operation::from(operation));
+        let json = api::TypedAction::of(meaning).map_or_else(plain, |action| json!(action));
+        value = Field::Text(json.to_string());
+    }
+    [kind, recipient, amount, space, key, value, raw_value]
 }

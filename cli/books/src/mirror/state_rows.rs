@@ -164,7 +164,7 @@ pub(super) fn load_tree(
         let mut batch = Vec::new();
         let mut add = |batch: &mut Vec<(Place, Vec<u8>, Vec<u8>)>,
                        on_stray: &mut dyn FnMut(&'static Table, TableRow)| {
-            ledger::sorting::by_key(batch, |(place, ..)| *place);
+            batch.sort_by_key(|(place, ..)| *place);
             let (mut changes, mut last) = (Vec::new(), None);
             for (place, key, value) in batch.iter() {
                 // Only a table that has lost its primary key has an entry twice.

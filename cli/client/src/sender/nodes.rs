@@ -62,9 +62,7 @@ impl SenderNodes<'_> {
     pub fn replace(&self) -> bool {
         let (current, count) = (self.current.get(), self.all.len());
         let mut order: Vec<usize> = (1..=count).map(|step| (current + step) % count).collect();
-        ledger::sorting::by_key(&mut order, |&index| {
-            self.all[index].url() == self.all[current].url()
-        });
+        order.sort_by_key(|&index| self.all[index].url() == self.all[current].url());
         let is_usable = |index: &usize| {
             let status = self.limited(&self.all[*index]).get::<Status>(paths::STATUS);
             status.is_ok_and(|status| status.chain_id == self.chain && status.spaces.is_empty())

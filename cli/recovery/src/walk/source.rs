@@ -189,7 +189,7 @@ impl<'a> ChainSource<'a> {
                 }
                 let mut offers = std::mem::take(&mut sources.snapshots);
                 offers.retain(|one| wanted.contains(&one.manifest.height()));
-                ledger::sorting::by_key(&mut offers, |one| one.manifest.height());
+                offers.sort_by_key(|one| one.manifest.height());
                 let found = offers.iter().find_map(|one| {
                     let tree = one.tree().map_err(|e| invalid_snapshot(&one.source, &e));
                     let proven = prove_with_files(
@@ -281,7 +281,7 @@ impl Nodes<'_> {
                     .help("after a restore, start again with the --dir or the --genesis of the new chain"));
             }
         }
-        ledger::sorting::by_key(&mut found, |(_, status)| Reverse(status.height));
+        found.sort_by_key(|(_, status)| Reverse(status.height));
         // A node that is only behind has an older block.
         if let Some((last, (_, status))) = walk.last().zip(found.first())
             && let head = SeenBlock::from(status)

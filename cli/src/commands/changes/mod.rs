@@ -7,10 +7,7 @@ mod state;
 pub use progress::{Progress, quorum_text};
 pub use state::{ChangeState, OpenChange, validator_names, validator_sets};
 
-use crate::{
-    names::Names,
-    text::operation::{fees_text, network_text},
-};
+use crate::{names::Names, text::operation::describe};
 use ledger::{
     fees::Fees, genesis::Parameters, meaning::Meaning, members::NetworkChange,
     transaction::Operation, validator_change::ValidatorChange,
@@ -48,10 +45,11 @@ impl Change {
 
     /// The change in words, such as `remove the validator bern`.
     pub fn describe(&self, in_force: &Parameters, names: &Names) -> String {
+        let approval = describe(&self.operation(), names);
         let change = match self {
             Self::Validator(change) => change,
-            Self::Fees(fees) => return format!("set {}", fees_text(fees, names)),
-            Self::Network(change) => return network_text(*change, names),
+            Self::Fees(_) => return approval.replacen("approve", "set", 1),
+            Self::Network(_) => return approval.replacen("approve: ", "", 1),
             Self::Parameters(new) => {
                 let set = differences(in_force, new).into_iter();
                 let set: Vec<_> = set.map(|(name, n)| format!("{name} to {n}")).collect();

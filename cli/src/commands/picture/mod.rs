@@ -246,11 +246,9 @@ impl ShownPicture {
             transactions: ids(&flight.transactions),
         };
         let mut parts: Vec<ShownPart> = picture.parts.iter().map(part).collect();
-        ledger::sorting::by(&mut parts, |a, b| a.node.cmp(&b.node));
+        parts.sort_by(|a, b| a.node.cmp(&b.node));
         let mut in_flight: Vec<ShownFlight> = picture.in_flight.iter().map(flight).collect();
-        ledger::sorting::by(&mut in_flight, |a, b| {
-            (&a.from, &a.to).cmp(&(&b.from, &b.to))
-        });
+        in_flight.sort_by(|a, b| (&a.from, &a.to).cmp(&(&b.from, &b.to)));
         Self {
             height: picture.height,
             root,

@@ -1,8 +1,5 @@
 //! `tintype program build`: runs Cargo, and checks the module that it makes.
 
-#[path = "../../../../ledger/programs/sdk/src/cargo.rs"]
-mod cargo;
-
 use super::project;
 use crate::{
     commands::module_file::read_code,
@@ -12,6 +9,7 @@ use crate::{
 };
 use ledger::program::{Program, limits::CODE_BYTES_MAX};
 use recovery::input;
+use sdk::cargo;
 use serde_json::json;
 use std::{fs, io, path::Path};
 

@@ -1,8 +1,6 @@
 //! `tintype program`: creates, builds, deploys and calls WebAssembly programs.
 
 mod build;
-#[path = "../../../../ledger/programs/engine/src/engine.rs"]
-mod engine;
 mod project;
 mod read;
 
@@ -14,10 +12,11 @@ use crate::{
 };
 use clap::Subcommand;
 use ledger::{
-    program::Action, text::secrets::concealed, transaction::TransactionError, units::Amount,
+    program::Action, test_engine, text::secrets::concealed, transaction::TransactionError,
+    units::Amount,
 };
 use serde::de::IgnoredAny;
-use std::path::PathBuf;
+use std::{io, path::PathBuf};
 
 #[derive(Debug, Subcommand)]
 pub enum ProgramCommand {
@@ -123,7 +122,8 @@ pub fn run(context: &Context, command: &ProgramCommand) -> Result {
         ProgramCommand::Build { folder } => build::run(context, folder),
         ProgramCommand::Engine { sdk } => {
             project::check_sdk(sdk)?;
-            engine::serve().map_err(|error| Failure::io("cannot test with", sdk, &error))
+            test_engine::serve(io::stdin().lock(), io::stdout())
+                .map_err(|error| Failure::io("cannot test with", sdk, &error))
         }
         ProgramCommand::Deploy { name, file, send } => {
             let (code, _) = read_code(file)?;

@@ -9,40 +9,41 @@ use crate::{
 };
 use ledger::program::is_program_name;
 use serde_json::json;
-use std::{env, fs, path::Path};
+use std::{
+    env, fs,
+    path::{Path, PathBuf},
+};
 
-/// The paths below [`SDK_FOLDER`], and the texts. `build/sdk.rs` collects them.
-const SDK_FILES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/sdk_files.rs"));
 pub(super) const SDK_FOLDER: &str = ".tintype";
 
-const COUNTER: &str = include_str!("../../../../ledger/programs/counter/src/lib.rs");
-const CARGO_CONFIG: &str = include_str!("../../../../ledger/programs/.cargo/config.toml");
-const MANIFEST: &str = r#"[package]
-name = "NAME"
-version = "0.1.0"
-edition = "2024"
-publish = false
+const COUNTER: &str = include_str!("../../../templates/counter.rs");
+const CARGO_CONFIG: &str = include_str!("../../../templates/config.toml");
+const MANIFEST: &str = include_str!("../../../templates/project.toml");
+const SDK_MANIFEST: &str = include_str!("../../../templates/sdk.toml");
+const ENGINE_MANIFEST: &str = include_str!("../../../templates/engine.toml");
+const ENGINE_MAIN: &str = include_str!("../../../templates/engine.rs");
+/// The parts of the ledger that the engine does without.
+const LEFT_OUT: [&str; 3] = ["store", "tests", "tests.rs"];
 
-[lib]
-crate-type = ["cdylib"]
-
-[dependencies]
-serde = { version = "1", features = ["derive"] }
-# Commit this folder and Cargo.lock: with them, everybody builds the same module.
-# To update it, delete it and run `tintype program build`.
-tintype-sdk = { path = ".tintype/sdk" }
-
-[profile.release]
-codegen-units = 1
-lto = true
-opt-level = "s"
-overflow-checks = true
-panic = "abort"
-strip = true
-
-[workspace]
-exclude = [".tintype"]
-"#;
+/// The paths below [`SDK_FOLDER`], and their texts.
+fn sdk_files() -> Vec<(PathBuf, &'static str)> {
+    let mut files = vec![
+        ("engine/Cargo.toml".into(), ENGINE_MANIFEST),
+        ("engine/src/main.rs".into(), ENGINE_MAIN),
+    ];
+    let mut entries: Vec<_> = ledger::SOURCES.entries().iter().collect();
+    while let Some(entry) = entries.pop() {
+        if !LEFT_OUT.iter().any(|name| entry.path().ends_with(name)) {
+            entries.extend(entry.children());
+            let text = entry.as_file().and_then(|file| file.contents_utf8());
+            files.extend(text.map(|text| (Path::new("engine/src").join(entry.path()), text)));
+        }
+    }
+    let sources = sdk::SOURCES.iter();
+    files.extend(sources.map(|&(name, text)| (Path::new("sdk/src").join(name), text)));
+    files.push(("sdk/Cargo.toml".into(), SDK_MANIFEST));
+    files
+}
 
 pub(super) fn create(context: &Context, folder: &Path) -> Result {
     let absolute =
@@ -64,7 +65,7 @@ pub(super) fn create(context: &Context, folder: &Path) -> Result {
         (".cargo/config.toml", CARGO_CONFIG),
         (
             ".gitignore",
-            "/.tintype/Cargo.lock\n/.tintype/tintype-path\n/target\n/*.wasm\n",
+            "/.tintype/engine/Cargo.lock\n/.tintype/tintype-path\n/target\n/*.wasm\n",
         ),
         ("src/lib.rs", COUNTER),
     ];
@@ -90,7 +91,7 @@ pub(super) fn create(context: &Context, folder: &Path) -> Result {
 pub(super) fn ensure_sdk(context: &Context, project: &Path) -> Result {
     let folder = project.join(SDK_FOLDER);
     if !folder.join("sdk").exists() {
-        write_files(&folder, SDK_FILES)?;
+        write_files(&folder, &sdk_files())?;
     }
     match (check_sdk(&folder), env::current_exe()) {
         (Err(other), _) => context.out.note(&format!("note: {other}; {}", other.help)),
@@ -106,17 +107,17 @@ pub(super) fn ensure_sdk(context: &Context, project: &Path) -> Result {
 
 /// Fails unless the folder has the SDK of this program.
 pub(super) fn check_sdk(folder: &Path) -> Result {
-    let is_own = |(name, text): &(&str, &str)| {
+    let is_own = |(name, text): &(PathBuf, &str)| {
         fs::read(folder.join(name)).is_ok_and(|found| found == text.as_bytes())
     };
-    if SDK_FILES.iter().all(is_own) {
+    if sdk_files().iter().all(is_own) {
         return Ok(());
     }
     let message = format!("{} has the SDK of another version", folder.display());
     Err(Failure::usage(message).help("to update it, delete it and run `tintype program build`"))
 }
 
-fn write_files(folder: &Path, files: &[(&str, &str)]) -> Result {
+fn write_files(folder: &Path, files: &[(impl AsRef<Path>, &str)]) -> Result {
     for (name, text) in files {
         let file = folder.join(name);
         let created = fs::create_dir_all(file.parent().unwrap_or(folder));

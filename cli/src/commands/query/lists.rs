@@ -28,9 +28,7 @@ pub(super) fn list_accounts(query: &Query<'_>) -> Result {
     };
     let mut accounts: Vec<_> = entries.into_iter().filter_map(account).collect();
     // Accounts with a name come first.
-    ledger::sorting::by(&mut accounts, |a, b| {
-        (a.name.is_none(), &a.name).cmp(&(b.name.is_none(), &b.name))
-    });
+    accounts.sort_by(|a, b| (a.name.is_none(), &a.name).cmp(&(b.name.is_none(), &b.name)));
     let row = |a: &ListedAccount| {
         vec![
             or_dash(a.name.clone()),
@@ -57,7 +55,7 @@ pub(super) fn list_spaces(query: &Query<'_>) -> Result {
         let summary = SpaceSummary::new(&space, answer.summary.records);
         spaces.push(ListedSpace { name, summary });
     }
-    ledger::sorting::by(&mut spaces, |a, b| a.name.cmp(&b.name));
+    spaces.sort_by(|a, b| a.name.cmp(&b.name));
     let names = query.names();
     let name = |address: &Address| names.show(address);
     let row = |s: &ListedSpace| {

@@ -14,8 +14,7 @@ use client::{Client, api, paths};
 use ledger::{
     hash::{Address, ChainId, Hash},
     keys::{PublicKey, SecretKey},
-    meaning::Meaning,
-    members::NetworkChange,
+    meaning::{FieldValue, Meaning},
     transaction::{Operation, Transaction, TransactionError},
     units::{Height, Nonce, Power},
     untrusted::Untrusted,
@@ -94,41 +93,13 @@ impl Review<'_> {
     fn inspect(&self, operations: &[Operation]) -> Result<Findings> {
         self.refuse_replaced_keys()?;
         let (mut findings, mut changes) = (Findings::default(), Vec::new());
-        for operation in operations {
-            match operation.meaning() {
-                Meaning::Transfer { to, .. }
-                    if !findings.new_accounts.contains(&to) && self.is_new_address(&to)? =>
-                {
-                    findings.new_accounts.push(to);
-                    findings.has_unchecked |= self.typed.is_unchecked(&to.0);
-                }
-                Meaning::CreateSpace { writers, .. } | Meaning::SetWriters { writers, .. } => {
-                    for writer in writers.iter().filter(|w| self.typed.is_unchecked(&w.0)) {
-                        findings.has_unchecked |= self.is_new_address(writer)?;
-                    }
-                }
-                Meaning::ApproveFees(fees)
-                    if !fees.are_zero() && self.is_new_address(&fees.collector)? =>
-                {
-                    findings.new_accounts.push(fees.collector);
-                    findings.has_unchecked |= self.typed.is_unchecked(&fees.collector.0);
-                }
-                Meaning::SetSpaceOwner { owner, .. } | Meaning::SetProgramOwner { owner, .. }
-                    if self.is_new_address(&owner)? =>
-                {
-                    findings.new_accounts.push(owner);
-                    findings.has_unchecked |= self.typed.is_unchecked(&owner.0);
-                }
-                Meaning::ReplaceKey(key)
-                | Meaning::ApproveNetwork(NetworkChange::AddMember(key)) => {
-                    findings.has_unchecked |= self.is_unconfirmed_key(&key)?;
-                }
-                Meaning::ApproveValidator(change) => {
-                    findings.has_unchecked |= self.is_unconfirmed_key(&change.public_key)?;
-                    changes.extend(change.replaces.map(|old| (old.address(), Power(0))));
-                    changes.push((change.public_key.address(), change.power));
-                }
-                _ => {}
+        for meaning in operations.iter().map(Operation::meaning) {
+            for value in meaning.description().values() {
+                self.inspect_field(value, &mut findings)?;
+            }
+            if let Meaning::ApproveValidator(change) = meaning {
+                changes.extend(change.replaces.map(|old| (old.address(), Power(0))));
+                changes.push((change.public_key.address(), change.power));
             }
         }
         if !changes.is_empty() && !self.consent.force {
@@ -137,17 +108,34 @@ impl Review<'_> {
         Ok(findings)
     }
 
+    fn inspect_field(&self, value: FieldValue<'_>, findings: &mut Findings) -> Result {
+        match value {
+            FieldValue::Recipient(to)
+                if !findings.new_accounts.contains(&to) && self.is_new_address(&to)? =>
+            {
+                findings.new_accounts.push(to);
+                findings.has_unchecked |= self.typed.is_unchecked(&to.0);
+            }
+            FieldValue::Writers(writers) => {
+                for writer in writers.iter().filter(|w| self.typed.is_unchecked(&w.0)) {
+                    findings.has_unchecked |= self.is_new_address(writer)?;
+                }
+            }
+            FieldValue::Key(key) | FieldValue::NewKey(key) => {
+                findings.has_unchecked |= self.is_unconfirmed_key(&key)?
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
     /// Refuses a batch that exceeds the chain's limits, as the node would after the notes about
     /// accounts that it then never creates.
     fn refuse_excess(&self, operations: &[Operation]) -> Result {
         // The other operations have limits of their own.
-        let limited = |operation: &Operation| match operation.meaning() {
-            Meaning::Transfer { .. }
-            | Meaning::CreateSpace { .. }
-            | Meaning::SetWriters { .. }
-            | Meaning::Put { .. }
-            | Meaning::Delete { .. } => operation.clone(),
-            _ => Operation::TakeSnapshot,
+        let limited = |operation: &Operation| match operation.meaning().is_plain() {
+            true => operation.clone(),
+            false => Operation::TakeSnapshot,
         };
         // Only a signed transaction can be measured. This one stays here.
         let (key, chain) = (SecretKey::from_seed([1; 32]), ChainId::default());

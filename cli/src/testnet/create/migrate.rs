@@ -242,7 +242,7 @@ impl Migration {
             } else {
                 continue;
             };
-            ledger::sorting::by_key(&mut files, |file| file == GENESIS);
+            files.sort_by_key(|file| file == GENESIS);
             files.iter().try_for_each(|file| {
                 durable_move(&staged.join(file), &self.dir.join(name).join(file))
             })?;

@@ -1,7 +1,5 @@
 //! The engine as a program of its own, for tests that find no `tintype` of their version.
 
-mod engine;
-
 fn main() -> std::io::Result<()> {
-    engine::serve()
+    ledger::test_engine::serve(std::io::stdin().lock(), std::io::stdout())
 }

@@ -1,4 +1,4 @@
-//! Has Cargo compile a package to WebAssembly. `tintype program build` includes this file, so a
+//! Has Cargo compile a package to WebAssembly. `tintype program build` does so here too, so a
 //! test runs the very module that is deployed.
 //!
 //! The messages of panics name source files. So the folders that differ between machines get fixed

@@ -19,7 +19,8 @@ mod address;
 #[cfg(target_arch = "wasm32")]
 mod allocator;
 #[cfg(not(target_arch = "wasm32"))]
-mod cargo;
+#[doc(hidden)]
+pub mod cargo;
 mod host;
 mod method;
 #[cfg(not(target_arch = "wasm32"))]
@@ -130,3 +131,16 @@ pub fn emit<T: Serialize + ?Sized>(name: &str, data: &T) -> Result {
     host::emit(name, &serde_json::to_vec(data)?);
     Ok(())
 }
+
+/// The folder `src` of this crate, which `tintype program new` writes into projects.
+#[cfg(not(target_arch = "wasm32"))]
+#[doc(hidden)]
+pub const SOURCES: &[(&str, &str)] = &[
+    ("address.rs", include_str!("address.rs")),
+    ("allocator.rs", include_str!("allocator.rs")),
+    ("cargo.rs", include_str!("cargo.rs")),
+    ("host.rs", include_str!("host.rs")),
+    ("lib.rs", include_str!("lib.rs")),
+    ("method.rs", include_str!("method.rs")),
+    ("testing.rs", include_str!("testing.rs")),
+];

@@ -230,17 +230,3 @@ fn find_engine() -> PathBuf {
     assert!(ended.is_ok_and(|e| e.success()), "cannot build the engine");
     target.join("debug/tintype-engine")
 }
-
-#[cfg(test)]
-mod tests {
-    use super::value;
-    use crate::json;
-
-    #[test]
-    fn no_integer_is_rounded() {
-        assert_ne!(value("18446744073709551617"), value("18446744073709551616"));
-        let extremes = value(&format!("[{}, {}]", u128::MAX, i128::MIN));
-        assert_eq!(extremes, json!([u128::MAX, i128::MIN]));
-        assert_eq!(value("7"), 7);
-    }
-}

@@ -9,7 +9,7 @@ import { parseExactly } from './http.js';
 
 /**
  * An operation on a program, a key or an owner, or an approval. `arguments` is null if there are
- * none, or if they are not JSON.
+ * none, or if they are not JSON. Later versions may add kinds.
  * @typedef {{ kind: 'deploy', program: string, code_bytes: number, code_hash?: string }
  *   | { kind: 'call', program: string, method: string, amount: bigint, arguments: any }
  *   | { kind: 'renounce', program: string }
@@ -108,6 +108,9 @@ export function signsFor(operations) {
   const action = last?.kind === 'put' ? actionOf(last) : null;
   return action?.kind === 'sign_for' ? action.account : null;
 }
+
+/** What the sender pays with an operation, apart from fees and deposits. @type {(operation: any) => bigint} */
+export const paidBy = (operation) => BigInt((actionOf(operation) ?? operation).amount ?? 0);
 
 /** Whether an action deploys, calls or renounces a program. @type {(action: Action | null) => boolean} */
 export const isOnProgram = (action) => ['deploy', 'call', 'renounce'].includes(action?.kind ?? '');

@@ -4,11 +4,14 @@ import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { test } from 'node:test';
 import { decode } from '../src/codec.js';
-import { lightBlock } from '../src/formats.js';
+import { lightBlock, operation } from '../src/formats.js';
 import { toBytes } from '../src/hex.js';
 import { parseJson } from '../src/http.js';
 import { isValidSignature } from '../src/keys.js';
 import { trustGenesis, verifyLightBlock } from '../src/light.js';
+import { paidBy, withFacts } from '../src/meaning.js';
+import { concernsByProgram } from '../src/programs.js';
+import { concerns } from '../src/transaction.js';
 import { verifyProof, verifyRangeProof } from '../src/proof.js';
 import { verify } from '../src/zip215.js';
 import { verifyPicture } from './picture.js';
@@ -69,3 +72,20 @@ testVectors('pictures', ({ picture }, { genesis, snapshot }) =>
     return verifyPicture(trusted, picture);
   }),
 );
+
+test('operations show, pay and concern what the ledger says', async () => {
+  const { vectors } = await read('operations');
+  for (const vector of vectors) {
+    const given = decode(operation, vector.operation);
+    const sent = await withFacts({ sender: '', outcome: 'applied', operations: [given] });
+    assert.equal(sent.actions.length > 0, vector.is_action, vector.name);
+    for (const [name, shown] of Object.entries(vector.shows)) {
+      assert.deepEqual((sent.actions[0] ?? given)[name], name === 'arguments' ? JSON.parse(shown) : shown, vector.name);
+    }
+    assert.equal(paidBy(given), vector.pays?.amount ?? 0n, vector.name);
+    for (const subject of vectors.flatMap((one) => one.concerns)) {
+      const found = concerns(sent, subject) || (await concernsByProgram(sent, subject, async () => ({ calls: [] })));
+      assert.equal(found, JSON.stringify(vector.concerns).includes(JSON.stringify(subject)), `${vector.name}: ${JSON.stringify(subject)}`);
+    }
+  }
+});

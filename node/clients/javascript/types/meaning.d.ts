@@ -63,7 +63,7 @@ export type Facts = {
 };
 /**
  * An operation on a program, a key or an owner, or an approval. `arguments` is null if there are
- * none, or if they are not JSON.
+ * none, or if they are not JSON. Later versions may add kinds.
  * @typedef {{ kind: 'deploy', program: string, code_bytes: number, code_hash?: string }
  *   | { kind: 'call', program: string, method: string, amount: bigint, arguments: any }
  *   | { kind: 'renounce', program: string }
@@ -92,6 +92,8 @@ export declare function actionOf(operation: any): Action | null;
 export declare function accessPut(action: any): any;
 /** The account that the last operation names, if a replacing key has signed. @type {(operations: any[]) => string | null} */
 export declare function signsFor(operations: any[]): string | null;
+/** What the sender pays with an operation, apart from fees and deposits. @type {(operation: any) => bigint} */
+export declare const paidBy: (operation: any) => bigint;
 /** Whether an action deploys, calls or renounces a program. @type {(action: Action | null) => boolean} */
 export declare const isOnProgram: (action: Action | null) => boolean;
 /** The put for an action on a program, whose names are checked. @type {(action: any, value: string | Uint8Array) => any} */

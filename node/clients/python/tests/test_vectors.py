@@ -3,8 +3,10 @@
 import json
 import unittest
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
+from tintype import Operation, TransactionDetail, action_of
 from tintype.blocks import LightBlock
 from tintype.codec import decode
 from tintype.genesis import Genesis
@@ -28,6 +30,21 @@ class VectorsTest(unittest.TestCase):
         for vector in load(name)["vectors"]:
             with self.subTest(name=vector["name"]):
                 self.assertEqual(result(vector), vector["result"])
+
+    def test_operations(self) -> None:
+        vectors = load("operations.json")["vectors"]
+        subjects = [subject for vector in vectors for subject in vector["concerns"]]
+        for vector in vectors:
+            with self.subTest(name=vector["name"]):
+                operation = decode(Operation, bytes.fromhex(vector["operation"]))
+                action = action_of(operation)
+                self.assertEqual(action is not None, vector["is_action"])
+                for name, shown in vector["shows"].items() if action else ():
+                    self.assertEqual(getattr(action, name), json.loads(shown) if name == "arguments" else shown)
+                sent = SimpleNamespace(outcome="applied", transaction=SimpleNamespace(sender="", operations=[operation]))
+                for one in subjects:
+                    named = one.get("account"), one.get("space"), one.get("key", "").encode() or None
+                    self.assertEqual(TransactionDetail.is_about(sent, *named), one in vector["concerns"], one)
 
     def test_proofs(self) -> None:
         def result(vector: Any) -> Any:

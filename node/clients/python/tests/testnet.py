@@ -3,17 +3,15 @@
 from __future__ import annotations
 
 import shlex
-import sys
 from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 
+from harness.program import binary, sandbox
+
 from tintype import Client, Genesis, SecretKey
 
 PACKAGE = Path(__file__).resolve().parents[1]
-sys.path.append(str(PACKAGE.parents[2] / "tests/releases"))
-
-from program import binary, sandbox  # noqa: E402
 
 
 class Testnet:

@@ -2,7 +2,7 @@
 
 In a block, operations on programs, keys and owners and newer approvals are a `Put` without a space, and a
 failed program has the outcome of an unsound change (`docs/formats-programs.md`). Only this module knows
-that, and `transactions` knows the one operation that names a sender.
+that.
 """
 
 from __future__ import annotations
@@ -12,10 +12,10 @@ import json
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass
-from typing import Any, ClassVar, NamedTuple
+from typing import Any, ClassVar, NamedTuple, Protocol
 
 from .keys import SecretKey
-from .transactions import Approve, ChangeValidator, Operation, Put, ReportWaiting, Transaction
+from .operations import Approve, ChangeValidator, Operation, Put, ReportWaiting
 
 _SIGN_FOR = re.compile(b"for/([0-9a-f]{64})")
 PROGRAM_FAILED = "program_failed"
@@ -222,7 +222,12 @@ def uses_programs(operations: Iterable[Operation]) -> bool:
     return bool(programs_of(operations))
 
 
-def role_of(transaction: Transaction) -> str:
+class HasOperations(Protocol):
+    @property
+    def operations(self) -> tuple[Operation, ...]: ...
+
+
+def role_of(transaction: HasOperations) -> str:
     match [action_of(operation) or operation for operation in transaction.operations]:
         case [ReportWaiting()]:
             return "report"

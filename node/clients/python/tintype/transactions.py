@@ -1,4 +1,4 @@
-"""Transactions and their operations."""
+"""Signs and decodes transactions."""
 
 from __future__ import annotations
 
@@ -7,129 +7,28 @@ from dataclasses import dataclass, replace
 from functools import cached_property, partial
 
 from .blocks import MIGRATED_PROTOCOL, PROTOCOL_VERSION
-from .codec import U32, U64, Address, Choice, Hash, IdPrefix, PublicKey, Signature, decode, encode, tagged_hash
+from .codec import U64, Hash, Signature, decode, encode, tagged_hash
 from .inputs import Roles, checked, checked_secret_key, only_seeds, refuse_seed, role_for, wrong_type
 from .keys import SecretKey, address_of, verify
+from .meaning import account_named_by, naming_account
+from .operations import ActAs as ActAs
+from .operations import Approve as Approve
+from .operations import ChangeParameters as ChangeParameters
+from .operations import ChangeValidator as ChangeValidator
+from .operations import CreateSpace as CreateSpace
+from .operations import Delete as Delete
+from .operations import Operation as Operation
+from .operations import Parameters as Parameters
+from .operations import Proposal as Proposal
+from .operations import Put as Put
+from .operations import ReportWaiting as ReportWaiting
+from .operations import SetWriters as SetWriters
+from .operations import TakeSnapshot as TakeSnapshot
+from .operations import Transfer as Transfer
 
 SIGNED_TAG = 0x12
 ID_TAG = 0x13
 SIGNATURE_BYTES = 64
-
-
-@dataclass(frozen=True)
-class Parameters:
-    """The limits of a chain."""
-
-    block_bytes_max: U64
-    transaction_bytes_max: U64
-    operations_max: U32
-    key_bytes_max: U32
-    value_bytes_max: U32
-    entries_per_account_max: U64
-    chunk_bytes_max: U64
-    snapshot_interval: U64
-    entry_deposit: U64
-    """The deposit for an entry of the state. From protocol 6 on, a record costs this for each started KiB of its value,
-    and at least once."""
-
-
-class Proposal(Choice):
-    """A change to the chain that validators can approve."""
-
-
-@dataclass(frozen=True)
-class ChangeValidator(Proposal):
-    """Adds a validator or changes its power. Power 0 removes it."""
-
-    public_key: PublicKey
-    power: U64
-
-
-@dataclass(frozen=True)
-class ChangeParameters(Proposal):
-    parameters: Parameters
-
-
-class Operation(Choice):
-    """A change to the state. A transaction applies either all of its operations or none."""
-
-
-@dataclass(frozen=True)
-class Transfer(Operation):
-    """Transfers an amount. The receiver's account is created if it does not exist."""
-
-    to: Address
-    amount: U64
-
-
-@dataclass(frozen=True)
-class CreateSpace(Operation):
-    """Creates a space for records. The sender becomes its owner, and the accounts in `writers` may write, too."""
-
-    space: str
-    writers: tuple[Address, ...] = ()
-
-
-@dataclass(frozen=True)
-class SetWriters(Operation):
-    """Replaces the writers of a space. Only its owner may do this."""
-
-    space: str
-    writers: tuple[Address, ...]
-
-
-@dataclass(frozen=True)
-class Put(Operation):
-    """Writes a record. With `if_version`, this fails unless the record has this version; version 0 means that there is
-    no record.
-
-    A put with an empty `space` writes no record: `action_of` says what it does.
-    """
-
-    space: str
-    key: bytes
-    value: bytes
-    if_version: U64 | None = None
-
-
-@dataclass(frozen=True)
-class Delete(Operation):
-    """Deletes a record. With `if_version`, this fails unless the record has this version."""
-
-    space: str
-    key: bytes
-    if_version: U64 | None = None
-
-
-@dataclass(frozen=True)
-class Approve(Operation):
-    """Approves a change to the chain, as a validator."""
-
-    proposal: Proposal
-
-
-@dataclass(frozen=True)
-class ReportWaiting(Operation):
-    """One page of a node's report of waiting transactions. Nodes send these by themselves."""
-
-    height: U64
-    page: U32
-    is_last: bool
-    from_clients: tuple[Hash, ...]
-    from_other_nodes: tuple[Hash, ...]
-    from_validators: tuple[IdPrefix, ...]
-
-
-@dataclass(frozen=True)
-class TakeSnapshot(Operation):
-    """Asks all nodes to take a snapshot."""
-
-
-@dataclass(frozen=True)
-class ActAs(Operation):
-    """Applies the operations after this one as another account. Only possible on a fork that was made for this."""
-
-    account: Address
 
 
 def operation_name(at: int, count: int) -> str:
@@ -188,8 +87,6 @@ class Transaction:
     def _sign_checked(
         cls, key: SecretKey, chain: str, nonce: int, last_valid: int, operations: tuple[Operation, ...], is_salted: bool
     ) -> Transaction:
-        from .meaning import naming_account
-
         operations = naming_account(key, operations)
         unsigned = cls(chain, key.public_key, nonce, last_valid, operations, "00" * SIGNATURE_BYTES)
         sign = key._sign_salted if is_salted else key.sign
@@ -220,9 +117,6 @@ class Transaction:
     @property
     def signs_for(self) -> str | None:
         """The account that the last operation names, if a replacing key has signed."""
-        # That module needs the types of this one.
-        from .meaning import account_named_by
-
         return account_named_by(self.operations[-1]) if self.operations else None
 
     @cached_property

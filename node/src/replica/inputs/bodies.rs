@@ -14,7 +14,6 @@ use crate::replica::{
 use ledger::{
     certificate::BlockProposal,
     hash::{Address, BlockHash, TxId},
-    sorting,
     transaction::VerifiedTransaction,
     units::Round,
 };
@@ -68,7 +67,7 @@ impl Replica {
         let unknown = self.consensus.polkas();
         let unknown = unknown.filter(|(round, block)| self.lacks_proposal(*round, block));
         let unknown = unknown.map(|(_, block)| block);
-        let blocks: BTreeSet<BlockHash> = sorting::collect(incomplete.into_iter().chain(unknown));
+        let blocks: BTreeSet<BlockHash> = incomplete.into_iter().chain(unknown).collect();
         for block in blocks {
             self.fetch(block, REQUESTS_AFTER_VOTE);
         }
@@ -134,7 +133,7 @@ impl Replica {
     /// anybody voted, then all others. The peer that forwarded the proposal is not preferred, since it may be any node.
     fn targets(&self, block: BlockHash, proposer: Address, requests_max: usize) -> FetchTargets {
         let set = self.state.next_validators();
-        let mut seen: BTreeSet<_> = sorting::collect([self.address]);
+        let mut seen: BTreeSet<_> = [self.address].into();
         let mut addresses = self.consensus.voters_for(block);
         // The proposer is added below. Its own vote must not count as another source.
         addresses.retain(|address| *address != proposer && seen.insert(*address));

@@ -23,7 +23,6 @@ use ledger::{
     certificate::Certificate,
     hash::{Address, BlockHash},
     keys::PublicKey,
-    sorting,
     units::Height,
     validators::ValidatorSet,
 };
@@ -222,7 +221,7 @@ impl BlockSync {
         let has_it = |peer: &Peer| peer.height >= wanted && peer.request.is_none();
         let mut free: Vec<(&PublicKey, &mut Peer)> = self.peers.iter_mut().collect();
         free.retain(|(_, peer)| has_it(peer));
-        sorting::by_key(&mut free, |(key, peer)| {
+        free.sort_by_key(|(key, peer)| {
             let rests_until = Some(peer.rests_until).filter(|until| *until > turn);
             let is_validator = validators.get(&peer.address).is_some();
             let is_best = best == Some(**key);

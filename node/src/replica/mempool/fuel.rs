@@ -12,7 +12,6 @@ use ledger::{
     hash::Address,
     meaning::Meaning,
     program::limits::{BLOCK_FUEL_MAX, TRANSACTION_FUEL_MAX},
-    sorting,
     state::Execution,
     transaction::VerifiedTransaction,
     units::TimestampMs,
@@ -176,7 +175,7 @@ impl<'a> BlockShares<'a> {
             *compiling += added - receipt.fuel;
             // A failed transaction may not have reached all its programs.
             let reached = receipt.calls.iter().map(|call| call.program.as_str());
-            let reached: BTreeSet<&str> = sorting::collect(reached);
+            let reached: BTreeSet<&str> = reached.into_iter().collect();
             self.programs
                 .extend(programs_of(transaction).filter(|name| reached.contains(name)));
         }

@@ -16,7 +16,6 @@ use super::Timeouts;
 use ledger::{
     block::Header,
     hash::Address,
-    sorting,
     units::{Round, TimestampMs},
     validators::ValidatorSet,
 };
@@ -144,7 +143,7 @@ impl Proposers {
             return usual;
         }
         let mut recent: Vec<_> = self.recent.iter().copied().collect();
-        sorting::by(&mut recent, Ord::cmp);
+        recent.sort();
         let last = recent.len() - 1 - recent.len() / OUTLIERS_ONE_IN;
         let short = recent.get(last).map_or(usual.propose, |d| *d + MARGIN);
         Timeouts {
@@ -159,9 +158,7 @@ impl Proposers {
         let mut with_short_timeouts: Vec<_> = with_short_timeouts
             .filter_map(|(address, record)| Some((record.failures, set.get(address)?)))
             .collect();
-        sorting::by_key(&mut with_short_timeouts, |(failures, v)| {
-            (std::cmp::Reverse(*failures), v.address)
-        });
+        with_short_timeouts.sort_by_key(|(failures, v)| (std::cmp::Reverse(*failures), v.address));
         let mut power = 0;
         with_short_timeouts
             .into_iter()

@@ -1,7 +1,7 @@
 //! The peers of a router: what each needs, and from that what this node asks of each.
 
 use super::{held::HeldMessage, packet::Needs};
-use ledger::{hash::Address, keys::PublicKey, sorting};
+use ledger::{hash::Address, keys::PublicKey};
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
@@ -106,7 +106,7 @@ impl Links {
     /// Decides who gets votes.
     pub fn serve(&mut self, own: &Address, validators: &BTreeSet<Address>) {
         let mut peers: Vec<_> = self.0.iter_mut().collect();
-        sorting::by_key(&mut peers, |(_, peer)| peer.link.stream);
+        peers.sort_by_key(|(_, peer)| peer.link.stream);
         let mut strangers = 0;
         for (address, peer) in peers {
             let asked = peer
@@ -115,7 +115,7 @@ impl Links {
                 .iter()
                 .flat_map(|needs| needs.signers.keys());
             peer.is_refused = false;
-            peer.served = sorting::collect(asked.filter(|a| validators.contains(a)).copied());
+            peer.served = asked.filter(|a| validators.contains(a)).copied().collect();
             if !peer.served.is_empty() && !peer.link.is_configured && !validators.contains(address)
             {
                 strangers += 1;
@@ -193,7 +193,7 @@ impl Links {
         let wanted = self.wanted(own, validators);
         let is_unreached = |signer: &&Address| *signer != own && !self.0.contains_key(signer);
         let unreached: BTreeSet<Address> =
-            sorting::collect(validators.iter().filter(is_unreached).copied());
+            validators.iter().filter(is_unreached).copied().collect();
         let mut relayed = wanted.clone();
         relayed.retain(|signer, _| unreached.contains(signer));
         let feeders = match validators.contains(own) {

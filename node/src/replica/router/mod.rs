@@ -37,8 +37,8 @@ pub use packet::{Needs, Packet};
 use super::message::{Message, SignedVote, VoteSet};
 use held::{HeldHeight, HeldMessage};
 use ledger::{
-    certificate::Certificate, hash::Address, keys::PublicKey, sorting,
-    state::entries::ValidatorSets, units::Height,
+    certificate::Certificate, hash::Address, keys::PublicKey, state::entries::ValidatorSets,
+    units::Height,
 };
 use links::{LinkState, Links};
 use std::{
@@ -138,7 +138,7 @@ impl Router {
     pub fn begin(&mut self, height: Height, sets: &ValidatorSets) {
         self.height = Some(height.next());
         let validators = sets.next.iter().chain(sets.after_next.iter());
-        let validators: BTreeSet<Address> = sorting::collect(validators.map(|v| v.address));
+        let validators: BTreeSet<Address> = validators.map(|v| v.address).collect();
         if validators != self.validators {
             self.validators = validators;
             self.ask_peers();

@@ -8,7 +8,6 @@ use crate::replica::{Committed, Start};
 use ledger::{
     block::{Block, CertifiedHeader},
     hash::StateRoot,
-    sorting,
     state::{State, tree::StateMemory},
     units::Height,
 };
@@ -56,7 +55,7 @@ struct ReadState {
 impl RecentStates {
     pub fn new(state: Option<State>, head: Option<CertifiedHeader>) -> Self {
         Self {
-            roots: sorting::collect(state.iter().map(|s| (s.height(), s.root()))),
+            roots: state.iter().map(|s| (s.height(), s.root())).collect(),
             states: state.into_iter().collect(),
             snapshot_header: head.clone(),
             head,
@@ -72,7 +71,7 @@ impl RecentStates {
     pub fn start_from(&mut self, start: &Start) {
         let Start { state, head, .. } = start;
         self.states = VecDeque::from([state.clone()]);
-        self.roots = sorting::collect([(state.height(), state.root())]);
+        self.roots = [(state.height(), state.root())].into();
         self.head = head.clone();
         // Loading a large state takes long, and only then the node waits for blocks.
         self.committed_at = Instant::now();

@@ -13,7 +13,6 @@ use ledger::{
     codec,
     hash::ValidatorSetHash,
     keys::PublicKey,
-    sorting,
     state::{State, entries::ValidatorSets},
     store::{
         StoreError,
@@ -35,8 +34,7 @@ const SET_BYTES_MAX: usize = 32 << 10;
 /// The validators of these sets as peers. A node uses the same key to vote and to identify itself to peers.
 pub fn peers_of<'a>(sets: impl IntoIterator<Item = &'a ValidatorSet>) -> Vec<Peer> {
     let validators = sets.into_iter().flat_map(ValidatorSet::iter);
-    let keys: BTreeSet<PublicKey> =
-        sorting::collect(validators.map(|validator| validator.public_key));
+    let keys: BTreeSet<PublicKey> = validators.map(|validator| validator.public_key).collect();
     keys.iter().filter_map(Peer::from_public_key).collect()
 }
 

@@ -22,7 +22,7 @@ use crate::{
     },
     tasks,
 };
-use ledger::{block::CertifiedHeader, codec, sorting, units::Height};
+use ledger::{block::CertifiedHeader, codec, units::Height};
 use p2p::{Event, Fault, Gossip, Payload, Peer, Request, Response, Verdict};
 use request_limiter::RequestLimiter;
 use std::{
@@ -71,7 +71,7 @@ pub async fn serve(
                 services.membership.check_age(head.map(|head| head.header.time));
                 services.network.withhold_addresses(services.is_far_behind());
                 let peers = services.network.peers().into_iter();
-                let connected: BTreeSet<Peer> = sorting::collect(peers.map(|info| info.peer));
+                let connected: BTreeSet<Peer> = peers.map(|info| info.peer).collect();
                 services.heads.retain(&connected);
                 services.branches.retain(&connected);
                 let addresses: Vec<_> =

@@ -10,7 +10,6 @@ use futures_util::{StreamExt, stream};
 use ledger::{
     hash::TxId,
     picture::TxIdPrefix,
-    sorting,
     transaction::{SignedTransaction, VerifiedTransaction, verify_batch},
     units::Height,
 };
@@ -77,7 +76,7 @@ fn lacking(services: &Services, (page, own): &CommittedReport) -> Option<BTreeSe
         !own.contains(prefix) && services.chain.transaction_id(&prefix.to_string()).is_err()
     });
     let padded = prefixes.map(TxIdPrefix::padded);
-    Some(sorting::collect(ids.copied().chain(padded)))
+    Some(ids.copied().chain(padded).collect())
 }
 
 async fn fetch_page(services: &Arc<Services>, report: CommittedReport) -> Option<()> {

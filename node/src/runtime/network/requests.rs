@@ -10,7 +10,6 @@ use ::snapshot::{chunk::ChunkId, manifest::ManifestId};
 use ledger::{
     codec,
     hash::{BlockHash, TxId},
-    sorting,
     store::StoreError,
     transaction::VerifiedTransaction,
     units::{Height, Round},
@@ -146,7 +145,7 @@ pub fn status(services: &Services) -> p2p::Status {
 
 /// The bodies for an answer: from the mempool, and the rest from the last blocks and pictures.
 fn bodies(services: &Services, ids: &[TxId], waiting: Vec<VerifiedTransaction>) -> Vec<Payload> {
-    let mut found: BTreeMap<TxId, _> = sorting::collect(waiting.into_iter().map(|t| (t.id(), t)));
+    let mut found: BTreeMap<TxId, _> = waiting.into_iter().map(|t| (t.id(), t)).collect();
     let rest: Vec<TxId> = ids
         .iter()
         .filter(|id| !found.contains_key(id))

@@ -7,7 +7,6 @@
 //! At most [`SNAPSHOTS_MAX`] leased snapshots are kept: those that were asked for last. A peer that fetches a snapshot sends many
 //! requests a second. An attacker would have to send more, from as many identities. There are at most [`HOLDERS_MAX`] holders.
 
-use ledger::sorting;
 use snapshot::manifest::ManifestId;
 use std::{
     collections::{BTreeSet, HashMap},
@@ -73,7 +72,7 @@ impl<P: Clone + Eq + Hash> Leases<P> {
             .filter(|(_, asked_at)| now.duration_since(*asked_at) < LEASE)
             .map(|(snapshot, asked_at)| (*asked_at, *snapshot))
             .collect();
-        sorting::by(&mut asked_at, |a, b| b.cmp(a));
+        asked_at.sort_by(|a, b| b.cmp(a));
         let mut leased = BTreeSet::new();
         for (_, snapshot) in asked_at {
             if leased.len() < SNAPSHOTS_MAX {

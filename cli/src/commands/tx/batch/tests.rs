@@ -102,3 +102,35 @@ fn what_is_unclear_is_refused() {
         assert_eq!(failure.exit as u8, 2, "{wrong}: {}", failure.message);
     }
 }
+
+#[test]
+fn what_an_operation_shows_is_what_answers_have_and_a_batch_reads() {
+    let file = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/../docs/vectors/operations.json"
+    );
+    let all: Value = serde_json::from_slice(&std::fs::read(file).unwrap()).unwrap();
+    let mut refused = Vec::new();
+    for vector in all["vectors"].as_array().unwrap() {
+        let bytes = hex::decode(vector["operation"].as_str().unwrap()).unwrap();
+        let operation: Operation = ledger::codec::decode(&bytes, bytes.len()).unwrap();
+        let mut shown = vector["shows"].clone();
+        if let Some(text) = shown["arguments"].as_str() {
+            shown["arguments"] = text.parse().unwrap();
+        }
+        let action = api::TypedAction::of(operation.meaning()).map(|one| serde_json::json!(one));
+        assert_eq!(
+            action.as_ref(),
+            (vector["is_action"] == true).then_some(&shown)
+        );
+        shown.as_object_mut().unwrap().retain(|_, v| !v.is_null());
+        match parse(&format!("[{shown}]")) {
+            Ok(read) => assert_eq!(read, [operation]),
+            Err(_) => refused.push(vector["shows"]["kind"].as_str().unwrap()),
+        }
+    }
+    // Code comes from a file. The others have commands with checks of their own, or nodes make them.
+    let expected = "deploy replace_key sign_for approve_validator approve_fees approve_protocol \
+        approve_network approve_member report_waiting receipts step";
+    assert_eq!(refused.join(" "), expected);
+}

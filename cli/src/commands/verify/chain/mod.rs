@@ -176,9 +176,7 @@ impl<'a> RespondingNodes<'a> {
                 Err(error) => last = Some(error.into()),
             }
         }
-        ledger::sorting::by_key(&mut answering, |(readiness, height, _)| {
-            (*readiness, *height)
-        });
+        answering.sort_by_key(|(readiness, height, _)| (*readiness, *height));
         let Some((best, ..)) = answering.first() else {
             let no_response = Failure::unreachable("no node is responding");
             return Err(last.unwrap_or(no_response));

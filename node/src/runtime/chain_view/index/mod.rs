@@ -40,7 +40,6 @@ use ledger::{
     block::CommittedBlock,
     hash::{Hash, StateRoot, TxId},
     hash_prefix::HashPrefix,
-    sorting,
     store::{
         BlockEntry, BlockRecord, Index, IndexEntry, IndexFolder, IndexKey, LogReader, StoreError,
     },
@@ -227,7 +226,7 @@ impl TransactionIndex {
                     .flat_map(|block| search(block, &prefix)),
             );
         }
-        sorting::by(&mut hits, Ord::cmp);
+        hits.sort();
         hits.dedup();
         match hits.as_slice() {
             [] => Err(unknown()),

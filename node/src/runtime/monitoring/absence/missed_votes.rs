@@ -1,7 +1,7 @@
 //! Counts the heights at which no vote of a validator has arrived, after waiting for late ones.
 
 use crate::replica::filter::HEIGHTS_BEHIND_MAX;
-use ledger::{hash::Address, sorting, units::Height, validators::ValidatorSet};
+use ledger::{hash::Address, units::Height, validators::ValidatorSet};
 use std::{
     collections::{BTreeMap, VecDeque},
     time::Instant,
@@ -26,7 +26,7 @@ impl MissedVotes {
     pub fn set_validators(&mut self, validators: &ValidatorSet) {
         let total = |address| self.totals.get(&address).copied().unwrap_or_default();
         let addresses = validators.iter().map(|validator| validator.address);
-        self.totals = sorting::collect(addresses.map(|address| (address, total(address))));
+        self.totals = addresses.map(|address| (address, total(address))).collect();
     }
 
     pub fn await_votes(&mut self, height: Height, silent: Vec<Address>, until: Instant) {

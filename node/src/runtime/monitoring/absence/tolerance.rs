@@ -1,7 +1,7 @@
 //! Computes how much more may fail while blocks go on, and says it in words.
 
 use api_types::{AbsentValidator, FaultTolerance};
-use ledger::{sorting, units::Power, validators::ValidatorSet};
+use ledger::{units::Power, validators::ValidatorSet};
 
 pub fn tolerance(set: &ValidatorSet, absent: &[AbsentValidator], source: &str) -> FaultTolerance {
     let present = set.iter();
@@ -9,7 +9,7 @@ pub fn tolerance(set: &ValidatorSet, absent: &[AbsentValidator], source: &str) -
     let mut powers: Vec<u64> = present.map(|validator| validator.power.0).collect();
     let present_power: u64 = powers.iter().sum();
     // In the worst case, the strongest fail first.
-    sorting::by(&mut powers, Ord::cmp);
+    powers.sort();
     let mut left = present_power;
     let may_fail = powers.iter().rev().take_while(|power| {
         left -= **power;

@@ -14,7 +14,6 @@ mod tests;
 use crate::runtime::lock;
 use ledger::{
     hash::Address,
-    sorting,
     units::{Power, TimestampMs},
     validators::ValidatorSet,
 };
@@ -121,7 +120,7 @@ impl ValidatorClocks {
         let power = |all: &[(ClockOffset, Address, u64)]| all.iter().map(|one| one.2).sum::<u64>();
         let against = power(&differing);
         if against > power(&agreeing) && validators.has_correct_validator(Power(against)) {
-            sorting::by(&mut differing, Ord::cmp);
+            differing.sort();
             let median = ClockOffset(-differing[differing.len() / 2].0.0);
             return vec![(own, median.problem("this node's clock", "the validators'"))];
         }

@@ -18,7 +18,6 @@ use ledger::{
     certificate::Certificate,
     hash::{BlockHash, ChainId, Domain, TxId, hash},
     keys::PublicKey,
-    sorting,
     state::State,
     transaction::{SignedTransaction, VerifiedTransaction, verify_batch},
     units::{Height, Round},
@@ -124,7 +123,7 @@ impl BlockFetches {
     /// Requests a block's missing bodies from peers that were not asked before, unless enough requests are already open.
     pub fn fetch_bodies(&mut self, targets: &FetchTargets, block: BlockHash, missing: Vec<TxId>) {
         let fetch = self.bodies.entry(block).or_default();
-        *fetch.missing.lock() = sorting::collect(missing);
+        *fetch.missing.lock() = missing.into_iter().collect();
         let until = *fetch
             .gossip_until
             .get_or_insert(Instant::now() + GOSSIP_WAIT_MAX);

@@ -18,7 +18,7 @@ use ::snapshot::{
         SyncFailure,
     },
 };
-use ledger::{keys::PublicKey, sorting, state::tree::Part};
+use ledger::{keys::PublicKey, state::tree::Part};
 use p2p::Peer;
 use std::{
     collections::BTreeSet,
@@ -136,7 +136,9 @@ impl SnapshotFetcher {
         let pin = snapshots.pin(previous.iter().map(|previous| &previous.manifest));
         // There may be many unknown peers, but only a limited number of validators.
         let keys = trusted.iter().map(|validator| &validator.public_key);
-        let validators = sorting::collect(keys.filter_map(|key| services.network.peer_of(key)));
+        let validators = keys
+            .filter_map(|key| services.network.peer_of(key))
+            .collect();
         let config = Config {
             scope,
             offer_window_ms: OFFER_WINDOW_MS,
@@ -221,7 +223,7 @@ impl SnapshotFetcher {
     /// Tells the joiner which snapshots each peer offers, and which peers have disconnected.
     fn pass_offers(&mut self) {
         let statuses = self.services.heads.all();
-        let now: BTreeSet<Peer> = sorting::collect(statuses.iter().map(|(peer, _)| *peer));
+        let now: BTreeSet<Peer> = statuses.iter().map(|(peer, _)| *peer).collect();
         let gone: Vec<Peer> = self.known_peers.difference(&now).copied().collect();
         for peer in gone {
             let _ = self.input_sender.send(Input::Disconnected { peer });

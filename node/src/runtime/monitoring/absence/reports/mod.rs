@@ -109,7 +109,7 @@ fn lowest_backed<T: Ord>(
     value: impl Fn(&Absentee) -> T,
 ) -> Option<T> {
     let mut values: Vec<_> = claims.iter().map(|(a, p)| (value(a), *p)).collect();
-    ledger::sorting::by(&mut values, Ord::cmp);
+    values.sort();
     let mut sum = 0;
     values.into_iter().find_map(|(value, power)| {
         sum += power.0;

@@ -21,7 +21,6 @@ use super::{
 use ledger::{
     certificate::{Certificate, Vote, VoteKind},
     hash::Address,
-    sorting,
     units::{Height, Round, TimestampMs},
     validators::ValidatorSet,
 };
@@ -131,7 +130,7 @@ impl RollCall {
         };
         let others = validators.iter().filter(|v| v.address != self.own);
         let known = |address| self.voters.get(&address).copied().unwrap_or(joined);
-        self.voters = sorting::collect(others.map(|v| (v.address, known(v.address))));
+        self.voters = others.map(|v| (v.address, known(v.address))).collect();
         self.missed.set_validators(validators);
         self.validators = validators.clone();
     }

@@ -1,0 +1,1 @@
+"""What the tests in Python share. Start with `program`, which runs `tintype` in a sandbox."""

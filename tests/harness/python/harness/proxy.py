@@ -1,0 +1,52 @@
+"""A proxy that answers some requests in the place of its node."""
+
+import json
+import re
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from threading import Thread
+from urllib.error import HTTPError
+from urllib.request import Request
+
+from harness.program import HTTP, TIMEOUT_SECONDS
+
+UNKNOWN_PATH = json.dumps({"error": {"code": "not_found", "message": "no such path", "help": ""}}).encode()
+
+
+def without_paths(node: str, pattern: str) -> AbstractContextManager[str]:
+    """Makes a node look like one of a release that lacks some paths."""
+    return proxy(node, lambda path, _: (404, UNKNOWN_PATH) if re.search(pattern, path) else None)
+
+
+@contextmanager
+def proxy(node: str, answer: Callable[[str, bytes | None], tuple[int, bytes] | None]) -> Iterator[str]:
+    """Yields the proxy's URL. `answer` gets the path and the body, and leaves the request to the node with `None`."""
+
+    def forward(path: str, sent: bytes | None) -> tuple[int, bytes]:
+        message = Request(node + path, sent, {"Content-Type": "application/json"})
+        try:
+            response = HTTP.open(message, timeout=TIMEOUT_SECONDS)
+        except HTTPError as error:
+            response = error
+        with response:
+            return response.status, response.read()
+
+    class Handler(BaseHTTPRequestHandler):
+        def do_POST(self) -> None:
+            self.do_GET(self.rfile.read(int(self.headers["Content-Length"])))
+
+        def do_GET(self, sent: bytes | None = None) -> None:
+            status, body = answer(self.path, sent) or forward(self.path, sent)
+            self.send_response_only(status)
+            self.send_header("Content-Length", str(len(body)))
+            self.send_header("Connection", "close")
+            self.end_headers()
+            self.wfile.write(body)
+
+    with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
+        Thread(target=server.serve_forever, daemon=True).start()
+        try:
+            yield f"http://127.0.0.1:{server.server_port}"
+        finally:
+            server.shutdown()

@@ -1,0 +1,91 @@
+"""The crates as other projects get them: by their API, as packages, and under other profiles."""
+
+import os
+import re
+import shutil
+import subprocess
+import tarfile
+import tempfile
+import unittest
+from pathlib import Path
+
+from harness.program import LAST_RELEASE, ROOT, TARGET, source_of
+
+ENV = os.environ | {"CARGO_TARGET_DIR": str(TARGET / "crates"), "CARGO_PROFILE_DEV_DEBUG": "false"}
+# The client exposes the types of the other two. The tool does not follow a re-export into another crate.
+PROMISED = ("tintype-client", "tintype-api-types", "tintype-ledger-core")
+# Only wasmi is optimised, so the calls between its instructions are no tail calls.
+DEPENDENT = f"""
+[workspace]
+[package]
+name = "dependent"
+edition = "2024"
+[[bin]]
+name = "dependent"
+path = "{ROOT}/cli/templates/engine.rs"
+[dependencies]
+ledger = {{ path = "{ROOT}/ledger", package = "tintype-ledger", default-features = false }}
+[profile.dev.package]
+wasmi = {{ opt-level = 2, debug-assertions = false }}
+"""
+# A module whose method `burn` stores a number in an endless loop.
+STORER = bytes.fromhex(
+    "0061736d01000000 010401600000 03020100 0503010001 071102 066d656d6f72790200 046275726e0000"
+    "0a120110 01017f 0340 2000 2000 360200 0c00 0b0b"
+)
+
+
+def cargo(folder, *words, given=""):
+    return subprocess.check_output(["cargo", *words], cwd=folder, env=ENV, input=given, text=True)
+
+
+def api_breaks(old, new, packages):
+    words = [ROOT / "target/tools/bin/cargo-semver-checks", "semver-checks", "--baseline-root", old]
+    words += ["--release-type", "minor", "--default-features", *(f"--package={name}" for name in packages)]
+    done = subprocess.run(words, cwd=new, env=ENV, capture_output=True, text=True)
+    assert done.stderr.count(" Summary ") == len(packages), done.stderr
+    found = re.findall(r"^--- failure (\w+).*?^Failed in:\n((?:  [^\n]*\n)+)", done.stdout, re.MULTILINE | re.DOTALL)
+    assert bool(found) == bool(done.returncode), done.stdout
+    return [f"{lint}:{line}" for lint, lines in found for line in lines.splitlines()]
+
+
+class Crates(unittest.TestCase):
+    maxDiff = None
+
+    def setUp(self):
+        self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def test_the_promised_api_fits_programs_of_the_last_release(self):
+        with source_of(LAST_RELEASE) as old:
+            self.assertEqual(api_breaks(old, ROOT, PROMISED), [])
+
+    def test_a_new_field_of_genesis_is_noticed_in_the_api(self):
+        with source_of("d95cb58") as old:
+            manifest = old / "ledger/Cargo.toml"
+            # The ledger was one package then.
+            manifest.write_text(manifest.read_text().replace('name = "ledger"', 'name = "ledger_core"', 1))
+            for file in old.rglob("Cargo.toml"):
+                file.write_text(file.read_text().replace('"tintype-ledger"', '"tintype-ledger-core"'))
+            self.assertIn("Genesis.members", "\n".join(api_breaks(old, ROOT, ["tintype-ledger-core"])))
+
+    def test_the_program_compiles_from_packaged_crates(self):
+        tests = [f"--exclude=tintype-{name}" for name in ("harness", "hostile", "tests")]
+        cargo(ROOT, "package", "--quiet", "--workspace", "--no-verify", "--allow-dirty", "--exclude-lockfile", *tests)
+        for file in (TARGET / "crates/package").glob("*.crate"):
+            with tarfile.open(file) as package:
+                package.extractall(self.folder, filter="data")
+        folders = {folder.name.rpartition("-")[0]: folder for folder in self.folder.iterdir()}
+        program = folders.pop("tintype")
+        shutil.copy(ROOT / "Cargo.lock", program)
+        cargo(
+            program,
+            "check",
+            "--quiet",
+            *(f'--config=patch.crates-io.{name}.path="{path}"' for name, path in folders.items()),
+        )
+
+    def test_a_program_cannot_overflow_the_stack_of_a_dependent(self):
+        (self.folder / "Cargo.toml").write_text(DEPENDENT)
+        shutil.copy(ROOT / "Cargo.lock", self.folder)
+        requests = f'{{"Deploy": {list(STORER)}}}\n{{"Call": [1, 0, "burn", ""]}}\n'
+        self.assertIn("out of fuel", cargo(self.folder, "run", "--quiet", given=requests))
