@@ -55,7 +55,7 @@ class Service:
 
 
 def program_with_s3() -> Path:
-    return binary("TINTYPE_S3", "tintype-with-s3")
+    return binary("TINTYPE_S3", "../installed/bin/tintype")
 
 
 def build_package(folder: Path, compression: str = "none") -> Path:

@@ -12,7 +12,7 @@ VERIFY = f"snapshot verify {bucket.URL} --trust 1:{'ab' * 32}"
 
 class BucketBehindTls(unittest.TestCase):
     def test_the_authority_comes_from_the_flag_the_variable_or_the_profile(self):
-        with sandbox(binary("TINTYPE_S3", "tintype-with-s3")) as program:
+        with sandbox(binary("TINTYPE_S3", "../installed/bin/tintype")) as program:
             bucket.serve(program)
             proxy = nginx.start(program, program.env["AWS_ENDPOINT"])
             program.env |= {"AWS_ENDPOINT": proxy.url, "AWS_ALLOW_HTTP": "false"}

@@ -6,7 +6,7 @@ from harness.scene import serve_bucket
 
 
 class InBucket(test_backups.InFolder):
-    BINARY = ("TINTYPE_S3", "tintype-with-s3")
+    BINARY = ("TINTYPE_S3", "../installed/bin/tintype")
     PLACE, FILES = bucket.URL, bucket.URL.removeprefix("s3://")
 
     @classmethod

@@ -10,7 +10,7 @@ from test_data import Recorded, for_each_release
 class NextDay(Recorded):
     @for_each_release
     def test_bucket(self, program, expected):
-        program.binary = binary("TINTYPE_S3", "tintype-with-s3")
+        program.binary = binary("TINTYPE_S3", "../installed/bin/tintype")
         bucket.serve(program)
         self.assert_restores(bucket.URL)
         program.start_node("testnet/node0")
@@ -25,7 +25,7 @@ class NextYear(NextDay):
 
 class Exports(unittest.TestCase):
     def test_a_bucket_gives_its_newest_snapshot_and_keeps_to_one_chain(self):
-        with sandbox(binary("TINTYPE_S3", "tintype-with-s3")) as program:
+        with sandbox(binary("TINTYPE_S3", "../installed/bin/tintype")) as program:
             bucket.serve(program)
             for name in ("testnet", "other"):
                 program.start_testnet(f"--validators 1 --snapshot-interval 10 --dir {name}")

@@ -56,6 +56,8 @@ class Declarations(unittest.TestCase):
         for before, after, member in [
             ("?: PageOptions", "?: {}", "records"),
             ("?: PageOptions", ": PageOptions", "accounts"),
+            ("?: PageOptions", "?: any", "accounts"),
+            ("balance: bigint", "balance: any", "balance"),
             ("balance: bigint", "balance: number", "account"),
         ]:
             self.assertIn(f'"{member}"', self.type_errors(before, after))

@@ -123,10 +123,8 @@ impl Transaction {
 
 /// A message for people about the outcome of a transaction with these operations. It names the amount that was needed.
 pub fn outcome_message(outcome: &Outcome, operations: &[Operation]) -> String {
-    let mut amounts = operations.iter().filter_map(|operation| match operation {
-        Operation::Transfer { amount, .. } => Some(amount),
-        _ => None,
-    });
+    let payments = operations.iter().filter_map(|one| one.meaning().payment());
+    let mut amounts = payments.map(|(_, amount)| amount);
     match (outcome.code, amounts.next(), amounts.next()) {
         (Code::InsufficientBalance, Some(needed), None) => {
             format!("balance is {}, needs {needed}", outcome.found)

@@ -121,9 +121,7 @@ impl Review<'_> {
                     findings.has_unchecked |= self.is_new_address(writer)?;
                 }
             }
-            FieldValue::Key(key) | FieldValue::NewKey(key) => {
-                findings.has_unchecked |= self.is_unconfirmed_key(&key)?
-            }
+            FieldValue::NewKey(key) => findings.has_unchecked |= self.is_unconfirmed_key(&key)?,
             _ => {}
         }
         Ok(())

@@ -16,7 +16,7 @@ const PORTS_PER_RANGE = 32;
 
 /**
  * Returns the first port of a free range. A testnet that chooses its own takes those of another's killed node.
- * As in tests/releases/program.py, a socket below the range keeps other tests away, here until the process ends.
+ * As in tests/harness/python/harness/program.py, a socket below the range keeps other tests away, here until the process ends.
  * @returns {Promise<number>}
  */
 async function reservePorts() {

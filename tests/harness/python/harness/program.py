@@ -36,10 +36,10 @@ HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 def binary(variable: str = "TINTYPE", default: str = "tintype") -> Path:
     """The program that the variable names, or else the one that Cargo has built last."""
-    built = [TARGET / profile / default for profile in ("debug", "release")]
+    built = [(TARGET / profile / default).resolve() for profile in ("debug", "release")]
     newest = max(built, key=lambda file: file.stat().st_mtime if file.exists() else 0)
     path = Path(os.environ.get(variable, newest)).resolve()
-    assert path.is_file(), f"{path} is missing: build it, or set {variable}"
+    assert path.is_file(), f"{path} is missing: set {variable}, or let `just ci STEP` build it"
     return path
 
 

@@ -6,11 +6,13 @@
 //! and the feature `portable-dispatch` would slow every build that shares it. So a probe finds out
 //! whether this build is affected, and only then does a call get a stack that outlasts its fuel.
 
+use super::shortage;
 use crate::program::limits::TRANSACTION_FUEL_MAX;
 use std::sync::OnceLock;
-use wasmi::{Caller, Config, Engine, Func, Instance, Module, Store};
+use wasmi::{Caller, Config, Engine, Func, Instance, Module, Store, TrapCode};
 
-/// The stack for each unit of fuel. Only the pages that a call reaches take memory.
+/// The stack for each unit of fuel. A loop of stores takes 75 bytes under Rust 1.89. Only the pages
+/// that a call reaches take memory.
 const BYTES_PER_FUEL: u64 = 256;
 
 /// Notes the depth of the stack before and after some instructions. The test has it as text.
@@ -32,7 +34,11 @@ pub(super) fn with_room<T>(
         None => stack_grows().map(|grows| *GROWS.get_or_init(|| grows))?,
     };
     match usize::try_from(TRANSACTION_FUEL_MAX * BYTES_PER_FUEL) {
-        Ok(bytes) if grows => stacker::grow(bytes, call),
+        Ok(bytes) if grows => {
+            // `stacker` panics if it gets no memory.
+            shortage::check_room(bytes).map_err(|_| TrapCode::OutOfSystemMemory)?;
+            stacker::grow(bytes, call)
+        }
         _ => call(),
     }
 }

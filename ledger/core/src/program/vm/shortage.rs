@@ -48,11 +48,7 @@ pub struct OutOfMemory;
 /// # Errors
 /// If memory is short. Outside of a trial, that ends the process with exit code 1.
 pub fn trial<T: Send>(work: impl FnOnce() -> T + Send) -> Result<T, OutOfMemory> {
-    // The pages are never touched, so this costs two system calls.
-    let mut room = Vec::<u8>::new();
-    let reserved = room.try_reserve_exact(TRIAL_BYTES);
-    drop(black_box(room));
-    reserved.map_err(|_| OutOfMemory)?;
+    check_room(TRIAL_BYTES)?;
     let trials = match TRIALS.get() {
         Some(trials) => trials,
         None => {
@@ -67,6 +63,14 @@ pub fn trial<T: Send>(work: impl FnOnce() -> T + Send) -> Result<T, OutOfMemory>
         true => OutOfMemory,
         false => resume_unwind(panic),
     })
+}
+
+/// The pages are never touched, so this costs two system calls.
+pub(super) fn check_room(bytes: usize) -> Result<(), OutOfMemory> {
+    let mut room = Vec::<u8>::new();
+    let reserved = room.try_reserve_exact(bytes);
+    drop(black_box(room));
+    reserved.map_err(|_| OutOfMemory)
 }
 
 /// Leaves the trial, or ends the process. A panic would end only one thread of a node.
