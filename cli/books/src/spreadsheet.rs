@@ -39,16 +39,26 @@ impl<'a, W: Write> CsvWriter<'a, W> {
 fn cell(column: &str, json: &str) -> String {
     match (serde_json::from_str::<Option<String>>(json), json.parse()) {
         (_, Ok(ms)) if column == "time" => iso_time(ms),
-        // A spreadsheet would run this text as a formula.
-        (Ok(Some(text)), _)
-            if text.trim_start().starts_with(['=', '+', '-', '@'])
-                || text.starts_with(['\t', '\r']) =>
-        {
-            format!("'{text}")
-        }
-        (Ok(text), _) => text.unwrap_or_default(),
+        (Ok(text), _) => without_formulas(&text.unwrap_or_default()),
+        (Err(_), _) if json.starts_with(['[', '{']) => json.replace(';', "\\u003b"),
         (Err(_), _) => json.to_owned(),
     }
+}
+
+/// Puts `'` before whatever a spreadsheet would run as a formula. Where cells end at `;` or a tab,
+/// quotes in the middle of a line protect nothing, so a cell can also begin inside the text.
+fn without_formulas(text: &str) -> String {
+    let mut safe = String::new();
+    for part in text.split_inclusive([';', '\t', '\r', '\n']) {
+        let bare = part.trim_start_matches(|c: char| c.is_whitespace() || c == '"');
+        if bare.starts_with(['=', '+', '-', '@'])
+            || safe.is_empty() && part.starts_with(['\t', '\r'])
+        {
+            safe.push('\'');
+        }
+        safe.push_str(part);
+    }
+    safe
 }
 
 /// A time in milliseconds since the Unix epoch, as `2026-03-01T12:00:00.000Z`.
@@ -62,6 +72,13 @@ pub(crate) fn iso_time(ms: u64) -> String {
 mod tests {
     use super::*;
     use serde_json::json;
+
+    #[test]
+    fn no_formula_begins_inside_a_cell() {
+        assert_eq!(cell("memo", r#""x;=1+1;""#), "x;'=1+1;");
+        assert_eq!(cell("memo", r#""x\n\"@a\t -1""#), "x\n'\"@a\t' -1");
+        assert_eq!(cell("operations", r#"["x;=1"]"#), r#"["x\u003b=1"]"#);
+    }
 
     #[test]
     fn text_stays_text_and_numbers_stay_numbers() {

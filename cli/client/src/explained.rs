@@ -23,6 +23,9 @@ pub struct Explained<T> {
     /// The last height at which a pending or unknown transaction can be committed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_valid: Option<Height>,
+    /// Only with a reference: whether this is the result of an earlier transaction, and nothing was done now.
+    #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
+    pub repeated: Option<bool>,
 }
 
 impl<T> Deref for Explained<T> {

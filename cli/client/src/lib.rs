@@ -26,6 +26,7 @@ mod prices;
 mod programs;
 mod proof_checker;
 mod records;
+mod references;
 mod resolver;
 mod sender;
 mod statement;
@@ -59,6 +60,7 @@ pub use programs::{
 };
 pub use proof_checker::{ProofChecker, light_block, light_block_or_later};
 pub use records::{SpaceRecords, get_first_records, get_records};
+pub use references::{get_reference, get_unit};
 pub use sender::{Options, Progress, Sender};
 pub use statement::{ProvenParts, STATEMENT_LINES_MAX, Statement, StatementLine, get_statement};
 

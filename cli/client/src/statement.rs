@@ -5,7 +5,7 @@
 //! latest state, and the balances are computed back from there.
 
 use crate::{CATCH_UP_TIMEOUT, Client, Error, ErrorKind, ProofChecker, Result, paths};
-use api_types::{Account, AccountMovements, HeightRange, PlacedMovement};
+use api_types::{Account, AccountMovements, HeightRange, PlacedMovement, parse_time};
 use ledger::{
     genesis::Genesis,
     hash::Address,
@@ -34,8 +34,11 @@ pub struct Statement {
     pub lines: Vec<StatementLine>,
     /// The balance after `until`. `None` like `opening`.
     pub closing: Option<Amount>,
-    /// Whether both balances and all lines are known.
+    /// Whether both balances and all lines are known. It is false while the chain, as far as the nodes
+    /// have it, has not passed a time that was given as `until`.
     pub complete: bool,
+    /// Whether no later block can add a line: `until` was a height, or a certified block is after it.
+    pub closed: bool,
     /// The heights of which lines may be missing. They can be after the period, if the closing
     /// balance had to be computed from them.
     pub missing: Vec<HeightRange>,
@@ -91,7 +94,15 @@ pub fn get_statement(
         parameters.filter_map(|(name, text)| Some(format!("{name}={}", paths::encoded(text?))));
     let period = Vec::from_iter(given).join("&");
     let of_node = |checker: &ProofChecker<'_>, client: &Client| {
-        let found = of_node(checker, client, address, &period)?;
+        let mut found = of_node(checker, client, address, &period)?;
+        found.closed = match until.and_then(parse_time) {
+            Some(time) => has_passed(checker, client, found.until, time.end)?,
+            None => until.is_some(),
+        };
+        if until.is_some() && !found.closed {
+            // The balance at that time is not known yet.
+            (found.complete, found.proven.closing) = (false, false);
+        }
         let differs = |asked: Option<&str>, got: Height| {
             asked
                 .and_then(|text| parse_number(text).ok())
@@ -103,9 +114,13 @@ pub fn get_statement(
         }
     };
     let mut best = of_node(checker, client)?;
-    let lacking = |one: &Statement| -> u64 {
+    let lacking = |one: &Statement| {
         let sizes = one.missing.iter().map(|gap| gap.to.0 - gap.from.0 + 1);
-        sizes.sum()
+        (
+            !one.closed,
+            sizes.sum::<u64>(),
+            std::cmp::Reverse(one.until),
+        )
     };
     let mut others = others.into_iter();
     while !best.complete
@@ -117,6 +132,18 @@ pub fn get_statement(
         }
     }
     Ok(best)
+}
+
+/// Whether `last` is the last block before the time `end`, as the next certified block shows.
+fn has_passed(checker: &ProofChecker<'_>, client: &Client, last: Height, end: u64) -> Result<bool> {
+    let time_of = |height: Height| match crate::light_block(client, &height.to_string()) {
+        Err(error) if matches!(&*error.code, "not_found" | "future_height") => Ok(None),
+        block => checker.verified_time(block?, height).map(Some),
+    };
+    if last > Height::GENESIS && time_of(last)?.is_none_or(|time| time >= end) {
+        return Err(checker.invalid_answer("it is for another period than requested"));
+    }
+    Ok(time_of(last.next())?.is_some_and(|time| time >= end))
 }
 
 fn of_node(
@@ -324,6 +351,7 @@ impl Listed {
             lines: self.lines,
             closing: checked(closing)?,
             complete,
+            closed: false,
             missing: Vec::from_iter(self.missing.iter().filter(|_| !complete).map(Into::into)),
             unexplained: opening
                 .zip(closing)

@@ -63,6 +63,10 @@ pub struct Cli {
     #[arg(long, global = true, conflicts_with = "json", help_heading = GLOBAL_OPTIONS)]
     pub csv: bool,
 
+    /// With --csv: begin with a byte order mark, by which Excel recognises UTF-8
+    #[arg(long, global = true, help_heading = GLOBAL_OPTIONS)]
+    pub bom: bool,
+
     /// Folder of a testnet or a node, or one with remotes and keys [default: ./testnet]
     #[arg(long, global = true, env = "TINTYPE_DIR", value_name = "DIR", hide_env_values = true, help_heading = GLOBAL_OPTIONS)]
     pub dir: Option<PathBuf>,
@@ -163,7 +167,10 @@ impl Cli {
     }
 
     pub fn check_csv(&self) -> Result<(), Failure> {
-        match self.csv && (self.json || self.command.csv_list().is_none()) {
+        if self.bom && !self.csv {
+            return Err(Failure::usage("--bom requires --csv").help("add --csv"));
+        }
+        match self.csv && (self.json || self.command.csv_list(self.bom).is_none()) {
             true => Err(Failure::usage(
                 "--csv works only for a command that prints a list, and not with --json or --dry-run",
             )
@@ -174,8 +181,11 @@ impl Cli {
 
     pub fn context(&self) -> Context {
         Context {
-            out: Output::new(self.json)
-                .with_csv(self.command.csv_list().filter(|_| self.csv && !self.json)),
+            out: Output::new(self.json).with_csv(
+                self.command
+                    .csv_list(self.bom)
+                    .filter(|_| self.csv && !self.json),
+            ),
             dir: self.dir.clone().unwrap_or_else(|| DEFAULT_DIR.into()),
             dir_given: self.dir.is_some(),
             nodes: self.node.clone(),

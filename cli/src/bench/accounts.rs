@@ -48,6 +48,8 @@ pub struct FundedAccounts {
     keys: Vec<SecretKey>,
     addresses: Vec<Address>,
     before: Vec<AccountStanding>,
+    /// `None` if the transactions have no references.
+    reference_deposit: Option<u64>,
 }
 
 /// How much an account gets.
@@ -55,6 +57,8 @@ pub struct FundedAccounts {
 struct Allowance {
     need_max: u64,
     reserve: u64,
+    /// What one transaction takes.
+    price: u64,
 }
 
 impl Allowance {
@@ -74,12 +78,20 @@ impl Allowance {
                 "the testnet's accounts hold only {supply} in total"
             )));
         }
-        Ok(Self { need_max, reserve })
+        let price = 1 + treasury.deposit * u64::from(plan.has_references);
+        Ok(Self {
+            need_max,
+            reserve,
+            price,
+        })
     }
 
     /// What an account lacks for `sends` transfers, if anything.
     fn grant(self, to: Address, sends: u64, found: Option<AccountStanding>) -> Option<Grant> {
-        let (need, is_new) = (sends.min(self.need_max), found.is_none());
+        let (need, is_new) = (
+            sends.saturating_mul(self.price).min(self.need_max),
+            found.is_none(),
+        );
         let balance = found.map_or(0, |found| found.balance);
         (is_new || balance < need).then(|| Grant {
             to,
@@ -141,6 +153,7 @@ impl FundedAccounts {
             keys,
             addresses,
             before,
+            reference_deposit: plan.has_references.then_some(treasury.deposit),
         })
     }
 
@@ -154,7 +167,7 @@ impl FundedAccounts {
     ) -> Vec<SignedLane> {
         let sign = |transfer: &PlannedTransfer| {
             let key = &self.keys[transfer.from];
-            let transaction = Transaction {
+            let mut transaction = Transaction {
                 chain: status.chain_id,
                 sender: key.public_key(),
                 nonce: Nonce(self.before[transfer.from].nonce + transfer.earlier),
@@ -164,6 +177,12 @@ impl FundedAccounts {
                     amount: Amount(1),
                 })],
             };
+            if self.reference_deposit.is_some() {
+                let text = format!("bench-{}", transaction.nonce);
+                transaction
+                    .operations
+                    .push(ledger::meaning::Meaning::Reference(&text).operation());
+            }
             let signed = transaction.sign(key);
             (signed.id(), codec::encode(&signed))
         };
@@ -195,7 +214,9 @@ impl FundedAccounts {
         for &PlannedTransfer { from, to, .. } in accepted {
             expected[from].nonce += 1;
             // This is not the order of the blocks, so a balance may pass below zero.
-            expected[from].balance = expected[from].balance.wrapping_sub(1);
+            expected[from].balance = expected[from]
+                .balance
+                .wrapping_sub(1 + self.reference_deposit.unwrap_or(0));
             expected[to].balance = expected[to].balance.wrapping_add(1);
         }
         let agrees = |(found, expected): (&Option<AccountStanding>, &AccountStanding)| {

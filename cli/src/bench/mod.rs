@@ -80,6 +80,7 @@ pub struct Plan {
     pub in_flight: Option<usize>,
     /// Without a rate: transactions to sign in advance per second of load. `None` derives it from the ceiling.
     pub rate_max: Option<u64>,
+    pub has_references: bool,
 }
 
 impl Plan {
@@ -324,6 +325,7 @@ mod tests {
         seed: None,
         in_flight: None,
         rate_max: None,
+        has_references: false,
     };
 
     #[test]

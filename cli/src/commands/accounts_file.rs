@@ -19,12 +19,15 @@ const ACCOUNTS_MAX: usize = 250_000;
 pub(super) fn read(
     path: &Path,
     names: &Names,
+    unit: Option<&ledger::currency::Unit>,
     is_taken: &dyn Fn(&str) -> bool,
 ) -> Result<(Vec<GenesisAccount>, bool)> {
     let (known, mut accounts, mut has_hex) = (names.known_accounts(None)?, Vec::new(), false);
     let (mut by_address, mut by_name, mut supply) = (BTreeMap::new(), BTreeMap::new(), 0u64);
-    rows::read(path, &["address", "balance"], &mut |row| {
-        let ((address, is_hex), balance) = (known.address(row, "address")?, row.amount("balance")?);
+    let file = rows::RowFile::open(path, &["address", "balance"])?;
+    let mut amounts = rows::AmountColumn::of(&file, "balance", unit, false)?;
+    file.read(&mut |row| {
+        let ((address, is_hex), balance) = (known.address(row, "address")?, amounts.read(row)?.0);
         let name = match row.text("name")?.trim() {
             "" => address.to_bech32(),
             name if name.len() > NAME_BYTES_MAX

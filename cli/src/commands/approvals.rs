@@ -205,10 +205,24 @@ impl WithApproval<Explained<TransactionAnswer>> {
 /// # Errors
 /// `nothing_to_change` if a quorum has made the change, even if it is not in force yet.
 pub fn check_not_made(state: &ChangeState, change: &Change) -> Result {
+    let unit = state
+        .unit
+        .clone()
+        .filter(|_| matches!(change, Change::Unit(_)))
+        .map(Change::Unit);
+    let change = unit.as_ref().unwrap_or(change);
     let Some(from) = state.applies_from(change) else {
         return Ok(());
     };
     let (message, help) = match change {
+        Change::Unit(unit) => (
+            format!(
+                "the chain has the unit {} with {} decimals already",
+                unit.symbol(),
+                unit.decimals()
+            ),
+            "a unit is set once, and never changes",
+        ),
         Change::Parameters(_) => (
             "the parameters have these values already".to_owned(),
             "choose another value",

@@ -33,6 +33,9 @@ pub struct BenchArgs {
     /// quarter of the free memory]
     #[arg(long, value_name = "TX_PER_S", conflicts_with = "rate", value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     pub rate_max: Option<u64>,
+    /// Give each transaction a reference, which adds an entry to the state for ever
+    #[arg(long)]
+    pub references: bool,
     /// Send calls of this method, without arguments, instead of transfers
     #[arg(long, num_args = 2, value_names = ["PROGRAM", "METHOD"])]
     pub call: Option<Vec<String>>,
@@ -48,6 +51,7 @@ pub fn run(context: &Context, args: &BenchArgs) -> Result {
         is_random: args.random,
         seed: args.seed,
         in_flight: args.in_flight.map(|count| count as usize),
+        has_references: args.references,
         rate_max: args.rate_max,
     };
     let call = match args.call.as_deref() {

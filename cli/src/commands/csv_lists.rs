@@ -8,7 +8,7 @@ use crate::output::CsvList;
 
 impl Command {
     /// `None` if the command prints no list.
-    pub fn csv_list(&self) -> Option<CsvList> {
+    pub fn csv_list(&self, has_bom: bool) -> Option<CsvList> {
         let (field, columns): (_, &[_]) = match self {
             Self::Query(query) => match &query.command {
                 QueryCommand::Accounts => (
@@ -34,12 +34,7 @@ impl Command {
                 ),
                 QueryCommand::History(_) => ("transactions", TRANSACTIONS),
                 QueryCommand::Block { .. } => ("transactions_detail", TRANSACTIONS),
-                QueryCommand::Statement(_) => (
-                    "lines",
-                    &[
-                        "time", "height", "id", "kind", "from", "to", "amount", "change", "balance",
-                    ],
-                ),
+                QueryCommand::Statement(_) => ("lines", STATEMENT),
                 QueryCommand::Validators => {
                     ("validators", &["name", "address", "power", "public_key"])
                 }
@@ -49,7 +44,7 @@ impl Command {
                 TxCommand::Pay(_) => (
                     "results",
                     &[
-                        "row", "to", "amount", "status", "id", "height", "code", "message",
+                        "row", "to", "amount", "status", "id", "height", "code", "message", "memo",
                     ],
                 ),
                 TxCommand::Import(_) => (
@@ -73,7 +68,11 @@ impl Command {
             }
             _ => return None,
         };
-        Some(CsvList { field, columns })
+        Some(CsvList {
+            field,
+            columns,
+            has_bom,
+        })
     }
 }
 
@@ -88,4 +87,24 @@ const TRANSACTIONS: &[&str] = &[
     "failure",
     "fee",
     "operations",
+    "reference",
+    "memo",
+];
+
+const STATEMENT: &[&str] = &[
+    "time",
+    "height",
+    "id",
+    "kind",
+    "from",
+    "to",
+    "amount",
+    "change",
+    "balance",
+    "reference",
+    "memo",
+    "closed",
+    "unit",
+    "change_in_unit",
+    "balance_in_unit",
 ];

@@ -43,7 +43,7 @@ pub struct EventsArgs {
 /// `pruned` if no node has the first block any more, `chain_went_back` if the chain lacks a block
 /// that was seen, exit code 5 if no node is running.
 pub fn run(context: &Context, args: &EventsArgs) -> Result {
-    let (names, out) = (Names::of(&context.dir), context.out);
+    let (names, out) = (Names::of_chain(context), context.out);
     let account = args.account.as_deref().map(|name| names.address(name));
     let account = account.transpose()?;
     let mut nodes = context.clients()?;

@@ -2,7 +2,7 @@
 
 use crate::{
     failure::{Failure, Result},
-    names::typed::TypedIdentities,
+    names::{amounts::TypedAmount, typed::TypedIdentities},
 };
 use clap::Args;
 use ledger::{
@@ -15,11 +15,11 @@ use ledger::{
 #[group(required = true, multiple = true)]
 pub struct FeesArgs {
     /// Price of 1,024 bytes of any transaction
-    #[arg(long, value_name = "AMOUNT", value_parser = clap::value_parser!(u64).range(..=PRICE_MAX))]
-    per_kib: Option<u64>,
+    #[arg(long, value_name = "AMOUNT", allow_negative_numbers = true)]
+    per_kib: Option<TypedAmount>,
     /// Price of a million units of fuel
-    #[arg(long, value_name = "AMOUNT", value_parser = clap::value_parser!(u64).range(..=PRICE_MAX))]
-    per_million_fuel: Option<u64>,
+    #[arg(long, value_name = "AMOUNT", allow_negative_numbers = true)]
+    per_million_fuel: Option<TypedAmount>,
     /// Account that gets the fees: a name or an address
     #[arg(long, value_name = "NAME")]
     collector: Option<String>,
@@ -30,11 +30,14 @@ impl FeesArgs {
     pub fn change(&self, in_force: Option<&Fees>, typed: &mut TypedIdentities<'_>) -> Result<Fees> {
         let collector = self.collector.as_ref().map(|name| typed.address(name));
         let collector = collector.transpose()?.or(in_force.map(|f| f.collector));
-        let per_kib = self.per_kib.map(Amount).or(in_force.map(|f| f.per_kib));
-        let for_fuel = self
-            .per_million_fuel
-            .map(Amount)
-            .or(in_force.map(|f| f.per_million_fuel));
+        let price = |given: &TypedAmount| match typed.names.amount(given)? {
+            price @ Amount(..=PRICE_MAX) => Ok(price),
+            _ => Err(Failure::usage(format!("the highest price is {PRICE_MAX}"))),
+        };
+        let [per_kib, for_fuel] = [&self.per_kib, &self.per_million_fuel]
+            .map(|given| given.as_ref().map(price).transpose());
+        let per_kib = per_kib?.or(in_force.map(|f| f.per_kib));
+        let for_fuel = for_fuel?.or(in_force.map(|f| f.per_million_fuel));
         let (Some(per_kib), Some(per_million_fuel), Some(collector)) =
             (per_kib, for_fuel, collector)
         else {

@@ -88,7 +88,7 @@ pub fn run(context: &Context, args: &GenesisArgs) -> Result {
     let listed = args
         .accounts_file
         .as_ref()
-        .map(|file| accounts_file::read(file, &names, &is_taken));
+        .map(|file| accounts_file::read(file, &names, None, &is_taken));
     let (listed, has_hex) = listed.transpose()?.unwrap_or_default();
     accounts.extend(listed);
     refuse_mixed_up(&validators, &accounts)?;
@@ -191,7 +191,7 @@ fn validator(text: &str, typed: &mut TypedIdentities<'_>) -> Result<GenesisValid
 
 fn refuse_other_form(name: &str, own: &SecretKey, given: PublicKey) -> Result {
     match given.0 {
-        bytes if bytes == own.seed() => Err(about(name, is_secret(name))),
+        bytes if Some(bytes) == own.try_seed() => Err(about(name, is_secret(name))),
         bytes if bytes == own.address().0 => Err(about(name, is_address(name))),
         _ => Ok(()),
     }

@@ -317,7 +317,7 @@ fn known_key(
     // An address is the hash of its key, so whoever proposed a key cannot pass it off as another.
     let proposed = state.open.iter().filter_map(|open| match &open.change {
         Change::Validator(change) => Some(change.public_key),
-        Change::Parameters(_) | Change::Fees(_) | Change::Network(_) => None,
+        Change::Parameters(_) | Change::Fees(_) | Change::Unit(_) | Change::Network(_) => None,
     });
     let voting = sets.iter().flat_map(|set| set.iter().map(|v| v.public_key));
     typed.names.key_by_address(text, voting.chain(proposed))

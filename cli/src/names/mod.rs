@@ -3,6 +3,7 @@
 //! A name is looked up as a client key in `TESTNET/keys`, then as a node (its validator key), then as an account of the genesis. An
 //! address is [bech32m or hex](ledger::text), or 8 or more of the first characters of a known one.
 
+pub mod amounts;
 pub mod passphrase;
 pub mod typed;
 
@@ -54,6 +55,10 @@ pub struct Names {
     /// The names by address, read when the first one is needed.
     by_address: OnceLock<BTreeMap<Address, String>>,
     validators: ValidatorNames,
+    /// Where the unit can be read.
+    context: Option<crate::nodes::context::Context>,
+    client: Option<client::Client>,
+    unit: OnceLock<Option<ledger::currency::Unit>>,
 }
 
 impl Names {
@@ -64,6 +69,9 @@ impl Names {
             testnet,
             by_address: OnceLock::new(),
             validators: ValidatorNames::default(),
+            context: None,
+            client: None,
+            unit: OnceLock::new(),
         }
     }
 

@@ -13,18 +13,29 @@ type Fields<'a> = BTreeMap<&'a str, &'a RawValue>;
 pub struct CsvList {
     pub field: &'static str,
     pub columns: &'static [&'static str],
+    pub has_bom: bool,
 }
 
 impl CsvList {
+    pub fn writer<W: io::Write>(self, mut to: W) -> io::Result<CsvWriter<'static, W>> {
+        if self.has_bom {
+            write!(to, "\u{feff}")?;
+        }
+        CsvWriter::new(to, self.columns)
+    }
+
     pub(super) fn print(self, out: Output, document: &str) -> io::Result<()> {
         let fields: Fields = serde_json::from_str(document)?;
         let field = |name| fields.get(name).map_or("null", |json| json.get());
         let items: Vec<&RawValue> = serde_json::from_str(field(self.field))?;
         out.stream(&mut |to| {
-            let mut writer = CsvWriter::new(to, self.columns)?;
+            let mut writer = self.writer(to)?;
             for item in &items {
                 match self.columns.contains(&"operations") {
                     true => decoded(item)?.map_or(Ok(()), |item| writer.row(&item))?,
+                    false if self.field == "lines" => {
+                        writer.row(&statement_line(item, &fields)?)?
+                    }
                     false => writer.row(item)?,
                 }
             }
@@ -36,6 +47,11 @@ impl CsvList {
                 "warning: the list goes on at {}; see --help for how to get more",
                 field("next")
             ));
+        } else if field("complete") == "false"
+            && field("closed") == "false"
+            && field("missing") == "[]"
+        {
+            out.note("warning: the period is not closed: no node that was asked has a block after --until");
         } else if field("complete") == "false" {
             out.note(
                 "warning: the list may be incomplete; run the command without --csv to see why",
@@ -71,4 +87,30 @@ fn decoded(transaction: &RawValue) -> io::Result<Option<Box<RawValue>>> {
     let operations = to_raw_value(&operations)?;
     fields.insert("operations", &operations);
     Ok(Some(to_raw_value(&fields)?))
+}
+
+/// A line with what its statement says for all of them, and with its amounts in the chain's unit.
+fn statement_line(
+    line: &RawValue,
+    statement: &Fields<'_>,
+) -> io::Result<BTreeMap<String, Box<RawValue>>> {
+    let mut line: BTreeMap<String, Box<RawValue>> = serde_json::from_str(line.get())?;
+    line.extend(
+        statement
+            .get("closed")
+            .map(|&closed| ("closed".into(), closed.to_owned())),
+    );
+    if let Some(unit) = statement.get("unit") {
+        let unit: ledger::currency::Unit = serde_json::from_str(unit.get())?;
+        line.insert("unit".into(), to_raw_value(unit.symbol())?);
+        for name in ["change", "balance"] {
+            if let Some(amount) = line.get(name).and_then(|json| json.get().parse().ok()) {
+                line.insert(
+                    format!("{name}_in_unit"),
+                    RawValue::from_string(unit.decimal(amount))?,
+                );
+            }
+        }
+    }
+    Ok(line)
 }

@@ -32,7 +32,7 @@ pub fn describe(operation: &Operation, names: &Names) -> String {
             Some(name) => format!("{name} ({})", key.to_bech32()),
             None => key.to_bech32(),
         },
-        FieldValue::Amount(amount) => grouped(amount.0),
+        FieldValue::Amount(amount) => names.show_amount(amount),
         FieldValue::Count(count) => grouped(count),
         FieldValue::Item(bytes) => bytes_text(bytes),
         FieldValue::Content(bytes) => shortened(&bytes_text(bytes)),

@@ -36,12 +36,12 @@ pub fn pairs(answer: &TransactionAnswer) -> Vec<(&'static str, String)> {
 }
 
 /// What the programs of a transaction did, as names and values.
-pub fn receipt_pairs(receipt: &Receipt) -> Vec<(&'static str, String)> {
+pub fn receipt_pairs(receipt: &Receipt, names: &Names) -> Vec<(&'static str, String)> {
     let results = receipt.results_json();
     let mut pairs: Vec<_> = results.map(|result| ("result", result)).collect();
     pairs.extend(event_pairs(&receipt.events, |at| receipt.event_json(at)));
     pairs.push(("fuel", grouped(receipt.fuel)));
-    pairs.extend((receipt.fee.0 > 0).then(|| ("fee", grouped(receipt.fee.0))));
+    pairs.extend((receipt.fee.0 > 0).then(|| ("fee", names.show_amount(receipt.fee))));
     pairs
 }
 
@@ -60,20 +60,14 @@ pub fn movement_pairs(
             .collect();
         (
             "movement",
-            format!("{} of {}{sides}", movement.kind, grouped(movement.amount.0)),
+            format!(
+                "{} of {}{sides}",
+                movement.kind,
+                names.show_amount(movement.amount)
+            ),
         )
     };
     movements.into_iter().flatten().map(text).collect()
-}
-
-/// A change of a balance, with its sign.
-pub fn signed_text(change: i128) -> String {
-    let size = u64::try_from(change.unsigned_abs())
-        .map_or_else(|_| change.unsigned_abs().to_string(), grouped);
-    format!(
-        "{}{size}",
-        ["-", "", "+"][usize::from(change >= 0) + usize::from(change > 0)]
-    )
 }
 
 /// `data` gives the JSON text of the event at an index.

@@ -14,6 +14,7 @@
 pub mod block;
 pub mod certificate;
 pub mod codec;
+pub mod currency;
 pub mod envelope;
 pub mod fees;
 pub mod genesis;
@@ -31,6 +32,7 @@ mod parallel;
 pub mod picture;
 pub mod program;
 pub mod protocol;
+pub mod reference;
 pub mod scratch;
 #[cfg(feature = "store")]
 pub mod scratch_folder;

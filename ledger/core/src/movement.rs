@@ -95,6 +95,24 @@ pub fn transfers(
     })
 }
 
+/// Pairs all movements of a transaction, in their order, with their memos.
+pub fn with_memos(
+    movements: impl IntoIterator<Item = Movement>,
+    operations: &[Operation],
+) -> impl Iterator<Item = (Movement, Option<&str>)> {
+    let moves_money = |at: &usize| {
+        operations[*at]
+            .meaning()
+            .payment()
+            .is_some_and(|(_, amount)| amount.0 > 0)
+    };
+    let mut payments = (0..operations.len()).filter(moves_money);
+    movements.into_iter().map(move |movement| {
+        let at = (movement.kind == MovementKind::Transfer).then(|| payments.next());
+        (movement, at.and_then(|at| operations.get(at? + 1)?.memo()))
+    })
+}
+
 /// What the execution of a block has found out about its movements.
 ///
 /// It has nothing for a *plain* transaction, whose movements are its transfers and the fee for its

@@ -40,6 +40,8 @@ pub struct Rules {
     pub limits_pieces: bool,
     /// Whether there are [members](crate::members), and keys and owners can be replaced.
     pub controls_access: bool,
+    /// Whether there are [references, memos and salts](crate::reference), and a [unit](crate::currency).
+    pub has_references: bool,
 }
 
 /// All versions that this program can execute, oldest first.
@@ -54,6 +56,7 @@ pub const RULES: &[Rules] = &[
         runs_programs: false,
         limits_pieces: false,
         controls_access: false,
+        has_references: false,
     },
     Rules {
         version: 6,
@@ -65,6 +68,7 @@ pub const RULES: &[Rules] = &[
         runs_programs: false,
         limits_pieces: false,
         controls_access: false,
+        has_references: false,
     },
     Rules {
         version: 7,
@@ -76,6 +80,7 @@ pub const RULES: &[Rules] = &[
         runs_programs: false,
         limits_pieces: false,
         controls_access: false,
+        has_references: false,
     },
     Rules {
         version: 8,
@@ -87,6 +92,7 @@ pub const RULES: &[Rules] = &[
         runs_programs: false,
         limits_pieces: false,
         controls_access: false,
+        has_references: false,
     },
     Rules {
         version: 9,
@@ -98,6 +104,7 @@ pub const RULES: &[Rules] = &[
         runs_programs: true,
         limits_pieces: false,
         controls_access: false,
+        has_references: false,
     },
     Rules {
         version: 10,
@@ -109,6 +116,7 @@ pub const RULES: &[Rules] = &[
         runs_programs: true,
         limits_pieces: true,
         controls_access: true,
+        has_references: false,
     },
     Rules {
         version: 11,
@@ -120,6 +128,7 @@ pub const RULES: &[Rules] = &[
         runs_programs: true,
         limits_pieces: false,
         controls_access: true,
+        has_references: true,
     },
 ];
 
@@ -143,8 +152,9 @@ pub const LONG_BLOCKS_MAX: u64 = 40;
 pub const LARGE_STATE_ENTRIES: u64 = 100_000;
 pub const LARGE_STATE_BYTES: u64 = 16 << 20;
 
-/// How it begins for an operation of protocol 10 under an older one.
+/// How the refusal of an operation under an older protocol begins.
 pub const NEEDS_PROTOCOL_10: &str = "members, new keys and new owners need protocol 10";
+pub const NEEDS_PROTOCOL_11: &str = "references, memos and a unit need protocol 11";
 
 /// The bytes of a value that one `entry_deposit` pays for.
 const DEPOSIT_UNIT_BYTES: usize = 1024;

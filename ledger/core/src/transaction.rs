@@ -129,11 +129,10 @@ pub fn outcome_message(outcome: &Outcome, operations: &[Operation]) -> String {
         (Code::InsufficientBalance, Some(needed), None) => {
             format!("balance is {}, needs {needed}", outcome.found)
         }
-        _ if outcome.is_of_program(operations) => {
-            "a program has failed, and the transaction's receipt says why".into()
-        }
         // The outcome does not say which of several transfers has failed.
-        _ => outcome.message(),
+        _ => outcome
+            .newer_message(operations)
+            .map_or_else(|| outcome.message(), Into::into),
     }
 }
 
@@ -282,7 +281,7 @@ impl VerifiedTransaction {
         if found > max {
             return Err(TransactionError::TooLarge { found, max });
         }
-        let count = self.own_operations().len();
+        let count = self.counted_operations();
         let max = parameters.operations_max;
         if count == 0 || !u32::try_from(count).is_ok_and(|n| n <= max) {
             return Err(TransactionError::OperationCount { found: count, max });

@@ -16,7 +16,7 @@ use ledger::{
 };
 
 /// The validators are 1 to 4. The accounts 20 and 21 have money.
-fn start(protocol_version: u32) -> State {
+pub fn start(protocol_version: u32) -> State {
     let mut genesis = Genesis {
         protocol_version,
         ..genesis()
@@ -27,12 +27,12 @@ fn start(protocol_version: u32) -> State {
     next_block(&state, &[(20, pay(21, 100))]).0
 }
 
-fn pay(to: u8, amount: u64) -> Operation {
+pub fn pay(to: u8, amount: u64) -> Operation {
     let (to, amount) = (address(to), Amount(amount));
     Operation::Transfer { to, amount }
 }
 
-fn signed(key: &SecretKey, nonce: u64, operations: &[Operation]) -> VerifiedTransaction {
+pub fn signed(key: &SecretKey, nonce: u64, operations: &[Operation]) -> VerifiedTransaction {
     let transaction = Transaction {
         chain: CHAIN,
         sender: key.public_key(),
@@ -45,7 +45,7 @@ fn signed(key: &SecretKey, nonce: u64, operations: &[Operation]) -> VerifiedTran
         .unwrap()
 }
 
-fn replace(by: u8) -> Operation {
+pub fn replace(by: u8) -> Operation {
     Meaning::ReplaceKey(key(by).public_key()).operation()
 }
 
@@ -57,7 +57,7 @@ fn approve(state: &State, approvers: &[u8], change: NetworkChange) -> (State, Ve
 }
 
 #[track_caller]
-fn assert_refused(execution: &mut Execution<'_>, transaction: &VerifiedTransaction, why: &str) {
+pub fn assert_refused(execution: &mut Execution<'_>, transaction: &VerifiedTransaction, why: &str) {
     let error = execution.apply(transaction).unwrap_err().to_string();
     assert!(error.contains(why), "{error}");
 }

@@ -22,6 +22,7 @@ mod machine;
 mod pictures;
 mod pieces;
 mod programs;
+mod references;
 mod roots;
 mod samples;
 mod signed;

@@ -78,8 +78,14 @@ pub struct TransactionFacts {
     /// Its operations on programs and its approvals, decoded and in order. Missing like `role`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub actions: Option<Vec<PlacedAction>>,
+    /// The chain applies one transaction with this text for the sender's account.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reference: Option<String>,
+    /// What its payment is for, if it has a single one. Each memo is also among `actions`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub memo: Option<String>,
     /// The error code, only if it has failed. For a failed program this is `program_failed`, where
-    /// `code` and `outcome` have the block's `unsound_change`.
+    /// `code` and `outcome` have the block's `unsound_change`. Likewise, `reference_used` has `already_approved`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failure: Option<String>,
     /// Position of the operation that failed, from 0. Missing if none did, or if the node does not
@@ -122,11 +128,18 @@ impl TransactionFacts {
                 let action = TypedAction::of(its.meaning())?;
                 Some(PlacedAction { operation, action })
             });
+        let payments = operations.iter().filter_map(|one| one.meaning().payment());
         let has_error = receipt.as_ref().map(|receipt| receipt.error.is_some());
         let reason = code.and_then(|code| Reason::of(code, operations, has_error));
         Self {
             role: Some(Role::User),
             actions: Some(actions.collect()),
+            reference: ledger::reference::text_in(operations).map(Into::into),
+            memo: operations
+                .iter()
+                .find_map(Operation::memo)
+                .filter(|_| payments.count() == 1)
+                .map(Into::into),
             failure: reason.map(Reason::name),
             receipt,
             ..Self::default()
@@ -270,6 +283,15 @@ pub enum TypedAction {
         #[cfg_attr(feature = "schema", schema(value_type = String))]
         owner: Address,
     },
+    #[non_exhaustive]
+    Reference { text: String },
+    /// Says what the payment before it is for.
+    #[non_exhaustive]
+    Memo { text: String },
+    /// Random bytes, which make the transaction differ from an equal one.
+    Salt,
+    #[non_exhaustive]
+    ApproveUnit { symbol: String, decimals: u8 },
 }
 
 impl TypedAction {

@@ -20,10 +20,12 @@ mod past;
 pub mod paths;
 mod pictures;
 mod programs;
+mod references;
 mod snapshots;
 mod state_entries;
 mod states;
 mod sync;
+mod time;
 mod to_sign;
 mod transactions;
 mod upgrade;
@@ -48,10 +50,12 @@ pub use pictures::{NodePart, Picture, PictureList, PictureTransactions};
 pub use programs::{
     BlockWithReceipts, CallResult, ExactJson, ProgramError, ProgramEvent, QueryResult, Receipt,
 };
+pub use references::{ChainUnit, Reference};
 pub use snapshots::{FailedSnapshot, Snapshot, SnapshotDetail, SnapshotList, Snapshots};
 pub use state_entries::{EntryChange, decode_entry, entry_name};
 pub use states::{StateParts, StateRange};
 pub use sync::{Backfill, Origin, SyncProgress};
+pub use time::parse_time;
 pub use to_sign::{InvalidOperation, OperationError};
 pub use transactions::{
     DryRun, PendingTransactions, Submission, TransactionAnswer, TransactionStatusKind,

@@ -99,6 +99,12 @@ pub struct PlacedMovement {
     pub time: TimestampMs,
     #[serde(flatten)]
     pub movement: Movement,
+    /// What a transfer is for.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub memo: Option<String>,
+    /// The reference of the transaction.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reference: Option<String>,
 }
 
 impl PlacedMovement {
@@ -109,6 +115,8 @@ impl PlacedMovement {
             index,
             time: header.time,
             movement,
+            memo: None,
+            reference: None,
         }
     }
 }
@@ -128,6 +136,10 @@ pub struct AccountMovements {
     /// The last height of the period.
     #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub until: Height,
+    /// Whether no later block can belong to the period: `until` was a height, or a time after which
+    /// the node has a block.
+    #[serde(default)]
+    pub closed: bool,
     /// The heights of the period of which the node may lack movements, lowest first. Of these it
     /// lists the transfers, if it has the blocks.
     pub missing: Vec<HeightRange>,

@@ -28,6 +28,8 @@ pub const ACCOUNTS: &str = "/v1/accounts";
 pub const ACCOUNT_HISTORY: &str = "/v1/accounts/{address}/transactions";
 /// The changes of an account's balance.
 pub const ACCOUNT_MOVEMENTS: &str = "/v1/accounts/{address}/movements";
+pub const REFERENCE: &str = "/v1/accounts/{address}/references/{text}";
+pub const UNIT: &str = "/v1/unit";
 pub const ACCOUNT: &str = "/v1/accounts/{address}";
 /// Lists the spaces, page by page.
 pub const SPACES: &str = "/v1/spaces";

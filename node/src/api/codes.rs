@@ -6,6 +6,7 @@ use crate::handle::{DropCause, Refusal};
 use axum::http::StatusCode;
 use ledger::{
     program::NEEDS_PROTOCOL,
+    protocol::NEEDS_PROTOCOL_11,
     state::access::{NEEDS_PROTOCOL_10, WRONG_KEY},
     state::{Code, Inadmissible, Outcome},
     transaction::TransactionError,
@@ -199,7 +200,9 @@ pub(super) fn transaction(error: &TransactionError) -> ErrorCode {
             "sign with the account's present key; `tintype keys account KEY ACCOUNT` says which account a key signs for",
         ),
         TransactionError::Malformed(why)
-            if why.starts_with(NEEDS_PROTOCOL) || why.starts_with(NEEDS_PROTOCOL_10) =>
+            if [NEEDS_PROTOCOL, NEEDS_PROTOCOL_10, NEEDS_PROTOCOL_11]
+                .iter()
+                .any(|needs| why.starts_with(needs)) =>
         {
             code(
                 StatusCode::BAD_REQUEST,

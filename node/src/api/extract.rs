@@ -86,6 +86,12 @@ impl Call {
         Ok((name.ok_or_else(wrong)?, query))
     }
 
+    /// A part of the path, counted from 0.
+    pub fn text_at(&self, index: usize) -> Result<String, ApiError> {
+        let wrong = |_| ApiError::bad_request("the path is not UTF-8", "percent-encode its UTF-8");
+        String::from_utf8(segment(&self.uri, index)).map_err(wrong)
+    }
+
     pub fn record_key(&self) -> Result<Vec<u8>, ApiError> {
         let key = segment(&self.uri, 4);
         if (1..=NAME_BYTES_MAX).contains(&key.len()) {

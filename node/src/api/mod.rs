@@ -44,6 +44,7 @@ mod programs;
 mod proxied;
 mod query;
 mod records;
+mod references;
 mod routes;
 mod server;
 mod slots;

@@ -11,7 +11,7 @@ use ledger::{
     block::CommittedBlock,
     hash::Address,
     heights::{merged, within, without},
-    movement::{BlockMovements, transfers},
+    movement::{BlockMovements, transfers, with_memos},
     state::{entries::Key, indirect_movements, legacy::transaction_id},
 };
 
@@ -31,7 +31,7 @@ pub(super) fn of_account(node: &dyn Backend, call: &Call) -> ApiResult<AccountMo
     let address = query::address(node.genesis(), address)?;
     past::check_begun(node)?;
     let mut page = AccountMovements::default();
-    (page.since, page.until) =
+    (page.since, page.until, page.closed) =
         period::heights(node, query.since.as_deref(), query.until.as_deref())?;
     let end = Position {
         height: page.until.next(),
@@ -100,9 +100,14 @@ fn placed(
         None => transfers(sender, operations, outcome.code).collect(),
     };
     let id = transaction_id(header.protocol_version, signed);
-    let its = all
-        .into_iter()
-        .filter(|one| one.accounts().any(|other| other == *account));
-    let placed = its.map(|one| PlacedMovement::new(id, header, index, one.into()));
-    placed.rev().collect()
+    let reference = ledger::reference::text_in(operations);
+    let its = with_memos(all, operations)
+        .filter(|(one, _)| one.accounts().any(|other| other == *account));
+    let mut placed = Vec::from_iter(its.map(|(one, memo)| {
+        let mut placed = PlacedMovement::new(id, header, index, one.into());
+        (placed.memo, placed.reference) = (memo.map(Into::into), reference.map(Into::into));
+        placed
+    }));
+    placed.reverse();
+    placed
 }

@@ -20,6 +20,9 @@ use ledger::{
     units::Height,
 };
 
+pub(super) const REFERENCE_USED_HELP: &str =
+    "this transaction changed nothing; see the first one with `tintype query reference`";
+
 pub(super) fn pending(id: TxId) -> TransactionAnswer {
     TransactionAnswer {
         id: Some(id),
@@ -149,6 +152,9 @@ pub(super) fn with_block(
         let failed_operation = found.facts.failed_operation;
         found.facts = TransactionFacts::of(transaction, Some(committed.outcome.code), receipt);
         found.facts.failed_operation = failed_operation;
+        if found.facts.failure.as_deref() == Some(Reason::REFERENCE_ERROR_CODE) {
+            found.base.help = Some(REFERENCE_USED_HELP.into());
+        }
         let stored = node.movements(&block.block.header);
         let its = movements_of(block, stored.as_ref(), committed.index);
         found.facts.set_movements(its);
@@ -171,7 +177,12 @@ pub(super) async fn look_up(
     let needs_block = match committed.outcome.code {
         Code::Applied => false,
         Code::InsufficientBalance | Code::InsufficientForDeposit => true,
-        code => failed.is_none() || code == Reason::Program.code(),
+        code => {
+            failed.is_none()
+                || [Reason::Program, Reason::ReferenceUsed]
+                    .map(Reason::code)
+                    .contains(&code)
+        }
     };
     if !needs_block {
         return in_block(id, committed, failed, &[]);

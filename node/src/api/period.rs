@@ -1,12 +1,9 @@
 //! Turns the ends of a period into heights. Each end is a height or a time.
 
-use super::{error::ApiError, extract::shortened};
+use super::{error::ApiError, extract::shortened, types::parse_time};
 use crate::handle::{Backend, BlockName, ReadError};
 use ledger::{text::parse_number, units::Height};
-use std::{ops::Range, time::UNIX_EPOCH};
-
-const MINUTE_MS: u64 = 60_000;
-const DAY_MS: u64 = 24 * 60 * MINUTE_MS;
+use std::ops::Range;
 
 #[derive(Debug, PartialEq, Eq)]
 enum Moment {
@@ -15,12 +12,12 @@ enum Moment {
     Time(Range<u64>),
 }
 
-/// The first and the last height of a period. A time includes all of its day or minute.
+/// The first and the last height of a period, and whether it is closed. A time includes all of its day or minute.
 pub(super) fn heights(
     node: &dyn Backend,
     since: Option<&str>,
     until: Option<&str>,
-) -> Result<(Height, Height), ApiError> {
+) -> Result<(Height, Height, bool), ApiError> {
     let (since, until) = (since.map(parse).transpose()?, until.map(parse).transpose()?);
     let latest = node.head().map_or(Height::GENESIS, |h| h.header.height);
     let is_reversed = matches!((&since, &until), (Some(Moment::Time(a)), Some(Moment::Time(b))) if a.start >= b.end);
@@ -37,6 +34,7 @@ pub(super) fn heights(
         }
         Some(Moment::Time(time)) => first_at(node, time.start, latest)?,
     };
+    let ends_at_height = matches!(until, Some(Moment::Height(_)));
     let last = match until {
         None => latest,
         Some(Moment::Height(asked)) if asked > latest => {
@@ -51,7 +49,7 @@ pub(super) fn heights(
         let message = "the period ends before it begins";
         return Err(ApiError::bad_request(message, "swap `since` and `until`"));
     }
-    Ok((first, last))
+    Ok((first, last, ends_at_height || last < latest))
 }
 
 /// The lowest height whose block is not older than `time`.
@@ -77,75 +75,10 @@ fn first_at(node: &dyn Backend, time: u64, latest: Height) -> Result<Height, Rea
 
 fn parse(text: &str) -> Result<Moment, ApiError> {
     let height = parse_number(text).ok().map(Height).map(Moment::Height);
-    height.or_else(|| time(text.trim()).map(Moment::Time)).ok_or_else(|| {
+    height.or_else(|| parse_time(text).map(Moment::Time)).ok_or_else(|| {
         ApiError::bad_request(
             format!("{:?} is neither a height nor a time", shortened(text)),
             "write a time in UTC as 2026-03, 2026-03-31 or 2026-03-31T18:00, or add an offset such as +02:00",
         )
     })
-}
-
-fn time(text: &str) -> Option<Range<u64>> {
-    let text = text.trim_end_matches("UTC").trim_end_matches(['Z', ' ']);
-    let (local, ahead_ms) = match text.rfind(['+', '-']).filter(|at| *at > "2026-03-31".len()) {
-        Some(at) => {
-            let (local, offset) = text.split_at(at);
-            let size = i64::try_from(utc(&format!("1970-01-01T{}:00", &offset[1..]))?).ok()?;
-            (
-                local.trim_end(),
-                if offset.starts_with('-') { -size } else { size },
-            )
-        }
-        None => (text, 0),
-    };
-    let (rest, length) = match local.len() {
-        7 => ("-01T00:00:00", None),
-        10 => ("T00:00:00", Some(DAY_MS)),
-        16 => (":00", Some(MINUTE_MS)),
-        19 => ("", Some(1000)),
-        _ => ("", Some(1)),
-    };
-    let start = utc(&format!("{local}{rest}"))?;
-    let days = || (28..=31).rfind(|day| utc(&format!("{local}-{day}T00:00:00")).is_some());
-    let length = length.or_else(|| Some(days()? * DAY_MS))?;
-    let start = start.saturating_add_signed(-ahead_ms);
-    Some(start..start + length)
-}
-
-fn utc(text: &str) -> Option<u64> {
-    let time = humantime::parse_rfc3339_weak(text).ok()?;
-    u64::try_from(time.duration_since(UNIX_EPOCH).ok()?.as_millis()).ok()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_time_covers_all_of_its_last_unit() {
-        const MARCH: u64 = 1_772_323_200_000;
-        for (text, start, length) in [
-            ("2026-03", MARCH, 31 * DAY_MS),
-            ("2026-02", MARCH - 28 * DAY_MS, 28 * DAY_MS),
-            ("2026-03-01", MARCH, DAY_MS),
-            ("2026-03-01 00:01", MARCH + MINUTE_MS, MINUTE_MS),
-            ("2026-03-01T02:00:00+02:00", MARCH, 1000),
-            ("2026-02-28T23:30-00:30", MARCH, MINUTE_MS),
-            ("2026-03-01 00:00:00.007 UTC", MARCH + 7, 1),
-            ("2026-03-01T00:00:00.007Z", MARCH + 7, 1),
-        ] {
-            assert_eq!(time(text), Some(start..start + length), "{text}");
-        }
-        assert_eq!(parse("1,200").ok(), Some(Moment::Height(Height(1200))));
-        for wrong in [
-            "01/03/2026",
-            "2026-02-30",
-            "2026-13",
-            "March",
-            "",
-            "2026-03-01T00:00+ä",
-        ] {
-            assert!(parse(wrong).is_err(), "{wrong}");
-        }
-    }
 }

@@ -6,7 +6,7 @@ use super::{
     events, explorer,
     extract::{Call, Path},
     guard, history, key_range, lists, movements, node, past, pending, pictures, programs, query,
-    records, snapshots, states, submit, transactions,
+    records, references, snapshots, states, submit, transactions,
     types::{self, paths},
     upgrade,
 };
@@ -126,6 +126,8 @@ fn reading_routes() -> OpenApiRouter<Api> {
         paths::ACCOUNT => read(query::account),
         paths::ACCOUNT_HISTORY => read(history::account),
         paths::ACCOUNT_MOVEMENTS => read(movements::of_account),
+        paths::REFERENCE => read(references::reference),
+        paths::UNIT => read(references::unit),
         paths::SPACES => read(lists::spaces),
         paths::SPACE => read(query::space),
         paths::RECORDS => read(records::list),

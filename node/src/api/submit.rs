@@ -212,12 +212,18 @@ async fn submit_all(
     memory: BodyMemory,
 ) -> Vec<(StatusCode, ExtendedAnswer)> {
     let mut submitted = Vec::with_capacity(transactions.len());
-    let ids: Vec<Result<(TxId, Height, bool), Refusal>> = transactions
+    let ids: Vec<Result<(TxId, Height, bool, bool), Refusal>> = transactions
         .into_iter()
         .map(|decoded| {
             let identified = IdentifiedTransaction::new(decoded?);
             let claim = &identified.claim().transaction;
-            let known = (identified.id(), claim.last_valid, claim.uses_programs());
+            let has_reference = ledger::reference::text_in(&claim.operations).is_some();
+            let known = (
+                identified.id(),
+                claim.last_valid,
+                claim.uses_programs(),
+                has_reference,
+            );
             submitted.push(identified);
             Ok(known)
         })
@@ -242,7 +248,7 @@ async fn submit_all(
     };
     ids.into_iter()
         .map(|id| {
-            let (id, last_valid, uses_programs) = match id {
+            let (id, last_valid, uses_programs, has_reference) = match id {
                 Ok(known) => known,
                 Err(why) => return refuse(None, why, None),
             };
@@ -252,13 +258,7 @@ async fn submit_all(
                     (StatusCode::OK, until(pending(id), last_valid))
                 }
                 Some(TransactionStatus::Committed(committed)) => {
-                    let failed = outcomes::remembered(api, &committed);
-                    let mut found = in_block(id, &committed, failed, &[]);
-                    if uses_programs && committed.outcome.code == Reason::Program.code() {
-                        found.facts.failure = Some(Reason::Program.name());
-                        found.base.message = "a program has failed".into();
-                        found.base.help = Some("the transaction's receipt says why".into());
-                    }
+                    let found = sent_again(api, id, &committed, uses_programs, has_reference);
                     (StatusCode::OK, found)
                 }
                 Some(
@@ -273,4 +273,31 @@ async fn submit_all(
             }
         })
         .collect()
+}
+
+/// The answer about a transaction that a block has already. The block itself is not read.
+fn sent_again(
+    api: &Api,
+    id: TxId,
+    committed: &crate::handle::Inclusion,
+    uses_programs: bool,
+    has_reference: bool,
+) -> ExtendedAnswer {
+    let mut found = in_block(id, committed, outcomes::remembered(api, committed), &[]);
+    let (reason, message, help) = match committed.outcome.code {
+        code if uses_programs && code == Reason::Program.code() => (
+            Reason::Program,
+            "a program has failed",
+            "the transaction's receipt says why",
+        ),
+        code if has_reference && code == Reason::ReferenceUsed.code() => (
+            Reason::ReferenceUsed,
+            "the reference was used",
+            outcomes::REFERENCE_USED_HELP,
+        ),
+        _ => return found,
+    };
+    found.facts.failure = Some(reason.name());
+    (found.base.message, found.base.help) = (message.into(), Some(help.into()));
+    found
 }

@@ -11,7 +11,7 @@ use crate::{
 const ORDERS: [(&str, &str); 7] = [
     (
         "ledger/core/src",
-        "test_engine > test_chain > {light, scratch_folder} > state > {block, envelope, movement, upgrade} > meaning > {fees, program, validator_change} > transaction > {certificate, picture} > genesis > {members, validators} > {keys, store}",
+        "test_engine > test_chain > {light, scratch_folder} > state > {block, envelope, movement, reference, upgrade} > meaning > {fees, program, validator_change} > transaction > {certificate, picture} > genesis > {members, validators} > {keys, store}",
     ),
     (
         "snapshot/src",
@@ -37,7 +37,7 @@ const ORDERS: [(&str, &str); 7] = [
     ),
     (
         "cli/src",
-        "args > commands > {bench, text} > {names, nodes} > testnet > {log, output}",
+        "args > commands > {bench, text} > names > nodes > testnet > {log, output}",
     ),
 ];
 

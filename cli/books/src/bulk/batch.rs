@@ -1,6 +1,6 @@
 //! Fits the rows of a group into one transaction.
 
-use super::RowSet;
+use super::{RowSet, list::ListRow};
 use ledger::{
     codec, genesis::Parameters, keys::SecretKey, meaning::Meaning, transaction::Operation,
 };
@@ -10,6 +10,10 @@ pub(super) const FRAME_BYTES: u64 = 152;
 
 pub(super) fn bytes_of(operation: &Operation) -> u64 {
     codec::encode(operation).len() as u64
+}
+
+pub(super) fn row_bytes(row: &ListRow) -> u64 {
+    row.operations().map(bytes_of).sum()
 }
 
 /// The rows of one transaction.
@@ -26,7 +30,7 @@ impl Batch {
     pub fn fitting(
         key: &SecretKey,
         head: impl Iterator<Item = Operation>,
-        rows: &[Operation],
+        rows: &[ListRow],
         open: RowSet,
         limits: &Parameters,
     ) -> Result<Self, String> {
@@ -40,8 +44,8 @@ impl Batch {
                 bytes: FRAME_BYTES + signs_for.as_ref().map_or(0, bytes_of),
             },
         );
-        let mut add = |batch: &mut Self, operation: &Operation, row: RowSet| {
-            let bytes = batch.bytes + bytes_of(operation);
+        let mut add = |batch: &mut Self, operation: &Operation, size: u64, row: RowSet| {
+            let bytes = batch.bytes + size;
             let (key, value) = match operation {
                 Operation::Put { key, value, .. } => (key.len() as u64, value.len() as u64),
                 _ => (0, 0),
@@ -71,14 +75,15 @@ impl Batch {
             Ok(())
         };
         for operation in head {
-            add(&mut batch, &operation, 0).map_err(|why| format!("for its marker, {why}"))?;
+            add(&mut batch, &operation, bytes_of(&operation), 0)
+                .map_err(|why| format!("for its marker, {why}"))?;
         }
         for (at, row) in rows
             .iter()
             .enumerate()
             .filter(|(at, _)| open >> at & 1 == 1)
         {
-            match add(&mut batch, row, 1 << at) {
+            match add(&mut batch, &row.operation, row_bytes(row), 1 << at) {
                 Err(why) if batch.rows == 0 => return Err(why),
                 Err(_) => break,
                 Ok(()) => {}

@@ -3,16 +3,16 @@
 //! The hash covers what the rows mean, and not how they were saved: neither the form of the file, of
 //! an address or of a number, nor the order of the columns.
 
-use crate::rows::{self, Cell, Row, RowPlace};
+use super::payments::ListReading;
+use crate::rows::{Cell, Row, RowFile, RowPlace};
 use client::{Error, Result};
 use ledger::{
     codec,
     hash::{Address, Hash},
     keys::{PublicKey, SecretKey},
     store::frames,
-    text::{Identity, IdentityError, secrets::concealed},
+    text::{Identity, IdentityError},
     transaction::Operation,
-    units::Amount,
 };
 use sha2::{Digest, Sha256};
 use std::{
@@ -33,6 +33,23 @@ pub struct RowList {
     pub(super) space: Option<String>,
     /// How many addresses are in hex, which has no checksum.
     pub(super) in_hex: u64,
+    pub(super) reading: Option<ListReading>,
+    /// The columns that have no effect.
+    pub(super) ignored: Vec<String>,
+    pub(super) memo_columns: Vec<String>,
+    pub(super) warnings: Vec<String>,
+}
+
+#[derive(serde::Serialize, serde::Deserialize)]
+pub(super) struct ListRow {
+    pub operation: Operation,
+    pub memo: Option<Operation>,
+}
+
+impl ListRow {
+    pub fn operations(&self) -> impl Iterator<Item = &Operation> {
+        std::iter::once(&self.operation).chain(&self.memo)
+    }
 }
 
 /// The accounts that a file can name, and whose keys it must not have.
@@ -48,7 +65,7 @@ impl KnownAccounts {
         let owners = keys.iter().map(SecretKey::address);
         Self {
             addresses: by_name.values().copied().chain(owners).collect(),
-            seeds: keys.iter().map(SecretKey::seed).collect(),
+            seeds: keys.iter().filter_map(SecretKey::try_seed).collect(),
             by_name,
         }
     }
@@ -73,24 +90,11 @@ impl KnownAccounts {
                 None => "it is neither an address nor the name of an account".to_owned(),
             },
         };
-        let shown = concealed(&text.chars().take(80).collect::<String>());
-        Err(row.invalid(format_args!("`{column}` is {shown:?}: {why}")))
+        Err(row.wrong_cell(column, &why))
     }
 }
 
 impl RowList {
-    /// Reads the columns `to` and `amount`.
-    pub fn payments(path: &Path, known: &KnownAccounts) -> Result<Self> {
-        let mut in_hex = 0;
-        let list = Self::read(path, &["to", "amount"], None, &mut |row, digest| {
-            let ((to, is_hex), amount) = (known.address(row, "to")?, Amount(row.amount("amount")?));
-            in_hex += u64::from(is_hex);
-            digest.update(codec::encode(&(to, amount)));
-            Ok(Operation::Transfer { to, amount })
-        })?;
-        Ok(Self { in_hex, ..list })
-    }
-
     /// Reads records. Each value is the cell of `value_column`, or else the row as a JSON object.
     /// `check` can refuse a key or a value.
     pub fn records(
@@ -100,45 +104,51 @@ impl RowList {
         check: &dyn Fn(&Operation) -> Result,
     ) -> Result<Self> {
         let columns = Vec::from_iter(std::iter::once(key_column).chain(value_column));
-        Self::read(path, &columns, Some(space), &mut |row, digest| {
-            let key = row.filled(key_column)?;
-            if key != row.text(key_column)? {
-                return Err(row
-                    .invalid(format_args!("the key {key:?} has spaces around it"))
-                    .help("remove them"));
-            }
-            digest.update(codec::encode(key));
-            let value = match value_column {
-                Some(column) if row.cell(column).is_none() => {
-                    return Err(row.invalid(format_args!("`{column}` is missing")));
+        Self::read(
+            &RowFile::open(path, &columns)?,
+            Some(space),
+            &mut |row, digest| {
+                let key = row.filled(key_column)?;
+                if key != row.text(key_column)? {
+                    return Err(row
+                        .invalid(format_args!("the key {key:?} has spaces around it"))
+                        .help("remove them"));
                 }
-                Some(column) => {
-                    digest.update(codec::encode(&comparable(row.text(column)?)));
-                    row.text(column)?.to_owned()
-                }
-                None => as_object(row, digest)?,
-            };
-            let operation = Operation::Put {
-                space: space.to_owned(),
-                key: key.into(),
-                value: value.into_bytes(),
-                expected: None,
-            };
-            check(&operation).map_err(|error| row.invalid(error))?;
-            Ok(operation)
-        })
+                digest.update(codec::encode(key));
+                let value = match value_column {
+                    Some(column) if row.cell(column).is_none() => {
+                        return Err(row.invalid(format_args!("`{column}` is missing")));
+                    }
+                    Some(column) => {
+                        digest.update(codec::encode(&comparable(row.text(column)?)));
+                        row.text(column)?.to_owned()
+                    }
+                    None => as_object(row, digest)?,
+                };
+                let operation = Operation::Put {
+                    space: space.to_owned(),
+                    key: key.into(),
+                    value: value.into_bytes(),
+                    expected: None,
+                };
+                check(&operation).map_err(|error| row.invalid(error))?;
+                Ok(ListRow {
+                    operation,
+                    memo: None,
+                })
+            },
+        )
     }
 
-    fn read(
-        path: &Path,
-        columns: &[&str],
+    pub(super) fn read(
+        source: &RowFile<'_>,
         space: Option<&str>,
-        parse: &mut dyn FnMut(&Row<'_>, &mut Sha256) -> Result<Operation>,
+        parse: &mut dyn FnMut(&Row<'_>, &mut Sha256) -> Result<ListRow>,
     ) -> Result<Self> {
         let (file, mut count) = (tempfile::tempfile().map_err(spool_error)?, 0);
         let mut digest = Sha256::new_with_prefix(codec::encode(&space));
         let mut spool = BufWriter::new(&file);
-        rows::read(path, columns, &mut |row| {
+        source.read(&mut |row| {
             count += 1;
             if count > ROWS_MAX {
                 return Err(row.invalid(format_args!("a list may have {ROWS_MAX} rows")));
@@ -155,6 +165,10 @@ impl RowList {
             hash: Hash(digest.finalize().into()),
             space: space.map(str::to_owned),
             in_hex: 0,
+            reading: None,
+            ignored: Vec::new(),
+            memo_columns: Vec::new(),
+            warnings: Vec::new(),
         })
     }
 
@@ -162,9 +176,7 @@ impl RowList {
         self.count
     }
 
-    pub(super) fn rows(
-        &self,
-    ) -> Result<impl Iterator<Item = Result<(RowPlace, Operation)>> + use<>> {
+    pub(super) fn rows(&self) -> Result<impl Iterator<Item = Result<(RowPlace, ListRow)>> + use<>> {
         let mut file = BufReader::new(SpoolReader(self.file.try_clone().map_err(spool_error)?, 0));
         Ok((0..self.count).map(move |_| frames::read(&mut file).map_err(spool_error)))
     }

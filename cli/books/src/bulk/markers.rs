@@ -2,7 +2,7 @@
 //!
 //! | key | value |
 //! |---|---|
-//! | `list/LABEL` | JSON with the number of `rows` and their `hash` |
+//! | `list/LABEL` | JSON with the number of `rows`, their `hash`, and for payments their `reading` |
 //! | `rows/GROUP/LABEL` | 16 hex digits, with bit N set if row N of the group is done |
 //!
 //! They are in a space that the account owns, so nobody else can write or delete one. Its name
@@ -10,7 +10,11 @@
 //! and is found among all spaces. Such a space is created with the nonce of the state that lacked it, so an
 //! account never gets two.
 
-use super::{Bulk, RowSet};
+use super::{
+    Bulk, Payer, RowList, RowSet,
+    payments::{ListReading, PaymentRules},
+};
+use crate::rows::RowFile;
 use client::{
     Client, Error, ErrorKind, Options, ProofChecker, Result, Sender, api, get_entries, paths,
 };
@@ -54,11 +58,48 @@ impl fmt::Display for Label {
 struct ListMarker {
     rows: usize,
     hash: Hash,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    reading: Option<ListReading>,
+}
+
+impl ListMarker {
+    /// Fails unless `own` is the list that was begun. No advice may lead to a second payment.
+    fn check(&self, own: &Self, label: &Label) -> Result {
+        let used = |message: String, help| {
+            Err(Error::new(ErrorKind::Refused, "label_used", message).help(help))
+        };
+        if (self.rows, self.hash) != (own.rows, own.hash) {
+            let (theirs, ours) = (self.rows, own.rows);
+            return used(
+                format!(
+                    "the label {label} belongs to a list of {theirs} rows, and these {ours} rows differ from it or are in another order"
+                ),
+                "use the original file and options to finish that list; under a new label, every row is sent again",
+            );
+        }
+        let given = own.reading.clone().unwrap_or_default().columns;
+        let mut begun = self.reading.iter().flat_map(|reading| &reading.columns);
+        match begun.find(|(_, hash)| !given.values().any(|other| other == *hash)) {
+            None => Ok(()),
+            Some((name, _)) if given.contains_key(name) => used(
+                format!(
+                    "the label {label} belongs to a list with these payments, but with other texts in the column `{name}`"
+                ),
+                "to finish that list, use the original file; only if these are further payments, give them a new label",
+            ),
+            Some((name, _)) => used(
+                format!(
+                    "the label {label} belongs to a list with these payments, and with memos from the column `{name}`"
+                ),
+                "use the original file and options to finish that list",
+            ),
+        }
+    }
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct Markers {
-    space: String,
+    pub space: String,
     label: Label,
 }
 
@@ -67,12 +108,13 @@ pub(super) struct Claim {
     pub markers: Markers,
     /// The operations that make the label this list's, each for a transaction of its own.
     pub missing: Vec<Operation>,
+    pub begun_at: Option<Height>,
     /// For a space with a random name: the signer's nonce in the state that lacks one.
     nonce: Option<Nonce>,
 }
 
 impl Markers {
-    fn key(&self, group: usize) -> String {
+    pub fn key(&self, group: usize) -> String {
         format!("rows/{group}/{}", self.label)
     }
 
@@ -153,7 +195,7 @@ impl Bulk<'_> {
     pub(super) fn find_claim(&self, node: &Client) -> Result<Claim> {
         let checker = self.payer.checker.asking(node);
         let signer = get_account(&checker, &self.payer.key.address())?;
-        let (space, writers) = self.find_space(node, &signer.state_proof)?;
+        let (space, writers) = self.payer.find_space(node, &signer.state_proof)?;
         let label = self.label.clone();
         let markers = Markers { space, label };
         if writers.is_some_and(|count| count > 0) {
@@ -163,6 +205,7 @@ impl Bulk<'_> {
         let own = ListMarker {
             rows: self.list.len(),
             hash: self.list.hash,
+            reading: self.list.reading.clone(),
         };
         let create = writers.is_none().then(|| Operation::CreateSpace {
             space: markers.space.clone(),
@@ -173,6 +216,7 @@ impl Bulk<'_> {
             .map(|_| markers.record(&checker, &key))
             .transpose()?
             .flatten();
+        let begun_at = found.as_ref().map(|record| record.written_at);
         match found
             .map(|record| serde_json::from_str::<ListMarker>(&record.value.unwrap_or_default()))
         {
@@ -181,58 +225,23 @@ impl Bulk<'_> {
                 serde_json::json!(own).to_string().into(),
                 Version(0),
             )),
-            Some(Ok(found)) if found == own => {}
-            Some(Ok(found)) => {
-                let (label, theirs, ours) = (&self.label, found.rows, own.rows);
-                let message = format!(
-                    "the label {label} belongs to a list of {theirs} rows, and these {ours} rows differ from it or are in another order"
-                );
-                return Err(Error::new(ErrorKind::Refused, "label_used", message).help(
-                    "use the original file to finish that list; under a new label, every row is sent again",
-                ));
-            }
+            Some(Ok(found)) => found.check(&own, &self.label)?,
             Some(Err(_)) => return Err(markers.edited()),
         }
-        let is_random = writers.is_none() && markers.space != self.usual_space();
+        let is_random = writers.is_none() && markers.space != self.payer.usual_space();
         let nonce = is_random.then_some(signer.account.nonce);
         Ok(Claim {
             markers,
             missing,
+            begun_at,
             nonce,
         })
-    }
-
-    fn usual_space(&self) -> String {
-        format!("labels-{:.32}", self.payer.account())
-    }
-
-    /// The name of the account's space for markers, and the number of its writers if it exists.
-    fn find_space(
-        &self,
-        node: &Client,
-        state: &api::StateProof,
-    ) -> Result<(String, Option<usize>)> {
-        let checker = self.payer.checker.asking(node).at_height(state.height);
-        let (owner, name) = (self.payer.account(), self.usual_space());
-        match get_space(&checker, &name, state.height)?.map(|space| space.summary) {
-            None => return Ok((name, None)),
-            Some(space) if space.owner == owner => return Ok((name, Some(space.writers.len()))),
-            Some(_) => {}
-        }
-        let all = get_entries::<Space>(&checker, node, state, Key::spaces_subtree())?;
-        let own = all.into_iter().find_map(|(key, space)| match key {
-            Key::Space(other) if other.starts_with(&name) && space.owner == owner => {
-                Some((other, Some(space.writers.len())))
-            }
-            _ => None,
-        });
-        Ok(own.unwrap_or_else(|| (format!("{name}-{:016x}", OsRng.next_u64()), None)))
     }
 
     /// Makes the label this list's.
     pub(super) fn claim(&mut self) -> Result<Markers> {
         loop {
-            let node = self.node();
+            let node = self.payer.node();
             let claim = self.find_claim(&node)?;
             let Some(next) = claim.missing.first() else {
                 return Ok(claim.markers);
@@ -261,5 +270,69 @@ impl Bulk<'_> {
             .acts_as
             .map(|account| Operation::ActAs { account })
             .into_iter()
+    }
+}
+
+impl Payer<'_> {
+    /// Reads a list of payments. One that was begun under this label is read as it was then.
+    pub fn read_payments(
+        &self,
+        file: &RowFile<'_>,
+        label: &Label,
+        rules: &PaymentRules<'_>,
+    ) -> Result<RowList> {
+        match self
+            .ask(&|node| self.begun(node, label))?
+            .map(|marker| marker.reading)
+        {
+            None => rules.read(file, true),
+            Some(Some(reading)) => rules.read(file, reading.has_unit),
+            Some(None) => {
+                let mut list = rules.read_as_released(file)?;
+                list.warnings.push("an earlier release has begun this list, so it is read as it was then: each amount by itself and without a unit, and no column but `to` and `amount`".into());
+                Ok(list)
+            }
+        }
+    }
+
+    fn begun(&self, node: &Client, label: &Label) -> Result<Option<ListMarker>> {
+        let checker = self.checker.asking(node);
+        let (space, _) = self.find_space(
+            node,
+            &get_account(&checker, &self.key.address())?.state_proof,
+        )?;
+        let markers = Markers {
+            space,
+            label: label.clone(),
+        };
+        let record = markers.record(&checker, &format!("list/{label}"))?;
+        Ok(record.and_then(|record| serde_json::from_str(&record.value?).ok()))
+    }
+
+    fn usual_space(&self) -> String {
+        format!("labels-{:.32}", self.account())
+    }
+
+    /// The name of the account's space for markers, and the number of its writers if it exists.
+    fn find_space(
+        &self,
+        node: &Client,
+        state: &api::StateProof,
+    ) -> Result<(String, Option<usize>)> {
+        let checker = self.checker.asking(node).at_height(state.height);
+        let (owner, name) = (self.account(), self.usual_space());
+        match get_space(&checker, &name, state.height)?.map(|space| space.summary) {
+            None => return Ok((name, None)),
+            Some(space) if space.owner == owner => return Ok((name, Some(space.writers.len()))),
+            Some(_) => {}
+        }
+        let all = get_entries::<Space>(&checker, node, state, Key::spaces_subtree())?;
+        let own = all.into_iter().find_map(|(key, space)| match key {
+            Key::Space(other) if other.starts_with(&name) && space.owner == owner => {
+                Some((other, Some(space.writers.len())))
+            }
+            _ => None,
+        });
+        Ok(own.unwrap_or_else(|| (format!("{name}-{:016x}", OsRng.next_u64()), None)))
     }
 }

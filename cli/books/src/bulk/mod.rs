@@ -12,13 +12,16 @@
 //! The parsed rows are in a temporary file. Memory has 8 bytes for each row while the list is checked.
 
 mod batch;
+mod earlier;
 mod list;
 mod markers;
+mod payments;
 mod plan;
 mod send;
 
 pub use list::{KnownAccounts, RowList};
 pub use markers::Label;
+pub use payments::PaymentRules;
 pub use plan::Summary;
 
 use client::{Client, Error, ErrorKind, ProofChecker, Result};
@@ -53,6 +56,8 @@ pub struct Payer<'a> {
     pub chain: ChainId,
     /// At least one. The next is used when one fails.
     pub nodes: Vec<Client>,
+    /// How often the node in use has changed.
+    pub current: Cell<usize>,
     pub checker: &'a ProofChecker<'a>,
     /// How long to go on without progress.
     pub patience: Duration,
@@ -62,13 +67,44 @@ impl Payer<'_> {
     pub fn account(&self) -> Address {
         self.acts_as.unwrap_or_else(|| self.key.address())
     }
+
+    /// Repeats a request with one node after the other, for as long as its patience lasts.
+    pub fn ask<T>(&self, request: &dyn Fn(&Client) -> Result<T>) -> Result<T> {
+        let deadline = Instant::now() + self.patience;
+        loop {
+            match request(&self.node()) {
+                Err(error) => self.recover_from(error, deadline)?,
+                done => return done,
+            }
+        }
+    }
+
+    fn node(&self) -> Client {
+        self.nodes[self.current.get() % self.nodes.len()].clone()
+    }
+
+    /// Changes the node after an error that another node, or a later attempt, may not have.
+    ///
+    /// # Errors
+    /// Any other error, and each one after the deadline.
+    fn recover_from(&self, error: Error, deadline: Instant) -> Result {
+        let passes = matches!(error.kind, ErrorKind::Unreachable | ErrorKind::Failed)
+            || matches!(
+                &*error.code,
+                "pruned" | "future_height" | "not_followed" | "busy" | "behind" | "unverified"
+            );
+        if !passes || error.code == crate::rows::INVALID_FILE_CODE || Instant::now() >= deadline {
+            return Err(error);
+        }
+        self.current.set(self.current.get() + 1);
+        std::thread::sleep(RETRY_PAUSE);
+        Ok(())
+    }
 }
 
 /// A list on its way into a chain.
 pub struct Bulk<'a> {
     payer: Payer<'a>,
-    /// The index of the node in use.
-    current: Cell<usize>,
     list: RowList,
     label: Label,
     groups: Vec<Group>,
@@ -82,6 +118,8 @@ struct Group {
     done: RowSet,
     /// What this run has sent, and is not known to have failed. The height is there once it applied.
     sent: Vec<(RowSet, TxId, Option<Height>)>,
+    /// What other runs have sent, as far as it was found.
+    earlier: Vec<(RowSet, TxId, Height)>,
     failed: Vec<(RowSet, String)>,
 }
 
@@ -97,7 +135,13 @@ impl Group {
             .max_by_key(|(_, height)| *height);
         match (self.done & row != 0, sent) {
             (_, Some((_, Some(_)))) => (RowStatus::Done, sent),
-            (true, _) => (RowStatus::AlreadyDone, None),
+            (true, _) => {
+                let earlier = self.earlier.iter().find(|(rows, ..)| rows & row != 0);
+                (
+                    RowStatus::AlreadyDone,
+                    earlier.map(|(_, id, height)| (*id, Some(*height))),
+                )
+            }
             (false, Some(_)) => (RowStatus::Unknown, sent),
             (false, None) if self.failed() & row != 0 => (RowStatus::Failed, None),
             (false, None) => (RowStatus::NotSent, None),
@@ -129,8 +173,10 @@ pub struct RowResult<'a> {
     pub amount: Option<Amount>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub key: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub memo: Option<&'a str>,
     pub status: RowStatus,
-    /// The transaction, if this run has sent it.
+    /// The transaction, unless no node has its block any more.
     pub id: Option<TxId>,
     pub height: Option<Height>,
     /// Why it has failed.
@@ -155,7 +201,6 @@ impl<'a> Bulk<'a> {
         Self {
             groups: vec![Group::default(); list.len().div_ceil(GROUP_ROWS)],
             payer,
-            current: Cell::new(0),
             list,
             label,
             messages: BTreeMap::new(),
@@ -192,7 +237,8 @@ impl<'a> Bulk<'a> {
             let code = code
                 .map(|(_, code)| code.as_str())
                 .filter(|_| status == RowStatus::Failed);
-            let (to, amount, key) = match row.map_err(io::Error::other)?.1 {
+            let (_, row) = row.map_err(io::Error::other)?;
+            let (to, amount, key) = match row.operation {
                 Operation::Transfer { to, amount } => (Some(to), Some(amount), None),
                 Operation::Put { key, .. } => (None, None, String::from_utf8(key).ok()),
                 _ => (None, None, None),
@@ -202,6 +248,7 @@ impl<'a> Bulk<'a> {
                 to,
                 amount,
                 key,
+                memo: row.memo.as_ref().and_then(Operation::memo),
                 status,
                 id: sent.map(|(id, _)| id),
                 height: sent.and_then(|(_, height)| height),
@@ -229,33 +276,11 @@ impl<'a> Bulk<'a> {
         writeln!(to, "]}}")
     }
 
-    fn node(&self) -> Client {
-        self.payer.nodes[self.current.get() % self.payer.nodes.len()].clone()
-    }
-
-    /// Changes the node after an error that another node, or a later attempt, may not have.
-    ///
-    /// # Errors
-    /// Any other error, and each one after the deadline.
-    fn recover_from(&self, error: Error, deadline: Instant) -> Result {
-        let passes = matches!(error.kind, ErrorKind::Unreachable | ErrorKind::Failed)
-            || matches!(
-                &*error.code,
-                "pruned" | "future_height" | "not_followed" | "busy" | "behind"
-            );
-        if !passes || error.code == crate::rows::INVALID_FILE_CODE || Instant::now() >= deadline {
-            return Err(error);
-        }
-        self.current.set(self.current.get() + 1);
-        std::thread::sleep(RETRY_PAUSE);
-        Ok(())
-    }
-
     fn retrying<T>(&mut self, attempt: fn(&mut Self) -> Result<T>) -> Result<T> {
         let deadline = Instant::now() + self.payer.patience;
         loop {
             match attempt(self) {
-                Err(error) => self.recover_from(error, deadline)?,
+                Err(error) => self.payer.recover_from(error, deadline)?,
                 done => return done,
             }
         }

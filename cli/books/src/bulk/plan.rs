@@ -3,6 +3,7 @@
 use super::{
     Bulk, GROUP_ROWS, RowSet,
     batch::{Batch, FRAME_BYTES, bytes_of},
+    list::ListRow,
     markers::{Markers, get_account, get_space},
 };
 use crate::rows::{RowPlace, invalid};
@@ -37,6 +38,13 @@ pub struct Summary {
     /// How many addresses are in hex, which has no checksum.
     pub in_hex: u64,
     pub balance: Amount,
+    /// The columns of a list of payments that have no effect.
+    pub ignored_columns: Vec<String>,
+    /// The columns that are sent as memos.
+    pub memo_columns: Vec<String>,
+    pub warnings: Vec<String>,
+    /// The height at which an earlier run has begun the list.
+    pub begun_at: Option<ledger::units::Height>,
     #[serde(skip)]
     pub is_import: bool,
 }
@@ -162,7 +170,7 @@ impl Bulk<'_> {
     /// `label_used`, a row that the chain cannot take, or a space that the payer cannot write to.
     pub fn check(&mut self) -> Result<Summary> {
         self.retrying(|bulk| {
-            let node = bulk.node();
+            let node = bulk.payer.node();
             let checker = bulk.payer.checker.asking(&node);
             // The balance is read first. So another run cannot make it seem too low for what is left.
             let balance = get_account(&checker, &bulk.payer.account())?
@@ -178,6 +186,10 @@ impl Bulk<'_> {
                 balance,
                 is_import: bulk.list.space.is_some(),
                 in_hex: bulk.list.in_hex,
+                ignored_columns: bulk.list.ignored.clone(),
+                memo_columns: bulk.list.memo_columns.clone(),
+                warnings: bulk.list.warnings.clone(),
+                begun_at: claim.begun_at,
                 ..Summary::default()
             };
             let prices = get_prices(&checker, &node)?;
@@ -213,8 +225,7 @@ impl Bulk<'_> {
         targets.digits.reserve_exact(self.list.len());
         let (mut rows, limits) = (self.list.rows()?, &prices.parameters);
         for (number, group) in self.groups.iter().enumerate() {
-            let read: Vec<(RowPlace, Operation)> =
-                rows.by_ref().take(GROUP_ROWS).collect::<Result<_>>()?;
+            let read: Vec<_> = rows.by_ref().take(GROUP_ROWS).collect::<Result<_>>()?;
             let (places, operations): (Vec<_>, Vec<_>) = read.into_iter().unzip();
             let mut open: RowSet = !group.done & ((1 << operations.len()) - 1);
             summary.rows += operations.len() as u64;
@@ -236,7 +247,7 @@ impl Bulk<'_> {
                 self.count_transaction(summary, prices, batch.bytes);
                 open &= !batch.rows;
             }
-            for (_, operation) in operations
+            for (_, ListRow { operation, .. }) in operations
                 .iter()
                 .enumerate()
                 .filter(|(at, _)| group.done >> at & 1 == 0)
@@ -318,7 +329,9 @@ impl Bulk<'_> {
         };
         targets.digits.clear();
         for row in self.list.rows()? {
-            targets.digits.push(targets.digits_of(&owner(&row?.1)));
+            targets
+                .digits
+                .push(targets.digits_of(&owner(&row?.1.operation)));
         }
         targets.digits.sort_unstable();
         let state =
@@ -331,7 +344,7 @@ impl Bulk<'_> {
             .into_iter()
             .flatten()
         {
-            let (place, operation) = row?;
+            let (place, ListRow { operation, .. }) = row?;
             if Some(targets.digits_of(&owner(&operation))) == found {
                 return Err(invalid(format_args!(
                     "{place}: `to` is the public key of an account, not its address"
@@ -350,7 +363,7 @@ impl Bulk<'_> {
         {
             let mut seen: Vec<(RowPlace, Place)> = Vec::new();
             for row in self.list.rows()? {
-                let (at, place) = row.map(|(at, operation)| (at, place_of(&operation)))?;
+                let (at, place) = row.map(|(at, row)| (at, place_of(&row.operation)))?;
                 if let Some((first, _)) = seen.iter().find(|(_, other)| *other == place) {
                     return Err(invalid(format_args!("{at} has the same key as {first}"))
                         .help("remove one of them, or choose another --key-column"));

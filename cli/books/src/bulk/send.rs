@@ -5,7 +5,8 @@
 
 use super::{
     Bulk, GROUP_ROWS, MESSAGES_MAX, RETRY_PAUSE, RowSet, Summary,
-    batch::{Batch, bytes_of},
+    batch::{Batch, row_bytes},
+    list::ListRow,
     markers::{Markers, get_account},
 };
 use client::{
@@ -37,7 +38,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(8);
 /// A group with open rows.
 struct OpenGroup {
     number: usize,
-    rows: Vec<Operation>,
+    rows: Vec<ListRow>,
 }
 
 /// What a round knows of its node.
@@ -67,7 +68,7 @@ impl Bulk<'_> {
             let mut bytes: u64 = open
                 .iter()
                 .flat_map(|group| &group.rows)
-                .map(bytes_of)
+                .map(row_bytes)
                 .sum();
             while open.len() < groups_max
                 && bytes < ROUND_BYTES_MAX
@@ -83,7 +84,7 @@ impl Bulk<'_> {
                 bytes += group
                     .iter()
                     .flat_map(|group| &group.rows)
-                    .map(bytes_of)
+                    .map(row_bytes)
                     .sum::<u64>();
                 open.extend(group);
             }
@@ -106,7 +107,7 @@ impl Bulk<'_> {
             }
             match self.round(&markers, &open[..open.len().min(groups_max)], is_careful) {
                 Ok(has_failures) => is_careful = has_failures || is_short,
-                Err(error) => self.recover_from(error, deadline)?,
+                Err(error) => self.payer.recover_from(error, deadline)?,
             }
         }
     }
@@ -118,7 +119,7 @@ impl Bulk<'_> {
 
     /// Returns whether a row has failed. A careful round tries its transactions before it sends them.
     fn round(&mut self, markers: &Markers, open: &[OpenGroup], is_careful: bool) -> Result<bool> {
-        let node = self.node();
+        let node = self.payer.node();
         let checker = self.payer.checker.asking(&node);
         let signer = self.await_turn(&node)?;
         let round = Round {
@@ -213,7 +214,7 @@ impl Bulk<'_> {
         Ok(Some((
             batch.rows,
             head(batch.rows)
-                .chain(rows.map(|(_, row)| row.clone()))
+                .chain(rows.flat_map(|(_, row)| row.operations().cloned()))
                 .collect(),
         )))
     }
@@ -222,11 +223,14 @@ impl Bulk<'_> {
     fn sign(&self, round: &Round, nonce: Nonce, operations: Vec<Operation>) -> SignedTransaction {
         let mut salt = [0; 32];
         OsRng.fill_bytes(&mut salt);
+        // A device ignores the salt.
+        let spread =
+            u64::from(self.payer.key.try_seed().is_none()) * (OsRng.next_u64() % VALID_BLOCKS);
         let transaction = Transaction {
             chain: self.payer.chain,
             sender: self.payer.key.public_key(),
             nonce,
-            last_valid: round.last_valid,
+            last_valid: round.last_valid.after(spread),
             operations,
         };
         transaction.sign_salted(self.payer.key, &salt)
@@ -240,20 +244,22 @@ impl Bulk<'_> {
         rows: RowSet,
         operations: &[Operation],
     ) -> Result<bool> {
-        let head = operations.len() - rows.count_ones() as usize;
+        // A memo stays with its payment.
+        let steps = Vec::from_iter(operations.chunk_by(|_, next| next.memo().is_some()));
+        let head = steps.len() - rows.count_ones() as usize;
         let signer: api::Account = round.node.get(&paths::account(&self.payer.key.address()))?;
         let dry_run = |count: usize| {
-            let signed = self.sign(round, signer.account.nonce, operations[..count].to_vec());
+            let signed = self.sign(round, signer.account.nonce, steps[..count].concat());
             let path = format!("{}?dry_run=true", paths::TRANSACTIONS);
             let body = const_hex::encode(codec::encode(&signed));
             round.node.post::<_, DryRun>(&path, &body, REQUEST_TIMEOUT)
         };
-        let mut tried = dry_run(operations.len())?;
+        let mut tried = dry_run(steps.len())?;
         if tried.code.is_none() {
             return Ok(false);
         }
         // The fee grows with the rows. So the row that fails is the first that cannot be added.
-        let (mut fits, mut count) = (head, operations.len());
+        let (mut fits, mut count) = (head, steps.len());
         while count - fits > 1 {
             // Often all rows fail, so the first one is tried first.
             let middle = if fits == head {

@@ -1,17 +1,48 @@
-//! Reads a whole number as a spreadsheet writes it, if it can mean only one thing.
+//! Reads a number as a spreadsheet writes it, if it can mean only one thing.
 
 /// A program that wrote a larger number with a fraction had it as a float, and may have rounded it.
 const FLOAT_EXACT_MAX: u64 = 1 << 53;
 
-const NOT_WHOLE: &str = "an amount is a whole number, and is never rounded";
+pub(super) const NOT_WHOLE: &str = "an amount is a whole number, and is never rounded";
 
+pub(super) struct Decimal<'a> {
+    pub whole: u64,
+    /// The digits after the decimal mark.
+    pub fraction: &'a str,
+    /// The decimal mark of its convention, if it shows one. `1,500,000` implies the point.
+    pub mark: Option<char>,
+}
+
+impl Decimal<'_> {
+    pub fn as_whole(&self) -> Result<u64, &'static str> {
+        match self.fraction.bytes().all(|digit| digit == b'0') {
+            true => self.exact(self.whole),
+            false => Err(NOT_WHOLE),
+        }
+    }
+
+    /// Returns the amount that it stands for, unless that may have lost digits.
+    pub const fn exact(&self, amount: u64) -> Result<u64, &'static str> {
+        match !self.fraction.is_empty() && amount > FLOAT_EXACT_MAX {
+            true => {
+                Err("so large a number with a fraction may have been rounded; write only digits")
+            }
+            false => Ok(amount),
+        }
+    }
+}
+
+/// `is_decimal_mark` decides about a single point or comma before three digits. `None` refuses it.
 pub(super) fn parse(
     text: &str,
-    is_json: bool,
-    may_have_decimal_comma: bool,
-) -> Result<u64, &'static str> {
-    if let Ok(plain) = text.parse() {
-        return Ok(plain);
+    is_decimal_mark: impl Fn(char) -> Option<bool>,
+) -> Result<Decimal<'_>, &'static str> {
+    if let Ok(whole) = text.parse() {
+        return Ok(Decimal {
+            whole,
+            fraction: "",
+            mark: None,
+        });
     }
     if text.starts_with(['-', '\u{2212}', '(']) || text.ends_with('-') {
         return Err("an amount cannot be negative");
@@ -32,38 +63,40 @@ pub(super) fn parse(
         return Err("it is not a number; write only digits, without a unit");
     }
     let last = groups.last().copied().unwrap_or_default();
-    let may_group = last.len() == 3 && is_grouped(&groups) && !is_json;
-    let has_fraction = match marks.as_slice() {
-        ['.'] if may_group => {
-            return Err("the point may group digits or begin a fraction; write only digits");
-        }
-        [','] if may_group && may_have_decimal_comma => {
-            return Err("the comma may group digits or begin a fraction; write only digits");
-        }
-        [','] => !may_group,
-        ['.'] => true,
+    let has_fraction = match *marks.as_slice() {
+        [mark @ ('.' | ',')] if last.len() == 3 && is_grouped(&groups) => is_decimal_mark(mark)
+            .ok_or(match mark {
+                '.' => {
+                    "the point may group digits or begin a fraction; write 1500 or 1.5000 for 1.500"
+                }
+                _ => {
+                    "the comma may group digits or begin a fraction; write 1500 or 1,5000 for 1,500"
+                }
+            })?,
+        ['.' | ','] => true,
         [.., before, mark @ ('.' | ',')] => before != mark,
         _ => false,
     };
-    if has_fraction
-        && groups
-            .pop()
-            .is_some_and(|digits| digits.bytes().any(|digit| digit != b'0'))
-    {
-        return Err(NOT_WHOLE);
-    }
+    let fraction = groups.pop_if(|_| has_fraction).unwrap_or_default();
     let separators = &marks[..groups.len() - 1];
     let is_regular = is_grouped(&groups) && separators.iter().all(|c| *c == separators[0]);
     if !(separators.is_empty() || is_regular) {
         return Err("its digits are not in groups of three; write only digits");
     }
-    match groups.concat().parse() {
-        Ok(number) if has_fraction && number > FLOAT_EXACT_MAX => {
-            Err("so large a number with a fraction may have been rounded; write only digits")
-        }
-        Ok(number) => Ok(number),
-        Err(_) => Err("the largest amount is 18446744073709551615"),
-    }
+    let mark = match (marks.last(), has_fraction) {
+        (Some('.'), true) | (Some(','), false) => Some('.'),
+        (Some(','), true) | (Some('.'), false) => Some(','),
+        _ => None,
+    };
+    let whole = groups
+        .concat()
+        .parse()
+        .map_err(|_| "the largest amount is 18446744073709551615")?;
+    Ok(Decimal {
+        whole,
+        fraction,
+        mark,
+    })
 }
 
 fn is_grouped(groups: &[&str]) -> bool {

@@ -4,17 +4,21 @@
 //! could change a value or lose a row: the error then names the row and the cause.
 
 mod amount;
+mod column;
 mod delimited;
 mod encoding;
 mod json;
 #[cfg(test)]
 mod tests;
 
+pub use column::{AmountColumn, CURRENCY_COLUMNS};
+
 use client::{Error, Result};
 use std::{
     borrow::Cow,
     fmt::{self, Display},
-    io::{BufRead, BufReader, Read},
+    fs::File,
+    io::{BufRead, BufReader, Read, Seek},
     path::Path,
 };
 
@@ -84,15 +88,31 @@ impl<'a> Row<'a> {
         }
     }
 
-    /// A whole number. It is never rounded.
+    /// A whole number, read without regard to other rows, as release `c937a96` did.
     pub fn amount(&self, column: &str) -> Result<u64> {
-        let text = self.filled(column)?;
-        let is_json = matches!(self.cell(column), Some(Cell::Json(_)));
-        amount::parse(text, is_json, self.may_have_decimal_comma).map_err(|why| {
-            let shown =
-                ledger::text::secrets::concealed(&text.chars().take(80).collect::<String>());
-            self.invalid(format_args!("`{column}` is {shown:?}: {why}"))
+        amount::parse(self.filled(column)?, |found| {
+            self.usual_decimal_mark(column, found)
         })
+        .and_then(|decimal| decimal.as_whole())
+        .map_err(|why| self.wrong_cell(column, why))
+    }
+
+    fn is_json(&self, column: &str) -> bool {
+        matches!(self.cell(column), Some(Cell::Json(_)))
+    }
+
+    /// What the form of the file says about a point or a comma before three digits.
+    fn usual_decimal_mark(&self, column: &str, found: char) -> Option<bool> {
+        match self.is_json(column) {
+            true => Some(true),
+            false => (found == ',' && !self.may_have_decimal_comma).then_some(false),
+        }
+    }
+
+    pub fn wrong_cell(&self, column: &str, why: &str) -> Error {
+        let text = self.text(column).unwrap_or_default().trim();
+        let shown = ledger::text::secrets::concealed(&text.chars().take(80).collect::<String>());
+        self.invalid(format_args!("`{column}` is {shown:?}: {why}"))
     }
 
     pub fn invalid(&self, why: impl Display) -> Error {
@@ -105,17 +125,37 @@ impl<'a> Row<'a> {
     }
 }
 
-/// Passes each row of a file to `on_row`. `-` is standard input. `columns` are those that the file
-/// must have; they show where its header is.
-///
-/// # Errors
-/// [`INVALID_FILE_CODE`], also for a file without rows. Errors of `on_row` get the file's name.
-pub fn read(path: &Path, columns: &[&str], on_row: &mut dyn FnMut(&Row<'_>) -> Result) -> Result {
-    let name = recovery::input::name(path);
-    read_from(Box::new(recovery::input::seekable(path)?), columns, on_row).map_err(|error| {
-        let message = format!("{name}: {error}");
-        Error { message, ..error }
-    })
+/// A file that can be read several times, also if it is standard input.
+pub struct RowFile<'a> {
+    file: File,
+    name: String,
+    columns: &'a [&'a str],
+}
+
+impl<'a> RowFile<'a> {
+    /// `-` is standard input. `columns` are those that the file must have; they show where its header is.
+    pub fn open(path: &Path, columns: &'a [&'a str]) -> Result<Self> {
+        Ok(Self {
+            file: recovery::input::seekable(path)?,
+            name: recovery::input::name(path),
+            columns,
+        })
+    }
+
+    /// Passes each row to `on_row`.
+    ///
+    /// # Errors
+    /// [`INVALID_FILE_CODE`], also for a file without rows. Errors of `on_row` get the file's name.
+    pub fn read(&self, on_row: &mut dyn FnMut(&Row<'_>) -> Result) -> Result {
+        let file = (&self.file).rewind().and_then(|()| self.file.try_clone());
+        let read = file
+            .map_err(invalid)
+            .and_then(|file| read_from(Box::new(file), self.columns, on_row));
+        read.map_err(|error| Error {
+            message: format!("{}: {error}", self.name),
+            ..error
+        })
+    }
 }
 
 fn read_from(
@@ -147,7 +187,7 @@ fn read_from(
         .ok_or_else(|| invalid("it has no rows"))
 }
 
-fn is_named(name: &str, column: &str) -> bool {
+pub(crate) fn is_named(name: &str, column: &str) -> bool {
     let (name, column) = (name.trim(), column.trim());
     name.eq_ignore_ascii_case(column)
         || !name.is_ascii() && name.to_lowercase() == column.to_lowercase()

@@ -264,6 +264,19 @@ impl<'a> ProofChecker<'a> {
         Ok(self.accept(self.verify_header(certified))?.is_some())
     }
 
+    /// The time of the block that was requested for this height, in milliseconds.
+    pub(crate) fn verified_time(&self, block: LightBlock, height: Height) -> Result<u64> {
+        let (time, header, certificate) = (block.header.time.0, block.header, block.certificate);
+        if header.height != height {
+            return Err(self.invalid_answer("it is another block than requested"));
+        }
+        self.accept(self.verify_header(CertifiedHeader {
+            header,
+            certificate,
+        }))?;
+        Ok(time)
+    }
+
     /// The verified result. `None` if a part of the proof is missing, and that is accepted.
     fn accept<T>(&self, result: Checked<T>) -> Result<Option<T>> {
         match result {

@@ -11,21 +11,24 @@
 
 mod delivery;
 mod nodes;
+mod once;
 mod outcome;
 mod turn;
 
-use crate::{Client, Error, ErrorKind, Explained, Result, paths};
+use crate::{Client, Error, ErrorKind, Explained, ProofChecker, Result, get_prices, paths};
 use api_types::{DryRun, TransactionAnswer, TransactionStatusKind};
 use delivery::{Delivery, SUBMIT_TIMEOUT, retry_delay};
 use ledger::{
     codec,
     hash::{Address, ChainId, TxId},
     keys::SecretKey,
+    meaning::Meaning,
     transaction::{Operation, SignedTransaction, TRANSACTION_BYTES_MAX, Transaction},
     units::{Height, Nonce},
 };
 use nodes::SenderNodes;
 use outcome::{Verdict, check_outcome, lost_nonce_race};
+use rand_core::{OsRng, RngCore};
 use std::{
     cell::Cell,
     path::PathBuf,
@@ -40,6 +43,8 @@ const SPREAD_TIMEOUT: Duration = Duration::from_secs(1);
 const SPREAD_POLL: Duration = Duration::from_millis(3);
 /// For how many blocks a transaction stays valid by default. A node that is behind uses some up.
 const VALID_BLOCKS: u64 = 10_000;
+/// How many last valid heights a key in a device chooses from.
+const DEVICE_HEIGHTS: u64 = 16_384;
 
 #[derive(Clone, Copy, Debug)]
 pub struct Options {
@@ -180,11 +185,50 @@ impl Sender {
         operations: &[Operation],
         options: Options,
     ) -> Result<Explained<TransactionAnswer>> {
-        let (start, nodes) = (Instant::now(), self.nodes(options.wait));
-        let mut attempt = 0;
+        let nodes = self.nodes(options.wait);
+        once::send(&nodes, key.address(), operations, || {
+            self.send_anew(&nodes, key, operations, options)
+        })
+    }
+
+    /// Like [`Sender::send`], but the chain applies the operations once for this account and
+    /// reference. After any error or crash, call it again: a repeat returns the first result.
+    ///
+    /// # Errors
+    /// As [`Sender::send`], and `reference_used` if the reference was applied with other operations.
+    pub fn send_once(
+        &self,
+        key: &SecretKey,
+        operations: &[Operation],
+        reference: &str,
+        options: Options,
+    ) -> Result<Explained<TransactionAnswer>> {
+        let reference = ledger::reference::operation(reference)
+            .map_err(|why| Error::new(ErrorKind::Refused, "malformed", why.to_string()))?;
+        self.send_explained(key, &[operations, &[reference]].concat(), options)
+    }
+
+    /// What [`Sender::send_once`] would return without sending, if the operations end with a
+    /// [reference](ledger::reference::operation) that was applied.
+    pub fn first_result(
+        &self,
+        account: Address,
+        operations: &[Operation],
+    ) -> Result<Option<Explained<TransactionAnswer>>> {
+        once::first_result(&self.nodes(None), account, operations)
+    }
+
+    fn send_anew(
+        &self,
+        nodes: &SenderNodes<'_>,
+        key: &SecretKey,
+        operations: &[Operation],
+        options: Options,
+    ) -> Result<Verdict> {
+        let (start, mut attempt) = (Instant::now(), 0);
         loop {
             attempt += 1;
-            let mut verdict = self.send_once(&nodes, key, operations, options)?;
+            let mut verdict = self.attempt(nodes, key, operations, options)?;
             let elapsed = u64::try_from(start.elapsed().as_millis()).unwrap_or(u64::MAX);
             verdict.answer.elapsed_ms = Some(elapsed);
             let has_attempts = options.wait.is_some() || attempt < ATTEMPTS_MAX;
@@ -216,8 +260,18 @@ impl Sender {
         signed: &SignedTransaction,
         wait: Option<Duration>,
     ) -> Result<Explained<TransactionAnswer>> {
-        let verdict = self.submit(&self.nodes(wait), signed, wait.is_some(), None, None)?;
-        check_outcome(verdict, wait)
+        let (nodes, transaction) = (self.nodes(wait), &signed.transaction);
+        once::send(
+            &nodes,
+            transaction.account(),
+            &transaction.operations,
+            || {
+                check_outcome(
+                    self.submit(&nodes, signed, wait.is_some(), None, None)?,
+                    wait,
+                )
+            },
+        )
     }
 
     /// Asks the node what a transaction would do in the next block. Nothing is sent.
@@ -270,7 +324,7 @@ impl Sender {
         sign_with_nonce(&nodes, key, operations, nonce, options)
     }
 
-    fn send_once(
+    fn attempt(
         &self,
         nodes: &SenderNodes<'_>,
         key: &SecretKey,
@@ -371,7 +425,7 @@ fn sign_with_nonce(
 ) -> Result<SignedTransaction> {
     let head = nodes.node().get::<api_types::Status>(paths::STATUS)?.height;
     let valid_for = options.valid_for.unwrap_or(VALID_BLOCKS);
-    let transaction = Transaction {
+    let mut transaction = Transaction {
         chain: nodes.chain,
         sender: key.public_key(),
         nonce,
@@ -382,8 +436,29 @@ fn sign_with_nonce(
         return Ok(transaction.sign(key));
     }
     let mut salt = [0; 32];
-    rand_core::RngCore::fill_bytes(&mut rand_core::OsRng, &mut salt);
+    OsRng.fill_bytes(&mut salt);
+    if key.try_seed().is_none() && transaction.uses_nonce() {
+        vary_for_device(&nodes.node(), &mut transaction, options.valid_for)?;
+    }
     Ok(transaction.sign_salted(key, &salt))
+}
+
+/// A device cannot salt its signature, so the transaction itself must differ from an equal one.
+/// Before protocol 11 only its last valid height can, which makes a collision rare.
+fn vary_for_device(node: &Client, transaction: &mut Transaction, valid_for: Option<u64>) -> Result {
+    let rules = get_prices(&ProofChecker::new(None, node), node)?.rules;
+    let mut salt = [0; 16];
+    OsRng.fill_bytes(&mut salt);
+    let blocks = OsRng.next_u64() % DEVICE_HEIGHTS;
+    match valid_for {
+        _ if rules.has_references => transaction
+            .operations
+            .push(Meaning::Salt(&salt).operation()),
+        None => transaction.last_valid = transaction.last_valid.after(blocks),
+        // The caller relies on its expiry.
+        Some(valid_for) => transaction.last_valid.0 -= blocks % valid_for.div_ceil(2).max(1),
+    }
+    Ok(())
 }
 
 fn account(nodes: &SenderNodes<'_>, address: &Address) -> Result<api_types::Account> {

@@ -69,6 +69,7 @@ fn a_failure_has_the_reason_and_the_transaction() {
         )
     };
     let verdict = Verdict {
+        repeated: None,
         answer,
         failed_operation: Some(1),
         receipt: None,

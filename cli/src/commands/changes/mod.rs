@@ -20,6 +20,7 @@ pub enum Change {
     Validator(ValidatorChange),
     Parameters(Parameters),
     Fees(Fees),
+    Unit(ledger::currency::Unit),
     Network(NetworkChange),
 }
 
@@ -30,6 +31,7 @@ impl Change {
             Meaning::ApproveValidator(change) => Some(Self::Validator(change)),
             Meaning::ApproveFees(fees) => Some(Self::Fees(fees)),
             Meaning::ApproveNetwork(change) => Some(Self::Network(change)),
+            Meaning::ApproveUnit(unit) => Some(Self::Unit(unit)),
             _ => None,
         }
     }
@@ -38,6 +40,7 @@ impl Change {
         match self {
             Self::Validator(change) => change.operation(),
             Self::Fees(fees) => fees.operation(),
+            Self::Unit(unit) => Meaning::ApproveUnit(unit.clone()).operation(),
             Self::Network(change) => Meaning::ApproveNetwork(*change).operation(),
             Self::Parameters(parameters) => Meaning::ApproveParameters(parameters).operation(),
         }
@@ -48,7 +51,7 @@ impl Change {
         let approval = describe(&self.operation(), names);
         let change = match self {
             Self::Validator(change) => change,
-            Self::Fees(_) => return approval.replacen("approve", "set", 1),
+            Self::Fees(_) | Self::Unit(_) => return approval.replacen("approve", "set", 1),
             Self::Network(_) => return approval.replacen("approve: ", "", 1),
             Self::Parameters(new) => {
                 let set = differences(in_force, new).into_iter();
@@ -80,6 +83,13 @@ impl Change {
         let change = match self {
             Self::Validator(change) => change,
             Self::Network(change) => return format!("tintype tx {}", network_words(*change)),
+            Self::Unit(unit) => {
+                return format!(
+                    "tintype tx unit {} --decimals {}",
+                    unit.symbol(),
+                    unit.decimals()
+                );
+            }
             Self::Fees(fees) => {
                 let (bytes, fuel) = (fees.per_kib, fees.per_million_fuel);
                 let prices = format!("--per-kib {bytes} --per-million-fuel {fuel}");

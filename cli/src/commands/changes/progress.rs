@@ -59,7 +59,7 @@ impl Progress {
             tally: quorum_text(power, &state.names.list(&approvers), &all),
             delay: match change {
                 Change::Validator(_) => "two blocks after the last approval",
-                Change::Parameters(_) | Change::Fees(_) | Change::Network(_) => {
+                Change::Parameters(_) | Change::Fees(_) | Change::Unit(_) | Change::Network(_) => {
                     "from the block after the last approval"
                 }
             },

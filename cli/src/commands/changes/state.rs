@@ -17,7 +17,7 @@ use ledger::{
     genesis::Parameters,
     hash::Address,
     members::NetworkChange,
-    protocol::{NEWEST, Rules},
+    protocol::{NEEDS_PROTOCOL_11, NEWEST, Rules},
     state::{
         ValidatorNames,
         access::{NEEDS_PROTOCOL_10, NetworkApprovals},
@@ -40,6 +40,7 @@ pub struct ChangeState {
     pub sets: ValidatorSets,
     pub parameters: Parameters,
     pub fees: Fees,
+    pub unit: Option<ledger::currency::Unit>,
     pub members: ledger::members::Members,
     /// The names on the chain.
     pub validator_names: ValidatorNames,
@@ -84,8 +85,17 @@ impl ChangeState {
             sets: only_entry(checker, client, proof)?,
             parameters: only_entry(checker, client, proof)?,
             fees: records.get(checker, &())?,
+            unit: match protocol.map(Rules::of) {
+                Some(Ok(rules)) if rules.has_references => client::get_unit(
+                    &checker.asking(client).at_height(proof.height),
+                    Some(proof.height),
+                )?,
+                _ => None,
+            },
             members: records.get(checker, &())?,
-            names: Names::of(&context.dir).with_validators(validator_names.clone()),
+            names: Names::of_chain(context)
+                .asking(client)
+                .with_validators(validator_names.clone()),
             validator_names,
             open: Vec::new(),
             proof: proof.clone(),
@@ -105,6 +115,12 @@ impl ChangeState {
             };
             if let ApprovedFees(Some((fees, last_valid))) = records.get(checker, &validator)? {
                 state.count(&Change::Fees(fees), until(last_valid));
+            }
+            let units = records
+                .get::<reserved::ApprovedUnits>(checker, &validator)?
+                .0;
+            if let (Some((unit, last_valid)), None) = (units.first(), &state.unit) {
+                state.count(&Change::Unit(unit.clone()), until(*last_valid));
             }
             for (change, last_valid) in records.get::<NetworkApprovals>(checker, &validator)?.0 {
                 state.count(&Change::Network(change), until(last_valid));
@@ -158,6 +174,7 @@ impl ChangeState {
             Change::Parameters(parameters) => {
                 (*parameters == self.parameters).then(|| height.next())
             }
+            Change::Unit(unit) => (self.unit.as_ref() == Some(unit)).then(|| height.next()),
             Change::Fees(fees) => (*fees == self.fees).then(|| height.next()),
             Change::Network(change) => {
                 let holds = match change {
@@ -191,6 +208,7 @@ impl ChangeState {
             Change::Validator(change) => change.apply(self.latest()).is_ok(),
             Change::Network(change) => self.members.after(*change).is_some(),
             Change::Parameters(_) | Change::Fees(_) => true,
+            Change::Unit(_) => self.unit.is_none(),
         };
         fits && self.applies_from(change).is_none()
     }
@@ -206,6 +224,7 @@ impl ChangeState {
         let needs = match change {
             Change::Fees(_) if !rules.is_some_and(|r| r.runs_programs) => "fees need protocol 9",
             Change::Network(_) if !rules.is_some_and(|r| r.controls_access) => NEEDS_PROTOCOL_10,
+            Change::Unit(_) if !rules.is_some_and(|r| r.has_references) => NEEDS_PROTOCOL_11,
             _ => "",
         };
         if !needs.is_empty() {

@@ -8,6 +8,7 @@ use super::tx::{self, SendArgs};
 use crate::{
     commands::module_file::read_code,
     failure::{Failure, Result},
+    names::amounts::TypedAmount,
     nodes::context::Context,
 };
 use clap::Subcommand;
@@ -57,8 +58,13 @@ pub enum ProgramCommand {
         #[arg(value_name = "JSON", allow_negative_numbers = true)]
         arguments: Option<String>,
         /// Pay this amount to the program with the call
-        #[arg(long, value_name = "N", default_value_t = 0)]
-        amount: u64,
+        #[arg(
+            long,
+            value_name = "N",
+            default_value = "0",
+            allow_negative_numbers = true
+        )]
+        amount: TypedAmount,
         #[command(flatten)]
         send: SendArgs,
     },
@@ -137,7 +143,11 @@ pub fn run(context: &Context, command: &ProgramCommand) -> Result {
             send,
         } => submit(
             name,
-            call(method, arguments.as_deref(), Amount(*amount))?,
+            call(
+                method,
+                arguments.as_deref(),
+                send.names(context).amount(amount)?,
+            )?,
             send,
         ),
         ProgramCommand::Query {

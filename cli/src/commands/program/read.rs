@@ -114,7 +114,10 @@ pub(super) fn show(context: &Context, client: &Client, name: &str) -> Result {
                 "owner",
                 owner.unwrap_or_else(|| "none: the code is final".into()),
             ),
-            ("balance", grouped(balance.0)),
+            (
+                "balance",
+                Names::of_chain(context).asking(client).show_amount(balance),
+            ),
             ("methods", methods.join(", ")),
             (
                 "code",

@@ -3,7 +3,6 @@
 use super::{Query, history::summary};
 use crate::{
     failure::{Exit, Result},
-    names::Names,
     nodes::{context::Context, proofs::verification_text},
     output::table::{fields, grouped, table},
     text::{
@@ -54,7 +53,7 @@ pub(super) fn show_block(query: &Query<'_>, name: &str) -> Result {
         document["transactions_detail"] = json!(details);
         document["sent_transactions"] = sent.into();
     }
-    let names = Names::of(&context.dir);
+    let names = query.names();
     let proposer = names.show(&block.proposer);
     context.out.result(&document, || {
         let mut pairs = vec![
@@ -143,6 +142,7 @@ pub(super) fn show_transaction(query: &Query<'_>, id: &str) -> Result {
     let (context, checker, client) = (query.context, query.checker, query.client);
     let mut found = get_transaction(checker, client, id)?;
     found.add_receipt(checker, client)?;
+    found.name_used_reference();
     let answer = &found.answer;
     let pictures = match &answer.id {
         Some(id) => pictures_with(checker, client, id, answer.height)?,
@@ -153,7 +153,7 @@ pub(super) fn show_transaction(query: &Query<'_>, id: &str) -> Result {
     context.out.result(&document, || {
         let mut pairs = pairs(answer);
         if let Some(content) = &answer.content {
-            let names = Names::of(&context.dir);
+            let names = query.names();
             pairs.push(("sender", names.show(&content.sender)));
             pairs.push(("nonce", content.nonce.to_string()));
             let operations = found
@@ -162,11 +162,13 @@ pub(super) fn show_transaction(query: &Query<'_>, id: &str) -> Result {
                 .flat_map(|one| one.transaction.operations);
             pairs.extend(operations.map(|o| ("operation", describe(&o, &names))));
         }
-        pairs.extend(found.receipt.iter().flat_map(receipt_pairs));
-        pairs.extend(movement_pairs(
-            found.movements.as_deref(),
-            &Names::of(&context.dir),
-        ));
+        pairs.extend(
+            found
+                .receipt
+                .iter()
+                .flat_map(|one| receipt_pairs(one, &query.names)),
+        );
+        pairs.extend(movement_pairs(found.movements.as_deref(), &query.names()));
         if !pictures.is_empty() {
             let heights: Vec<String> = pictures.iter().map(ToString::to_string).collect();
             pairs.push(("waited at", heights.join(", ")));
@@ -275,6 +277,19 @@ impl CheckedTransaction {
             (self.answer.message, self.node_message) = (error.message.clone(), None);
         }
         Ok(())
+    }
+
+    fn name_used_reference(&mut self) {
+        let (used, Some(signed)) = (ledger::meaning::Reason::ReferenceUsed, self.signed()) else {
+            return;
+        };
+        let (code, operations) = (used.code(), &signed.transaction.operations);
+        if self.answer.code == Some(client::code_text(code))
+            && ledger::meaning::Reason::of(code, operations, None) == Some(used)
+        {
+            (self.answer.code, self.node_message) = (Some(used.name()), None);
+            self.answer.message = ledger::transaction::outcome_message(&code.into(), operations);
+        }
     }
 
     /// Whether it has what its block says of it.

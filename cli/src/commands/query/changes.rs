@@ -36,6 +36,8 @@ enum ProposedChange {
     Parameters { parameters: Map<String, Value> },
     /// All fees, also those that stay.
     Fees { fees: Fees },
+    /// The unit of amounts.
+    Unit { unit: ledger::currency::Unit },
     /// Makes the network private or open, or adds or removes a member.
     Network {
         change: ledger::members::NetworkChange,
@@ -70,6 +72,7 @@ fn listed(open: &OpenChange, state: &ChangeState) -> ListedChange {
             replaces: change.replaces,
         },
         Change::Network(change) => ProposedChange::Network { change: *change },
+        Change::Unit(unit) => ProposedChange::Unit { unit: unit.clone() },
         Change::Fees(fees) => ProposedChange::Fees { fees: *fees },
         Change::Parameters(new) => ProposedChange::Parameters {
             parameters: differences(&state.parameters, new),

@@ -19,18 +19,29 @@ pub(super) fn show_fees(query: &Query<'_>) -> Result {
     let collector = Some(fees.collector).filter(|address| *address != Default::default());
     let document = json!({
         "per_kib": fees.per_kib, "per_million_fuel": fees.per_million_fuel, "collector": collector,
+        "unit": state.unit,
     });
-    let text = || {
-        fields(&[
-            ("per KiB", grouped(fees.per_kib.0)),
-            ("per million fuel", grouped(fees.per_million_fuel.0)),
-            (
-                "collector",
-                or_dash(collector.map(|a| state.names.show(&a))),
-            ),
-            ("height", grouped(state.proof.height.0)),
-            ("verified", query.verdict(state.verified)),
-        ])
-    };
+    let text =
+        || {
+            fields(&[
+                ("per KiB", query.names.show_amount(fees.per_kib)),
+                (
+                    "per million fuel",
+                    query.names.show_amount(fees.per_million_fuel),
+                ),
+                (
+                    "collector",
+                    or_dash(collector.map(|a| state.names.show(&a))),
+                ),
+                (
+                    "unit",
+                    or_dash(state.unit.as_ref().map(|unit| {
+                        format!("{} with {} decimals", unit.symbol(), unit.decimals())
+                    })),
+                ),
+                ("height", grouped(state.proof.height.0)),
+                ("verified", query.verdict(state.verified)),
+            ])
+        };
     query.print((&state.proof, state.verified), document, &text)
 }

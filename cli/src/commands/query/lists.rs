@@ -33,7 +33,7 @@ pub(super) fn list_accounts(query: &Query<'_>) -> Result {
         vec![
             or_dash(a.name.clone()),
             a.address.to_bech32(),
-            grouped(a.balance.0),
+            query.names.show_amount(a.balance),
             a.nonce.to_string(),
         ]
     };

@@ -6,6 +6,7 @@ mod fees;
 mod history;
 mod lists;
 mod members;
+mod reference;
 mod space;
 mod statement;
 mod typed;
@@ -35,6 +36,7 @@ struct Query<'a> {
     args: &'a QueryArgs,
     client: &'a Client,
     checker: &'a ProofChecker<'a>,
+    names: Names,
 }
 
 #[derive(Debug, Args)]
@@ -67,6 +69,7 @@ impl QueryArgs {
                 args: self,
                 client,
                 checker: &self.checker(context, client)?,
+                names: Names::of_chain(context).asking(client),
             })
         })
     }
@@ -81,7 +84,7 @@ impl QueryArgs {
 
 impl Query<'_> {
     fn names(&self) -> Names {
-        Names::of(&self.context.dir)
+        self.names.clone()
     }
 
     fn verdict(&self, verified: bool) -> String {
@@ -156,6 +159,13 @@ pub enum QueryCommand {
     History(history::HistoryArgs),
     /// Show an account's balance before and after a period, and each change of it
     Statement(statement::StatementArgs),
+    /// Show the transaction that an account has applied under a reference, or prove that there is none
+    Reference {
+        /// Name or address of the sender
+        account: String,
+        /// The reference
+        text: String,
+    },
     /// Show a record's value and version
     Record {
         /// Name of the space
@@ -179,7 +189,7 @@ pub enum QueryCommand {
     },
     /// List the validators and their voting power
     Validators,
-    /// Show the fees for bytes and fuel
+    /// Show the fees for bytes and fuel, and the unit of amounts
     Fees,
     /// Show whether the network is private, and list its members
     Members,
@@ -200,6 +210,7 @@ pub fn run(context: &Context, args: &QueryArgs) -> Result {
         QueryCommand::Tx { .. }
             | QueryCommand::Block { .. }
             | QueryCommand::Fees
+            | QueryCommand::Reference { .. }
             | QueryCommand::Members
             | QueryCommand::Changes
             | QueryCommand::Upgrade
@@ -245,6 +256,7 @@ fn show(context: &Context, args: &QueryArgs) -> Result {
         QueryCommand::Accounts => read(&lists::list_accounts),
         QueryCommand::History(history) => history::run(context, args, history),
         QueryCommand::Statement(what) => statement::run(context, args, what),
+        QueryCommand::Reference { account, text } => reference::run(context, args, account, text),
         QueryCommand::Spaces => read(&lists::list_spaces),
         QueryCommand::Record { space, key } => read(&|query| show_record(query, space, key)),
         QueryCommand::Space(space) => space::run(context, space, args),
@@ -275,9 +287,9 @@ fn show_account(query: &Query<'_>, address: Address) -> Result {
     let pairs = [
         ("name", or_dash(name)),
         ("address", address.to_bech32()),
-        ("balance", grouped(account.balance.0)),
+        ("balance", query.names.show_amount(account.balance)),
         ("nonce", account.nonce.to_string()),
-        ("deposit", grouped(account.deposit.0)),
+        ("deposit", query.names.show_amount(account.deposit)),
     ];
     query.print_entry((&answer.state_proof, verified), document, &pairs)
 }
@@ -299,7 +311,7 @@ fn show_record(query: &Query<'_>, space: &str, key: &str) -> Result {
         ("version", record.version.to_string()),
         ("writer", query.names().show(&record.writer)),
         ("written at", grouped(record.written_at.0)),
-        ("deposit", grouped(record.deposit.0)),
+        ("deposit", query.names.show_amount(record.deposit)),
     ];
     query.print_entry((&answer.state_proof, verified), document, &pairs)
 }

@@ -100,7 +100,7 @@ fn show_space(query: &Query<'_>, name: &str) -> Result {
         ("owner", names.show(&summary.owner)),
         ("writers", writers.join(", ")),
         ("changes", grouped(summary.changes)),
-        ("deposit", grouped(space.deposit.0)),
+        ("deposit", query.names.show_amount(space.deposit)),
     ];
     query.print_entry((&space.state_proof, verified), document, &pairs)
 }

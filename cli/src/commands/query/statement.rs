@@ -6,7 +6,6 @@ use crate::{
     names::Names,
     nodes::context::Context,
     output::table::{fields, grouped, or_dash, short, table},
-    text::transaction::signed_text,
 };
 use clap::Args;
 use client::{Statement, StatementLine, get_statement};
@@ -37,7 +36,15 @@ pub(super) fn run(context: &Context, args: &QueryArgs, what: &StatementArgs) -> 
             what.since.as_deref(),
             what.until.as_deref(),
         )?;
-        context.out.result(&statement, || text(&statement, &names));
+        // Only CSV has a use for the unit.
+        let unit = context.out.csv().and_then(|_| query.names.shown_unit());
+        let document = client::api::Extended::new(
+            &statement,
+            unit.map(|unit| serde_json::json!({"unit": unit})),
+        );
+        context
+            .out
+            .result(&document, || text(&statement, &query.names));
         Ok(())
     });
     shown.map_err(|failure| match &*failure.code {
@@ -52,8 +59,8 @@ pub(super) fn run(context: &Context, args: &QueryArgs, what: &StatementArgs) -> 
 fn text(statement: &Statement, names: &Names) -> String {
     let balance = |amount: Option<Amount>, is_proven: bool| match (amount, is_proven) {
         (None, _) => "unknown".to_owned(),
-        (Some(amount), true) => format!("{} (proven)", grouped(amount.0)),
-        (Some(amount), false) => format!("{} (not proven)", grouped(amount.0)),
+        (Some(amount), true) => format!("{} (proven)", names.show_amount(amount)),
+        (Some(amount), false) => format!("{} (not proven)", names.show_amount(amount)),
     };
     let proven = statement.proven;
     let head = fields(&[
@@ -68,28 +75,39 @@ fn text(statement: &Statement, names: &Names) -> String {
         ),
         ("opening", balance(statement.opening, proven.opening)),
     ]);
+    let mut columns = vec!["TIME", "HEIGHT", "ID", "KIND", "WITH", "CHANGE", "BALANCE"];
+    let mut placed = statement.lines.iter().map(|line| &line.movement);
+    if placed.any(|one| one.reference.is_some() || one.memo.is_some()) {
+        columns.extend(["REFERENCE", "MEMO"]);
+    }
     let rows: Vec<_> = statement
         .lines
         .iter()
-        .map(|line| row(line, &statement.address, names))
+        .map(|line| row(line, &statement.address, names)[..columns.len()].to_vec())
         .collect();
     let list = match (rows.is_empty(), statement.complete) {
         (true, true) => "no movements\n".to_owned(),
         (true, false) => "no known movements\n".to_owned(),
-        (false, _) => table(
-            &["TIME", "HEIGHT", "ID", "KIND", "WITH", "CHANGE", "BALANCE"],
-            &rows,
-        ),
+        (false, _) => table(&columns, &rows),
     };
     let mut foot = vec![
         ("closing", balance(statement.closing, proven.closing)),
         ("complete", completeness(statement)),
+        (
+            "closed",
+            if statement.closed {
+                "yes"
+            } else {
+                "no: later blocks can add to it"
+            }
+            .into(),
+        ),
     ];
     foot.extend(
         statement
             .unexplained
-            .filter(|_| !statement.complete)
-            .map(|rest| ("unexplained", signed_text(rest))),
+            .filter(|_| !statement.missing.is_empty())
+            .map(|rest| ("unexplained", names.show_change(rest))),
     );
     format!("{head}\n{list}\n{}", fields(&foot))
 }
@@ -104,6 +122,7 @@ fn completeness(statement: &Statement) -> String {
         (true, false) => {
             "yes, as the node says: there are no two proven balances to check the lines with".into()
         }
+        (false, _) if statement.missing.is_empty() => "no: no node that was asked has a block after --until; that time has not come, or they are behind".into(),
         (false, _) => format!(
             "no: no node that was asked has all movements of the blocks {}; `tintype mirror` finds them by executing these blocks, also from a backup",
             Vec::from_iter(gaps).join(", ")
@@ -124,7 +143,9 @@ fn row(line: &StatementLine, own: &Address, names: &Names) -> Vec<String> {
         short(&placed.id),
         movement.kind.clone(),
         or_dash(other.map(|other| names.name_or_prefix(&other))),
-        signed_text(line.change),
-        or_dash(line.balance.map(|balance| grouped(balance.0))),
+        names.show_change(line.change),
+        or_dash(line.balance.map(|balance| names.show_amount(balance))),
+        or_dash(placed.reference.clone()),
+        or_dash(placed.memo.clone()),
     ]
 }

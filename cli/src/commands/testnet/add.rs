@@ -276,7 +276,7 @@ pub(super) fn admit(context: &Context, member: &Member, others: &[Client]) -> Re
 }
 
 /// Approves with the keys of the testnet's validators. Returns the height of the last approval.
-fn approve(
+pub(super) fn approve(
     context: &Context,
     client: &Client,
     state: &ChangeState,

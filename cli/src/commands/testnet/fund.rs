@@ -13,7 +13,7 @@ use crate::{
 };
 use clap::Args;
 use client::{Client, api::TransactionAnswer};
-use ledger::{transaction::Operation, units::Amount};
+use ledger::transaction::Operation;
 use std::time::Duration;
 
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(30);
@@ -23,7 +23,8 @@ pub struct FundArgs {
     /// Account: a name or an address
     pub name: String,
     /// Amount to give
-    pub amount: u64,
+    #[arg(allow_negative_numbers = true)]
+    pub amount: crate::names::amounts::TypedAmount,
     /// Don't ask before creating an account whose address is in hex, which has no checksum
     #[arg(long, short)]
     pub yes: bool,
@@ -32,11 +33,11 @@ pub struct FundArgs {
 /// # Errors
 /// If the testnet has no faucet, or the transfer fails.
 pub fn run(context: &Context, args: &FundArgs) -> Result {
-    let names = Names::of(&context.dir);
+    let names = Names::of_chain(context);
     let mut typed = TypedIdentities::new(&names);
     let to = typed.address(&args.name)?;
     let client = context.client()?;
-    let amount = Amount(args.amount);
+    let amount = names.amount(&args.amount)?;
     let transfer = [Operation::Transfer { to, amount }];
     let consent = Consent {
         yes: args.yes,

@@ -8,6 +8,7 @@ mod node_control;
 mod resync;
 mod saved;
 mod status;
+mod unit;
 mod up;
 
 pub use up::{explorer_address, start_in_background};

@@ -77,6 +77,8 @@ pub struct UpArgs {
     #[arg(long, value_name = "ORIGIN", value_parser = parse_origin)]
     pub allow_origin: Vec<String>,
     #[command(flatten)]
+    pub unit: super::unit::UnitArgs,
+    #[command(flatten)]
     pub keep: KeepArgs,
     #[command(flatten)]
     pub memory: MemoryArgs,
@@ -121,15 +123,11 @@ impl UpArgs {
 pub fn run(context: &Context, args: &UpArgs) -> Result {
     let testnet = Testnet::at(&context.dir);
     let plan = args.plan();
-    let read = |file: &PathBuf| {
-        accounts_file::read(file, &Names::of(&context.dir), &create::is_usual_name)
+    let (unit, names) = (args.unit.checked(args.protocol)?, Names::of(&context.dir));
+    let (listed, _) = match &args.accounts_file {
+        Some(file) => accounts_file::read(file, &names, unit.as_ref(), &create::is_usual_name)?,
+        None => Default::default(),
     };
-    let (listed, _) = args
-        .accounts_file
-        .as_ref()
-        .map(read)
-        .transpose()?
-        .unwrap_or_default();
     let signals = StopSignals::listen()?;
     if !testnet.genesis_file().exists() {
         // Checked before creating the folder or writing a lock file into somebody else's.
@@ -158,7 +156,18 @@ pub fn run(context: &Context, args: &UpArgs) -> Result {
     )?;
     show_explorer(context, &testnet, args.open)?;
     let mut poller = Poller::new(&testnet)?;
-    let result = if args.detach {
+    let has_unit = unit.map_or(Ok(()), |unit| {
+        first_block(
+            &mut poller,
+            &testnet,
+            first_block_limit(&members),
+            &is_interrupted,
+        )?;
+        super::unit::ensure(context, &unit)
+    });
+    let result = if has_unit.is_err() {
+        has_unit
+    } else if args.detach {
         show_first_block(context, undone, &mut poller, &members, &is_interrupted)
     } else {
         let footer = "Press Ctrl-C to stop all nodes. Run other commands in another terminal";
@@ -327,15 +336,19 @@ fn show_first_block(
     members: &[Member],
     is_interrupted: &dyn Fn() -> bool,
 ) -> Result {
-    let limit = match members {
-        [] => FIRST_BLOCK_TIMEOUT,
-        [first, ..] => process::with_genesis_time(FIRST_BLOCK_TIMEOUT, first),
-    };
+    let limit = first_block_limit(members);
     let status = first_block(poller, &context.testnet()?, limit, is_interrupted)?;
     let status = &status;
     let text = || view::render_for(context.out, status);
     context.out.result(&Started { status, undone }, text);
     Ok(())
+}
+
+fn first_block_limit(members: &[Member]) -> Duration {
+    match members {
+        [] => FIRST_BLOCK_TIMEOUT,
+        [first, ..] => process::with_genesis_time(FIRST_BLOCK_TIMEOUT, first),
+    }
 }
 
 /// Waits until a node that is ready has a new block. Before that, nodes refuse transactions.

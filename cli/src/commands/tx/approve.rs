@@ -128,6 +128,9 @@ fn change(
         (TxCommand::Fees(fees), state) => {
             Change::Fees(fees.change(state.map(|state| &state.fees), typed)?)
         }
+        (TxCommand::Unit { symbol, decimals }, _) => {
+            Change::Unit(ledger::currency::Unit::new(symbol, *decimals)?)
+        }
         (TxCommand::Network(command), _) => Change::Network(command.change()),
         (TxCommand::Member(command), _) => Change::Network(command.change(typed)?),
         _ => return Err(Failure::usage("this command approves no change")),

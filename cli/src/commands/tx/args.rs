@@ -5,11 +5,12 @@ use crate::{
     commands::{
         fees::FeesArgs, parameter::ParameterArgs, review::Consent, validator::ValidatorCommand,
     },
-    nodes::sender::Options,
+    names::Names,
+    nodes::{context::Context, sender::Options},
 };
 use books::bulk::Label;
 use clap::{Args, Subcommand};
-use ledger::{hash::ChainId, units::Nonce};
+use ledger::{hash::ChainId, reference, transaction::Operation, units::Nonce};
 use std::{ops::Deref, path::PathBuf, time::Duration};
 
 /// How to sign and send a transaction.
@@ -27,6 +28,9 @@ pub struct SendArgs {
         conflicts_with = "from"
     )]
     pub key: Option<PathBuf>,
+    /// Apply the transaction once for its account, such as INV-7. Repeating the command returns the first result
+    #[arg(long, global = true, value_name = "TEXT", value_parser = reference::operation)]
+    pub reference: Option<Operation>,
     /// Don't wait for a block. If another machine sends from this account at the same time, only one of the two transactions may be committed
     #[arg(long, global = true)]
     pub no_wait: bool,
@@ -84,15 +88,18 @@ pub enum TxCommand {
         from: String,
         /// Recipient: a name or an address
         to: String,
-        /// Amount to transfer, or `all` for what the fee and a deposit leave of the balance
+        /// Amount to transfer: 1250, 12.50EUR on a chain with that unit, or `all` for what the fee and deposits leave of the balance
         #[arg(allow_negative_numbers = true)]
         amount: TransferAmount,
+        /// What the payment is for. Everybody who can read the chain sees it
+        #[arg(long, value_name = "TEXT", value_parser = reference::memo)]
+        memo: Option<Operation>,
     },
     /// Pay each row of a file with the columns `to` and `amount`, exactly once
     ///
     /// The whole file is checked first. If the command is interrupted, run it again with the same label, on any machine: it pays only the
     /// rows that are left. --timeout is how long it goes on without progress.
-    Pay(ListArgs),
+    Pay(PayArgs),
     /// Write each row of a file as a record, exactly once
     ///
     /// It works like `tx pay`. A row replaces the record that has its key.
@@ -164,6 +171,16 @@ pub enum TxCommand {
     /// The change takes effect when validators with more than 2/3 of the voting power have approved it. This command approves it with the
     /// key in a node's folder, with the validator keys in a testnet's folder, or with the key given by --from or --key.
     Fees(FeesArgs),
+    /// Set the unit in which people type and read amounts. It is set once, and changes no balance
+    ///
+    /// It is approved like `tx fees`.
+    Unit {
+        /// Its letters, such as EUR
+        symbol: String,
+        /// Digits after the point. With 2, the amount 1250 is 12.50
+        #[arg(long, value_name = "N")]
+        decimals: u8,
+    },
     /// Approve a newer version of the chain's protocol
     ///
     /// First update the client libraries of all apps and the program of every node: older ones cannot verify the new blocks. The new rules
@@ -215,6 +232,14 @@ impl Deref for TxArgs {
 }
 
 impl SendArgs {
+    /// Signing offline asks no node, not even for the unit.
+    pub fn names(&self, context: &Context) -> Names {
+        match self.last_valid {
+            Some(_) => Names::of(&context.dir),
+            None => Names::of_chain(context),
+        }
+    }
+
     pub(super) const fn consent(&self, force: bool) -> Consent {
         Consent {
             yes: self.yes || self.dry_run,
@@ -239,6 +264,18 @@ pub struct ListArgs {
     /// row is sent once
     #[arg(long)]
     pub label: Label,
+}
+
+#[derive(Debug, Args)]
+pub struct PayArgs {
+    #[command(flatten)]
+    pub list: ListArgs,
+    /// Read all amounts in the chain's unit, such as EUR. A column `currency` does the same
+    #[arg(long, value_name = "SYMBOL")]
+    pub unit: Option<String>,
+    /// Column with the memo of each payment [default: `memo`, or else `reference`]
+    #[arg(long, value_name = "COLUMN")]
+    pub memo_column: Option<String>,
 }
 
 #[derive(Debug, Args)]

@@ -1,7 +1,7 @@
 //! `tintype tx pay` and `tintype tx import`: send the rows of a file, each exactly once.
 
 use super::{
-    args::{ImportArgs, ListArgs, TxArgs},
+    args::{ImportArgs, PayArgs, TxArgs},
     operations::refuse_secrets,
 };
 use crate::{
@@ -19,11 +19,12 @@ use crate::{
     },
 };
 use books::{
-    bulk::{Bulk, Label, Payer, RowCounts, RowList, RowResult, RowStatus, Summary},
-    spreadsheet::CsvWriter,
+    bulk::{Bulk, Label, Payer, PaymentRules, RowCounts, RowList, RowResult, RowStatus, Summary},
+    rows::RowFile,
 };
+use client::{get_prices, get_unit};
 use indicatif::{ProgressBar, ProgressStyle};
-use ledger::transaction::Operation;
+use ledger::{protocol::NEEDS_PROTOCOL_11, transaction::Operation};
 use serde::Serialize;
 use std::{
     io::{self, Write},
@@ -48,11 +49,46 @@ pub(super) fn pay(
     context: &Context,
     args: &TxArgs,
     (names, signer): (&Names, &Signer),
-    list: &ListArgs,
+    pay: &PayArgs,
 ) -> Result {
     check_options(args)?;
-    let rows = RowList::payments(&list.file, &names.known_accounts(Some(&signer.key))?)?;
-    send(context, args, (names, signer), rows, &list.label)
+    let (label, memo_column) = (&pay.list.label, pay.memo_column.as_deref());
+    let columns = Vec::from_iter(["to", "amount"].into_iter().chain(memo_column));
+    let file = RowFile::open(&pay.list.file, &columns)?;
+    let named = pay
+        .unit
+        .as_ref()
+        .map(|symbol| names.unit_named(symbol))
+        .transpose()?;
+    send(context, args, (names, signer), label, |payer| {
+        let (prices, unit) = payer.ask(&|node| {
+            let checker = payer.checker.asking(node);
+            Ok((get_prices(&checker, node)?, get_unit(&checker, None)?))
+        })?;
+        let sends_memos = prices.rules.has_references;
+        if memo_column.is_some() && !sends_memos {
+            return Err(
+                Failure::new(Exit::Refused, "unsupported_protocol", NEEDS_PROTOCOL_11)
+                    .help("approve it with `tintype tx upgrade` first"),
+            );
+        }
+        let rules = PaymentRules {
+            known: &names.known_accounts(Some(&signer.key))?,
+            payer: payer.account(),
+            unit: named.as_ref().or(unit.as_ref()),
+            is_in_unit: named.is_some(),
+            memo_column,
+            sends_memos,
+            check: &|memo| {
+                Ok(refuse_secrets(
+                    std::slice::from_ref(memo),
+                    &signer.key,
+                    names,
+                )?)
+            },
+        };
+        Ok(payer.read_payments(&file, label, &rules)?)
+    })
 }
 
 pub(super) fn import(
@@ -71,7 +107,9 @@ pub(super) fn import(
         )?)
     };
     let rows = RowList::records(&import.list.file, &import.space, columns, &check)?;
-    send(context, args, (names, signer), rows, &import.list.label)
+    send(context, args, (names, signer), &import.list.label, |_| {
+        Ok(rows)
+    })
 }
 
 fn check_options(args: &TxArgs) -> Result {
@@ -88,8 +126,8 @@ fn send(
     context: &Context,
     args: &TxArgs,
     (names, signer): (&Names, &Signer),
-    rows: RowList,
     label: &Label,
+    read: impl FnOnce(&Payer<'_>) -> Result<RowList>,
 ) -> Result {
     let (client, out) = (context.client()?, context.out);
     let checker = proof_checker(&context.dir, &client)?;
@@ -98,20 +136,53 @@ fn send(
         acts_as: signer.acts_as,
         chain: sender(&client, context)?.chain(),
         nodes: [vec![client.clone()], other_nodes(&client, context)?].concat(),
+        current: 0.into(),
         checker: &checker,
         patience: Duration::from_secs(args.timeout),
     };
     let account = names.show(&payer.account());
+    let rows = read(&payer)?;
     let mut bulk = Bulk::new(payer, rows, label.clone());
-    let summary = bulk.check()?;
-    let (text, is_open) = (
-        summary_text(&summary, &account, label),
-        summary.already_done < summary.rows,
-    );
+    let mut summary = bulk.check()?;
+    if summary.already_done == summary.rows {
+        let when = find_earlier(out, &mut bulk)
+            .map(|time| format!(" on {time}"))
+            .unwrap_or_default();
+        let begun = grouped(summary.begun_at.unwrap_or_default().0);
+        summary.warnings.push(format!(
+            "nothing is sent: the list {label} was begun at height {begun}, and finished{when}"
+        ));
+    }
+    for warning in &summary.warnings {
+        out.note(&format!("warning: {}", visible(warning)));
+    }
+    let text = summary_text(&summary, &account, label, names);
+    send_checked((out, args, names), bulk, label, &summary, text)
+}
+
+/// The rows are done whatever this finds, so it does not fail the command.
+fn find_earlier(out: Output, bulk: &mut Bulk<'_>) -> Option<ledger::units::TimestampMs> {
+    let warn = |why: &client::Error| {
+        out.note(&format!(
+            "warning: the ids of earlier runs are not known: {}",
+            visible(&why.message)
+        ))
+    };
+    bulk.find_earlier().inspect_err(warn).ok()?
+}
+
+fn send_checked(
+    (out, args, names): (Output, &TxArgs, &Names),
+    mut bulk: Bulk<'_>,
+    label: &Label,
+    summary: &Summary,
+    text: String,
+) -> Result {
+    let is_open = summary.already_done < summary.rows;
     let document = |counts, error| Document {
         label,
         counts,
-        summary: &summary,
+        summary,
         error,
     };
     if let (Err(error), false) = (summary.check_balance(), args.force) {
@@ -129,7 +200,9 @@ fn send(
         return Err(Failure::failed("cancelled", "nothing was sent"));
     }
     let sent = if is_open {
-        send_with_progress(out, &mut bulk, &summary)
+        send_with_progress(out, &mut bulk, summary).inspect(|()| {
+            find_earlier(out, &mut bulk);
+        })
     } else {
         Ok(())
     };
@@ -181,8 +254,8 @@ fn send_with_progress(out: Output, bulk: &mut Bulk<'_>, summary: &Summary) -> Re
     Ok(sent?)
 }
 
-fn summary_text(summary: &Summary, account: &str, label: &Label) -> String {
-    let amount = |sum: u128| u64::try_from(sum).map_or_else(|_| sum.to_string(), grouped);
+fn summary_text(summary: &Summary, account: &str, label: &Label, names: &Names) -> String {
+    let amount = |sum| names.show_sum(sum);
     let rows = format!(
         "{}, of which {} are done",
         grouped(summary.rows),
@@ -205,7 +278,7 @@ fn summary_text(summary: &Summary, account: &str, label: &Label) -> String {
             "balance",
             format!(
                 "{}, of which this takes {}",
-                grouped(summary.balance.0),
+                names.show_amount(summary.balance),
                 amount(summary.needed())
             ),
         ),
@@ -215,6 +288,15 @@ fn summary_text(summary: &Summary, account: &str, label: &Label) -> String {
         counted(summary.in_hex, "row")
     );
     pairs.extend((summary.in_hex > 0).then_some(("in hex", in_hex)));
+    for (title, columns) in [
+        ("memos from", &summary.memo_columns),
+        ("ignored columns", &summary.ignored_columns),
+    ] {
+        let shown = columns
+            .iter()
+            .map(|name| if name.is_empty() { "(no name)" } else { name });
+        pairs.extend((!columns.is_empty()).then(|| (title, Vec::from_iter(shown).join(", "))));
+    }
     fields(&pairs)
 }
 
@@ -244,7 +326,7 @@ fn write_results(
     names: &Names,
 ) -> io::Result<()> {
     if let Some(list) = out.csv() {
-        let mut writer = CsvWriter::new(to, list.columns)?;
+        let mut writer = list.writer(to)?;
         bulk.results(&mut |result| writer.row(result))?;
         return writer.finish();
     }
@@ -256,12 +338,13 @@ fn write_results(
 
 fn result_text(result: &RowResult<'_>, names: &Names) -> String {
     let what = match (result.to.zip(result.amount), &result.key) {
-        (Some((to, amount)), _) => format!("{} to {}", grouped(amount.0), names.show(&to)),
+        (Some((to, amount)), _) => format!("{} to {}", names.show_amount(amount), names.show(&to)),
         (None, key) => key.clone().unwrap_or_default(),
     };
     let id = result.id.as_ref().map(short).unwrap_or_default();
     let status = match result.status {
         RowStatus::Done => format!("done in {id}"),
+        RowStatus::AlreadyDone if !id.is_empty() => format!("already done in {id}"),
         RowStatus::AlreadyDone => "already done".to_owned(),
         RowStatus::Failed => format!(
             "failed: {}",

@@ -26,10 +26,11 @@ use ledger::{keys::SecretKey, text::secrets::concealed, transaction::Operation};
 use recovery::input;
 use std::path::Path;
 use submit::{Submission, dry_run_status};
-use whole_balance::{TransferAmount, whole_balance};
+use whole_balance::TransferAmount;
 
 pub fn run(context: &Context, args: &TxArgs) -> Result {
-    let names = Names::of(&context.dir);
+    let names = args.names(context);
+    check_reference(args)?;
     match &args.command {
         TxCommand::Send { file } => return send_signed(context, args, &names, file),
         TxCommand::Upgrade { version } => {
@@ -52,30 +53,45 @@ pub fn run(context: &Context, args: &TxArgs) -> Result {
         operations => {
             // Loads the key before reporting an unknown name, so that an invalid key file is the first error.
             let signer = signer(context, args, &names)?;
-            let mut operations = operations?.unwrap_or_default();
-            if let TxCommand::Transfer {
-                amount: TransferAmount::All,
-                ..
-            } = args.command
-            {
-                // The node must not be asked about a secret.
-                operations::refuse_secrets(&operations, &signer.key, &names)?;
-                if let [Operation::Transfer { to, amount }] = operations.as_mut_slice() {
-                    *amount = whole_balance(context, &signer, *to)?;
-                }
+            let operations = operations?.unwrap_or_default();
+            let submission = Submission::new(context, args, args.force, &typed);
+            match args.command {
+                TxCommand::Transfer {
+                    amount: TransferAmount::All,
+                    ..
+                } => whole_balance::send(
+                    &submission,
+                    &signer,
+                    submission.complete(&signer, operations)?,
+                ),
+                _ => submit(&submission, &signer, operations),
             }
-            submit(
-                &Submission::new(context, args, args.force, &typed),
-                &signer,
-                operations,
-            )
         }
     }
 }
 
+/// Refuses a reference where it would be ignored. All of these commands are safe to repeat.
+fn check_reference(args: &TxArgs) -> Result {
+    let why = match &args.command {
+        _ if args.reference.is_none() => return Ok(()),
+        TxCommand::Transfer { .. }
+        | TxCommand::Put { .. }
+        | TxCommand::Delete { .. }
+        | TxCommand::Batch { .. }
+        | TxCommand::Space(_)
+        | TxCommand::Key(_) => return Ok(()),
+        TxCommand::Send { .. } => "the transaction is signed already",
+        TxCommand::Pay(_) | TxCommand::Import(_) => {
+            "a list has --label in the place of a reference"
+        }
+        _ => "an approval counts once without a reference",
+    };
+    Err(Failure::usage(why).help("remove --reference"))
+}
+
 /// Signs and sends one operation as `tx` would, for other commands.
 pub fn submit_one(context: &Context, args: &SendArgs, operation: Operation) -> Result {
-    let names = Names::of(&context.dir);
+    let names = args.names(context);
     let typed = TypedIdentities::new(&names);
     let submission = Submission::new(context, args, false, &typed);
     submit(&submission, &named_signer(args, &names)?, vec![operation])
@@ -83,7 +99,7 @@ pub fn submit_one(context: &Context, args: &SendArgs, operation: Operation) -> R
 
 /// Gives a program to the account that the user has typed.
 pub fn give_program(context: &Context, args: &SendArgs, name: &str, account: &str) -> Result {
-    let names = Names::of(&context.dir);
+    let names = args.names(context);
     let mut typed = TypedIdentities::new(&names);
     let operation = owner::owned_by(name, typed.address(account)?, true)?;
     let submission = Submission::new(context, args, false, &typed);
@@ -91,10 +107,7 @@ pub fn give_program(context: &Context, args: &SendArgs, name: &str, account: &st
 }
 
 fn submit(submission: &Submission<'_>, signer: &Signer, operations: Vec<Operation>) -> Result {
-    let acts_as = signer.acts_as.map(|account| Operation::ActAs { account });
-    let operations: Vec<Operation> = acts_as.into_iter().chain(operations).collect();
-    operations::refuse_secrets(&operations, &signer.key, submission.typed.names)?;
-    submission.send(&signer.key, operations)
+    submission.send(&signer.key, submission.complete(signer, operations)?)
 }
 
 fn send_signed(context: &Context, args: &TxArgs, names: &Names, file: &Path) -> Result {
@@ -114,7 +127,7 @@ fn send_signed(context: &Context, args: &TxArgs, names: &Names, file: &Path) -> 
     let typed = TypedIdentities::new(names);
     let submission = Submission::new(context, args, args.force, &typed);
     let (client, findings) = submission.review(&transaction.operations)?;
-    if let [only] = transaction.operations.as_slice()
+    if let [only] = transaction.own_operations()
         && let Some(change) = Change::of(only)
     {
         return approve::send_signed(context, args, (&client, &findings), &change, &signed);

@@ -27,7 +27,11 @@ pub fn of(typed: &mut TypedIdentities<'_>, args: &TxArgs) -> Result<Option<Vec<O
     if let TxCommand::Batch { file } = command {
         return read_operations(file, typed, is_signer_named).map(Some);
     }
-    Ok(operation(typed, command)?.map(|operation| vec![operation]))
+    let memo = match command {
+        TxCommand::Transfer { memo, .. } => memo.clone(),
+        _ => None,
+    };
+    Ok(operation(typed, command)?.map(|operation| [operation].into_iter().chain(memo).collect()))
 }
 
 /// Refuses operations that would publish the signer's key, or another one of this folder.
@@ -59,7 +63,7 @@ fn operation(typed: &mut TypedIdentities<'_>, command: &TxCommand) -> Result<Opt
         TxCommand::Transfer { to, amount, .. } => Operation::Transfer {
             to: typed.address(to)?,
             amount: Amount(match amount {
-                TransferAmount::Exactly(amount) => *amount,
+                TransferAmount::Exactly(amount) => typed.names.amount(amount)?.0,
                 // The caller sets it, once it knows the signer.
                 TransferAmount::All => 0,
             }),
@@ -105,6 +109,7 @@ fn operation(typed: &mut TypedIdentities<'_>, command: &TxCommand) -> Result<Opt
         | TxCommand::Key(_)
         | TxCommand::Parameter(_)
         | TxCommand::Fees(_)
+        | TxCommand::Unit { .. }
         | TxCommand::Upgrade { .. }
         | TxCommand::Batch { .. }
         | TxCommand::Pay(_)

@@ -1,13 +1,13 @@
 //! Sends a transaction and shows its outcome, or only shows it or what it would do.
 
-use super::{SendArgs, signed};
+use super::{SendArgs, operations::refuse_secrets, signed};
 use crate::{
     commands::{
         approvals::deadline_of,
         review::{Consent, Findings, Review},
     },
     failure::{Exit, Failure, Result},
-    names::{Names, typed::TypedIdentities},
+    names::{Names, Signer, typed::TypedIdentities},
     nodes::{
         context::Context,
         proofs::{proof_checker, verification_text},
@@ -53,6 +53,19 @@ impl<'a> Submission<'a> {
         }
     }
 
+    /// Adds whom the signer acts as, and the reference. No node is asked about a secret.
+    pub(super) fn complete(&self, signer: &Signer, own: Vec<Operation>) -> Result<Vec<Operation>> {
+        let acts_as = signer.acts_as.map(|account| Operation::ActAs { account });
+        let all = Vec::from_iter(
+            acts_as
+                .into_iter()
+                .chain(own)
+                .chain(self.args.reference.clone()),
+        );
+        refuse_secrets(&all, &signer.key, self.typed.names)?;
+        Ok(all)
+    }
+
     /// Chooses a node and reviews the operations. The client ends its requests at the timeout.
     pub(super) fn review(&self, operations: &[Operation]) -> Result<(Client, Findings)> {
         let (context, consent, typed) = (self.context, self.consent, self.typed);
@@ -95,6 +108,9 @@ impl<'a> Submission<'a> {
         })?;
         let (sender, options) = (sender(&client, context)?, args.options());
         if args.dry_run {
+            if let Some(first) = sender.first_result(key.address(), &operations).transpose() {
+                return self.show(first, &operations, &findings);
+            }
             let answer = sender.dry_run_explained(key, &operations, options)?;
             return self.show_dry_run(answer, &operations, &findings);
         }
@@ -125,7 +141,12 @@ impl<'a> Submission<'a> {
         let document = with_facts(json!(findings.beside(&answer)), &facts);
         self.context.out.result(&document, || {
             let mut head = vec![("status", dry_run_status(&answer))];
-            head.extend(facts.receipt.iter().flat_map(receipt_pairs));
+            head.extend(
+                facts
+                    .receipt
+                    .iter()
+                    .flat_map(|one| receipt_pairs(one, self.typed.names)),
+            );
             head.extend(movement_pairs(facts.movements.as_deref(), self.typed.names));
             fields(&head) + &changes_text(&answer.changes, self.typed.names)
         });
@@ -145,10 +166,27 @@ impl<'a> Submission<'a> {
         let answer = &sent.map_err(|error| with_failed_facts(error.into(), operations))?;
         let (mut document, mut lines) = (json!(findings.beside(answer)), pairs(answer));
         let mut facts = TransactionFacts::of_user(operations, None, None);
+        lines.extend(facts.reference.clone().map(|text| ("reference", text)));
+        lines.extend(facts.memo.clone().map(|text| ("memo", text)));
+        let is_repeat = answer.repeated == Some(true);
+        lines.extend(is_repeat.then(|| {
+            (
+                "repeated",
+                "yes: this is the first result, and nothing was done again".into(),
+            )
+        }));
         facts.set_movements(self.movements(answer));
         lines.extend(movement_pairs(facts.movements.as_deref(), self.typed.names));
-        if use_programs(operations) && answer.height.is_some() {
-            let (receipt, verified, verdict) = self.receipt(answer).map_err(|failure| {
+        let receipt =
+            (use_programs(operations) && answer.height.is_some()).then(|| self.receipt(answer));
+        if is_repeat
+            && matches!(&receipt, Some(Err(why)) if ["not_found", "pruned"].contains(&&*why.code))
+        {
+            self.context.out.note(
+                "warning: no node has its block any more, so the program's result is not known",
+            );
+        } else if let Some(receipt) = receipt {
+            let (receipt, verified, verdict) = receipt.map_err(|failure| {
                 let id = answer.id.unwrap_or_default();
                 let message = format!(
                     "transaction {id} is committed, but its result is not known: {failure}"
@@ -160,7 +198,7 @@ impl<'a> Submission<'a> {
                     .with_details(answer)
             })?;
             document["verified"] = verified.into();
-            lines.extend(receipt_pairs(&receipt));
+            lines.extend(receipt_pairs(&receipt, self.typed.names));
             lines.push(("verified", verdict));
             facts.receipt = Some(receipt);
         }

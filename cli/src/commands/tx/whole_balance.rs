@@ -1,23 +1,30 @@
 //! The amount `all`, which leaves an account with nothing.
 
+use super::submit::Submission;
 use crate::{
     failure::{Exit, Failure, Result},
-    names::Signer,
+    names::{Signer, amounts::TypedAmount},
     nodes::{context::Context, proofs::proof_checker},
 };
-use client::{api, get_prices, paths};
+use client::{api, get_prices, get_reference, paths};
 use ledger::{
     codec,
     hash::{Address, ChainId},
-    text::parse_number,
+    meaning::{Meaning, Reason},
+    reference,
     transaction::{Operation, Transaction},
     units::{Amount, Height, Nonce},
 };
-use std::str::FromStr;
+use std::{
+    str::FromStr,
+    time::{Duration, Instant},
+};
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+const POLL: Duration = Duration::from_millis(100);
+
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TransferAmount {
-    Exactly(u64),
+    Exactly(TypedAmount),
     All,
 }
 
@@ -27,21 +34,58 @@ impl FromStr for TransferAmount {
     fn from_str(text: &str) -> std::result::Result<Self, String> {
         match text.trim().eq_ignore_ascii_case("all") {
             true => Ok(Self::All),
-            false => parse_number(text)
-                .map(Self::Exactly)
-                .map_err(|why| why.to_string()),
+            false => text.parse().map(Self::Exactly),
         }
     }
 }
 
-/// The balance, less the fee of the transfer and the deposit for a new recipient.
-pub(super) fn whole_balance(context: &Context, signer: &Signer, to: Address) -> Result<Amount> {
+/// Sends operations whose one transfer is of the whole balance.
+pub(super) fn send(
+    submission: &Submission<'_>,
+    signer: &Signer,
+    mut operations: Vec<Operation>,
+) -> Result {
+    let deadline = Instant::now() + Duration::from_secs(submission.args.timeout);
+    let has_reference = submission.args.reference.is_some();
+    let mut may_have_raced = has_reference;
+    loop {
+        let whole = match whole_balance(submission.context, signer, &operations) {
+            // What waits may be the first attempt.
+            Err(why) if has_reference && why.code == "nonce_taken" && Instant::now() < deadline => {
+                std::thread::sleep(POLL);
+                continue;
+            }
+            whole => whole?,
+        };
+        for operation in &mut operations {
+            if let Operation::Transfer { amount, .. } = operation {
+                *amount = whole;
+            }
+        }
+        match submission.send(&signer.key, operations.clone()) {
+            // The winner has found another balance.
+            Err(why) if may_have_raced && why.code == Reason::REFERENCE_ERROR_CODE => {
+                may_have_raced = false
+            }
+            sent => return sent,
+        }
+    }
+}
+
+/// The balance, less the fee and the deposits. For a repeat, it is what was paid the first time.
+fn whole_balance(context: &Context, signer: &Signer, operations: &[Operation]) -> Result<Amount> {
     let client = context.client()?;
     let checker = proof_checker(&context.dir, &client)?;
     let get = |address: &Address| {
         checker.get_verified::<api::Account>(&(paths::account(address) + "?proof=true"), address)
     };
     let (payer, _) = get(&signer.acts_as.unwrap_or_else(|| signer.key.address()))?;
+    let text = reference::text_in(operations);
+    match text.map(|text| get_reference(&checker, &payer.account.address, text, None)) {
+        Some(Ok((first, _))) => return Ok(first.paid),
+        Some(Err(error)) if error.code != "not_found" => return Err(error.into()),
+        _ => {}
+    }
     if payer.next_nonce > payer.account.nonce {
         return Err(Failure::new(
             Exit::Refused,
@@ -51,20 +95,23 @@ pub(super) fn whole_balance(context: &Context, signer: &Signer, to: Address) -> 
         .help("try again when they are committed"));
     }
     let prices = get_prices(&checker, &client)?;
-    let deposit = match get(&to) {
-        Err(error) if error.code == "not_found" => prices.parameters.entry_deposit.0,
-        found => found.map(|_| 0)?,
-    };
+    let mut entries = u64::from(text.is_some());
+    for (to, _) in operations.iter().filter_map(|one| one.meaning().payment()) {
+        entries += match get(&to) {
+            Err(error) if error.code == "not_found" => 1,
+            found => found.map(|_| 0)?,
+        };
+    }
+    let deposit = prices.parameters.entry_deposit.0.saturating_mul(entries);
+    let has_salt = signer.key.try_seed().is_none() && prices.rules.has_references;
+    let salt = has_salt.then(|| Meaning::Salt(&[0; 16]).operation());
     // No number changes the size of a transaction.
     let draft = Transaction {
         chain: ChainId::default(),
         sender: signer.key.public_key(),
         nonce: Nonce(0),
         last_valid: Height(0),
-        operations: vec![Operation::Transfer {
-            to,
-            amount: Amount(0),
-        }],
+        operations: operations.iter().cloned().chain(salt).collect(),
     };
     let fee = match signer.acts_as {
         Some(_) => 0,
@@ -77,6 +124,10 @@ pub(super) fn whole_balance(context: &Context, signer: &Signer, to: Address) -> 
     };
     // The node names the parts if the balance is too low even for them.
     Ok(Amount(
-        payer.account.balance.0.saturating_sub(deposit + fee),
+        payer
+            .account
+            .balance
+            .0
+            .saturating_sub(deposit.saturating_add(fee)),
     ))
 }

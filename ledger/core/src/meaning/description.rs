@@ -5,6 +5,7 @@
 
 use super::Meaning;
 use crate::{
+    currency::Unit,
     fees::Fees,
     genesis::Parameters,
     hash::{Address, Hash},
@@ -104,7 +105,7 @@ const fn kind<'a>(kind: &'static str, template: &'static str) -> Description<'a>
 
 impl Meaning<'_> {
     pub fn description(&self) -> Description<'_> {
-        use FieldValue::{Account, Content, Item, NewKey, Number, Recipient, Space, Writers};
+        use FieldValue::{Account, Content, Item, NewKey, Number, Recipient, Space, Text, Writers};
         let version =
             |expected: Option<Version>| expected.map_or(FieldValue::Absent, |v| Number(v.0));
         match *self {
@@ -160,6 +161,10 @@ impl Meaning<'_> {
             }
             Self::SetSpaceOwner { space, owner } => of_owner("space", space, owner),
             Self::SetProgramOwner { program, owner } => of_owner("program", program, owner),
+            Self::Reference(text) => kind("reference", "reference {text}").with("text", Text(text)),
+            Self::Memo(text) => kind("memo", "memo {text}").with("text", Text(text)),
+            Self::Salt(_) => kind("salt", "add a salt"),
+            Self::ApproveUnit(ref unit) => of_unit(unit),
             Self::Unknown(_) => kind("unknown", "an operation that this version does not know"),
         }
     }
@@ -239,6 +244,13 @@ fn of_fees<'a>(fees: Fees) -> Description<'a> {
         .with("per_kib", Amount(fees.per_kib))
         .with("per_million_fuel", Amount(fees.per_million_fuel))
         .with("collector", collector(fees.collector))
+}
+
+fn of_unit(unit: &Unit) -> Description<'_> {
+    let template = "approve the unit {symbol} with {decimals} decimals";
+    kind("approve_unit", template)
+        .with("symbol", FieldValue::Text(unit.symbol()))
+        .with("decimals", FieldValue::Number(unit.decimals().into()))
 }
 
 fn of_network<'a>(change: NetworkChange) -> Description<'a> {

@@ -6,7 +6,7 @@ use super::Meaning;
 use crate::{
     hash::Address,
     program::{Action, NEEDS_PROTOCOL, address_of},
-    protocol::{NEEDS_PROTOCOL_10, Rules},
+    protocol::{NEEDS_PROTOCOL_10, NEEDS_PROTOCOL_11, Rules},
     units::Amount,
 };
 
@@ -21,6 +21,7 @@ enum Family {
     Fees,
     Program,
     Access,
+    References,
 }
 
 impl Meaning<'_> {
@@ -51,6 +52,10 @@ impl Meaning<'_> {
             | Self::SignFor { .. }
             | Self::SetSpaceOwner { .. }
             | Self::SetProgramOwner { .. }
+            | Self::Reference(_)
+            | Self::Memo(_)
+            | Self::Salt(_)
+            | Self::ApproveUnit(_)
             | Self::Unknown(_) => None,
         }
     }
@@ -62,6 +67,9 @@ impl Meaning<'_> {
             Self::ApproveValidator(_) => (Family::ValidatorChange, true),
             Self::ApproveFees(_) => (Family::Fees, true),
             Self::ApproveNetwork(_) => (Family::Access, true),
+            Self::Reference(_) | Self::Memo(_) => (Family::References, false),
+            // A validator whose key is in a device adds a salt to its approvals.
+            Self::ApproveUnit(_) | Self::Salt(_) => (Family::References, true),
             Self::Program { .. } => (Family::Program, false),
             Self::ReplaceKey(_)
             | Self::SignFor { .. }
@@ -99,6 +107,7 @@ impl Meaning<'_> {
             Family::ValidatorChange => rules.names_validators,
             Family::Fees | Family::Program => rules.runs_programs,
             Family::Access => rules.controls_access,
+            Family::References => rules.has_references,
         }
     }
 
@@ -108,6 +117,7 @@ impl Meaning<'_> {
             Family::Plain | Family::Alone | Family::ValidatorChange | Family::Fees => return None,
             Family::Program => NEEDS_PROTOCOL,
             Family::Access => NEEDS_PROTOCOL_10,
+            Family::References => NEEDS_PROTOCOL_11,
         };
         (!self.has_own_limits(rules)).then_some(message)
     }

@@ -20,6 +20,9 @@
 //! | `key/KEY` | empty | 10 |
 //! | `for/ACCOUNT` | empty | 10 |
 //! | `space-owner/ACCOUNT/NAME`, `program-owner/ACCOUNT/NAME` | empty | 10 |
+//! | `reference`, `memo` | the text | 11 |
+//! | `salt` | 16 bytes | 11 |
+//! | `unit` | the [`Unit`] as JSON | 11 |
 //!
 //! What a user signs has only one valid spelling, so equal meanings are equal bytes.
 //!
@@ -33,24 +36,23 @@
 
 mod description;
 mod effects;
+mod reason;
 mod shortcuts;
 #[cfg(test)]
 mod tests;
 
 pub use description::{Description, FieldValue};
+pub use reason::Reason;
 
 use crate::{
+    currency::Unit,
     fees::Fees,
     genesis::Parameters,
     hash::{Address, TxId},
     keys::PublicKey,
     members::NetworkChange,
-    outcome::Code,
     picture::WaitingReport,
-    program::{
-        Action,
-        receipt::{PROGRAM_FAILED, Receipt},
-    },
+    program::{Action, receipt::Receipt},
     transaction::{Operation, Proposal, SPACE_NAME_BYTES_MAX, Transaction},
     units::{Amount, Nonce, Version},
     validator_change::ValidatorChange,
@@ -125,6 +127,12 @@ pub enum Meaning<'a> {
         program: &'a str,
         owner: Address,
     },
+    /// The chain applies a transaction with this [reference](crate::reference) once for its account.
+    Reference(&'a str),
+    /// Says what the payment before it is for.
+    Memo(&'a str),
+    Salt(&'a [u8; 16]),
+    ApproveUnit(Unit),
     /// An operation of a later protocol, or a misspelt one.
     Unknown(&'a Operation),
 }
@@ -176,6 +184,9 @@ impl Operation {
 fn decode_reserved<'a>(key: &'a [u8], value: &'a [u8]) -> Option<Meaning<'a>> {
     let key = std::str::from_utf8(key).ok()?;
     let (program, action) = match key.split_once('/') {
+        None if key == "reference" => return str::from_utf8(value).ok().map(Meaning::Reference),
+        None if key == "memo" => return str::from_utf8(value).ok().map(Meaning::Memo),
+        None if key == "salt" => return value.try_into().ok().map(Meaning::Salt),
         None => return decode_approval(key, value),
         Some(("deploy", program)) => (program, Action::Deploy { code: value }),
         Some(("renounce", program)) if value.is_empty() => (program, Action::Renounce),
@@ -229,6 +240,7 @@ fn decode_approval(key: &str, value: &[u8]) -> Option<Meaning<'static>> {
         "upgrade" => Meaning::ApproveProtocol(serde_json::from_slice(value).ok()?),
         "validator" => Meaning::ApproveValidator(serde_json::from_slice(value).ok()?),
         "fees" => Meaning::ApproveFees(serde_json::from_slice(value).ok()?),
+        "unit" => Meaning::ApproveUnit(serde_json::from_slice(value).ok()?),
         "network" => Meaning::ApproveNetwork(serde_json::from_slice(value).ok()?),
         _ => return None,
     };
@@ -321,6 +333,10 @@ impl Meaning<'_> {
             Self::SetProgramOwner { program, owner } => {
                 reserved(&format!("program-owner/{owner}/{program}"), &[])
             }
+            Self::Reference(text) => reserved("reference", text.as_bytes()),
+            Self::Memo(text) => reserved("memo", text.as_bytes()),
+            Self::Salt(bytes) => reserved("salt", bytes),
+            Self::ApproveUnit(ref unit) => approval("unit", unit),
             Self::Unknown(operation) => operation.clone(),
         }
     }
@@ -407,57 +423,22 @@ impl Transaction {
     }
 }
 
-/// Why a transaction in a block has failed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Reason {
-    /// An operation has broken a rule of the ledger.
-    Rule(Code),
-    /// A program has failed. The transaction's receipt has the error.
-    Program,
-}
-
-impl Reason {
-    /// The [name](Self::name) of [`Self::Program`].
-    pub const PROGRAM_ERROR_CODE: &str = "program_failed";
-
-    /// The reason of a transaction with this code and these operations. `None` if it was applied.
-    ///
-    /// `receipt_has_error` is `None` if there is no receipt at hand. The result is then exact unless
-    /// a validator has put an unsound change into one transaction with an operation on a program.
-    pub fn of(
-        code: Code,
-        operations: &[Operation],
-        receipt_has_error: Option<bool>,
-    ) -> Option<Self> {
-        match code {
-            Code::Applied => None,
-            PROGRAM_FAILED if receipt_has_error.unwrap_or_else(|| use_programs(operations)) => {
-                Some(Self::Program)
-            }
-            code => Some(Self::Rule(code)),
-        }
-    }
-
-    /// The code that stands for this reason in a block.
-    pub const fn code(self) -> Code {
-        match self {
-            Self::Rule(code) => code,
-            Self::Program => PROGRAM_FAILED,
-        }
-    }
-
-    /// The error code that users see, such as `insufficient_balance` or `program_failed`.
-    pub fn name(self) -> String {
-        match self {
-            Self::Rule(code) => serde_json::json!(code).as_str().unwrap_or_default().into(),
-            Self::Program => Self::PROGRAM_ERROR_CODE.into(),
-        }
-    }
-}
-
 /// Whether one of these operations deploys, calls or renounces a program.
 pub fn use_programs(operations: &[Operation]) -> bool {
     let mut meanings = operations.iter().map(Operation::meaning);
     meanings.any(|meaning| matches!(meaning, Meaning::Program { .. }))
+}
+
+/// The operations without those that end a transaction: its reference, its salt, and the one that
+/// names its account.
+pub fn own_operations(mut operations: &[Operation]) -> &[Operation] {
+    for ending in [&b"for/"[..], b"salt", b"reference"] {
+        if let [own @ .., last @ Operation::Put { key, .. }] = operations
+            && key.starts_with(ending)
+            && !last.meaning().is_plain()
+        {
+            operations = own;
+        }
+    }
+    operations
 }

@@ -31,8 +31,15 @@ impl ValidatorChange {
 }
 
 impl Outcome {
-    pub(crate) fn is_of_program(&self, operations: &[Operation]) -> bool {
-        Reason::of(self.code, operations, None) == Some(Reason::Program)
+    /// The message of a [`Reason`] that has no code of its own.
+    pub(crate) fn newer_message(&self, operations: &[Operation]) -> Option<&'static str> {
+        match Reason::of(self.code, operations, None)? {
+            Reason::Program => Some("a program has failed, and the transaction's receipt says why"),
+            Reason::ReferenceUsed => {
+                Some("an earlier transaction of the account has this reference")
+            }
+            Reason::Rule(_) => None,
+        }
     }
 }
 
@@ -49,9 +56,17 @@ impl Transaction {
         }
     }
 
-    /// The operations without the one that [names the account](Self::signs_for).
+    /// See [`own_operations`](super::own_operations).
     pub fn own_operations(&self) -> &[Operation] {
-        &self.operations[..self.operations.len() - usize::from(self.signs_for().is_some())]
+        super::own_operations(&self.operations)
+    }
+
+    /// How many operations count towards `operations_max`: its own, without memos.
+    pub(crate) fn counted_operations(&self) -> usize {
+        self.own_operations()
+            .iter()
+            .filter(|one| one.memo().is_none())
+            .count()
     }
 
     /// Whether it deploys, calls or renounces a program. Then it uses fuel, and gets a receipt.
@@ -81,6 +96,14 @@ impl Operation {
             Meaning::Program { program, action } => Some((program, action)),
             _ => None,
         }
+    }
+
+    pub fn memo(&self) -> Option<&str> {
+        let is_candidate = matches!(self, Self::Put { key, .. } if key == b"memo");
+        let Meaning::Memo(text) = is_candidate.then(|| self.meaning())? else {
+            return None;
+        };
+        Some(text)
     }
 
     pub fn validator_change(&self) -> Option<ValidatorChange> {

@@ -3,6 +3,7 @@
 use super::*;
 use crate::{
     hash::ChainId,
+    outcome::Code,
     test_chain::key,
     units::{Height, Power},
 };

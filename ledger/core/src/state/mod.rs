@@ -333,6 +333,7 @@ fn check_limits(
         if let Meaning::Program { program, action } = meaning {
             action.check(program, index)?;
         }
+        crate::reference::check(&meaning, &transaction.operations, index)?;
         if matches!(meaning, Meaning::SignFor { .. }) && index + 1 < transaction.operations.len() {
             let message = "only the last operation can name the account";
             return Err(TransactionError::Malformed(message.into()));

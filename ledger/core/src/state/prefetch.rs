@@ -1,7 +1,11 @@
 //! Fetches what transactions will need, so that executing them waits for no disk.
 
 use super::{State, entries::Key, subjects::add_subjects, tree::Place};
-use crate::transaction::{Operation, Transaction, VerifiedTransaction};
+use crate::{
+    hash::Address,
+    reference,
+    transaction::{Operation, Transaction, VerifiedTransaction},
+};
 use std::collections::BTreeSet;
 
 /// The operations that are prefetched before a block begins. It then reads ahead by itself.
@@ -19,8 +23,10 @@ impl State {
         let has_account =
             |one: &&Transaction| self.tree.contains(&Key::Account(one.account()).place());
         let known = transactions.into_iter().filter(has_account);
-        self.tree
-            .prefetch(known.flat_map(|one| named_places(&one.operations)));
+        self.tree.prefetch(known.flat_map(|one| {
+            named_places(one.own_operations())
+                .chain(reference_place(one.account(), &one.operations))
+        }));
     }
 
     /// Makes reading the accounts of some dozen senders faster, if that follows at once.
@@ -39,6 +45,12 @@ impl State {
             operations <= PREFETCHED_OPERATIONS_MAX
         }));
     }
+}
+
+pub(super) fn reference_place(sender: Address, operations: &[Operation]) -> Option<Place> {
+    let key = reference::record_key(&sender, reference::text_in(operations)?).into();
+    let space = reference::SPACE.into();
+    Some(Key::Record { space, key }.place())
 }
 
 pub(super) fn named_places(operations: &[Operation]) -> impl Iterator<Item = Place> {

@@ -12,6 +12,7 @@ use super::{
 };
 use crate::{
     codec,
+    currency::Unit,
     fees::Fees,
     genesis::Genesis,
     hash::Address,
@@ -124,6 +125,19 @@ impl ReservedRecord for ApprovedFees {
 
     fn record_key(validator: &Address) -> Vec<u8> {
         format!("fees/{validator}").into_bytes()
+    }
+}
+
+/// Like [`ApprovedChanges`], for the unit. A validator has one open approval.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ApprovedUnits(pub Vec<(Unit, Height)>);
+
+impl ReservedRecord for ApprovedUnits {
+    type Name = Address;
+
+    fn record_key(validator: &Address) -> Vec<u8> {
+        format!("unit/{validator}").into_bytes()
     }
 }
 

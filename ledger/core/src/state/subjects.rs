@@ -47,6 +47,10 @@ impl Meaning<'_> {
             | Self::TakeSnapshot
             | Self::ReplaceKey(_)
             | Self::SignFor { .. }
+            | Self::Reference(_)
+            | Self::Memo(_)
+            | Self::Salt(_)
+            | Self::ApproveUnit(_)
             | Self::Unknown(_) => (None, None),
         };
         let payee = self.payment().map(|(to, _)| Key::Account(to));

@@ -2,6 +2,7 @@
 
 use ledger::{
     codec,
+    currency::Unit,
     fees::Fees,
     genesis::Parameters,
     hash::{Address, TxId},
@@ -48,6 +49,9 @@ fn of_users() -> Vec<Meaning<'static>> {
         on_program(call(0)),
         on_program(call(7)),
         on_program(Action::Renounce),
+        Meaning::Memo("rent, März"),
+        Meaning::Reference("INV-7"),
+        Meaning::Salt(&[0xcc; 16]),
         Meaning::TakeSnapshot,
         Meaning::ActAs { account: ACCOUNT },
         Meaning::ReplaceKey(key(1).public_key()),
@@ -68,6 +72,7 @@ fn of_nodes<'a>(parameters: &'a Parameters, report: &'a WaitingReport) -> Vec<Me
         Meaning::ApproveValidator(named),
         Meaning::ApproveParameters(parameters),
         Meaning::ApproveFees(fees),
+        Meaning::ApproveUnit(Unit::new("EUR", 2).unwrap()),
         Meaning::ApproveProtocol(11),
         Meaning::ApproveNetwork(NetworkChange::Private),
         Meaning::ApproveNetwork(NetworkChange::RemoveMember(key(1).public_key())),

@@ -91,7 +91,7 @@ fn show_history(query: &Query<'_>, subject: &Key, what: &HistoryArgs) -> Result 
         "sent_complete": has_sent,
     });
     context.out.result(&document, || {
-        let names = Names::of(&context.dir);
+        let names = query.names();
         let rows: Vec<Vec<String>> = transactions.iter().map(|t| row(t, &names)).collect();
         let summary = fields(&[
             (

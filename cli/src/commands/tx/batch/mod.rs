@@ -4,18 +4,22 @@ use super::owner::owned_by;
 use crate::{
     commands::module_file::read_code,
     failure::{Failure, Result},
-    names::typed::TypedIdentities,
+    names::{amounts::TypedAmount, typed::TypedIdentities},
 };
 use client::api;
-use ledger::{program::Action, text::secrets::concealed, transaction::Operation, units::Amount};
+use ledger::{
+    program::Action, reference, text::secrets::concealed, transaction::Operation, units::Amount,
+};
 use recovery::input;
 use serde::{Deserialize, Deserializer, de};
 use serde_json::{Map, Value, value::RawValue};
 use std::{collections::BTreeMap, fmt, path::Path};
 
 /// Each kind, with the fields that it needs and those that it may have.
-const KINDS: [(&str, &[&str], &[&str]); 14] = [
+const KINDS: [(&str, &[&str], &[&str]); 16] = [
     ("transfer", &["to", "amount"], &[]),
+    ("memo", &["text"], &[]),
+    ("reference", &["text"], &[]),
     ("create_space", &["space"], &["writers"]),
     ("set_writers", &["space", "writers"], &[]),
     (
@@ -84,9 +88,23 @@ fn parse_operations(
             .any(|&name| fields.given.contains_key(name))
     };
     numbered.sort_by_key(|(_, fields)| names_account(fields));
-    let read = |(number, fields)| Ok((number, operation(number, fields, folder, typed)?));
+    let read = |(number, mut fields): (usize, Fields)| {
+        let amount = fields
+            .given
+            .get("amount")
+            .and_then(|given| given.as_str()?.parse().ok());
+        if let Some(amount) = amount {
+            fields.given["amount"] = typed.names.amount(&amount)?.0.into();
+        }
+        Ok((number, operation(number, fields, folder, typed)?))
+    };
     let operations: Result<BTreeMap<usize, Operation>> = numbered.into_iter().map(read).collect();
-    Ok(operations?.into_values().collect())
+    // The salt of a copied transaction would stand before the reference, or beside a new one.
+    let is_salt = |one: &Operation| matches!(one.meaning(), ledger::meaning::Meaning::Salt(_));
+    Ok(operations?
+        .into_values()
+        .filter(|one| !is_salt(one))
+        .collect())
 }
 
 /// Checks the kind of an operation, and the names and types of its fields.
@@ -102,6 +120,13 @@ fn check_form(given: &Map<String, Value>) -> std::result::Result<(), String> {
         let is_texts = |list: &Vec<Value>| list.iter().all(Value::is_string);
         let (fits, wanted) = match name.as_str() {
             "arguments" | "key_hex" | "value" | "value_hex" | "if_version" if value.is_null() => {
+                continue;
+            }
+            "amount"
+                if value
+                    .as_str()
+                    .is_some_and(|text| text.parse::<TypedAmount>().is_ok()) =>
+            {
                 continue;
             }
             "amount" | "power" | "if_version" => (
@@ -138,6 +163,11 @@ fn operation(
         ..failure
     };
     let text = |name: &str| given.get(name).and_then(Value::as_str).unwrap_or_default();
+    match text("kind") {
+        "memo" => return reference::memo(text("text")).map_err(|e| wrong(&e)),
+        "reference" => return reference::operation(text("text")).map_err(|e| wrong(&e)),
+        _ => {}
+    }
     let is_program = given.contains_key("program");
     if given.contains_key("owner") {
         let owner = typed
@@ -169,11 +199,21 @@ fn operation(
             .map_err(|e| wrong(&e))?;
         return Ok(action.operation(text("program")));
     }
+    resolve_names(&mut given, typed, &in_field)?;
+    let operation: api::Operation = serde_json::from_value(given.into()).map_err(|e| wrong(&e))?;
+    operation.into_signable().map_err(|e| wrong(&e))
+}
+
+fn resolve_names(
+    given: &mut Map<String, Value>,
+    typed: &mut TypedIdentities<'_>,
+    in_field: &dyn Fn(&str, Failure) -> Failure,
+) -> Result {
     // Any key can be removed.
     let is_removal = given
         .get("power")
         .is_some_and(|power| power == 0 || power == "0");
-    for (name, field) in &mut given {
+    for (name, field) in given {
         let resolved = match name.as_str() {
             "public_key" if is_removal => resolve(field, &mut |text| {
                 Ok(typed.names.public_key(text)?.to_string())
@@ -188,8 +228,7 @@ fn operation(
         };
         resolved.map_err(|failure| in_field(name, failure))?;
     }
-    let operation: api::Operation = serde_json::from_value(given.into()).map_err(|e| wrong(&e))?;
-    operation.into_signable().map_err(|e| wrong(&e))
+    Ok(())
 }
 
 fn invalid(what: &str, why: &dyn fmt::Display) -> Failure {

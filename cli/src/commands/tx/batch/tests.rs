@@ -130,7 +130,7 @@ fn what_an_operation_shows_is_what_answers_have_and_a_batch_reads() {
         }
     }
     // Code comes from a file. The others have commands with checks of their own, or nodes make them.
-    let expected = "deploy replace_key sign_for approve_validator approve_fees approve_protocol \
-        approve_network approve_member report_waiting receipts step";
+    let expected = "deploy salt replace_key sign_for approve_validator approve_fees approve_unit \
+        approve_protocol approve_network approve_member report_waiting receipts step";
     assert_eq!(refused.join(" "), expected);
 }

@@ -126,15 +126,7 @@ impl<'e, 'a> Attempt<'e, 'a> {
             Meaning::CreateSpace { space, writers } => {
                 self.create_space((sender, sender), space, writers)
             }
-            Meaning::SetWriters { space, writers } => {
-                let mut entry: Space = self.read(space)?.ok_or(Code::SpaceNotFound)?;
-                if entry.owner != sender {
-                    return Err(Code::NotTheOwner.into());
-                }
-                entry.writers = sorted_without_duplicates(writers);
-                self.write(space, &entry);
-                Ok(())
-            }
+            Meaning::SetWriters { space, writers } => self.set_writers(space, writers),
             Meaning::Put {
                 space,
                 key,
@@ -163,6 +155,9 @@ impl<'e, 'a> Attempt<'e, 'a> {
             Meaning::ReplaceKey(key) => self.replace_key(key),
             Meaning::SetSpaceOwner { space, owner } => self.set_space_owner(space, owner),
             Meaning::SetProgramOwner { program, owner } => self.set_program_owner(program, owner),
+            Meaning::ApproveUnit(unit) => self.approve_unit(unit),
+            Meaning::Reference(_) => self.take_deposit(sender, self.entry_deposit()),
+            Meaning::Memo(_) | Meaning::Salt(_) => Ok(()),
             // Both take effect before any attempt.
             Meaning::ReportWaiting(_) | Meaning::SignFor { .. } => Ok(()),
             Meaning::TakeSnapshot => {
@@ -182,6 +177,16 @@ impl<'e, 'a> Attempt<'e, 'a> {
             | Meaning::Step { .. }
             | Meaning::Unknown(_) => Err(Code::SpaceNotFound.into()),
         }
+    }
+
+    fn set_writers(&mut self, space: &str, writers: &[Address]) -> Result<(), Abort> {
+        let mut entry: Space = self.read(space)?.ok_or(Code::SpaceNotFound)?;
+        if entry.owner != self.account {
+            return Err(Code::NotTheOwner.into());
+        }
+        entry.writers = sorted_without_duplicates(writers);
+        self.write(space, &entry);
+        Ok(())
     }
 
     pub fn create_space(

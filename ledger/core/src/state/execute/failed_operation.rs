@@ -28,7 +28,8 @@ impl FailedOperation {
     /// Puts the operation's position before a message, unless it is the only one.
     pub fn before(&self, message: String) -> String {
         match self.of {
-            1 => message,
+            // The reference comes after the operations that are counted.
+            of if of == 1 || self.position >= of => message,
             of => format!("operation {} of {of}: {message}", self.position + 1),
         }
     }

@@ -24,6 +24,7 @@ mod program;
 mod program_use;
 mod protocol_10;
 mod read_ahead;
+mod references;
 mod trial;
 mod validator_change;
 
@@ -292,12 +293,18 @@ impl<'a> Execution<'a> {
         (attempt.prepaid, attempt.step) = (paid.total(), step);
         attempt.write(&sender, account);
         let mut operations = transaction.operations.iter().enumerate();
-        let result = operations.try_for_each(|(position, operation)| {
-            let ran = attempt.check_pieces().and_then(|()| {
-                self.read_ahead(&transaction.operations, position);
-                attempt.operation(operation)
-            });
-            ran.map_err(|why| (position, why))
+        let own = || transaction.own_operations().len();
+        let is_free = attempt
+            .use_reference(transaction)
+            .map_err(|why| (own(), why));
+        let result = is_free.and_then(|()| {
+            operations.try_for_each(|(position, operation)| {
+                let ran = attempt.check_pieces().and_then(|()| {
+                    self.read_ahead(&transaction.operations, position);
+                    attempt.operation(operation)
+                });
+                ran.map_err(|why| (position, why))
+            })
         });
         let mut done = Attempted {
             outcome: Outcome::APPLIED,
@@ -325,7 +332,11 @@ impl<'a> Execution<'a> {
             Abort::Unreadable(entry) => return Err(entry),
             Abort::StepEnded => return Ok(None),
         };
-        let of = transaction.own_operations().len();
+        let of = if transaction.counted_operations() == 1 {
+            1
+        } else {
+            own()
+        };
         self.failed_operations
             .push((self.outcomes.len(), FailedOperation { position, of }));
         self.write(&sender, account);

@@ -3,7 +3,11 @@
 
 use super::Execution;
 use crate::{
-    state::{entries::Key, prefetch::named_places},
+    meaning::own_operations,
+    state::{
+        entries::Key,
+        prefetch::{named_places, reference_place},
+    },
     transaction::{Operation, VerifiedTransaction},
 };
 
@@ -18,8 +22,8 @@ const FAILURES_MAX: usize = 10;
 impl Execution<'_> {
     /// Comes before the operation at `position`.
     pub(super) fn read_ahead(&self, operations: &[Operation], position: usize) {
-        if operations.len() > SMALL_OPERATIONS_MAX
-            && position.is_multiple_of(AHEAD_OPERATIONS)
+        if position.is_multiple_of(AHEAD_OPERATIONS)
+            && own_operations(operations).len() > SMALL_OPERATIONS_MAX
             && self.failed_operations.len() < FAILURES_MAX
         {
             let end = operations.len().min(position + AHEAD_OPERATIONS);
@@ -39,9 +43,11 @@ impl Execution<'_> {
             .set(self.outcomes.len() + AHEAD_OPERATIONS);
         let small = next
             .take(AHEAD_OPERATIONS)
-            .filter(|one| one.operations.len() <= SMALL_OPERATIONS_MAX);
+            .filter(|one| one.own_operations().len() <= SMALL_OPERATIONS_MAX);
         self.parent.tree().prepare_reads(small.flat_map(|one| {
-            named_places(&one.operations).chain([Key::Account(one.sender()).place()])
+            named_places(one.own_operations())
+                .chain([Key::Account(one.sender()).place()])
+                .chain(reference_place(one.sender(), &one.operations))
         }));
     }
 }

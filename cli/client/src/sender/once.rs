@@ -1,0 +1,163 @@
+//! Sends a transaction that has a reference.
+//!
+//! The chain alone keeps it from being applied twice. The lookup before sending only saves the fee.
+//! The lookup after a failure finds the transaction that has won a race. Like every result of a
+//! sender, both are the word of a node.
+
+use super::{nodes::SenderNodes, outcome::Verdict};
+use crate::{
+    Error, ErrorKind, Explained, ProofChecker, Result, get_reference, light_block,
+    references::is_absence,
+};
+use api_types::{Reference, TransactionAnswer, TransactionStatusKind};
+use ledger::{hash::Address, meaning::Reason, reference, transaction::Operation};
+use serde_json::json;
+
+const SEND_AGAIN: &str = "send it again with the same reference: the chain applies it only once";
+
+/// Calls `send`, unless the operations have a reference that was applied.
+pub(super) fn send(
+    nodes: &SenderNodes<'_>,
+    sender: Address,
+    operations: &[Operation],
+    send: impl FnOnce() -> Result<Verdict>,
+) -> Result<Verdict> {
+    if reference::text_in(operations).is_none() {
+        return send().map_err(|error| with_upgrade_advice(error, operations));
+    }
+    if let Some(first) = first_result(nodes, sender, operations)? {
+        return Ok(first);
+    }
+    let error = match send() {
+        Ok(verdict) => {
+            return Ok(Explained {
+                repeated: Some(false),
+                ..verdict
+            });
+        }
+        Err(error) => error,
+    };
+    match first_result(nodes, sender, operations) {
+        Ok(Some(first)) => {
+            let repeated = Some(error.details.get("id") != Some(&json!(first.id)));
+            Ok(Explained { repeated, ..first })
+        }
+        Err(used) if used.code == Reason::REFERENCE_ERROR_CODE => Err(used),
+        Ok(None) if error.kind == ErrorKind::Refused && !lost_race(&error, operations) => {
+            Err(with_upgrade_advice(error, operations))
+        }
+        // To call it failed could make the caller pay in another way.
+        _ if error.kind == ErrorKind::Refused => {
+            let message = format!(
+                "{error}; no node says whether another transaction has applied its reference"
+            );
+            Err(Error::new(ErrorKind::Unreachable, "unreachable", message)
+                .help(SEND_AGAIN)
+                .with_details(&json!({"status": "unknown"})))
+        }
+        _ => Err(error.help(SEND_AGAIN)),
+    }
+}
+
+fn lost_race(error: &Error, operations: &[Operation]) -> bool {
+    let code = Reason::ReferenceUsed.code();
+    error.code == crate::code_text(code)
+        && Reason::of(code, operations, None) == Some(Reason::ReferenceUsed)
+}
+
+/// The nodes of older releases see only a write to a space without a name.
+fn with_upgrade_advice(error: Error, operations: &[Operation]) -> Error {
+    let is_new = reference::text_in(operations).is_some()
+        || operations.iter().any(|one| one.memo().is_some());
+    match is_new && error.code == "out_of_bounds" && error.message.contains("name has 0 bytes") {
+        true => error.help(
+            "references and memos need protocol 11: update the nodes, and run `tintype tx upgrade`",
+        ),
+        false => error,
+    }
+}
+
+/// The result of the transaction that has applied the reference of these operations.
+///
+/// # Errors
+/// `reference_used` if that one had other operations.
+pub(super) fn first_result(
+    nodes: &SenderNodes<'_>,
+    sender: Address,
+    operations: &[Operation],
+) -> Result<Option<Verdict>> {
+    let Some(text) = reference::text_in(operations) else {
+        return Ok(None);
+    };
+    let Some(Reference {
+        id,
+        height,
+        operations_hash,
+        ..
+    }) = look_up(nodes, &reference::account_in(sender, operations), text)?
+    else {
+        return Ok(None);
+    };
+    if operations_hash != reference::operations_hash(operations) {
+        let message = format!(
+            "the reference {text:?} belongs to transaction {id} at height {height}, which has other operations"
+        );
+        return Err(Error::new(ErrorKind::Refused, Reason::REFERENCE_ERROR_CODE, message)
+            .help(format!("see it with `tintype query tx {id}`; choose another reference only if you mean a further transaction"))
+            .with_details(&json!({"status": "failed", "first": {"id": id, "height": height}})));
+    }
+    // The block may be pruned.
+    let header = light_block(&nodes.node(), &height.to_string())
+        .ok()
+        .map(|block| block.header);
+    let answer = TransactionAnswer {
+        id: Some(id),
+        status: TransactionStatusKind::Committed,
+        code: None,
+        message: "applied".into(),
+        help: None,
+        replaced_by: None,
+        height: Some(height),
+        block_hash: header.as_ref().map(|header| header.hash()),
+        state_root: header.as_ref().map(|header| header.state_root),
+        index: None,
+        elapsed_ms: None,
+        content: None,
+    };
+    if header.is_some_and(|header| header.chain == nodes.chain) {
+        nodes.remember(&answer);
+    }
+    Ok(Some(Explained {
+        answer,
+        failed_operation: None,
+        receipt: None,
+        movements: None,
+        last_valid: None,
+        repeated: Some(true),
+    }))
+}
+
+fn look_up(nodes: &SenderNodes<'_>, account: &Address, text: &str) -> Result<Option<Reference>> {
+    let ask = || match get_reference(&ProofChecker::new(None, &nodes.node()), account, text, None) {
+        Err(error) if is_absence(&error) => Ok(None),
+        Ok((found, _))
+            if found
+                .record
+                .state_proof
+                .header
+                .as_ref()
+                .is_some_and(|header| header.chain != nodes.chain) =>
+        {
+            Err(nodes.replaced_node())
+        }
+        found => found.map(|(found, _)| Some(found)),
+    };
+    let mut found = ask();
+    for _ in 1..nodes.all.len() {
+        if found.is_ok() || !nodes.replace() {
+            break;
+        }
+        found = ask();
+    }
+    found
+}
