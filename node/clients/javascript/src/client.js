@@ -1,7 +1,7 @@
 // Reads the chain from several nodes, and verifies the answers.
 // The file is long because it is one public class, with a method for each kind of read.
 
-import { checkedBlock } from './block.js';
+import { cachedBlocks, checkedBlock } from './block.js';
 import { mostTelling } from './choice.js';
 import { Endpoint, endpointsOf } from './endpoint.js';
 import { readEntry, readPage, source } from './entries.js';
@@ -20,6 +20,7 @@ import { usesPrograms, withFacts } from './meaning.js';
 import { addressOrPrefix, digitsOf, historyOf, isPrefix, pathOf } from './paths.js';
 import { contradicts, headOf } from './position.js';
 import { concernsByProgram, methodName, programAddress, programFailure, programName, programsAmong, queryArguments, receiptIn, withExactJson } from './programs.js';
+import { readReference, readUnit } from './references.js';
 import { checkKey, Sender } from './sender.js';
 import { momentText, readStatement } from './statement.js';
 import { asExecuted, concerns, isInBlock, readContent } from './transaction.js';
@@ -59,8 +60,6 @@ import { asExecuted, concerns, isInBlock, readContent } from './transaction.js';
 /** @typedef {import('./statement.js').Statement} Statement */
 /** @typedef {import('./statement.js').StatementLine} StatementLine */
 
-/** Blocks that stay in memory, because somebody may ask for more of their transactions. */
-const BLOCKS_MAX = 4;
 /** The paths that answer from the newest state, unless they name a height. */
 const STATE_PATH = /^\/v1\/(accounts|spaces|validators|parameters|members)\b(?!.*[?&]height=)/;
 
@@ -71,8 +70,7 @@ export class Client {
   #light;
   /** @type {Map<string, Sender>} */
   #senders = new Map();
-  /** The last blocks that were read for their transactions. @type {Map<string, Promise<Block>>} */
-  #blocks = new Map();
+  #blockAt = cachedBlocks((height) => this.block(height));
   #minHeight;
   #endpoints;
   #freshness = new Freshness(this, (node, head, written) => this.#hasGoneBack(node, head, written));
@@ -207,6 +205,16 @@ export class Client {
     if (isMapped(arguments, 2)) at = {};
     const key_hex = asRequest(() => toHex(key, 'the key'));
     return this.#entry(pathOf(space, key), { kind: 'record', space, key_hex }, at);
+  }
+
+  /** The transaction that an account has applied under a reference. The error is `not_found` if there is none. */
+  async reference(/** @type {string} */ account, /** @type {string} */ text, /** @type {AtHeight} */ at = {}) {
+    return readReference(this.#askState(at), account, text);
+  }
+
+  /** The unit in which people write the chain's amounts, or null. */
+  async unit(/** @type {AtHeight} */ at = {}) {
+    return readUnit(this.#askState(at));
   }
 
   /** A page of all accounts. @returns {Promise<Source & { accounts: Account[], next_after: string | null }>} */
@@ -357,23 +365,6 @@ export class Client {
   }
 
   /**
-   * A block at a height. Who asks for several transactions of one block verifies it once.
-   * `mark` is its hash or time, because a chain that went back has other blocks at the same
-   * heights.
-   * @type {(height: number, mark: string | number) => Promise<Block>}
-   */
-  #blockAt(height, mark) {
-    const name = `${height} ${mark}`;
-    const known = this.#blocks.get(name);
-    if (known) return known;
-    const block = this.block(height);
-    this.#blocks.set(name, block);
-    block.catch(() => this.#blocks.delete(name));
-    if (this.#blocks.size > BLOCKS_MAX) this.#blocks.delete([...this.#blocks.keys()][0]);
-    return block;
-  }
-
-  /**
    * The transactions of an account, a space or a record, newest first. `before` is `next` of the page before. Each one is verified with its
    * block, unless `verify` is false. That none is missing is the word of the node. `past` adds the chains that this one continues.
    * What one node lacks comes from the others. With only `space`, `failed` adds the failed calls of its program.
@@ -494,14 +485,19 @@ export class Client {
 
   /** @type {(node: Target) => import('./entries.js').CheckedNode} */
   #checked(node) {
-    return { node, verifyHeader: (answer, height) => this.#verifyHeader(node, answer, { height }) };
+    return { node, verifyHeader: (answer, height, past) => this.#verifyHeader(node, answer, { height, past }) };
   }
 
   /** @type {(path: string | null, name: import('./state.js').Name, at: AtHeight) => Promise<any>} */
   #entry(path, name, at) {
+    return this.#askState(at)((from, height) => readEntry(from, path, name, height));
+  }
+
+  /** @type {(at: AtHeight) => import('./references.js').AskState} */
+  #askState(at) {
     checkOptions(at, ['height', 'minHeight']);
     const { height } = at;
-    return this.#askFresh(at, (node) => readEntry(this.#checked(node), path, name, height));
+    return (read) => this.#askFresh(at, (node) => read(this.#checked(node), height));
   }
 
   /**

@@ -10,7 +10,7 @@ import { provenEntry, provenPage } from './state.js';
 /** @typedef {import('./light.js').Header} Header */
 /**
  * A node, and the check of its answers. `verifyHeader` returns null if there is nothing to verify with.
- * @typedef {{ node: Target, verifyHeader: (answer: any, height?: number) => Promise<Header | null> }} CheckedNode
+ * @typedef {{ node: Target, verifyHeader: (answer: any, height?: number, past?: boolean) => Promise<Header | null> }} CheckedNode
  */
 
 /**

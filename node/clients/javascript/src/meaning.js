@@ -1,14 +1,17 @@
 // What an operation means, which role a transaction has, and why one has failed.
 //
-// In a block, operations on programs, keys and owners and newer approvals are puts without a space, and a
-// failed program has the outcome of an unsound change (docs/formats-programs.md). Only this file knows that.
+// In a block, operations on programs, keys and owners, references, memos, salts and newer approvals are
+// puts without a space. A failed program has the outcome of an unsound change, and a used reference
+// that of a repeated approval (docs/formats-programs.md). Only this file knows that.
 
+import * as codec from './codec.js';
+import { operation as operationCodec, withText } from './formats.js';
 import { hash } from './hash.js';
 import { toHex } from './hex.js';
 import { parseExactly } from './http.js';
 
 /**
- * An operation on a program, a key or an owner, or an approval. `arguments` is null if there are
+ * An operation on a program, a key or an owner, a note, or an approval. `arguments` is null if there are
  * none, or if they are not JSON. Later versions may add kinds.
  * @typedef {{ kind: 'deploy', program: string, code_bytes: number, code_hash?: string }
  *   | { kind: 'call', program: string, method: string, amount: bigint, arguments: any }
@@ -22,21 +25,31 @@ import { parseExactly } from './http.js';
  *   | { kind: 'sign_for', account: string }
  *   | { kind: 'set_space_owner', space: string, owner: string }
  *   | { kind: 'set_program_owner', program: string, owner: string }
+ *   | { kind: 'reference', text: string }
+ *   | { kind: 'memo', text: string }
+ *   | { kind: 'salt' }
+ *   | { kind: 'approve_unit', symbol: string, decimals: number }
  *   | { kind: 'step', id: string }
  *   | { kind: 'receipts' }} Action
  */
 /** @typedef {'user' | 'report' | 'receipts' | 'step' | 'upgrade'} Role */
 /**
  * `operation` is the position of an action among the operations. Only a transaction that has failed
- * has `failure`, its error code.
- * @typedef {{ role: Role, actions: (Action & { operation: number })[], failure?: string }} Facts
+ * has `failure`, its error code. Only one with a single payment has `memo`.
+ * @typedef {{ role: Role, actions: (Action & { operation: number })[], failure?: string, reference?: string, memo?: string }} Facts
  */
 
 export const PROGRAM_FAILED = 'program_failed';
+export const REFERENCE_USED = 'reference_used';
+export const REFERENCES_PROTOCOL = 11;
+export const REFERENCES_SPACE = 'references-and-the-unit-which-only-the-rules-of-the-chain-can-write';
+export const UNIT_KEY = 'unit';
 
 const PROGRAM_KEY = /^(?:(deploy|renounce)\/([\w.-]+)|call\/([\w.-]+)\/(\w+)\/(\d+))$/;
 const ACCESS_KEY = /^(?:(key|for)\/([0-9a-f]{64})|(space|program)-owner\/([0-9a-f]{64})\/(.+))$/s;
 const NETWORK_CHANGE = /^(?:"(private|open)"|\{"(add|remove)_member":"([0-9a-f]{64})"\})$/;
+const UNIT = /^\{"symbol":"([A-Z]{1,12})","decimals":(\d|1[0-8])\}$/;
+const SALT_BYTES = 16;
 const NAME_BYTES_MAX = 64;
 
 /** @type {(text: string | null, otherwise?: unknown) => any} */
@@ -71,7 +84,22 @@ export function actionOf(operation) {
   const [, verb, program, called, method, amount] = PROGRAM_KEY.exec(key) ?? [];
   if (called) return { kind: 'call', program: called, method, amount: BigInt(amount), arguments: jsonOr(value) };
   if (verb === 'deploy') return { kind: verb, program, code_bytes: value_hex.length / 2 };
-  return verb === 'renounce' ? { kind: verb, program } : accessOf(operation);
+  return verb === 'renounce' ? { kind: verb, program } : (accessOf(operation) ?? noteOf(operation));
+}
+
+/** @type {(put: any) => Action | null} */
+function noteOf({ key, value, value_hex, if_version }) {
+  if (if_version != null) return null;
+  if (key === 'reference' || key === 'memo') return typeof value === 'string' ? { kind: key, text: value } : null;
+  if (key === 'salt') return value_hex?.length === 2 * SALT_BYTES ? { kind: key } : null;
+  const unit = key === 'unit' && unitIn(value);
+  return unit ? { kind: 'approve_unit', ...unit } : null;
+}
+
+/** Reads an approval, or the unit's record. @type {(json: string) => { symbol: string, decimals: number } | null} */
+export function unitIn(json) {
+  const [, symbol, decimals] = UNIT.exec(json) ?? [];
+  return symbol ? { symbol, decimals: Number(decimals) } : null;
 }
 
 /** These have only one spelling. Another one must not name a sender. @type {(put: any) => Action | null} */
@@ -157,14 +185,19 @@ export const receiptsOf = (page) => (roleOf(page) === 'receipts' ? parseExactly(
  * into one transaction with an operation on a program. Only the receipt tells these apart.
  * @type {(outcome: string, operations?: any[]) => string}
  */
-export const failureOf = (outcome, operations = []) => (outcome === 'unsound_change' && usesPrograms(operations) ? PROGRAM_FAILED : outcome);
+export function failureOf(outcome, operations = []) {
+  if (outcome === 'unsound_change' && usesPrograms(operations)) return PROGRAM_FAILED;
+  if (outcome !== 'already_approved' || !referenceIn(operations)) return outcome;
+  // With a reference and an approval, the outcome cannot say which was repeated.
+  return operations.some((one) => meaningOf(one).kind.startsWith('approve_')) ? outcome : REFERENCE_USED;
+}
 
 /**
  * Replaces what a node says about the meaning of a transaction by what follows from its operations
  * and its outcome.
  * @type {(one: any) => Promise<any>}
  */
-export async function withFacts({ role: _role, actions: _actions, failure: _failure, receipt: _receipt, ...one }) {
+export async function withFacts({ role: _role, actions: _actions, failure: _failure, receipt: _receipt, reference: _reference, memo: _memo, ...one }) {
   const { operations, status, code, outcome = status === 'failed' ? code : 'applied' } = one;
   if (outcome !== 'applied') one.failure = failureOf(outcome, operations);
   if (!operations) return one;
@@ -175,5 +208,87 @@ export async function withFacts({ role: _role, actions: _actions, failure: _fail
     if (action?.kind === 'deploy') action.code_hash = await hash('', given.value_hex);
     if (action) actions.push({ operation, ...action });
   }
-  return { ...one, role: roleOf(one), actions };
+  const [reference, memo] = [referenceIn(operations), memoIn(operations)];
+  return { ...one, role: roleOf(one), actions, ...(reference && { reference }), ...(memo && { memo }) };
+}
+
+/** The action of an operation, or else the operation. A checked one has only hex. @type {(operation: any) => any} */
+export const meaningOf = (operation) => (operation.space === '' && actionOf('key' in operation ? operation : withText({ ...operation }))) || operation;
+
+/** @type {(kind: 'reference' | 'memo' | 'salt', value: string | Uint8Array) => any} */
+export const notePut = (kind, value) => ({ kind: 'put', space: '', key_hex: toHex(kind), value_hex: toHex(value), if_version: null });
+
+/**
+ * A transaction can end with a reference, a salt and its account. `endings` has the last first.
+ * @type {(operations: any[], ...endings: string[]) => any[]}
+ */
+const without = (operations, ...endings) =>
+  endings.reduce((own, kind) => (own.length > 0 && meaningOf(own.at(-1)).kind === kind ? own.slice(0, -1) : own), operations);
+
+/** The operations without those that end a transaction. @type {(operations: any[]) => any[]} */
+export const ownOperations = (operations) => without(operations, 'sign_for', 'salt', 'reference');
+
+/** Inserts the puts of a memo and a reference. @type {(operations: any[], notes: any[]) => any[]} */
+export function withNotes(operations, notes) {
+  const own = ownOperations(operations);
+  return [...own, ...notes, ...operations.slice(own.length)];
+}
+
+/** Adds a random salt, in place of an earlier one. @type {(operations: any[]) => any[]} */
+export function withSalt(operations) {
+  if (roleOf({ operations: operations.map(meaningOf) }) !== 'user') return operations;
+  const salt = notePut('salt', crypto.getRandomValues(new Uint8Array(SALT_BYTES)));
+  return [...without(operations, 'sign_for', 'salt'), salt, ...operations.slice(without(operations, 'sign_for').length)];
+}
+
+/** @type {(operations: any[]) => string | undefined} */
+export const referenceIn = (operations) => meaningOf(operations[ownOperations(operations).length] ?? {}).text;
+
+/** The memo of the only payment. @type {(operations: any[]) => string | undefined} */
+function memoIn(operations) {
+  const meant = operations.map(meaningOf);
+  const payments = meant.filter(({ kind, amount }) => kind === 'transfer' || amount > 0);
+  return payments.length === 1 ? meant.find(({ kind }) => kind === 'memo')?.text : undefined;
+}
+
+/**
+ * Covers the operations before the reference. A first `act_as` is left out, so that a fork recognises a repeat.
+ * @type {(operations: any[]) => Promise<string>}
+ */
+export function operationsHash(operations) {
+  const own = ownOperations(operations).slice(operations[0].kind === 'act_as' ? 1 : 0);
+  return hash('', own.map(operationCodec.write).join(''));
+}
+
+/** The key of a reference's record in `REFERENCES_SPACE`. @type {(account: string, text: string) => string} */
+export const referenceKey = (account, text) => `${account}/${text}`;
+
+/** The value of that record. */
+export const referenceValue = codec.struct({ id: codec.hash, operations_hash: codec.hash, paid: codec.amount });
+
+const approvedUnits = codec.list(codec.struct({ symbol: codec.text, decimals: codec.fixed(1), last_valid: codec.u64 }));
+
+/**
+ * Decodes the record of a reference, or of a validator's open approvals of a unit. Null for other records.
+ * @type {(record: { space: string, key: string | null, value_hex: string }) => { reference?: { id: string, paid: bigint },
+ *   units?: { symbol: string, decimals: number, last_valid: number }[] } | null}
+ */
+export function reservedValue({ space, key, value_hex }) {
+  try {
+    if (space === REFERENCES_SPACE && key !== UNIT_KEY) return { reference: codec.decode(referenceValue, value_hex) };
+    if (space !== '' || !key?.startsWith('unit/')) return null;
+    return { units: codec.decode(approvedUnits, value_hex).map((one) => ({ ...one, decimals: parseInt(one.decimals, 16) })) };
+  } catch {
+    return null;
+  }
+}
+
+/**
+ * Whose reference or approval of a unit a record is. Only a reference has `text`.
+ * @type {(space: string, key: string | null) => { account?: string, text?: string }}
+ */
+export function reservedName(space, key) {
+  const pattern = space === '' ? /^unit\/([0-9a-f]{64})$/ : space === REFERENCES_SPACE ? /^([0-9a-f]{64})\/(.+)$/s : null;
+  const [, account, text] = pattern?.exec(key ?? '') ?? [];
+  return { account, text };
 }

@@ -15,7 +15,7 @@ import { query, request } from './http.js';
  * true. They are null if it does not know them. As in a receipt, the fee is a bigint only if it is too large for a number.
  * @typedef {{ movements: Movement[] | null, fee: number | bigint | null }} MovementFacts
  */
-/** @typedef {Movement & { id: string, height: number, index: number, time: number }} PlacedMovement a movement, and its transaction */
+/** @typedef {Movement & { id: string, height: number, index: number, time: number, memo?: string, reference?: string }} PlacedMovement a movement, and its transaction */
 /**
  * The movements of an account from the height `since` to `until`, newest first. Of the heights in `missing`, it has at most the transfers.
  * @typedef {{ movements: PlacedMovement[], next: string | null, since: number, until: number, missing: import('./history.js').Heights[] }}
@@ -64,9 +64,10 @@ export async function readMovements(node, address, wanted, signal) {
   const { since, until, next = null } = page;
   const missing = page.missing.map((/** @type {any} */ { from, to }) => ({ from, to }));
   if (![since, until, ...missing.flatMap(Object.values)].every(isCount)) throw invalid('its heights are malformed');
-  const movements = page.movements.map((/** @type {any} */ { id, height, index, time, ...movement }) => {
+  const movements = page.movements.map((/** @type {any} */ { id, height, index, time, memo, reference, ...movement }) => {
     if (!isHash(id) || ![height, index, time].every(isCount)) throw invalid('a movement is malformed');
-    return { id, height, index, time, ...movementOf(movement) };
+    if (![memo, reference].every((text) => typeof (text ?? '') === 'string')) throw invalid('a memo or reference is malformed');
+    return { id, height, index, time, ...movementOf(movement), ...(memo && { memo }), ...(reference && { reference }) };
   });
   return { movements, next, since, until, missing };
 }

@@ -4,8 +4,9 @@ import { TintypeError } from './error.js';
 import { fromText, hex, plainHex, toBytes, toHex } from './hex.js';
 import { kindOf, readIdentity } from './identity.js';
 import { checkFields, malformed, quoted, spaceName, typeOf, unicode, whole } from './input.js';
-import { accessPut } from './meaning.js';
+import { accessPut, notePut, withNotes } from './meaning.js';
 import { asPut, PROGRAM_FIELDS, programName } from './programs.js';
+import { noteText } from './references.js';
 
 /** @typedef {import('./formats.js').Operation} Operation */
 /**
@@ -61,7 +62,8 @@ function parameters(what, value, note) {
  * @type {Record<string, { fields: Record<string, Check>, bytes?: string[], unused?: string[] }>}
  */
 const KINDS = {
-  transfer: { fields: { to: address, amount: u64 } },
+  transfer: { fields: { to: address, amount: u64, memo: (_, text) => (text == null ? null : noteText('memo', text)) } },
+  memo: { fields: { text: (_, text) => noteText('memo', text) } },
   create_space: { fields: { space: spaceName, writers } },
   set_writers: { fields: { space: spaceName, writers } },
   put: { fields: { space: spaceName, if_version }, bytes: ['key', 'value'] },
@@ -91,7 +93,7 @@ function bytesOf(operation, name) {
   throw malformed(`${name} and ${name}_hex differ`, 'remove the one that you did not change');
 }
 
-/** @type {(operation: any, note: Parameters<Check>[2]) => Operation} */
+/** @type {(operation: any, note: Parameters<Check>[2]) => Operation & { memo?: string }} */
 function checkOperation(operation, note) {
   const help = `give an object whose kind is one of: ${Object.keys({ ...KINDS, ...PROGRAM_FIELDS }).join(', ')}`;
   if (typeOf(operation) !== 'an object') throw malformed(`an operation must be an object, not ${typeOf(operation)}`, help);
@@ -106,7 +108,7 @@ function checkOperation(operation, note) {
     ...Object.entries(fields).map(([name, check]) => [name, check(name, operation[name], note)]),
     ...bytes.map((name) => [`${name}_hex`, bytesOf(operation, name)]),
   ]);
-  return accessPut(checked) ?? checked;
+  return kind === 'memo' ? notePut(kind, checked.text) : (accessPut(checked) ?? checked);
 }
 
 /**
@@ -129,19 +131,23 @@ export function inOperation({ code, message, help }, index, count) {
   return new TintypeError(code, count > 1 ? `operation ${index + 1} of ${count}: ${message}` : message, help, { failed_operation: index });
 }
 
-/** @type {(given: unknown, seed?: string) => { operations: Operation[], bare: Bare[] }} */
-export function checkOperations(given, seed) {
+/** @type {(given: unknown, seed?: string, options?: { memo?: unknown, reference?: unknown }) => { operations: Operation[], bare: Bare[] }} */
+export function checkOperations(given, seed, options = {}) {
   const all = Array.isArray(given) ? given : [given];
   /** @type {Bare[]} */
   const bare = [];
   const operations = Array.from(all, (operation, index) => {
     try {
-      const checked = checkOperation(operation, (hex, isAddress, what) => bare.push({ hex, isAddress, what, index }));
-      if (seed) refuseSeed(checked, seed);
+      const { memo, ...own } = checkOperation(operation, (hex, isAddress, what) => bare.push({ hex, isAddress, what, index }));
+      const checked = memo ? [own, notePut('memo', memo)] : [own];
+      if (seed) for (const one of checked) refuseSeed(one, seed);
       return checked;
     } catch (error) {
       throw error instanceof TintypeError ? inOperation(error, index, all.length) : error;
     }
   });
-  return { operations, bare };
+  const kinds = /** @type {const} */ (['memo', 'reference']).filter((kind) => options[kind] != null);
+  const notes = kinds.map((kind) => notePut(kind, noteText(kind, options[kind])));
+  if (seed) for (const one of notes) refuseSeed(one, seed);
+  return { operations: withNotes(operations.flat(), notes), bare };
 }

@@ -16,19 +16,22 @@
 import { isDenied } from './endpoint.js';
 import { invalid, TintypeError } from './error.js';
 import { operation, withText } from './formats.js';
-import { exchange, request } from './http.js';
+import { request } from './http.js';
 import { checkFields, hasAll, isMapped, malformed, typeOf } from './input.js';
 import { Key } from './keys.js';
-import { failureOf, PROGRAM_FAILED } from './meaning.js';
+import { failureOf, PROGRAM_FAILED, REFERENCE_USED, referenceIn, REFERENCES_PROTOCOL, withSalt } from './meaning.js';
 import { MixUps } from './mix-ups.js';
+import { FirstResult, unknownResult, withUpgradeAdvice } from './once.js';
 import { checkOperations, inOperation } from './operations.js';
 import { programFailure } from './programs.js';
 import { signTransaction } from './transaction.js';
+import { errorOf, INVALID, isVerdict, post, unclear } from './verdicts.js';
 
-/** @typedef {import('./endpoint.js').Endpoint} Endpoint */
+/** @typedef {import('./once.js').CommittedOnce} CommittedOnce */
+/** @typedef {{ timeout_ms?: number | string, reference?: string | null, memo?: string | null }} SendOptions */
 /** @typedef {import('./formats.js').Operation} Operation */
 /** @typedef {import('./formats.js').GivenOperation} GivenOperation */
-/** @typedef {{ id: string, height: number, index: number, block_hash: string, verified: boolean }} Committed where it is in the chain */
+/** @typedef {{ id: string, height: number, index: number, block_hash: string, verified: boolean, repeated: boolean }} Committed where it is in the chain */
 /**
  * A transaction without an outcome. `sent` says whether any node may have it, and `node` is the one that has accepted it. `isLate` says
  * that the caller waits no longer, and knows its id. `failure` is the error of one that has failed
@@ -37,13 +40,11 @@ import { signTransaction } from './transaction.js';
  * or its caller if `isAwaited`.
  * @typedef {{ operations: Operation[], bare: import('./operations.js').Bare[], resolve: (committed:
  *   Committed) => void, reject: (error:
- *   Error) => void, nonce: number, signed?: import('./transaction.js').Signed, sent: boolean,
- *   node?: string, isLate?: boolean, lacking?: Set<string>,
+ *   TintypeError) => void, nonce: number, signed?: import('./transaction.js').Signed, sent: boolean,
+ *   node?: string, isLate?: boolean, lacking?: Set<string>, first?: FirstResult,
  *   failure?: TintypeError, last_valid?: number, unpaid?: number, isFiller?: boolean, isAwaited?: boolean }} Pending
  */
 
-/** The codes of transactions that no node accepts. */
-const INVALID = /^(too_large|operation_count|out_of_bounds|report_not_alone|report_refused|invalid_signature|malformed)$/;
 /** The codes of limits that validators can change. A node may have accepted the transaction before. */
 const OVER_LIMIT = /^(too_large|operation_count|out_of_bounds)$/;
 /** The codes that count once each node has had a turn: one that is behind may not know of the money or the new key. */
@@ -58,19 +59,33 @@ const DENIALS_MAX = 35;
 
 /** Transactions on their way at the same time. Nodes accept 4096 of one account. */
 const WINDOW = 2000;
+/** References that are looked up at the same time. Each takes a connection. */
+const LOOKUPS_MAX = 16;
 /** Hex digits in one request, before its last transaction. By default, nginx passes on 1 MiB. */
 const REQUEST_DIGITS_MAX = 480_000;
 /** Hex digits of a transaction. Larger ones would not fit into a request. */
 const TRANSACTION_DIGITS_MAX = 2 ** 21;
 /**
- * For how many blocks a transaction is valid, in addition to a random number. If a key cannot salt
- * its signatures, only that number tells two equal payments apart. This covers all steps of a long transaction.
+ * For how many blocks a transaction is valid, in addition to a random number. Before protocol 11,
+ * only that number tells two equal payments of a device apart. This covers all steps of a long transaction.
  */
 const VALID_BLOCKS = 300;
 const TIMEOUT_MS = 60_000;
 /** A timer for a longer time fires at once. */
 const TIMER_MAX_MS = 2 ** 31 - 1;
 
+// TypeScript drops the comments of an overloaded method, so the class has that of `send`.
+/**
+ * `send` sends a transaction, and waits until it is in a block. Either all of its operations are applied, or none. Calls need not wait for each
+ * other, and take effect in their order.
+ *
+ * After an error, nothing was applied. An error with the code `timeout` and `details.id` is the
+ * exception: the transaction may still be applied until the height `details.last_valid`. The
+ * sender goes on with it, unless `details.reason` says why the nodes do not have it.
+ *
+ * The chain applies a `reference` once for the account. After any error or crash, send it again: a repeat returns the first result.
+ * With other operations, the error is `reference_used`. After any `timeout`, the reference may be applied.
+ */
 export class Sender {
   #client;
   #key;
@@ -97,32 +112,46 @@ export class Sender {
   }
 
   /**
-   * Sends a transaction, and waits until it is in a block. Either all of its operations are applied, or none. Calls need not wait for each
-   * other, and take effect in their order.
-   *
-   * After an error, nothing was applied. An error with the code `timeout` and `details.id` is the
-   * exception: the transaction may still be applied until the height `details.last_valid`. The
-   * sender goes on with it, unless `details.reason` says why the nodes do not have it.
+   * @overload
    * @param {GivenOperation | GivenOperation[]} operations
-   * @param {{ timeout_ms?: number | string }} [options]
+   * @param {SendOptions & { reference: string | null | undefined }} options
+   * @returns {Promise<CommittedOnce>}
+   */
+  /**
+   * @overload
+   * @param {GivenOperation | GivenOperation[]} operations
+   * @param {{ timeout_ms?: number | string, memo?: string | null }} [options] `memo` is for the last operation
    * @returns {Promise<Committed>}
+   */
+  /**
+   * @param {GivenOperation | GivenOperation[]} operations
+   * @param {SendOptions} [options]
+   * @returns {Promise<CommittedOnce>}
    */
   async send(operations, options = {}) {
     const timeout_ms = isMapped(arguments) ? TIMEOUT_MS : timeoutOf(options, arguments.length);
-    const checked = checkOperations(operations, this.#key.seed);
+    const checked = checkOperations(operations, this.#key.seed, options);
     if (checked.operations.map(operation.write).join('').length > TRANSACTION_DIGITS_MAX) {
       throw new TintypeError('too_large', 'a transaction has at most 1 MiB', 'split it into smaller transactions');
     }
+    const first = referenceIn(checked.operations) ? new FirstResult(this.#client, this.#key.address, checked.operations) : undefined;
+    /** @type {any} */
+    let timer;
     return new Promise((resolve, reject) => {
       /** @type {Pending} */
-      const item = { ...checked, resolve, reject, nonce: -1, sent: false };
+      const item = { ...checked, first, resolve, reject, nonce: -1, sent: false };
+      /** @type {TintypeError | undefined} */
+      let failure;
+      if (first) item.reject = (error) => failure ?? first.after((failure = error), this.#chain).then(resolve, reject);
       // Nodes that do not answer must not keep the caller waiting for longer.
-      const timer = timeout_ms > TIMER_MAX_MS ? undefined : setTimeout(() => this.#timeOut(item), timeout_ms);
-      item.resolve = (committed) => (clearTimeout(timer), resolve(committed));
-      item.reject = (error) => (clearTimeout(timer), reject(error));
+      const timeOut = () => {
+        if (!failure) this.#timeOut(item);
+        if (failure) reject(unknownResult(failure));
+      };
+      if (timeout_ms <= TIMER_MAX_MS) timer = setTimeout(timeOut, timeout_ms);
       this.#pending.push(item);
       this.#run();
-    });
+    }).finally(() => clearTimeout(timer));
   }
 
   /**
@@ -130,14 +159,15 @@ export class Sender {
    * @param {string} program
    * @param {string} method
    * @param {unknown} [given] the arguments
-   * @param {{ amount?: number | bigint | string, timeout_ms?: number | string }} [options] `amount` is paid to the program
+   * @param {SendOptions & { amount?: number | bigint | string }} [options] `amount` is paid to the program
    */
   async call(program, method, given, { amount, ...options } = {}) {
-    const { id } = await this.send({ kind: 'call', program, method, arguments: given, amount }, options);
-    return this.#client.receipt(id).catch(({ message }) => {
+    const { id, repeated } = await this.send({ kind: 'call', program, method, arguments: given, amount }, options);
+    const receipt = await this.#client.receipt(id).catch(({ message }) => {
       const help = 'do not send a new one: ask for `client.receipt(id)`';
       throw new TintypeError('timeout', `transaction ${id} is committed, but its receipt cannot be read: ${message}`, help, { id, status: 'committed' });
     });
+    return { ...receipt, ...(options.reference != null && { repeated }) };
   }
 
   async #run() {
@@ -200,18 +230,21 @@ export class Sender {
       );
     });
     const chain = (this.#chain ??= await this.#client.chain());
+    const key = this.#key;
+    // A program may have its own way to sign, such as a device.
+    const canSalt = key.sign === Key.prototype.sign;
+    const addsSalt = !canSalt && (await this.#client.get('/v1/light/latest')).header.protocol_version >= REFERENCES_PROTOCOL;
     const checked = await this.#refuseMixUps();
+    await this.#endRepeats([...checked]);
     const unsigned = this.#pending.filter((item) => checked.has(item));
     const taken = new Set(this.#pending.map((item) => item.signed && item.nonce));
     let { nonce } = account;
-    const key = this.#key;
-    // A program may have its own way to sign, such as a device.
-    const signer = key.sign === Key.prototype.sign ? { publicKey: key.publicKey, signsFor: key.signsFor, sign: key.signSalted.bind(key) } : key;
+    const signer = canSalt ? { publicKey: key.publicKey, signsFor: key.signsFor, sign: key.signSalted.bind(key) } : key;
     const sign = (/** @type {Pending} */ item) => {
       while (taken.has(nonce)) nonce++;
       item.nonce = nonce++;
       const last_valid = (item.last_valid = account.height + VALID_BLOCKS + Math.floor(Math.random() * 16384));
-      return signTransaction(signer, { chain, nonce: item.nonce, last_valid, operations: item.operations });
+      return signTransaction(signer, { chain, nonce: item.nonce, last_valid, operations: addsSalt ? withSalt(item.operations) : item.operations });
     };
     const count = this.#givenUp;
     const signed = await Promise.all(unsigned.map(sign));
@@ -233,6 +266,19 @@ export class Sender {
       item.bare = [];
     }
     return items;
+  }
+
+  /**
+   * Ends the unsigned transactions whose references are applied, unless later ones wait for their nonces.
+   * @type {(items: Pending[]) => Promise<void>}
+   */
+  async #endRepeats(items) {
+    const open = items.filter((item) => item.first && !item.isFiller && (item.nonce < 0 || this.#sentAfter(item).length === 0));
+    while (open.length > 0) {
+      const some = open.splice(0, LOOKUPS_MAX);
+      const found = await Promise.all(some.map(({ first }) => first?.find()));
+      for (const item of some.filter((_, at) => found[at])) this.#giveUp(item, errorOf({}, REFERENCE_USED));
+    }
   }
 
   /** @type {(node: string) => Promise<void>} */
@@ -280,7 +326,7 @@ export class Sender {
       const mayBeHeld = !isFirst && (isUnpaid || OVER_LIMIT.test(code));
       const why = String(answer.message).split('; it may still be')[0];
       const { nonce, reject } = item;
-      const [failed, open] = [errorOf(answer, code), undecided(item, why, code)];
+      const [failed, open] = [withUpgradeAdvice(errorOf(answer, code), item.operations), undecided(item, why, code)];
       if (mayBeHeld && !isUnpaid) {
         // It has failed for certain as soon as a transfer of nothing has used its nonce.
         Object.assign(item, { isAwaited: true, resolve: () => reject(item.nonce === nonce ? failed : open), reject: () => reject(open) });
@@ -335,7 +381,7 @@ export class Sender {
       const index = /** @type {number} */ (positions.get(id));
       const committed = { id, height, index, block_hash: hash, verified };
       this.#remove(item);
-      if (outcomes[index] === 'applied') item.resolve(committed);
+      if (outcomes[index] === 'applied') item.resolve({ ...committed, repeated: false });
       else item.failure = errorOf({}, outcomes[index], committed);
     }
     const failed = settled.filter(({ failure }) => failure);
@@ -420,48 +466,10 @@ function timeoutOf(options, count) {
   if (count > 2 || Array.isArray(options) || options?.kind !== undefined) {
     throw malformed('send takes its operations as one argument', 'put them into an array: send([first, second])');
   }
-  if (!hasAll(options, ['timeout_ms'])) checkFields('the options', options, ['timeout_ms']);
+  if (!hasAll(options, ['timeout_ms'])) checkFields('the options', options, ['timeout_ms', 'reference', 'memo']);
   const { timeout_ms = TIMEOUT_MS } = options;
   const time = typeof timeout_ms === 'string' && timeout_ms.trim() ? Number(timeout_ms) : timeout_ms;
   // What is left until a deadline may be negative.
   if (typeof time === 'number' && !Number.isNaN(time)) return Math.max(time, 0);
   throw malformed('timeout_ms is not a number', 'give milliseconds, or Infinity');
-}
-
-/**
- * Submits transactions, and returns a verdict for each.
- * @type {(node: Endpoint, items: Pending[]) => Promise<{ answers: any[], redirected: boolean }>}
- */
-async function post(node, items) {
-  const body = items.map(({ signed }) => signed?.transaction);
-  const { answer: answers, redirected } = await exchange(node, '/v1/transactions', body).catch((error) => {
-    // Such an error is about the request, and may come from a proxy. The next node must be asked.
-    throw error.code === 'bad_request' ? unclear(node) : error;
-  });
-  const isComplete = Array.isArray(answers) && answers.length === items.length;
-  if (!isComplete || !items.every(({ signed }, index) => isVerdict(answers[index], signed?.id))) throw unclear(node);
-  return { answers, redirected };
-}
-
-/**
- * Whether this is what a node says about the transaction with this id.
- * @type {(answer: any, id?: string) => boolean}
- */
-function isVerdict(answer, id) {
-  const { status, code, height } = answer ?? {};
-  // A transaction that a node cannot decode has no id.
-  if (answer?.id !== id) return answer?.id === null && status === 'failed' && height == null && INVALID.test(code);
-  if (height != null) return Number.isInteger(height) && height > 0 && (status === 'committed' || status === 'failed');
-  return status === 'pending' || ((status === 'failed' || status === 'unknown') && typeof code === 'string');
-}
-
-/** @type {(node: string | Endpoint) => TintypeError} */
-const unclear = (node) => new TintypeError('bad_answer', `the answer of ${node} is not about the transaction`, 'ask another node');
-
-/**
- * The error for a node's verdict.
- * @type {(answer: any, code: string, details?: object) => TintypeError}
- */
-function errorOf({ message, help, failed_operation = null }, code, details) {
-  return new TintypeError(code, message ?? `the transaction failed: ${code}`, help ?? '', { ...details, failed_operation });
 }

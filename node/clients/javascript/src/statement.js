@@ -31,7 +31,8 @@ import { changeOf, isAmount, readMovements } from './movements.js';
  * @property {bigint | null} opening the balance before `since`. Null if it is neither proven nor can be computed
  * @property {StatementLine[]} lines oldest first
  * @property {bigint | null} closing the balance after `until`. Null like `opening`
- * @property {boolean} complete whether both balances and all lines are known
+ * @property {boolean} complete whether both balances and all lines are known. False while no block is after the time `until`
+ * @property {boolean} closed whether no later block can add a line: `until` was a height, or a certified block is after it
  * @property {Heights[]} missing the heights of which lines may be missing. They can be after the period, if the closing balance had to be
  *   computed from them
  * @property {bigint | null} unexplained what the missing lines add up to, if both balances are known
@@ -53,6 +54,7 @@ const LINES_MAX = 1_000_000;
 /** How long to wait for the index of a history, which lags behind the blocks under load. */
 const INDEX_WAIT_MS = 5000;
 const INDEX_POLL_MS = 200;
+const TIME = /^(\d{4})-(\d\d)(?:-(\d\d)(?:[T ](\d\d):(\d\d)(?::(\d\d)(?:\.(\d*))?)?)?)? *(?:([+-])(\d\d):(\d\d))?[Z ]*(?:UTC)?$/;
 
 /** An end of a period, as nodes read it. @type {(what: string, given: any) => string | undefined} */
 export const momentText = (what, given) =>
@@ -67,6 +69,18 @@ export const momentText = (what, given) =>
     throw malformed(`${what} must be a height, a text or a Date, not ${found}`, "write statement(account, '2026-03', '2026-03')");
   });
 
+/** The first millisecond after a month, a day, a minute or a second. Null for a height. @type {(text?: string) => number | null} */
+export function endOf(text) {
+  if (!text?.includes('-')) return null;
+  const [, year, month, day, hour, minute, second, fraction, sign, hours, minutes] = TIME.exec(text.trim()) ?? [];
+  if (!year) throw new TintypeError('bad_request', 'until is no time', 'write it as 2026-03-31 or 2026-03-31T18:00+02:00');
+  // Nodes read a leap second as the one before it.
+  const given = [Number(month) - 1, day, hour, minute, second?.replace('60', '59'), fraction?.padEnd(3, '0').slice(0, 3)];
+  const fields = given.filter((field) => field !== undefined).map(Number);
+  fields[fields.length - 1]++;
+  return Date.UTC(Number(year), ...fields) - (sign ? 60_000 * (60 * Number(sign + hours) + Number(sign + minutes)) : 0);
+}
+
 /**
  * Asks `others` if the first node lacks a part, and returns the statement that lacks the fewest heights. One that ends earlier than the
  * first counts only if it reaches `minHeight`.
@@ -74,12 +88,14 @@ export const momentText = (what, given) =>
  */
 export async function readStatement(first, others, wanted, minHeight) {
   const lacking = (/** @type {Statement} */ { missing }) => missing.reduce((sum, { from, to }) => sum + to - from + 1, 0);
+  /** @type {(a: Statement, b: Statement) => boolean} */
+  const isBetter = (a, b) => (Number(a.closed) - Number(b.closed) || lacking(b) - lacking(a) || a.until - b.until) > 0;
   let best = await ofNode(first, wanted);
   const least = Math.min(best.until, minHeight);
   for (const other of others) {
     if (best.complete) break;
     const found = await ofNode(other, wanted, AbortSignal.timeout(FURTHER_NODE_MS)).catch(() => null);
-    if (found && found.until >= least && (found.complete || lacking(found) < lacking(best))) best = found;
+    if (found && found.until >= least && (found.complete || isBetter(found, best))) best = found;
   }
   return best;
 }
@@ -96,7 +112,28 @@ async function ofNode(from, wanted, signal) {
   const first = await keptBalance(from, wanted, before);
   if (before > until || last.height < until) throw invalid('its period does not fit its states');
   const listed = await list(from.node, address, { since, until, top: last.height });
-  return { address, since, until, ...addUp(listed, until, first, last) };
+  const found = { address, since, until, ...addUp(listed, until, first, last) };
+  const end = endOf(wanted.until);
+  if (end === null || (await hasPassed(from, wanted, until, end))) return { ...found, closed: wanted.until !== undefined };
+  // The balance at that time is not known yet.
+  return { ...found, closed: false, complete: false, proven: { ...found.proven, closing: false } };
+}
+
+/**
+ * Whether `last` is the last block before the time `end`, as the next certified block shows.
+ * @type {(from: CheckedNode, wanted: Wanted, last: number, end: number) => Promise<boolean>}
+ */
+async function hasPassed({ node, verifyHeader }, { start }, last, end) {
+  const isAfter = async (/** @type {number} */ height) => {
+    const block = await request(node, `/v1/light/${height}`);
+    const verified = height < start ? null : await verifyHeader(block, height, true);
+    return (verified ?? block.header).time >= end;
+  };
+  if (last > 0 && (await isAfter(last))) throw invalid('it is for another period than requested');
+  return isAfter(last + 1).catch((error) => {
+    if (!['not_found', 'future_height'].includes(error.code)) throw error;
+    return false;
+  });
 }
 
 /**
@@ -176,7 +213,7 @@ function mergedWithin(all, low, high) {
   return merged;
 }
 
-/** @type {(listed: Listed, until: number, first: Anchor | null, last: Anchor) => Omit<Statement, 'address' | 'since' | 'until'>} */
+/** @type {(listed: Listed, until: number, first: Anchor | null, last: Anchor) => Omit<Statement, 'address' | 'since' | 'until' | 'closed'>} */
 function addUp({ lines, later, missing }, until, first, last) {
   const wrong = () => invalid("its movements do not add up to the account's balances");
   const sum = lines.reduce((total, { change }) => total + change, 0n);

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { Client, Key } from '../src/index.js';
+import { endOf } from '../src/statement.js';
 import { alterAnswers, interceptFetch } from './faults.js';
 import { startTestnet } from './testnet.js';
 
@@ -81,6 +82,28 @@ test('a period is given by heights, texts or dates', async () => {
   const { hash } = await client.block(deleted.height);
   const late = await new Client(testnet.urls, { trust: `${deleted.height}:${hash}` }).statement(erin, written.height, written.height);
   assert.deepEqual(late, { ...byHeight, proven: { opening: false, closing: false, sum: false } });
+});
+
+test('a time covers all of its last unit', () => {
+  for (const rest of ['', '-28', '-28 23:59', '-28T23:29:59-00:30', '-28 23:59:59.999 UTC', '-28T23:59:59.9999Z']) {
+    assert.equal(endOf(`2026-02${rest}`), 1_772_323_200_000, rest);
+  }
+});
+
+test('a time is reached only by a certified block after it', async (t) => {
+  const future = await client.statement(dave, null, '2999-01');
+  assert.deepEqual([future.closed, future.complete, future.proven.closing], [false, false, false]);
+  const [time, [first]] = [new Date(future.lines[1].time), testnet.urls];
+  let forged = 0;
+  alterAnswers(t, (answer, url) => {
+    if (url.startsWith(first) && url.includes('before=0-0')) answer.until = written.height - 1;
+    if (url.endsWith(`/light/${written.height}`)) answer.header.time += forged;
+  });
+  assert.equal((await alone().statement(dave, null, time)).complete, false);
+  const whole = await new Client([first, first.replace('127.0.0.1', 'localhost')], { trust: testnet.genesis }).statement(dave, null, time);
+  assert.deepEqual([whole.until, whole.closed, whole.complete, whole.proven], [written.height, true, true, PROVEN]);
+  forged = 1;
+  await assert.rejects(alone().statement(dave, null, time), { code: 'verification_failed' });
 });
 
 test('balances of pruned states are computed back from the latest', async (t) => {

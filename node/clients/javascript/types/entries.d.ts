@@ -3,14 +3,14 @@ export type Source = import('./client.js').Source;
 export type Header = import('./light.js').Header;
 export type CheckedNode = {
     node: Target;
-    verifyHeader: (answer: any, height?: number) => Promise<Header | null>;
+    verifyHeader: (answer: any, height?: number, past?: boolean) => Promise<Header | null>;
 };
 /** @typedef {import('./endpoint.js').Target} Target */
 /** @typedef {import('./client.js').Source} Source */
 /** @typedef {import('./light.js').Header} Header */
 /**
  * A node, and the check of its answers. `verifyHeader` returns null if there is nothing to verify with.
- * @typedef {{ node: Target, verifyHeader: (answer: any, height?: number) => Promise<Header | null> }} CheckedNode
+ * @typedef {{ node: Target, verifyHeader: (answer: any, height?: number, past?: boolean) => Promise<Header | null> }} CheckedNode
  */
 /**
  * `path` is null if no URL can name the entry.

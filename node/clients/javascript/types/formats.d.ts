@@ -44,6 +44,10 @@ export type GivenOperation = Operation | {
     kind: 'transfer';
     to: string;
     amount: Whole;
+    memo?: string | null;
+} | {
+    kind: 'memo';
+    text: string;
 } | {
     kind: 'approve_validator';
     public_key: string;
@@ -99,7 +103,8 @@ export type GivenOperation = Operation | {
  */
 /**
  * What `send` takes: an operation whose numbers may also be bigints or texts of digits.
- * @typedef {Operation | { kind: 'transfer', to: string, amount: Whole }
+ * @typedef {Operation | { kind: 'transfer', to: string, amount: Whole, memo?: string | null }
+ *   | { kind: 'memo', text: string }
  *   | { kind: 'approve_validator', public_key: string, power: Whole }
  *   | { kind: 'deploy', program: string, code: Uint8Array }
  *   | { kind: 'call', program: string, method: string, arguments?: unknown, amount?: Whole }

@@ -14,6 +14,8 @@ export type PlacedMovement = Movement & {
     height: number;
     index: number;
     time: number;
+    memo?: string;
+    reference?: string;
 };
 export type MovementsPage = {
     movements: PlacedMovement[];
@@ -33,7 +35,7 @@ export type MovementsPage = {
  * true. They are null if it does not know them. As in a receipt, the fee is a bigint only if it is too large for a number.
  * @typedef {{ movements: Movement[] | null, fee: number | bigint | null }} MovementFacts
  */
-/** @typedef {Movement & { id: string, height: number, index: number, time: number }} PlacedMovement a movement, and its transaction */
+/** @typedef {Movement & { id: string, height: number, index: number, time: number, memo?: string, reference?: string }} PlacedMovement a movement, and its transaction */
 /**
  * The movements of an account from the height `since` to `until`, newest first. Of the heights in `missing`, it has at most the transfers.
  * @typedef {{ movements: PlacedMovement[], next: string | null, since: number, until: number, missing: import('./history.js').Heights[] }}

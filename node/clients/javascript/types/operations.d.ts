@@ -12,8 +12,8 @@ export type Check = (what: string, value: any, note: (hex: string, isAddress: bo
  * @type {(error: TintypeError, index: number, count: number) => TintypeError}
  */
 export declare function inOperation({ code, message, help }: TintypeError, index: number, count: number): TintypeError;
-/** @type {(given: unknown, seed?: string) => { operations: Operation[], bare: Bare[] }} */
-export declare function checkOperations(given: unknown, seed: string | undefined): {
+/** @type {(given: unknown, seed?: string, options?: { memo?: unknown, reference?: unknown }) => { operations: Operation[], bare: Bare[] }} */
+export declare function checkOperations(given: unknown, seed: string | undefined, options?: {}): {
     operations: Operation[];
     bare: Bare[];
 };

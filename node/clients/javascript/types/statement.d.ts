@@ -28,9 +28,13 @@ export type Statement = {
      */
     closing: bigint | null;
     /**
-     * whether both balances and all lines are known
+     * whether both balances and all lines are known. False while no block is after the time `until`
      */
     complete: boolean;
+    /**
+     * whether no later block can add a line: `until` was a height, or a certified block is after it
+     */
+    closed: boolean;
     /**
      * the heights of which lines may be missing. They can be after the period, if the closing balance had to be
      * computed from them
@@ -69,6 +73,8 @@ export type Listed = {
 };
 /** An end of a period, as nodes read it. @type {(what: string, given: any) => string | undefined} */
 export declare const momentText: (what: string, given: any) => string | undefined;
+/** The first millisecond after a month, a day, a minute or a second. Null for a height. @type {(text?: string) => number | null} */
+export declare function endOf(text: string | undefined): number | null;
 /**
  * Asks `others` if the first node lacks a part, and returns the statement that lacks the fewest heights. One that ends earlier than the
  * first counts only if it reaches `minHeight`.

@@ -10,6 +10,7 @@ from unittest import mock
 
 import tintype
 from tintype import Client, CreateSpace, Delete, InputError, Movement, NotVerifiedError, ProvenParts, Put, Sender
+from tintype.moments import end_ms
 
 from .proxy import Proxy
 from .testnet import Testnet
@@ -98,6 +99,29 @@ class Statements(unittest.TestCase):
         checkpoint = tintype.Checkpoint.parse(f"{self.deleted.height}:{self.deleted.block_hash}")
         late = Client(*self.net.urls, trust=checkpoint).statement(self.erin, self.written, self.written)
         self.assertEqual(late, replace(found, proven=UNPROVEN))
+
+    def test_a_time_covers_all_of_its_last_unit(self):
+        for rest in ("", "-28", "-28 23:59", "-28T23:29:59-00:30", "-28 23:59:59.999 UTC", "-28T23:59:59.9999Z"):
+            self.assertEqual(end_ms(f"2026-02{rest}"), 1_772_323_200_000, rest)
+
+    def test_a_time_is_reached_only_by_a_certified_block_after_it(self):
+        future = self.client.statement(self.erin, None, "2999-01")
+        self.assertEqual((future.closed, future.complete, future.proven.closing), (False, False, False))
+        time = datetime.fromtimestamp(0, timezone.utc) + timedelta(milliseconds=future.lines[1].time)
+
+        def end_early(path, document):
+            if "before=0-0" in path:
+                document["until"] = self.written - 1
+
+        def forge(path, document):
+            end_early(path, document)
+            if path == f"/v1/light/{self.written}":
+                document["header"]["time"] += 1
+
+        self.assertFalse(self.behind_proxy(end_early).statement(self.erin, None, time).complete)
+        self.assertRaises(NotVerifiedError, self.behind_proxy(forge).statement, self.erin, None, time)
+        whole = self.behind_proxy(end_early, *self.net.urls).statement(self.erin, None, time)
+        self.assertEqual((whole.until, whole.closed, whole.complete, whole.proven), (self.written, True, True, PROVEN))
 
     def test_balances_of_pruned_states_are_computed_back_from_the_latest(self):
         def prune(path, document):

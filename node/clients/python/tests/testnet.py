@@ -37,6 +37,14 @@ class Testnet:
     def key(self, name: str) -> SecretKey:
         return SecretKey.load(self.folder / "keys" / name)
 
+    def restore(self) -> None:
+        """Replaces the testnet by one that continues its chain with one validator."""
+        self.run("testnet", "down")
+        old = self.folder.rename(self.folder.with_name("old"))
+        self._program(f"restore {old} --dir testnet --validators 1 --base-port {self._program.reserve_ports()}")
+        self.urls = [str(node["http"]) for node in self.run("testnet", "status")["nodes"]]
+        self.genesis = Genesis.load(self.folder / "genesis.json")
+
     def kill(self, node: int) -> None:
         """Kills a node with SIGKILL."""
         self.run("testnet", "kill", f"node{node}")

@@ -24,12 +24,16 @@ from .meaning import (
     ApproveMember,
     ApproveNetwork,
     ApproveProtocol,
+    ApproveUnit,
     ApproveValidator,
     Call,
     Deploy,
+    Memo,
     ReceiptsPage,
+    Reference,
     Renounce,
     ReplaceKey,
+    Salt,
     SetProgramOwner,
     SetSpaceOwner,
     SignFor,
@@ -41,6 +45,7 @@ from .movements import Movement
 from .programs import call, deploy, program_address, renounce
 from .proof_checker import ProofChecker
 from .receipts import CallResult, Program, ProgramError, ProgramEvent, QueryResult, Receipt
+from .references import AppliedReference, Unit, memo
 from .sender import Sender
 from .statement import ProvenParts, Statement, StatementLine
 from .transactions import (
@@ -62,11 +67,13 @@ from .transactions import (
 __all__ = [
     "Account",
     "ActAs",
+    "AppliedReference",
     "Approve",
     "ApproveFees",
     "ApproveMember",
     "ApproveNetwork",
     "ApproveProtocol",
+    "ApproveUnit",
     "ApproveValidator",
     "Block",
     "BlockEvent",
@@ -85,6 +92,7 @@ __all__ = [
     "History",
     "InputError",
     "Members",
+    "Memo",
     "Movement",
     "NotVerifiedError",
     "Operation",
@@ -100,9 +108,11 @@ __all__ = [
     "ReceiptsPage",
     "Record",
     "RecordRange",
+    "Reference",
     "RefusedError",
     "Renounce",
     "ReplaceKey",
+    "Salt",
     "SecretKey",
     "Sender",
     "SetProgramOwner",
@@ -120,6 +130,7 @@ __all__ = [
     "TransactionStatus",
     "Transfer",
     "UndecidedError",
+    "Unit",
     "UnreachableError",
     "action_of",
     "address_of",
@@ -128,6 +139,7 @@ __all__ = [
     "deploy",
     "format_address",
     "format_public_key",
+    "memo",
     "parse_address",
     "parse_public_key",
     "program_address",

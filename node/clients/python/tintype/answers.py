@@ -19,6 +19,8 @@ from .meaning import (
     action_of,
     actions_of,
     failure_of,
+    memo_in,
+    reference_in,
     role_of,
 )
 from .movements import Movement
@@ -138,6 +140,15 @@ class TransactionDetail:
     def actions(self) -> tuple[Action, ...]:
         """Its operations on programs, keys and owners and its approvals, decoded and in order."""
         return actions_of(self.transaction.operations)
+
+    @property
+    def reference(self) -> str | None:
+        return reference_in(self.transaction.operations)
+
+    @property
+    def memo(self) -> str | None:
+        """What its payment is for, if it has a single one. Each memo is also among `actions`."""
+        return memo_in(self.transaction.operations)
 
     @property
     def failure(self) -> str | None:
@@ -260,6 +271,9 @@ class TransactionStatus:
     """As in `TransactionDetail`: not proven. A `Sender` does not ask for them, and `Client.transaction` does."""
     fee: U64 | None = field(default=None, compare=False)
     """Not proven, and `None` like `movements`."""
+    repeated: bool = field(default=False, kw_only=True)
+    """Whether a sender found its reference applied by this earlier transaction. If no node has the block
+    any more, `block_hash` and `index` are `None`."""
 
     def __post_init__(self) -> None:
         if self.transaction is not None and self.transaction.id != self.id:
@@ -274,6 +288,16 @@ class TransactionStatus:
     def actions(self) -> tuple[Action, ...] | None:
         """As in `TransactionDetail`. `None` without `transaction`."""
         return actions_of(self.transaction.operations) if self.transaction else None
+
+    @property
+    def reference(self) -> str | None:
+        """`None` without `transaction`."""
+        return reference_in(self.transaction.operations) if self.transaction else None
+
+    @property
+    def memo(self) -> str | None:
+        """As in `TransactionDetail`. `None` without `transaction`."""
+        return memo_in(self.transaction.operations) if self.transaction else None
 
     @property
     def failure(self) -> str | None:

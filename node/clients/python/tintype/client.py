@@ -36,12 +36,13 @@ from .history import FURTHER_NODE_SECONDS, History, join_pages
 from .inputs import checked, checked_hash, checked_height, checked_key
 from .key_range import KeyRange, RecordRange
 from .light import Checkpoint
-from .marks import BehindError, BlockMark, read_head, read_light_block
+from .marks import BehindError, BlockMark, check_reached, head_from, read_head, read_light_block
 from .meaning import programs_of, uses_programs
 from .node import REQUEST_SECONDS, Node, api_path, nodes_at
 from .programs import checked_method, checked_name, is_program, program_address, query_arguments
 from .proof_checker import HASH_DIGITS_MIN, Document, Page, ProofChecker, read_unproven
 from .receipts import Program, QueryResult, Receipt, query_result, reading, receipt_in
+from .references import AppliedReference, Unit, read_reference, read_unit
 from .statement import Moment, Statement, StatementReader
 from .transactions import Parameters, Transaction
 
@@ -113,6 +114,16 @@ class Client:
             raise self._never_exists("record with an empty key")
         segments = (*self._space_path(space), "records", key)
         return self._read(partial(self.checker.record, space=space, key=key), segments, height, min_height)
+
+    def reference(
+        self, account: str, text: str, *, height: int | None = None, min_height: int | None = None
+    ) -> AppliedReference:
+        """The transaction that an account has applied under a reference. Raises `not_found` if there is none."""
+        return read_reference(partial(self.record, height=height, min_height=min_height), account, text)
+
+    def unit(self, *, height: int | None = None, min_height: int | None = None) -> Unit | None:
+        """The unit in which people write the chain's amounts, if it has one."""
+        return read_unit(partial(self.record, height=height, min_height=min_height))
 
     def accounts(self, *, height: int | None = None, min_height: int | None = None) -> Iterator[Account]:
         """All accounts at one height, in the order of the hashes of their addresses."""
@@ -202,7 +213,7 @@ class Client:
 
     def _receipt(self, id: str, block: Block) -> Receipt:
         def read(node: Node, floor: int) -> Receipt:
-            _check_reached(node, floor)
+            check_reached(node, floor)
             with reading():
                 name = checked_hash(node.get(api_path("transactions", id))["receipt"]["page"], "the page")
                 page = Transaction.decode(bytes.fromhex(node.get(api_path("transactions", name))["transaction"]))
@@ -233,7 +244,7 @@ class Client:
 
         def read(node: Node, floor: int) -> Block:
             if isinstance(name, str) and len(name) >= HASH_DIGITS_MIN:
-                _check_reached(node, floor)
+                check_reached(node, floor)
             block = self.checker.block(node.get(path), name)
             if name == "latest":
                 if block.height < floor:
@@ -248,7 +259,7 @@ class Client:
         id = checked_hash(id, "the id")
 
         def read(node: Node, floor: int) -> TransactionStatus:
-            _check_reached(node, floor)
+            check_reached(node, floor)
             status = read_unproven(TransactionStatus, node.get(api_path("transactions", id)))
             if not (status.id or "").startswith(id):
                 raise NotVerifiedError(
@@ -347,7 +358,7 @@ class Client:
         reader = StatementReader(self.checker, checked(Address, account, "the account"), since, until)
 
         def read(node: Node, floor: int) -> Statement:
-            _check_reached(node, floor)
+            check_reached(node, floor)
             return reader.read(node, [one for one in self.nodes if one is not node], floor)
 
         return self._ask_current(read, min_height)
@@ -383,7 +394,7 @@ class Client:
             return follow_blocks(self.nodes, last.height + 1, query, last)
         if start is not None:
             return follow_blocks(self.nodes, checked(U64, start, "`start`"), query)
-        head = self._ask_current(_head_from)
+        head = self._ask_current(head_from)
         return follow_blocks(self.nodes, head.height + 1, query, head)
 
     def ask(self, request: Callable[[Node], T]) -> T:
@@ -489,20 +500,6 @@ class Client:
         except Error:
             # Earlier releases refuse the parameter. The caller reports the block that is missing.
             return None
-
-
-def _head_from(node: Node, floor: int) -> BlockMark:
-    """The node's newest block. Raises `BehindError` if it is below `floor`."""
-    head = read_head(node)
-    if head.height < floor:
-        raise BehindError.at(node, head.height, floor)
-    return head
-
-
-def _check_reached(node: Node, floor: int) -> None:
-    """Comes before a request whose answer may be `pending` or `not_found`, which have no height."""
-    if floor > 0:
-        _head_from(node, floor)
 
 
 def _checked_subject(

@@ -77,3 +77,17 @@ def is_continued(node: Node, last: BlockMark) -> bool:
         if error.code not in ("pruned", "not_found", "not_followed", "future_height"):
             raise
     return False
+
+
+def head_from(node: Node, floor: int) -> BlockMark:
+    """The node's newest block. Raises `BehindError` if it is below `floor`."""
+    head = read_head(node)
+    if head.height < floor:
+        raise BehindError.at(node, head.height, floor)
+    return head
+
+
+def check_reached(node: Node, floor: int) -> None:
+    """Comes before a request whose answer may be `pending` or `not_found`, which have no height."""
+    if floor > 0:
+        head_from(node, floor)

@@ -1,8 +1,8 @@
 """What an operation means, which role a transaction has, and why one has failed.
 
-In a block, operations on programs, keys and owners and newer approvals are a `Put` without a space, and a
-failed program has the outcome of an unsound change (`docs/formats-programs.md`). Only this module knows
-that.
+In a block, operations on programs, keys and owners, references, memos, salts and newer approvals are
+a `Put` without a space. A failed program has the outcome of an unsound change, and a used reference
+that of a repeated approval (`docs/formats-programs.md`). Only this module knows that.
 """
 
 from __future__ import annotations
@@ -14,16 +14,24 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any, ClassVar, NamedTuple, Protocol
 
+from .codec import U64, Hash, encode_as
 from .keys import SecretKey
-from .operations import Approve, ChangeValidator, Operation, Put, ReportWaiting
+from .operations import ActAs, Approve, ChangeValidator, Operation, Put, ReportWaiting, Transfer
 
 _SIGN_FOR = re.compile(b"for/([0-9a-f]{64})")
 PROGRAM_FAILED = "program_failed"
 FAILED_OUTCOME = "unsound_change"
+REFERENCE_USED = "reference_used"
+USED_OUTCOME = "already_approved"
+REFERENCES_PROTOCOL = 11
+REFERENCES_SPACE = "references-and-the-unit-which-only-the-rules-of-the-chain-can-write"
+UNIT_KEY = b"unit"
+SALT_BYTES = 16
 NAME = "[A-Za-z0-9][A-Za-z0-9._-]{0,63}"
 METHOD = "[A-Za-z0-9_]{1,64}"
 _PROGRAM_KEY = re.compile(f"(deploy|renounce)/({NAME})|call/({NAME})/({METHOD})/([0-9]{{1,20}})")
 _ACCESS_KEY = re.compile(b"key/([0-9a-f]{64})|(space|program)-owner/([0-9a-f]{64})/(.{1,64})", re.DOTALL)
+_UNIT = re.compile(b'{"symbol":"([A-Z]{1,12})","decimals":([0-9]|1[0-8])}')
 _NETWORK_CHANGE = re.compile(b'"(private|open)"|{"(add|remove)_member":"([0-9a-f]{64})"}')
 
 
@@ -135,19 +143,51 @@ class SetProgramOwner:
     owner: str
 
 
+@dataclass(frozen=True)
+class Reference:
+    """The chain applies one transaction with this text for the sender's account."""
+
+    kind: ClassVar[str] = "reference"
+    text: str
+
+
+@dataclass(frozen=True)
+class Memo:
+    """Says what the payment before it is for."""
+
+    kind: ClassVar[str] = "memo"
+    text: str
+
+
+@dataclass(frozen=True)
+class Salt:
+    """Random bytes, which make the transaction differ from an equal one."""
+
+    kind: ClassVar[str] = "salt"
+
+
+@dataclass(frozen=True)
+class ApproveUnit:
+    kind: ClassVar[str] = "approve_unit"
+    symbol: str
+    decimals: int
+
+
+Note = Reference | Memo | Salt
+Approval = ApproveValidator | ApproveFees | ApproveProtocol | ApproveUnit | ApproveNetwork | ApproveMember
 ProgramAction = Deploy | Call | Renounce
 AccessAction = ApproveNetwork | ApproveMember | ReplaceKey | SignFor | SetSpaceOwner | SetProgramOwner
-Action = ProgramAction | AccessAction | ApproveValidator | ApproveFees | ApproveProtocol | ReceiptsPage | Step
+Action = ProgramAction | AccessAction | Approval | Note | ReceiptsPage | Step
 
 
 def action_of(operation: Operation) -> Action | None:
-    """An operation on a program, a key or an owner, or an approval. `None` for transfers, records and the like."""
+    """An operation on a program, a key or an owner, a note, or an approval. `None` for transfers and the like."""
     match operation:
         case Approve(ChangeValidator(public_key, power)):
             return ApproveValidator(public_key, power)
         case Put("", key, value):
             try:
-                return _decode(key.decode(), value) or _decode_access(operation)
+                return _decode(key.decode(), value) or _decode_access(operation) or _decode_note(operation)
             except (TypeError, ValueError, RecursionError):
                 return None
     return None
@@ -197,6 +237,26 @@ def _decode_access(put: Put) -> AccessAction | None:
     return SetSpaceOwner(name, owner) if found[2] == b"space" else SetProgramOwner(name, owner)
 
 
+def _decode_note(put: Put) -> Note | ApproveUnit | None:
+    match put:
+        case Put(_, b"reference", text, None):
+            return Reference(text.decode())
+        case Put(_, b"memo", text, None):
+            return Memo(text.decode())
+        case Put(_, b"salt", salt, None) if len(salt) == SALT_BYTES:
+            return Salt()
+        case Put(_, b"unit", value, None):
+            return ApproveUnit(*decode_unit(value))
+    return None
+
+
+def decode_unit(value: bytes) -> tuple[str, int]:
+    """The symbol and the decimals in an approval or in the unit's record. Raises `ValueError`."""
+    if not (found := _UNIT.fullmatch(value)):
+        raise ValueError("it is no unit")
+    return found[1].decode(), int(found[2])
+
+
 def program_put(value: bytes, *words: object) -> Put:
     """The put for a verb and what it takes, such as a program. The caller checks these words."""
     return Put("", "/".join(map(str, words)).encode(), value)
@@ -243,6 +303,11 @@ def role_of(transaction: HasOperations) -> str:
 def failure_of(outcome: str, operations: Iterable[Operation]) -> str:
     """The error code for a failed outcome. It is exact, unless a validator has put an unsound change
     into one transaction with an operation on a program. Only the receipt tells these apart."""
+    if outcome == USED_OUTCOME:
+        # With a reference and an approval, the outcome cannot say which was repeated.
+        meant = [action_of(one) or one for one in operations]
+        has_approval = any(isinstance(one, Approval | Approve) for one in meant)
+        return REFERENCE_USED if any(isinstance(one, Reference) for one in meant) and not has_approval else outcome
     return PROGRAM_FAILED if outcome == FAILED_OUTCOME and uses_programs(operations) else outcome
 
 
@@ -260,3 +325,58 @@ def naming_account(key: SecretKey, operations: tuple[Operation, ...]) -> tuple[O
     if account is None or (operations and account_named_by(operations[-1])):
         return operations
     return (*operations, Put("", f"for/{account}".encode(), b""))
+
+
+def text_put(note: Reference | Memo) -> Put:
+    return Put("", note.kind.encode(), note.text.encode())
+
+
+def _without(operations: tuple[Operation, ...], *endings: type) -> tuple[Operation, ...]:
+    """A transaction can end with a reference, a salt and its account. `endings` has the last first."""
+    for kind in endings:
+        if operations and isinstance(action_of(operations[-1]), kind):
+            operations = operations[:-1]
+    return operations
+
+
+def with_reference(operations: tuple[Operation, ...], text: str) -> tuple[Operation, ...]:
+    own = _without(operations, SignFor, Salt)
+    return (*own, text_put(Reference(text)), *operations[len(own) :])
+
+
+def with_salt(operations: tuple[Operation, ...], salt: bytes) -> tuple[Operation, ...]:
+    """Replaces an earlier salt."""
+    account = operations[len(_without(operations, SignFor)) :]
+    return (*_without(operations, SignFor, Salt), Put("", b"salt", salt), *account)
+
+
+def reference_in(operations: tuple[Operation, ...]) -> str | None:
+    last = actions_of(_without(operations, SignFor, Salt)[-1:])
+    return next((one.text for one in last if isinstance(one, Reference)), None)
+
+
+def memo_in(operations: tuple[Operation, ...]) -> str | None:
+    """The memo of the only payment."""
+    meant = [action_of(one) or one for one in operations]
+    payments = sum(isinstance(one, Transfer) or (isinstance(one, Call) and one.amount > 0) for one in meant)
+    return next((one.text for one in meant if isinstance(one, Memo) and payments == 1), None)
+
+
+def operations_hash(operations: tuple[Operation, ...]) -> str:
+    """Covers the operations before the reference. A first `ActAs` is left out, so that a fork recognises a repeat."""
+    own = _without(operations, SignFor, Salt, Reference)
+    own = own[1:] if own and isinstance(own[0], ActAs) else own
+    return hashlib.sha256(b"".join(encode_as(Operation, one) for one in own)).hexdigest()
+
+
+def reference_key(account: str, text: str) -> bytes:
+    """The key of a reference's record in `REFERENCES_SPACE`."""
+    return f"{account}/{text}".encode()
+
+
+@dataclass(frozen=True)
+class ReferenceValue:
+    id: Hash
+    operations_hash: Hash
+    paid: U64
+    """The sum of the transaction's payments."""

@@ -35,6 +35,12 @@ class PlacedMovement(Movement):
 
 
 @dataclass(frozen=True)
+class ListedMovement(PlacedMovement):
+    memo: str | None
+    reference: str | None
+
+
+@dataclass(frozen=True)
 class HeightRange:
     from_: U64
     to: U64
@@ -44,7 +50,7 @@ class HeightRange:
 class MovementsPage:
     """A page of the movements of an account from the height `since` to `until`, newest first."""
 
-    movements: tuple[PlacedMovement, ...]
+    movements: tuple[ListedMovement, ...]
     next: str | None
     since: U64
     until: U64

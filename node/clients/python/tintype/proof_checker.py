@@ -119,6 +119,16 @@ class ProofChecker:
         with _checks():
             self._verify_header(block.header, block.certificate)
 
+    def block_time(self, block: LightBlock, height: int) -> int:
+        """The time of the block that was requested by its height. It is verified, unless it is before the checkpoint."""
+        with _checks():
+            _check(block.header.height == height, "it is another block than requested")
+            if self._past and height <= self._past.continues.height:
+                self._past.verify(block.header)
+            elif isinstance(self.trust, Genesis) or (self.trust and height >= self.trust.height):
+                self._verify_header(block.header, block.certificate)
+            return block.header.time
+
     def source(self, document: Document, status: int = 404) -> StateProof:
         """What proves an answer, or that something does not exist. If `document` is another error, raises it. `status`
         is its HTTP status."""

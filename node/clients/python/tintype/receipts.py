@@ -60,6 +60,8 @@ class Receipt:
     events: tuple[ProgramEvent, ...]
     error: ProgramError | None
     verified: bool
+    repeated: bool = False
+    """Whether `Sender.call` found its reference applied by an earlier transaction."""
 
     @property
     def result(self) -> Any:

@@ -24,12 +24,12 @@ example, the transaction may be committed.
   itself uses it. The error is raised when that one is in a block, because only then the invalid one can be in none.
   The same happens if the sender cannot pay its fee, unless nobody else has the later ones: then they move up.
 - A transaction whose id a caller got with a timeout is never signed again, so that the id tells what happened.
+- A resumed transaction never gets a new nonce, because the run that signed it may have taken one already.
 - Signatures are salted. So equal operations of two programs are two transactions, even with the same nonce.
 
 # Why nothing is lost
 Undecided transactions are sent again until a block decides them, or all nodes refuse the token or the key. The thread
-ends only then, and a Python program waits for it before it exits. `on_signed` and `resume` extend this to programs that
-crash.
+ends only then, and a Python program waits for it before it exits. A program that crashes repeats its reference.
 
 # Trust
 If the client has `trust`, each transaction's block is verified. That a nonce was used by another program is the word of
@@ -46,34 +46,36 @@ import threading
 import time
 from collections import deque
 from collections.abc import Callable
+from dataclasses import replace
 from itertools import islice, zip_longest
 
 from .answers import TransactionStatus
 from .client import Client
 from .codec import encode_as
 from .credentials import DENIED
-from .errors import Error, InputError, RefusedError, UndecidedError, UnreachableError, error_from
+from .errors import Error, InputError, RefusedError, UndecidedError, UnreachableError
 from .genesis import Genesis
-from .inputs import checked_secret_key, role_for, wrong_type
+from .inputs import checked_secret_key, refuse_seed, role_for, wrong_type
 from .keys import SecretKey
-from .meaning import PROGRAM_FAILED, failure_of, naming_account
+from .meaning import PROGRAM_FAILED, failure_of, naming_account, with_reference
 from .mix_ups import MixUps, bare_in
 from .node import Node, api_path
+from .once import FirstResults
 from .programs import call
-from .proof_checker import Document, read_unproven
 from .receipts import Receipt
+from .references import checked_reference
+from .references import memo as memo_operation
+from .salts import add_salts, can_salt
 from .submission import BARRED, WRONG_KEY, Future, Submission, given_up_error
 from .transactions import Operation, Transaction, Transfer, checked_operations
+from .verdicts import INVALID, SUBMIT_SECONDS, read_verdict, submit
 
 # A transaction stays valid for this many blocks, enough for the longest, and for a random number of further
-# ones. If a key has its own way to sign, and so no salt, only that number tells two equal payments apart.
+# ones. Before protocol 11, only that number tells two equal payments of a device apart.
 VALID_BLOCKS_MIN = 300
 VALID_BLOCKS_SPREAD = 16_384
 UNDECIDED_MAX = 2000
-# Below the 1 MiB that nginx passes on by default.
-BODY_BYTES_MAX = 900 << 10
 TRANSACTION_BYTES_MAX = 1 << 20
-SUBMIT_SECONDS = 5.0
 # How long a node may hold the request that waits for a block. Without progress, the next node is asked.
 WAIT_SECONDS = 2
 PAUSE_SECONDS = 0.05
@@ -84,9 +86,6 @@ GAP_SECONDS = 10.0
 # How long nodes that do not answer are waited for, if all others refuse the token or the key.
 BARRED_SECONDS = 30.0
 
-# A transaction with one of these errors can be in no block, whatever the state is.
-INVALID = {"malformed", "invalid_signature", "operation_count", "out_of_bounds", "too_large", "report_not_alone"}
-
 # The sender gives up a transaction when all nodes in turn say this. It can be resumed once there is the money.
 UNPAID = "insufficient_for_fee"
 
@@ -96,8 +95,8 @@ class Sender:
     program."""
 
     def __init__(self, client: Client, key: SecretKey, on_signed: Callable[[Transaction], None] | None = None) -> None:
-        """`on_signed` is called before a transaction is sent. A program that may crash can store `transaction.encoded`
-        there, and pass the transaction to `resume` when it starts again."""
+        """`on_signed` is called before a transaction is sent. It can get several for one `send`, and transfers
+        of nothing that only use a nonce. To survive a crash, use a `reference`."""
         if not hasattr(client, "ask"):
             raise wrong_type("the client", "Client", client)
         self._client = client
@@ -111,6 +110,7 @@ class Sender:
         # Only the thread uses these.
         self._undecided: list[Submission] = []
         self._mix_ups = MixUps(client)
+        self._first = FirstResults(client, key.address)
         self._chain = ""
         self._next_nonce = 0
         self._height = 0
@@ -122,8 +122,11 @@ class Sender:
         # Why the last node did not help. Shown as the cause of a timeout.
         self._problem: Error | None = None
 
-    def send(self, *operations: Operation, timeout: float = 60.0) -> TransactionStatus:
+    def send(self, *operations: Operation, reference: str | None = None, timeout: float = 60.0) -> TransactionStatus:
         """Sends a transaction and waits until it is in a block. Applies either all operations or none.
+
+        The chain applies a `reference` once for the account. After any error or crash, call this again: a repeat
+        returns the first result, with `repeated`. With other operations, the error is `reference_used`.
 
         Raises `InputError` before it signs a wrong value, and `RefusedError` if the transaction
         failed. Raises `UndecidedError` with the code `timeout` after `timeout` seconds.
@@ -132,7 +135,7 @@ class Sender:
             raise wrong_type("`timeout`", "a number of seconds", timeout)
         if timeout is not None and math.isnan(timeout):
             raise InputError("malformed", "`timeout` is not a number")
-        submission = self._enqueue(self._checked(operations))
+        submission = self._enqueue(self._checked(operations, reference))
         try:
             return submission.future.result(None if timeout is None else min(float(timeout), threading.TIMEOUT_MAX))
         except concurrent.futures.TimeoutError:
@@ -140,37 +143,55 @@ class Sender:
             reason = f"it is undecided after {float(timeout):g} s"
             raise submission.undecided("timeout", reason, help) from self._problem
 
+    def transfer(
+        self, to: str, amount: int, *, memo: str | None = None, reference: str | None = None, timeout: float = 60.0
+    ) -> TransactionStatus:
+        """Sends one transfer, like `send`. `memo` says what it is for."""
+        notes = () if memo is None else (memo_operation(memo),)
+        return self.send(Transfer(to, amount), *notes, reference=reference, timeout=timeout)
+
     def call(
-        self, program: str, method: str, arguments: object = None, *, amount: int = 0, timeout: float = 60.0
+        self,
+        program: str,
+        method: str,
+        arguments: object = None,
+        *,
+        amount: int = 0,
+        reference: str | None = None,
+        timeout: float = 60.0,
     ) -> Receipt:
         """Calls a method of a program, like `send`, and returns its receipt.
 
         If the program fails, the error has the code `program_failed`, and `kind` and `fuel` in its details.
         """
-        status = self.send(call(program, method, arguments, amount=amount), timeout=timeout)
+        status = self.send(call(program, method, arguments, amount=amount), reference=reference, timeout=timeout)
         try:
-            return self._client.receipt(status.id or "")
+            return replace(self._client.receipt(status.id or ""), repeated=status.repeated)
         except Error as error:
             message = f"transaction {status.id} is committed, but its receipt cannot be read: {error.message}"
             help = "do not send a new one: ask for `client.receipt(id)`"
             raise UndecidedError(error.code, message, help, {"id": status.id, "status": "committed"}) from error
 
-    def submit(self, *operations: Operation) -> Future:
+    def submit(self, *operations: Operation, reference: str | None = None) -> Future:
         """Like `send`, but returns at once. The future can be cancelled until the transaction is signed.
 
         It raises the `InputError` for hex that only the chain shows to be of the wrong kind.
         """
-        return self._enqueue(self._checked(operations)).future
+        return self._enqueue(self._checked(operations, reference)).future
 
     def resume(self, transaction: Transaction) -> Future:
-        """Sends a transaction that an earlier run of the program has signed, unless it is already in a block."""
+        """Sends a transaction that an earlier run of the program has signed, unless it is already in a block.
+
+        If another one has used its nonce, the error is `stale_nonce`. That one may have the same operations.
+        """
         if not isinstance(transaction, Transaction):
             raise wrong_type("the transaction", "Transaction", transaction, "use `Transaction.decode(stored)`")
         signs_for = getattr(self._key, "signs_for", None)
         if (transaction.public_key, transaction.signs_for) != (self._key.public_key, signs_for):
             # If it expired, this sender would sign its operations with the wrong key.
             raise InputError("malformed", "another key has signed this transaction", "use a sender with that key")
-        return self._enqueue(Submission(transaction.operations, versions=[transaction], may_be_held=True)).future
+        resumed = Submission(transaction.operations, versions=[transaction], may_be_held=True, is_resumed=True)
+        return self._enqueue(resumed).future
 
     def stop(self) -> None:
         """Gives up what is undecided: its futures raise an error with the code `stopped`. It may still get into a
@@ -178,15 +199,18 @@ class Sender:
         with self._lock:
             self._is_stopping = self._thread is not None
 
-    def _checked(self, operations: tuple[Operation, ...]) -> Submission:
+    def _checked(self, operations: tuple[Operation, ...], reference: str | None) -> Submission:
         """Wrong operations raise an error here, and not in the thread."""
         trust = self._client.checker.trust
 
         def role_of(digits: str) -> str | None:
             return role_for(self._key, digits) or (trust.role_of(digits) if isinstance(trust, Genesis) else None)
 
-        copies = naming_account(self._key, checked_operations(operations, role_of, self._key))
-        return Submission(copies, bare=bare_in(operations, role_of))
+        copies = checked_operations(operations, role_of, self._key)
+        if reference is not None:
+            copies = with_reference(copies, checked_reference(reference))
+            refuse_seed(self._key, reference.encode(), "the reference")
+        return Submission(naming_account(self._key, copies), bare=bare_in(operations, role_of))
 
     def _enqueue(self, submission: Submission) -> Submission:
         if len(encode_as(tuple[Operation, ...], submission.operations)) > TRANSACTION_BYTES_MAX:
@@ -234,7 +258,7 @@ class Sender:
             for submission in given_up:
                 future = submission.future
                 if not future.done() and (future.running() or future.set_running_or_notify_cancel()):
-                    future.set_exception(given_up_error(submission, error))
+                    self._first.fail(submission, given_up_error(submission, error))
 
     def _is_barred(self, error: Error) -> bool:
         """Whether no node takes the token or the key. One that is behind may not know the key, so each gets a turn."""
@@ -268,13 +292,18 @@ class Sender:
         with self._lock:
             batch = list(islice(self._new, max(0, UNDECIDED_MAX - len(self._undecided))))
         wrong = self._mix_ups.find(bare for submission in batch for bare in submission.bare)
+        add_salts(self._client, self._key, batch)
         for submission in batch:
+            first = self._first.find(submission)
             with self._lock:
                 self._new.popleft()
             if not submission.future.running() and not submission.future.set_running_or_notify_cancel():
                 continue
+            if first:
+                self._first.report(submission, first)
+                continue
             if errors := [bare.error(name) for bare, name in submission.bare.items() if bare in wrong]:
-                submission.future.set_exception(errors[0])
+                self._first.fail(submission, errors[0])
                 continue
             submission.bare = {}
             self._undecided.append(submission)
@@ -292,8 +321,8 @@ class Sender:
         """Adds a version with this nonce."""
         operations = submission.operations if submission.error is None else (Transfer(self._key.address, 0),)
         last_valid = self._height + VALID_BLOCKS_MIN + secrets.randbelow(VALID_BLOCKS_SPREAD)
-        can_salt = isinstance(self._key, SecretKey) and getattr(self._key.sign, "__func__", None) is SecretKey.sign
-        transaction = Transaction._sign_checked(self._key, self._chain, nonce, last_valid, operations, can_salt)
+        is_salted = can_salt(self._key)
+        transaction = Transaction._sign_checked(self._key, self._chain, nonce, last_valid, operations, is_salted)
         if self._on_signed is not None:
             self._on_signed(transaction)
         submission.versions.append(transaction)
@@ -322,7 +351,7 @@ class Sender:
         if last_waiting is not None:
             awaited = last_waiting.versions[-1]
             path = api_path("transactions", awaited.id, wait=WAIT_SECONDS)
-            status = _verdict(node, node.get(path, WAIT_SECONDS + SUBMIT_SECONDS), awaited)
+            status = read_verdict(node, node.get(path, WAIT_SECONDS + SUBMIT_SECONDS), awaited)
             has_progress = not self._apply(node, last_waiting, status)
         else:
             has_progress = any(submission.future.done() for submission in self._undecided)
@@ -361,12 +390,12 @@ class Sender:
         for submission, status in zip_longest(self._undecided, statuses):
             if submission.may_be_held:
                 help = "do not send a new one: look this one up, or resume it when the sender has the money"
-                submission.future.set_exception(submission.undecided(UNPAID, reason, help))
+                self._first.fail(submission, submission.undecided(UNPAID, reason, help))
             elif can_move_up and submission.error is None and (status is None or status.code != UNPAID):
                 submission.versions.clear()
                 moved.append(submission)
             else:
-                submission.future.set_exception(submission.error or refusal)
+                self._first.fail(submission, submission.error or refusal)
         with self._lock:
             self._new.extendleft(reversed(moved))
 
@@ -400,11 +429,11 @@ class Sender:
         self._client._floor.rise_to_commit(status, self._chain, node)
         self._height = max(self._height, status.height or 0)
         if submission.error is not None and operations != submission.operations:
-            submission.future.set_exception(submission.error)
+            self._first.fail(submission, submission.error)
         elif status.status == "committed":
             submission.future.set_result(status)
         else:
-            submission.future.set_exception(self._failure(status, operations))
+            self._first.fail(submission, self._failure(status, operations))
 
     def _failure(self, status: TransactionStatus, operations: tuple[Operation, ...]) -> RefusedError:
         """The error for a transaction that has failed in its block."""
@@ -438,13 +467,16 @@ class Sender:
         if not is_certain and answered == len(self._client.nodes):
             help = "do not send a new one: look it up on a node that keeps more blocks, or check its effects"
             reason = "no node has the block that used its nonce"
-            submission.future.set_exception(submission.undecided("not_found", reason, help))
+            self._first.fail(submission, submission.undecided("not_found", reason, help))
             return
         if not is_certain or 2 * answered < len(self._client.nodes):
             return
-        if submission.error is not None or submission.is_named:
-            replaced = RefusedError("stale_nonce", "another transaction has used its nonce", "send it again")
-            submission.future.set_exception(submission.error or replaced)
+        if submission.error is not None or submission.is_named or submission.is_resumed:
+            if submission.reference and self._client.account(self._key.address).nonce <= submission.versions[0].nonce:
+                return  # The lookup of its reference would miss the transaction that has used the nonce.
+            unless = ", unless its operations were signed again after it" if submission.is_resumed else ""
+            replaced = RefusedError("stale_nonce", "another transaction has used its nonce", f"send it again{unless}")
+            self._first.fail(submission, submission.error or replaced)
             return
         self._read_account()
         submission.versions.clear()
@@ -466,35 +498,3 @@ class Sender:
                 unused = Submission((), error=Error("unused_nonce", "another program did not use this nonce"))
                 self._sign(unused, nonce)
                 self._undecided.append(unused)
-
-
-def submit(node: Node, transactions: list[Transaction]) -> list[TransactionStatus]:
-    """Sends transactions to one node, and returns their statuses. Sends fewer if they would be too large for one
-    request."""
-    size = 0
-    encoded: list[bytes] = []
-    for transaction in transactions:
-        size += len(transaction.encoded)
-        if encoded and size > BODY_BYTES_MAX:
-            break
-        encoded.append(transaction.encoded)
-    status, answers = node.request(api_path("transactions"), encode_as(tuple[bytes, ...], encoded), SUBMIT_SECONDS)
-    if status >= 300 or not isinstance(answers, list) or len(answers) != len(encoded):
-        raise error_from(answers, status)
-    return [_verdict(node, answer, transaction) for answer, transaction in zip(answers, transactions)]
-
-
-def _verdict(node: Node, answer: Document, transaction: Transaction) -> TransactionStatus:
-    """Reads what a node says about a transaction. Raises `Error` if it says anything else."""
-    status = read_unproven(TransactionStatus, answer)
-    # A node knows no id of bytes that it cannot decode.
-    is_undecoded = status.id is None and status.height is None and status.code in INVALID
-    is_well_formed = {
-        "committed": status.height is not None and status.code is None,
-        "failed": status.code is not None,
-        "pending": status.height is None,
-        "unknown": status.height is None,
-    }.get(status.status, False)
-    if not is_well_formed or not (status.id == transaction.id or is_undecoded):
-        raise Error("bad_answer", f"{node.url} gave no verdict on transaction {transaction.id}")
-    return status

@@ -10,17 +10,18 @@ from __future__ import annotations
 import time
 from collections.abc import Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
-from datetime import date, datetime, timezone
+from dataclasses import dataclass, field, replace
+from datetime import date
 from itertools import pairwise
-from typing import NamedTuple, SupportsIndex
+from typing import NamedTuple
 
 from .errors import Error, NotVerifiedError, RefusedError, error_from
 from .floor import CATCH_UP_SECONDS
 from .genesis import Genesis, GenesisBalances
 from .history import FURTHER_NODE_SECONDS, Heights, merged, position
-from .inputs import checked, checked_height, wrong_type
 from .light import Checkpoint
+from .marks import read_light_block
+from .moments import checked_moment, end_ms
 from .movements import MovementsPage, PlacedMovement
 from .node import REQUEST_SECONDS, Node, api_path
 from .proof_checker import ProofChecker, read_unproven
@@ -38,6 +39,8 @@ class StatementLine(PlacedMovement):
     """What it adds to the balance."""
     balance: int | None
     """The balance after it, unless lines are missing."""
+    memo: str | None = None
+    reference: str | None = None
 
 
 @dataclass(frozen=True)
@@ -62,13 +65,15 @@ class Statement:
     closing: int | None
     """The balance after `until`. `None` like `opening`."""
     complete: bool
-    """Whether both balances and all lines are known."""
+    """Whether both balances and all lines are known. False while no block is after the time `until`."""
     missing: tuple[Heights, ...]
     """The first and last height of each run of blocks of which lines may be missing. They can be after
     the period, if the closing balance had to be computed from them."""
     unexplained: int | None
     """What the missing lines add up to, if both balances are known."""
     proven: ProvenParts
+    closed: bool = False
+    """Whether no later block can add a line: `until` was a height, or a certified block is after it."""
 
 
 class _Anchor(NamedTuple):
@@ -96,7 +101,7 @@ class StatementReader:
     def __init__(self, checker: ProofChecker, address: str, since: Moment, until: Moment) -> None:
         self._checker = checker
         self._address = address
-        self._since, self._until = _moment(since, "since"), _moment(until, "until")
+        self._since, self._until = checked_moment(since, "since"), checked_moment(until, "until")
 
     def read(self, first: Node, others: Sequence[Node], floor: int) -> Statement:
         """Asks `others` if the first node lacks a part, and returns the statement that lacks the fewest
@@ -123,7 +128,22 @@ class StatementReader:
         first = self._kept_balance(node, before)
         if before > until or last.height < until:
             raise _invalid("its period does not fit its states")
-        return _add_up(self._address, (since, until), self._list(node, since, until, last.height), first, last)
+        found = _add_up(self._address, (since, until), self._list(node, since, until, last.height), first, last)
+        if (end := end_ms(self._until)) is None or self._has_passed(node, until, end):
+            return replace(found, closed=self._until is not None)
+        # The balance at that time is not known yet.
+        return replace(found, complete=False, proven=replace(found.proven, closing=False))
+
+    def _has_passed(self, node: Node, last: int, end: int) -> bool:
+        """Whether `last` is the last block before the time `end`, as the next certified block shows."""
+        if last > 0 and self._checker.block_time(read_light_block(node, last), last) >= end:
+            raise _invalid("it is for another period than requested")
+        try:
+            return self._checker.block_time(read_light_block(node, last + 1), last + 1) >= end
+        except Error as error:
+            if error.code not in ("not_found", "future_height"):
+                raise
+            return False
 
     def _page(
         self,
@@ -231,23 +251,8 @@ def _add_up(address: str, period: Heights, listed: _Listed, first: _Anchor | Non
     )
 
 
-def _moment(given: object, name: str) -> int | str | None:
-    """An end of a period, as nodes read it."""
-    if isinstance(given, datetime):
-        return given.astimezone(timezone.utc).isoformat(timespec="milliseconds")
-    if isinstance(given, date):
-        return given.isoformat()
-    if isinstance(given, str):
-        return str(checked(str, given, f"`{name}`"))
-    if given is None:
-        return None
-    if isinstance(given, bool) or not isinstance(given, SupportsIndex):
-        raise wrong_type(f"`{name}`", "a height, a str, a date or a datetime", given)
-    return checked_height(given.__index__(), name)
-
-
-def _lacking(statement: Statement) -> int:
-    return sum(last - first + 1 for first, last in statement.missing)
+def _lacking(statement: Statement) -> tuple[bool, int, int]:
+    return not statement.closed, sum(last - first + 1 for first, last in statement.missing), -statement.until
 
 
 def _invalid(why: str) -> NotVerifiedError:

@@ -8,11 +8,13 @@ from dataclasses import dataclass, field
 from .answers import TransactionStatus
 from .credentials import DENIED
 from .errors import Error, UndecidedError
+from .meaning import reference_in
 from .mix_ups import Bare
 from .transactions import Operation, Transaction
 
 Future = concurrent.futures.Future[TransactionStatus]
 
+SEND_AGAIN = "send it again with the same reference: the chain applies it only once"
 WRONG_KEY = "wrong_key"
 # The codes with which a node refuses all that a sender may send.
 BARRED = (*DENIED, WRONG_KEY)
@@ -35,9 +37,16 @@ class Submission:
     """Whether a node may have a version."""
     is_named: bool = False
     """Whether a caller has got its id with an error."""
+    is_resumed: bool = False
+    """Whether an earlier run has signed it. That run may have gone on with another nonce."""
+
+    @property
+    def reference(self) -> str | None:
+        return reference_in(self.operations)
 
     def undecided(self, code: str, reason: str, help: str) -> UndecidedError:
         """The error for a caller who stops waiting, with the id to look up."""
+        help = SEND_AGAIN if self.reference else help
         versions = [version for version in list(self.versions) if version.operations == self.operations]
         if not versions:
             message = f"the transaction is not signed yet, and may still be committed: {reason}"

@@ -1,0 +1,77 @@
+"""Ends a submission with the result of the transaction that has applied its reference.
+
+The chain alone keeps a reference from being applied twice. The lookup before signing only saves the
+fee. The lookup after a failure finds the transaction that has won a race.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from dataclasses import replace
+
+from .answers import TransactionStatus
+from .client import Client
+from .errors import Error, RefusedError, UndecidedError
+from .meaning import REFERENCE_USED, Note, actions_of, failure_of, operations_hash
+from .operations import ActAs
+from .proof_checker import read_unproven
+from .references import AppliedReference, is_absence
+from .submission import SEND_AGAIN, Submission
+
+
+class FirstResults:
+    def __init__(self, client: Client, sender: str) -> None:
+        self._client = client
+        self._sender = sender
+
+    def find(self, submission: Submission) -> AppliedReference | None:
+        """`None` if it has no reference, or a free one. Raises `Error` if no node says."""
+        if submission.reference is None:
+            return None
+        actors = (one.account for one in reversed(submission.operations) if isinstance(one, ActAs))
+        try:
+            return self._client.reference(next(actors, self._sender), submission.reference)
+        except RefusedError as error:
+            if not is_absence(error):
+                raise
+            return None
+
+    def report(self, submission: Submission, first: AppliedReference, repeated: bool = True) -> None:
+        place = {"id": first.id, "height": first.height}
+        if first.operations_hash != operations_hash(submission.operations):
+            message = f"transaction {first.id} at height {first.height} has this reference, and other operations"
+            help = "choose another reference only if you mean a further transaction"
+            details = {"status": "failed", "first": place}
+            return submission.future.set_exception(RefusedError(REFERENCE_USED, message, help, details))
+        status = read_unproven(TransactionStatus, {**place, "status": "committed", "message": "applied"})
+        # The block may be pruned.
+        with suppress(Error):
+            found = self._client.transaction(first.id)
+            status = found if (found.status, found.height) == ("committed", first.height) else status
+        submission.future.set_result(replace(status, verified=first.verified, repeated=repeated))
+
+    def fail(self, submission: Submission, error: Exception) -> None:
+        """Reports the error, unless the reference was applied or may have been."""
+        if not isinstance(error, RefusedError | UndecidedError) or error.code == "stopped":
+            return submission.future.set_exception(error)
+        try:
+            first = self.find(submission)
+        except Error as problem:
+            return submission.future.set_exception(_undecided(error, problem.code))
+        if first:
+            return self.report(submission, first, all(one.id != first.id for one in submission.versions))
+        if failure_of(error.code, submission.operations) == REFERENCE_USED:
+            return submission.future.set_exception(_undecided(error, "behind"))
+        # The nodes of older releases see only a write to a space without a name.
+        is_unknown = "name has 0 bytes" in error.message or "protocol 11" in error.message
+        if is_unknown and any(isinstance(one, Note) for one in actions_of(submission.operations)):
+            error.help = "references and memos need protocol 11: update the nodes, and run `tintype tx upgrade`"
+        submission.future.set_exception(error)
+
+
+def _undecided(error: Error, code: str) -> UndecidedError:
+    """To call it failed could make the caller pay in another way."""
+    if isinstance(error, UndecidedError):
+        return error
+    message = f"no node says whether another transaction has applied the reference; this attempt got {error.code}"
+    return UndecidedError(code, message, SEND_AGAIN, {"status": "unknown"})
