@@ -132,7 +132,7 @@ export function inOperation({ code, message, help }, index, count) {
 }
 
 /** @type {(given: unknown, seed?: string, options?: { memo?: unknown, reference?: unknown }) => { operations: Operation[], bare: Bare[] }} */
-export function checkOperations(given, seed, options = {}) {
+export function checkOperations(given, seed, options) {
   const all = Array.isArray(given) ? given : [given];
   /** @type {Bare[]} */
   const bare = [];
@@ -146,8 +146,8 @@ export function checkOperations(given, seed, options = {}) {
       throw error instanceof TintypeError ? inOperation(error, index, all.length) : error;
     }
   });
-  const kinds = /** @type {const} */ (['memo', 'reference']).filter((kind) => options[kind] != null);
-  const notes = kinds.map((kind) => notePut(kind, noteText(kind, options[kind])));
+  const kinds = /** @type {const} */ (['memo', 'reference']).filter((kind) => options?.[kind] != null);
+  const notes = kinds.map((kind) => notePut(kind, noteText(kind, options?.[kind])));
   if (seed) for (const one of notes) refuseSeed(one, seed);
   return { operations: withNotes(operations.flat(), notes), bare };
 }

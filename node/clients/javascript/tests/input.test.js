@@ -64,7 +64,7 @@ test('a slip is refused before anything is signed or requested', async (t) => {
     ...amounts.map((amount) => [/^amount .*whole number/, { ...pay, amount }]),
     [/may have rounded/, { ...pay, amount: 2 ** 53 }],
     ...[-1, 2n ** 64n].map((amount) => [/negative or too large/, { ...pay, amount }]),
-    [/no field "memo"/, { ...pay, memo: 'x' }],
+    [/no field "note"/, { ...pay, note: 'x' }],
     [/no field of this name/, { ...pay, [alice.seed]: 1 }],
     [/no kind/, { kind: alice.seed }],
     [/no kind "toString"/, { kind: 'toString' }],

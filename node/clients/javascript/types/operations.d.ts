@@ -13,7 +13,10 @@ export type Check = (what: string, value: any, note: (hex: string, isAddress: bo
  */
 export declare function inOperation({ code, message, help }: TintypeError, index: number, count: number): TintypeError;
 /** @type {(given: unknown, seed?: string, options?: { memo?: unknown, reference?: unknown }) => { operations: Operation[], bare: Bare[] }} */
-export declare function checkOperations(given: unknown, seed: string | undefined, options?: {}): {
+export declare function checkOperations(given: unknown, seed: string | undefined, options: {
+    memo?: unknown;
+    reference?: unknown;
+} | undefined): {
     operations: Operation[];
     bare: Bare[];
 };
