@@ -114,6 +114,7 @@ export class Page {
     if (this.#chain) {
       this.#chain.client.nodes = summary.urls;
       this.#samples.refresh(this.#chain.client);
+      this.#chain.readUnit();
     }
     this.#samples.observe(summary);
     this.#openChain();
@@ -149,7 +150,9 @@ export class Page {
     const resets = this.#network.reset?.count;
     try {
       const [{ views }, { Chain }] = await Promise.all([import('./views/index.js'), import('./lib/chain.js')]);
-      this.#chain = await Chain.open(this.#network.urls, this.#named);
+      const chain = await Chain.open(this.#network.urls, this.#named);
+      await chain.readUnit();
+      this.#chain = chain;
       this.#isChainOld = resets !== this.#network.reset?.count;
       this.#views = views;
       await this.open();

@@ -21,6 +21,8 @@ import { Names } from './names.js';
  */
 
 const ANSWER_MAX_MS = 3000;
+/** How often a chain without a unit is asked whether it has got one. */
+const UNIT_POLL_MS = 5000;
 /** Where the ids are remembered that came in addresses. */
 const REMEMBERED = 'tintype-chains';
 
@@ -43,6 +45,7 @@ export class Chain {
   }
 
   #light;
+  #nextUnitPoll = 0;
   #fetchBlock = (/** @type {number} */ height, query = '') => this.client.get(`/v1/light/${height}${query}`);
 
   /**
@@ -66,6 +69,17 @@ export class Chain {
     // The genesis has only the keys of the validators, and not their addresses.
     chain.names.add(start.validators.map((one) => ({ ...one, name: chain.names.ofKey(one.public_key) })));
     return chain;
+  }
+
+  /** Reads the unit, unless it is known: it is set only once. A failure is left to a later call. */
+  async readUnit() {
+    if (this.names.unit || Date.now() < this.#nextUnitPoll) return;
+    this.#nextUnitPoll = Infinity;
+    const read = async () => {
+      this.names.unit = await this.client.unit().catch(() => null);
+      this.#nextUnitPoll = Date.now() + UNIT_POLL_MS;
+    };
+    await Promise.race([read(), new Promise((resolve) => setTimeout(resolve, ANSWER_MAX_MS))]);
   }
 
   /**

@@ -3,7 +3,7 @@
 // The genesis names some accounts and validators. A node chooses its own name, so it cannot take one that somebody else has.
 // Only a validator can take over a name, from a node that is no validator: it has replaced that one.
 
-import { short } from './text.js';
+import { count, short } from './text.js';
 
 /** @typedef {{ name: string | null, address?: string | null, public_key?: string | null, isValidator?: boolean }} Named */
 /** @typedef {Record<'formatAddress' | 'formatPublicKey', (hex: string) => string>} Forms */
@@ -13,6 +13,8 @@ export class Names {
   #names = new Map();
   /** Who has a name. @type {Map<string, Named>} */
   #owners = new Map();
+  /** The unit of the chain's amounts, once it is known. @type {{ symbol: string, decimals: number } | null} */
+  unit = null;
 
   /**
    * @param {Forms} [forms] the client's functions, which only a browser can import by their path.
@@ -45,6 +47,15 @@ export class Names {
   /** The name of a public key, or its beginning. @type {(publicKey: string) => string} */
   ofKey(publicKey) {
     return this.#names.get(publicKey) ?? short(this.forms.formatPublicKey(publicKey));
+  }
+
+  /** An amount or a change, exactly: -1,200.50 EUR. @type {(amount: number | bigint) => string} */
+  amount(amount) {
+    if (!this.unit) return count(amount);
+    const { symbol, decimals } = this.unit;
+    const [size, one] = [BigInt(amount < 0 ? -amount : amount), 10n ** BigInt(decimals)];
+    const fraction = decimals > 0 ? `.${`${size % one}`.padStart(decimals, '0')}` : '';
+    return `${amount < 0 ? '-' : ''}${count(size / one)}${fraction} ${symbol}`;
   }
 
   /** @type {(id: string) => boolean} */

@@ -1,6 +1,6 @@
 // Transactions as sentences: "alice sent 250 to bob", or "alice wants to send 250 to bob" while it waits for a block.
 
-import { actionOf, failureOf, isOnProgram, roleOf, signsFor } from '../../clients/javascript/src/meaning.js';
+import { actionOf, failureOf, isOnProgram, meaningOf, ownOperations, referenceIn, roleOf } from '../../clients/javascript/src/meaning.js';
 import { h } from './element.js';
 import { atHeight, link } from './routes.js';
 import { count, counted, firstOf, listed, short, shortened, size } from './text.js';
@@ -33,6 +33,7 @@ const REASONS = {
   too_many_changes: 'it has suggested too many changes',
   not_the_impersonator: 'the sender may not act as others',
   program_failed: 'the program failed',
+  reference_used: 'an earlier transaction has this reference',
 };
 
 /** @type {(outcome: string, operations?: any[]) => string} */
@@ -64,12 +65,15 @@ export const bytesOf = (hex) => Uint8Array.from(hex.match(/../g) ?? [], (pair) =
 /** A value of a record, shortened. Values that are no text are null. @type {(text: string | null, hex?: string) => Content} */
 export const value = (text, hex = '') => (text === null ? size(hex.length / 2) : ['“', foreign(shortened(text, VALUE_LENGTH_MAX)), '”']);
 
+/** The words after a payment: for “rent” (reference “INV-7”). @type {(notes: { memo?: string, reference?: string }) => Content} */
+export const notes = ({ memo, reference }) => [memo && [' for ', value(memo)], reference && [' (reference ', value(reference), ')']];
+
 /**
  * What an operation does: the verb as in "alice ...", the verb as in "alice wants to ...", and the rest.
  * @type {Record<string, (operation: any, names: Names) => [string, string, ...Content[]]>}
  */
 const OPERATIONS = {
-  transfer: ({ amount, to }, names) => ['sent', 'send', ` ${count(amount)} to `, account(to, names)],
+  transfer: ({ amount, to }, names) => ['sent', 'send', ` ${names.amount(amount)} to `, account(to, names)],
   create_space: ({ space: name }) => ['created', 'create', ' the space ', space(name)],
   set_writers: ({ space: name, writers }, names) =>
     writers.length === 0
@@ -102,9 +106,13 @@ const OPERATIONS = {
   approve_fees: ({ per_kib, per_million_fuel, collector }, names) => [
     'approved',
     'approve',
-    ` fees of ${count(per_kib)} per KiB and ${count(per_million_fuel)} per million fuel, for `,
+    ` fees of ${names.amount(per_kib)} per KiB and ${names.amount(per_million_fuel)} per million fuel, for `,
     account(collector, names),
   ],
+  approve_unit: ({ symbol, decimals }) => ['approved', 'approve', ` the unit ${symbol} with ${counted(decimals, 'decimal')}`],
+  reference: ({ text }) => ['used', 'use', ' the reference ', value(text)],
+  memo: ({ text }) => ['added', 'add', ' the memo ', value(text)],
+  salt: () => ['added', 'add', ' a salt'],
   approve_protocol: ({ version }) => ['approves', 'approve', ` protocol ${version}`],
   approve_network: (change) => ['approved', 'approve', change.private ? ': make the network private' : ': open the network'],
   approve_member: ({ public_key, member }, names) => ['approved', 'approve', `: ${member ? 'add' : 'remove'} the member `, publicKey(public_key, names)],
@@ -127,43 +135,51 @@ const OPERATIONS = {
 /** What an operation does, without its sender: "sent 250 to bob". @type {(operation: any, names: Names, isWaiting: boolean) => Content} */
 export function describe(operation, names, isWaiting) {
   const [did, does, ...rest] = wordsFor(operation, names);
-  return [isWaiting ? does : did, ...rest];
+  return [isWaiting ? does : did, ...rest, notes(operation)];
 }
 
-/** @type {(action: any, operation: any) => [string, string, ...Content[]]} */
-function wordsForProgram({ kind, program: name, method, amount }, { value: given, value_hex }) {
+/** @type {(action: any, operation: any, names: Names) => [string, string, ...Content[]]} */
+function wordsForProgram({ kind, program: name, method, amount }, { value: given, value_hex }, names) {
   if (kind === 'deploy') return ['deployed', 'deploy', ' the program ', program(name)];
   if (kind === 'renounce') return ['made', 'make', ' the code of ', program(name), ' final'];
-  const more = [value_hex && [' with ', value(given, value_hex)], amount > 0 && `, paying ${count(amount)}`];
+  const more = [value_hex && [' with ', value(given, value_hex)], amount > 0 && `, paying ${names.amount(amount)}`];
   return ['called', 'call', ` ${shortened(method, 40)} of `, program(name), more];
 }
 
 /** @type {(operation: any, names: Names) => [string, string, ...Content[]]} */
 function wordsFor(operation, names) {
   const action = actionOf(operation);
-  if (isOnProgram(action)) return wordsForProgram(action, operation);
+  if (isOnProgram(action)) return wordsForProgram(action, operation, names);
   const meant = action ?? operation;
   return OPERATIONS[meant.kind]?.(meant, names) ?? ['did', 'do', ' something that this page does not know'];
 }
 
+/** The operations that a sentence lists. Each payment has its `memo`. @type {(all: any[]) => any[]} */
+function listedOperations(all) {
+  const own = ownOperations(all);
+  const memos = own.map(meaningOf).map(({ kind, text }) => (kind === 'memo' ? text : undefined));
+  const found = own.flatMap((operation, at) => (memos[at] ? [] : [{ ...operation, memo: memos[at + 1] }]));
+  return found.length > 0 ? found : all;
+}
+
 /** @type {(transaction: Transaction, names: Names) => Content} */
 export function sentence({ sender, operations: all, outcome, status }, names) {
-  // The sentence begins with the account that the last operation names.
-  const operations = all.length > 1 && signsFor(all) ? all.slice(0, -1) : all;
+  const operations = listedOperations(all);
+  const reference = notes({ reference: referenceIn(all) });
   const who = ['receipts', 'step'].includes(roleOf({ operations })) ? 'the proposer' : account(sender, names);
   const isWaiting = status === 'pending';
   if (outcome && outcome !== 'applied') {
     // The reason matters more than the other operations, which had no effect either.
     const [, does, ...rest] = wordsFor({ ...operations[0], isShort: true }, names);
-    return [who, ' could not ', does, rest, operations.length > 1 && ' and more', `: ${reason(outcome, operations)}`];
+    return [who, ' could not ', does, rest, notes({ ...operations[0] }), operations.length > 1 && ' and more', reference, `: ${reason(outcome, all)}`];
   }
   if (operations.length > 1 && operations.every(({ kind }) => kind === 'transfer')) {
     const total = operations.reduce((sum, { amount }) => sum + BigInt(amount), 0n);
-    return [who, ` ${isWaiting ? 'wants to send' : 'sent'} ${count(total)} to ${counted(new Set(operations.map(({ to }) => to)).size, 'account')}`];
+    return [who, ` ${isWaiting ? 'wants to send' : 'sent'} ${names.amount(total)} to ${counted(new Set(operations.map(({ to }) => to)).size, 'account')}`, reference];
   }
   const shown = operations.slice(0, operations.length === OPERATIONS_MAX + 1 ? undefined : OPERATIONS_MAX);
   const parts = shown.map((operation) => describe(operation, names, isWaiting));
   const more = operations.length - shown.length;
   if (more > 0) parts.push(`${isWaiting ? 'do' : 'did'} ${count(more)} more things`);
-  return [who, isWaiting ? ' wants to ' : ' ', listed(parts)];
+  return [who, isWaiting ? ' wants to ' : ' ', listed(parts), reference];
 }

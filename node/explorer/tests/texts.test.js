@@ -27,6 +27,12 @@ test('each kind of operation has a sentence', () => {
   for (const vector of vectors) assert.doesNotMatch(say([decode(operation, vector.operation)]), /does not know|undefined|wrote {2}/, vector.name);
 });
 
+test('amounts are exact in any unit', () => {
+  const shown = (decimals, amount) => Object.assign(new Names(), { unit: { symbol: 'EUR', decimals } }).amount(amount);
+  assert.deepEqual([shown(2, -5n), shown(2, 0), shown(0, 1200)], ['-0.05 EUR', '0.00 EUR', '1,200 EUR']);
+  assert.equal(shown(18, 2n ** 64n - 1n), '18.446744073709551615 EUR');
+});
+
 test('members, keys and owners are sentences', () => {
   const put = (key, value = '') => ({ kind: 'put', space: '', key, value });
   const pay = { kind: 'transfer', to: BOB, amount: 5n };

@@ -29,10 +29,10 @@ export const account = {
     const { address, balance, nonce, entries, deposit } = found;
     const key = network.nodes.find((node) => node.address === address)?.public_key;
     const about = facts([
-      ['balance', count(balance)],
+      ['balance', names.amount(balance)],
       ['transactions made', count(nonce)],
       ['spaces and records', count(entries)],
-      ['deposit', deposit > 0 ? count(deposit) : null],
+      ['deposit', deposit > 0 ? names.amount(deposit) : null],
       ['address', hash(formatAddress(address))],
       ['address in hex', hash(address)],
       ['public key', key ? hash(formatPublicKey(key)) : null],

@@ -2,6 +2,7 @@
 
 import { h } from '../lib/element.js';
 import { differences } from '../lib/differences.js';
+import { reservedContent, reservedTitle } from '../lib/reserved.js';
 import { link, text } from '../lib/routes.js';
 import { account, record, space, value } from '../lib/sentences.js';
 import { count } from '../lib/text.js';
@@ -83,7 +84,7 @@ function table({ names, local, reload }, { found, hasMore }, titles) {
   const sorted = [...found.filter(isNamed), ...found.filter((one) => !isNamed(one))];
   const rows = sorted.map((one, key) => ({
     key,
-    cells: [nameOf(one, names), content(one.before, one.after), content(one.after, one.before)],
+    cells: [nameOf(one, names), content(one.name, one.before, one.after, names), content(one.name, one.after, one.before, names)],
   }));
   return card(
     'list',
@@ -104,23 +105,28 @@ function table({ names, local, reload }, { found, hasMore }, titles) {
 function nameOf({ kind, name }, names) {
   if (kind === 'account') return account(name.address, names);
   if (kind === 'space') return ['space ', space(name.space)];
-  if (kind === 'record') return record(name.space, toText(name.key_hex) ?? `0x${name.key_hex}`, name.key_hex);
+  if (kind === 'record') {
+    const key = toText(name.key_hex) ?? `0x${name.key_hex}`;
+    return reservedTitle(name.space, key, names) ?? record(name.space, key, name.key_hex);
+  }
   return kind === 'pictures' ? 'the list of pictures' : kind;
 }
 
 /** Fields that have other names on the other pages. @type {Record<string, string>} */
 const FIELDS = { nonce: 'transactions made', entries: 'spaces and records', written_at: 'written at block' };
 
-/** The fields that differ from the other side. @type {(entry: any, other: any) => Content} */
-function content(entry, other) {
+/** The fields that differ from the other side. @type {(name: any, entry: any, other: any, names: Names) => Content} */
+function content(name, entry, other, names) {
   if (!entry) return h('span', { class: 'soft' }, 'none');
-  if ('value_hex' in entry && entry.value_hex !== other?.value_hex) return value(entry.value, entry.value_hex);
+  if ('value_hex' in entry && entry.value_hex !== other?.value_hex) {
+    return reservedContent({ ...name, ...entry, key: toText(name.key_hex) }, names) ?? value(entry.value, entry.value_hex);
+  }
   const fields = Object.keys(entry).filter((field) => field !== 'value' && `${entry[field]}` !== `${other?.[field]}`);
   if (fields.length === 0) return h('span', { class: 'soft' }, 'changed');
   return fields.map((field, index) => [
     index > 0 && ', ',
     h('span', { class: 'soft' }, FIELDS[field] ?? field.replaceAll('_', ' ')),
     ' ',
-    typeof entry[field] === 'object' ? `${entry[field].length}` : count(entry[field]),
+    typeof entry[field] === 'object' ? `${entry[field].length}` : ['balance', 'deposit'].includes(field) ? names.amount(entry[field]) : count(entry[field]),
   ]);
 }

@@ -3,7 +3,7 @@
 import { changeOf, readMovements } from '../../clients/javascript/src/movements.js';
 import { h } from '../lib/element.js';
 import { link } from '../lib/routes.js';
-import { account, foreign } from '../lib/sentences.js';
+import { account, foreign, notes } from '../lib/sentences.js';
 import { count, listed, short, shortened } from '../lib/text.js';
 import { block, card, command, empty, rows } from './parts.js';
 
@@ -22,7 +22,7 @@ const unproven = () => h('a', { href: link('verification') }, 'the word of a nod
 /** "fee of 20 from alice to dave", as on the command line. @type {(movement: Movement, names: Names) => Content} */
 const words = ({ kind, from, to, amount }, names) => [
   foreign(shortened(kind, KIND_LENGTH_MAX)),
-  ` of ${count(amount)}`,
+  ` of ${names.amount(amount)}`,
   from && [' from ', account(from, names)],
   to && [' to ', account(to, names)],
 ];
@@ -77,8 +77,8 @@ export const movementsOfAccount = {
         'tr',
         null,
         h('td', { class: 'id' }, h('a', { href: link('transaction', id), title: id }, h('code', null, short(id)))),
-        h('td', { class: 'what' }, words(movement, names)),
-        h('td', { class: 'number' }, `${change > 0 ? '+' : ''}${count(change)}`),
+        h('td', { class: 'what' }, words(movement, names), notes(movement)),
+        h('td', { class: 'number' }, `${change > 0 ? '+' : ''}${names.amount(change)}`),
         h('td', { class: 'number' }, block(height)),
       );
     };

@@ -5,7 +5,7 @@ import { h } from '../lib/element.js';
 import { methodsOf } from '../lib/module.js';
 import { atHeight, link, text } from '../lib/routes.js';
 import { account, bytesOf, foreign } from '../lib/sentences.js';
-import { count, size } from '../lib/text.js';
+import { size } from '../lib/text.js';
 import { history } from './history.js';
 import { card, facts, hash, heading, source } from './parts.js';
 
@@ -56,7 +56,7 @@ export const program = {
     const power = ', who can replace the code at any time, and so take whatever the program holds';
     const about = facts([
       ['owner', owner ? [account(owner, names, route.at), power] : 'none: the code is final'],
-      ['balance', count(balance)],
+      ['balance', names.amount(balance)],
       ['methods', methods.length > 0 ? h('code', null, methods.join(', ')) : 'none'],
       ['SHA-256 of the code', hash(code_hash)],
       ['size of the code', size(code_bytes)],

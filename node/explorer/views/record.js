@@ -1,6 +1,7 @@
 // A record of a space: its value, and who wrote it.
 
 import { h } from '../lib/element.js';
+import { reservedContent, reservedTitle } from '../lib/reserved.js';
 import { link, text } from '../lib/routes.js';
 import { account, foreign, space as spaceLink } from '../lib/sentences.js';
 import { count, size } from '../lib/text.js';
@@ -26,13 +27,15 @@ export const record = {
     const address = link('record', space, route.names[1]);
     const bytes = value_hex.length / 2;
     const about = facts([
+      ['meaning', reservedContent(found, names)],
       ['written by', account(writer, names, route.at)],
       ['in block', block(written_at)],
       ['version', count(version)],
     ]);
     const shown = (value ?? value_hex.replace(/../g, '$& ')).slice(0, VALUE_LENGTH_MAX);
+    const title = reservedTitle(space, key, names) ?? [spaceLink(space, route.at), ' / ', foreign(key ?? size(route.names[1].length))];
     return [
-      heading([spaceLink(space, route.at), ' / ', foreign(key ?? size(route.names[1].length))], source(address, route.at, found, chain)),
+      heading(title, source(address, route.at, found, chain)),
       h('div', { class: 'column aside' }, card('list', 'Record', null, about)),
       h(
         'div',

@@ -61,7 +61,7 @@ export const snapshot = {
           drawPicture(picture, context.network.nodes, context.names),
           caption(picture),
         ),
-      h('div', { class: 'column third' }, sums(money, chain.genesis, picture?.waiting ?? [], waited), details(height, kept, heights)),
+      h('div', { class: 'column third' }, sums(money, chain, picture?.waiting ?? [], waited), details(height, kept, heights)),
       city && isCity(city.records) && card('city', 'The lights of the city', conflicts(city.records, height), trafficMap(city.records, height)),
       picture && list(picture, waited, context),
     ];
@@ -128,9 +128,9 @@ function details(height, kept, heights) {
 
 /**
  * Shows that no money was lost, and what became of the transactions that were waiting.
- * @type {(money: import('../lib/supply.js').Money | null, genesis: any, waiting: string[], waited: any[]) => Content}
+ * @type {(money: import('../lib/supply.js').Money | null, chain: Chain, waiting: string[], waited: any[]) => Content}
  */
-function sums(money, genesis, waiting, waited) {
+function sums(money, { genesis, names }, waiting, waited) {
   const first = firstSupply(genesis);
   const total = money && money.balances + money.deposits;
   const isSame = total === first;
@@ -143,14 +143,14 @@ function sums(money, genesis, waiting, waited) {
     'It adds up',
     'as a node says',
     facts([
-      ['all balances', money && count(money.balances)],
-      ['all deposits', money && count(money.deposits)],
-      ['together', total !== null && first === null ? count(total) : null],
+      ['all balances', money && names.amount(money.balances)],
+      ['all deposits', money && names.amount(money.deposits)],
+      ['together', total !== null && first === null ? names.amount(total) : null],
       [
         'as in the first block',
-        total !== null && first !== null ? h('span', { class: isSame ? 'good' : 'bad' }, count(total), isSame ? ' ✓' : `, not ${count(first)}`) : null,
+        total !== null && first !== null ? h('span', { class: isSame ? 'good' : 'bad' }, names.amount(total), isSame ? ' ✓' : `, not ${names.amount(first)}`) : null,
       ],
-      ['sent later by what was waiting', isKnown ? count(moved) : null],
+      ['sent later by what was waiting', isKnown ? names.amount(moved) : null],
       ['failed later', isKnown ? counted(waited.filter(({ code }) => code).length, 'transaction') : null],
     ]),
   );

@@ -48,7 +48,7 @@ export const state = {
         'tr',
         { key: address },
         h('td', { class: 'what' }, account(address, names, route.at)),
-        h('td', { class: 'number' }, count(balance)),
+        h('td', { class: 'number' }, names.amount(balance)),
       );
     const noSpaces = ['There are none. Try ', command('tintype tx space create notes --from alice')];
     return [

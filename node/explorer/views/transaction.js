@@ -14,13 +14,13 @@ const JSON_LENGTH_MAX = 2000;
 /** @type {(value: unknown) => Content} */
 const json = (value) => h('code', null, foreign(shortened(stringifyExactly(value), JSON_LENGTH_MAX)));
 
-/** @type {(receipt: import('../../clients/javascript/src/programs.js').Receipt) => [string, Content][]} */
-const receiptFacts = ({ error, calls, events, fuel, fee }) => [
+/** @type {(receipt: import('../../clients/javascript/src/programs.js').Receipt, names: Names) => [string, Content][]} */
+const receiptFacts = ({ error, calls, events, fuel, fee }, names) => [
   ['failure', error && [foreign(error.message), ` (${error.kind})`]],
   ['results', calls.length > 0 ? calls.map(({ result }) => h('div', null, json(result))) : null],
   ['events', events.length > 0 ? events.map(({ name, data }) => h('div', null, `${name} `, json(data))) : null],
   ['fuel', count(fuel)],
-  ['fee', fee > 0 ? count(fee) : null],
+  ['fee', fee > 0 ? names.amount(fee) : null],
 ];
 
 /** @type {View} */
@@ -70,7 +70,7 @@ export const transaction = {
             operations.map((operation) => h('li', null, describe(operation, names, isOpen))),
           ),
         ),
-      receipt && card('half', 'Receipt', proof(receipt.verified, chain), facts(receiptFacts(receipt))),
+      receipt && card('half', 'Receipt', proof(receipt.verified, chain), facts(receiptFacts(receipt, names))),
       height && movementsOfTransaction(found.movements, names),
       card(
         'half',
@@ -79,9 +79,11 @@ export const transaction = {
         facts([
           ['id', hash(found.id)],
           ['sender', sender && account(sender, names)],
+          ['memo', found.memo ? foreign(found.memo) : null],
+          ['reference', found.reference ? foreign(found.reference) : null],
           ['nonce', found.nonce === undefined || found.role !== 'user' ? null : count(found.nonce)],
           ['place in the block', found.index === null ? null : count(found.index + 1)],
-          ['error', code && !receipt?.error ? `${reason(code)} (${code})` : null],
+          ['error', code && !receipt?.error ? `${reason(code, operations)} (${found.failure ?? code})` : null],
         ]),
       ),
     ];
