@@ -43,7 +43,7 @@ OTHERS = (
     *(speed.history, speed.snapshots, speed.large_snapshots, states.pauses, states.starts, states.replay),
     *(states.tree, states.jmt, states.proofs, states.store, states.index, flame.flame, flame.profiles),
     *(programs.calls, programs.burner, programs.worst_blocks, programs.latest_ten),
-    *(books.pay, books.mirror, speed.signers),
+    *(books.pay, books.mirror, speed.signers, speed.references),
     *(budget.cold, joins.budget_join, budget.nomt, budget_jobs.budget_jobs),
     *(cold_attacks.cold_blocks, cold_attacks.slow_calls),
 )

@@ -155,6 +155,16 @@ def cost(
     return result
 
 
+def references(settings: Settings) -> Result:
+    """transfers with and without a reference on each"""
+
+    def measure(options: str) -> Figures:
+        with testnet(settings.program) as chain:
+            return {"transfers/s": chain.load(settings.program, settings.seconds, options).rate}
+
+    return settings.compare({"with references": partial(measure, "--references"), "without": partial(measure, "")})
+
+
 def history(settings: Settings) -> Result:
     """the cost of the index of histories (ten runs)"""
     return cost(settings, "", "", has_history=False)

@@ -131,6 +131,8 @@ class Books(FurtherChain):
         self.assert_mirror_verifies()
         self.assertEqual(program(f"{PAY} --dry-run")["already_done"], paid)
         self.upgrade()
+        program("tx unit EUR --decimals 2")
+        self.assertIn("as it was then", program(f"{PAY} --dry-run --unit EUR")["summary"]["warnings"][0])
         self.assert_same({"already_done": paid, "done": len(rows) - paid, "failed": 0}, program(PAY))
         self.assert_same({"already_done": len(rows), "done": 0}, program(PAY))
         balances = {one["address"]: one["balance"] for one in program("query accounts")["accounts"]}

@@ -136,6 +136,13 @@ mirror ledger.sqlite --once
 mirror verify ledger.sqlite
 """
 
+REFERENCES = """
+tx transfer alice bob 5 --reference INV-7 --memo rent
+query reference alice INV-7
+tx unit EUR --decimals 2
+tx transfer alice bob 0.05EUR --reference INV-7 --memo rent
+"""
+
 ACCESS = """
 token add shop --scope send
 token list
@@ -264,6 +271,7 @@ class Tour:
         self.steps(PROGRAMS)
         program.write("list.json", [{"to": "bob", "amount": 5}])
         self.steps(BOOKS)
+        self.steps(REFERENCES)
         (program.folder / "passphrase.txt").write_text("only for this tour\n")
         self.steps(ACCESS)
         self.steps(OPERATING)

@@ -32,10 +32,10 @@ async function load(file) {
 async function send({ key, orders, seconds }) {
   if (!senders.has(key)) senders.set(key, client.sender(await load(key)));
   const withBytes = (operation) => (operation.code ? { ...operation, code: Buffer.from(operation.code, 'hex') } : operation);
-  const sendOne = ({ operations }) =>
+  const sendOne = ({ operations, reference }) =>
     senders
       .get(key)
-      .send(operations.map(withBytes), { timeout_ms: seconds * 1000 })
+      .send(operations.map(withBytes), { timeout_ms: seconds * 1000, reference })
       .then(
         (committed) => ({ ...committed, status: 'committed' }),
         (error) => ({ ...failure(error), status: error.code === 'timeout' ? 'unknown' : 'failed' }),
@@ -80,6 +80,7 @@ function answer(request) {
   return {
     send: () => send(request),
     account: () => client.account(name, { height }),
+    reference: () => client.reference(account, name),
     accounts: () => list('accounts', (page) => client.accounts(page), height),
     record: () => client.record(space, key, { height }),
     records: () => list('records', (page) => client.records(space, page), height),

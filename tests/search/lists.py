@@ -50,7 +50,15 @@ def new_list(world: World) -> RowList:
         if random.random() < 0.3:
             amounts[random.randrange(count)] = UNPAYABLE
         rows += [Transfer(random.choice(receivers), amount) for amount in amounts]
-    return RowList(sender, world.new_folder("list").name, tuple(rows))
+    is_in_unit = world.chain.state.settings.has_unit and world.has_caught_up() and all(map(is_payable, rows))
+    return RowList(sender, world.new_folder("list").name, tuple(rows), is_in_unit, random.random() < 0.5)
+
+
+def cells_of(row: Transfer, wanted: RowList) -> dict[str, object]:
+    cells: dict[str, object] = {"to": row.to, "amount": row.amount}
+    if wanted.is_in_unit:
+        cells |= {"amount": f"{row.amount // 100}.{row.amount % 100:02}", "currency": "EUR"}
+    return cells | ({"memo": TEXTS[row.amount % len(TEXTS)]} if wanted.has_memos else {})
 
 
 def words_for(world: World, wanted: RowList) -> list[object]:
@@ -63,7 +71,7 @@ def words_for(world: World, wanted: RowList) -> list[object]:
         file = write_sheet(stem, [json.loads(row.value) for row in puts], random, shuffles=False)
         words = ["import", first.space, file, "--key-column", "id"]
     else:
-        payments = [{"to": row.to, "amount": row.amount} for row in wanted.rows if isinstance(row, Transfer)]
+        payments = [cells_of(row, wanted) for row in wanted.rows if isinstance(row, Transfer)]
         file = write_sheet(stem, payments, random)
         words = ["pay", file]
     if random.random() < 0.5 or not all(map(is_payable, wanted.rows)):
@@ -110,12 +118,12 @@ def judge_runs(world: World, wanted: RowList, runs: list[tuple[int, Any]]) -> No
         lacking = Counter(wanted.rows[one["row"] - 1] for one in done) - applied
         expect(not lacking, Promise.ROW, f"{wanted.label} calls rows done that the chain lacks: {lacking}")
         expect(code or len(done) == len(wanted.rows), Promise.ROW, f"{wanted.label} succeeds with {len(done)} rows")
-        for one in (one for one in done if one["status"] == "done"):
-            own[one["row"]] += 1
+        for one in (one for one in done if one["status"] == "done" or one["id"]):
+            own[one["row"]] += one["status"] == "done"
             found = world.chain.executed.get(one["id"])
             is_there = found and wanted.rows[one["row"] - 1] in found.transaction.operations
             is_true = is_there and found and (found.height, found.effect.outcome) == (one["height"], "applied")
-            expect(is_true and own[one["row"]] == 1, Promise.ROW, f"{wanted.label} says {one}")
+            expect(is_true and own[one["row"]] <= 1, Promise.ROW, f"{wanted.label} says {one}")
 
 
 def run_to_end(world: World, wanted: RowList) -> None:
@@ -164,6 +172,9 @@ def send_list(world: World) -> None:
 def repeat_list(world: World) -> None:
     """Sends an earlier list again, whatever has happened since. Its label refuses other rows."""
     wanted = world.random.choice(world.orders.lists[-3:])
+    if wanted.is_in_unit and not world.chain.state.settings.has_unit:
+        world.note("  the chain has gone back to before its unit")
+        return
     names = (key for space, key in world.chain.state.records if space.startswith(MARKER_SPACE))
     other = replace(wanted, rows=world.random.choice((wanted.rows[::-1], wanted.rows[1:])))
     is_used = f"list/{wanted.label}".encode() in names and world.is_calm() and world.has_caught_up()

@@ -20,6 +20,7 @@ from tintype import (
     Transaction,
     Transfer,
     address_of,
+    call_of,
     program_address,
 )
 
@@ -57,6 +58,7 @@ class Settings:
     per_kib: int = 0
     per_million_fuel: int = 0
     collector: str = ""
+    has_unit: bool = False
 
 
 @dataclass(frozen=True)
@@ -113,6 +115,21 @@ def own_operations(transaction: Transaction) -> tuple[Operation, ...]:
     return transaction.operations[:-1] if transaction.signs_for else transaction.operations
 
 
+def note(kind: str, text: str) -> Put:
+    """A memo or a reference."""
+    return Put("", kind.encode(), text.encode())
+
+
+def text_of(kind: str, operations: tuple[Operation, ...]) -> str | None:
+    return next((one.value.decode() for one in operations if isinstance(one, Put) and words_of(one) == [kind]), None)
+
+
+def memos_of(operations: tuple[Operation, ...]) -> list[str | None]:
+    """One for each movement of the kind `transfer`."""
+    amounts = (getattr(call_of(one) or one, "amount", 0) for one in operations)
+    return [text_of("memo", operations[at + 1 : at + 2]) for at, amount in enumerate(amounts) if amount]
+
+
 def programs_of(operations: tuple[Operation, ...]) -> set[str]:
     return {words[1] for words in map(words_of, operations) if words and words[0] in ("deploy", "call", "renounce")}
 
@@ -122,7 +139,7 @@ def uses_programs(operations: tuple[Operation, ...]) -> bool:
 
 
 def is_approval(operation: Operation) -> bool:
-    is_reserved = words_of(operation) in (["fees"], ["validator"], ["network"])
+    is_reserved = words_of(operation) in (["fees"], ["validator"], ["network"], ["unit"])
     return is_reserved or isinstance(operation, Approve | TakeSnapshot)
 
 
@@ -142,6 +159,8 @@ class Model:
     validators: tuple[dict[str, int], ...] = ()
     approvals: dict[Operation, frozenset[str]] = field(default_factory=dict)
     access: Access = field(default_factory=Access)
+    # The transaction and the height of each account's references.
+    references: dict[tuple[str, str], tuple[str, int]] = field(default_factory=dict)
     # Those of the last transaction.
     movements: tuple[Movement, ...] = ()
 
@@ -207,6 +226,9 @@ class Model:
         self.balances[sender] -= prepaid
         draft, effect = self.copy(), Effect(subjects={sender})
         try:
+            if reference := text_of("reference", transaction.operations):
+                require((sender, reference) not in self.references, "already_approved")
+                draft.references[sender, reference] = (transaction.id, self.height)
             for operation in own_operations(transaction):
                 draft._apply(sender, operation, effect)
             vars(self).update(vars(draft))
@@ -223,8 +245,10 @@ class Model:
 
     def _apply(self, sender: str, operation: Operation, effect: Effect) -> None:
         match operation:
-            case TakeSnapshot():
+            case TakeSnapshot() | Put("", b"memo"):
                 pass
+            case Put("", b"reference"):
+                self._take_deposit(sender, self.settings.entry_deposit)
             case _ if is_approval(operation):
                 self._approve(sender, operation)
             case Transfer(to, amount):
@@ -384,6 +408,8 @@ class Model:
                 powers[address_of(public_key)] = power
             case Put(key=b"fees", value=value):
                 settings = replace(settings, **json.loads(value))
+            case Put(key=b"unit"):
+                settings = replace(settings, has_unit=True)
             case Put(key=b"network", value=value):
                 access = access.after(json.loads(value))
             case Put(value=value):

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from certified import Chain
-from model import PROGRAM_FAILED, is_approval, own_operations
+from model import PROGRAM_FAILED, is_approval, own_operations, words_of
 from promises import Promise, expect
 
 from tintype import CreateSpace, Operation, Put, Transaction, Transfer
@@ -28,7 +28,8 @@ class Verdict:
         """An error without a status has sent nothing, unless it names a transaction."""
         fields = {**answer, **answer.get("error", {})}
         status = fields.get("status") or ("unknown" if fields.get("id") else "failed")
-        code = PROGRAM_FAILED if fields.get("code") == "program_failed" else fields.get("code")
+        in_blocks = {"program_failed": PROGRAM_FAILED, "reference_used": "already_approved"}
+        code = in_blocks.get(fields.get("code", ""), fields.get("code"))
         height = fields.get("height") if fields.get("id") else None
         return cls(status, fields.get("id"), code, height, fields.get("last_valid"))
 
@@ -70,6 +71,9 @@ class RowList:
     sender: str
     label: str
     rows: tuple[Operation, ...]
+    # Whether the file has the chain's unit, and a memo for each row.
+    is_in_unit: bool = False
+    has_memos: bool = False
 
     def owns(self, transaction: Transaction) -> bool:
         """Only the name of a marker counts. What the marker says is the product's own report."""
@@ -82,7 +86,8 @@ class RowList:
 
     def applied(self, chain: Chain) -> Counter[Operation]:
         found = (one.transaction for one in chain.executed.values() if one.effect.outcome == "applied")
-        return Counter(row for transaction in found if self.owns(transaction) for row in transaction.operations[1:])
+        rows = (row for transaction in found if self.owns(transaction) for row in transaction.operations[1:])
+        return Counter(row for row in rows if words_of(row) != ["memo"])
 
 
 class Orders:
@@ -92,6 +97,8 @@ class Orders:
         # What was sent on a branch that `testnet load` has abandoned.
         self.abandoned: list[Order] = []
         self.lists: list[RowList] = []
+        # What users have sent under a reference, however often.
+        self.invoices: list[Transaction] = []
 
     def add(self, draft: Transaction) -> Order:
         self.all.append(Order(draft, self.chain.height))
@@ -139,7 +146,7 @@ class Orders:
             # `testnet add` opens the account of its node.
             if id in owners or operations == (Transfer(sender, 0),) or any(map(is_approval, operations)):
                 continue
-            if any(one.owns(found.transaction) for one in self.lists):
+            if any(one.owns(found.transaction) for one in self.lists) or content in map(content_of, self.invoices):
                 continue
             undecided[content] -= 1
             if undecided[content] < 0:

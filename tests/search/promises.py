@@ -9,6 +9,7 @@ class Promise(Enum):
     LIVE = "The network goes on"
     FINAL = '"Failed" is final'
     TWO = "Two payments are two"
+    REFERENCE = "A reference is applied once, and a repeat gets the first result"
     WAITED = "What waited fares as it would have"
     REFUSAL = "One refusal holds nothing else up"
     READ = "A read finds a node that has the data, reads one height, and says what it lacks"

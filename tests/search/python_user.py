@@ -24,7 +24,7 @@ def failure(error: tintype.Error) -> Any:
 def send(key: str, order: Any, seconds: int) -> Any:
     operations = tintype.Transaction.decode(bytes.fromhex(order["draft"])).operations
     try:
-        return sender(key).send(*operations, timeout=seconds)
+        return sender(key).send(*operations, timeout=seconds, reference=order.get("reference"))
     except tintype.Error as error:
         return failure(error) | {"status": "unknown" if isinstance(error, tintype.UndecidedError) else "failed"}
 
@@ -57,6 +57,8 @@ def answer(request: Any) -> Any:
                 return list(pool.map(lambda order: send(request["key"], order, request["seconds"]), request["orders"]))
         case "account":
             return client.account(name, **at)
+        case "reference":
+            return client.reference(request["account"], name)
         case "accounts":
             accounts = list(client.accounts(**at))
             return {"accounts": accounts, "height": accounts[0].height, "verified": accounts[0].verified}

@@ -16,6 +16,7 @@ from random import Random
 from typing import Any
 
 import going_back  # noqa: F401
+import invoices  # noqa: F401
 import lists  # noqa: F401
 import restoring  # noqa: F401
 import statements  # noqa: F401

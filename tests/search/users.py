@@ -46,6 +46,8 @@ def as_json(operation: Operation) -> dict[str, Any]:
         case CreateSpace(space, writers) | SetWriters(space, writers):
             kind = "create_space" if isinstance(operation, CreateSpace) else "set_writers"
             return {"kind": kind, "space": space, "writers": writers}
+        case Put("", b"memo", text):
+            return {"kind": "memo", "text": text.decode()}
         case Put("") if words_of(operation)[0] not in ("deploy", "renounce"):
             # Only the command line sends these, each by itself.
             return {}
@@ -146,6 +148,8 @@ class CommandLine:
         draft, operations = Transaction.decode(bytes.fromhex(order["draft"])), order["operations"]
         words: list[object]
         match own_operations(draft):
+            case (Transfer(to, amount), Put("", b"memo", memo)):
+                words = ["tx", "transfer", draft.sender, to, order.get("typed", amount), f"--memo={memo.decode()}"]
             case (Transfer(to, amount),):
                 words = ["tx", "transfer", draft.sender, to, amount]
             case (CreateSpace(space, writers) | SetWriters(space, writers) as operation,):
@@ -161,7 +165,7 @@ class CommandLine:
                 words = ["tx", "delete", space, name.decode()]
             case _:
                 words = ["tx", "batch", self._file(json.dumps(operations, separators=(",", ":")).encode())]
-        return [*words, "--key", key]
+        return [*words, "--key", key, *(["--reference", order["reference"]] if "reference" in order else [])]
 
     def _file(self, content: bytes) -> str:
         with tempfile.NamedTemporaryFile(dir=self.program.folder, prefix="input-", delete=False) as file:
@@ -181,6 +185,8 @@ class CommandLine:
         match do:
             case "record":
                 return ["query", do, request["space"], bytes.fromhex(request["key_hex"]).decode()]
+            case "reference":
+                return ["query", do, request["account"], request["name"]]
             case "records":
                 return ["query", "space", request["space"], "--all"]
             case "range":

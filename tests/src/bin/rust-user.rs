@@ -50,6 +50,7 @@ struct Request {
 #[derive(Deserialize)]
 struct Order {
     draft: String,
+    reference: Option<String>,
 }
 
 fn main() {
@@ -108,7 +109,11 @@ impl Request {
         };
         let sent = client::from_any_node(nodes.to_vec(), Sender::new).and_then(|sender| {
             let sender = sender.or_through(nodes.to_vec());
-            sender.send_explained(&key, &draft.transaction.operations, options)
+            let operations = &draft.transaction.operations;
+            match &order.reference {
+                Some(reference) => sender.send_once(&key, operations, reference, options),
+                None => sender.send_explained(&key, operations, options),
+            }
         });
         sent.map_or_else(failure, |answer| json!(answer))
     }
@@ -161,6 +166,12 @@ impl Request {
                 let others = nodes.to_vec();
                 let found = client::get_statement((checker, node), others, &address, since, until)?;
                 json!(found)
+            }
+            "reference" => {
+                let account = self.account.as_ref().and_then(|text| text.parse().ok());
+                let account = account.expect("an address");
+                let (found, verified) = client::get_reference(checker, &account, &name, None)?;
+                with_verified(found, verified)
             }
             "tx" => {
                 json!(node.get::<Explained<api::TransactionAnswer>>(&paths::transaction(&name))?)

@@ -466,7 +466,9 @@ function timeoutOf(options, count) {
   if (count > 2 || Array.isArray(options) || options?.kind !== undefined) {
     throw malformed('send takes its operations as one argument', 'put them into an array: send([first, second])');
   }
-  if (!hasAll(options, ['timeout_ms'])) checkFields('the options', options, ['timeout_ms', 'reference', 'memo']);
+  // Released programs pass further options, but a misspelt reference must not be ignored.
+  const isMisspelt = Object.keys(options ?? {}).some((name) => name !== 'reference' && /^ref\w*[cs]e$/i.test(name));
+  if (isMisspelt || !hasAll(options, ['timeout_ms'])) checkFields('the options', options, ['timeout_ms', 'reference', 'memo']);
   const { timeout_ms = TIMEOUT_MS } = options;
   const time = typeof timeout_ms === 'string' && timeout_ms.trim() ? Number(timeout_ms) : timeout_ms;
   // What is left until a deadline may be negative.
