@@ -6,6 +6,7 @@ import shutil
 import subprocess
 import tempfile
 from pathlib import Path
+from unittest.mock import patch
 
 import test_mirror
 from harness.program import eventually, stop
@@ -45,8 +46,8 @@ class Postgres(test_mirror.Contents):
         assert done.returncode == 0, done.stderr
         return done.stdout
 
-    def database(self, name):
-        self.psql(self.url("postgres"), f"CREATE DATABASE {name}")
+    def database(self, name, options=""):
+        self.psql(self.url("postgres"), f"CREATE DATABASE {name} {options}")
         return self.url(name)
 
     def sql(self, database, statement):
@@ -54,6 +55,48 @@ class Postgres(test_mirror.Contents):
             return self.psql(database, statement)
         rows = json.loads(self.psql(database, f"SELECT json_agg(found) FROM ({statement}) AS found"))
         return [tuple(row.values()) for row in rows]
+
+    def plan(self, database, query):
+        return self.psql(database, f"SET enable_seqscan = off; EXPLAIN {query}")
+
+    def test_the_variables_of_libpq_are_followed_or_refused(self):
+        database = self.database("variables")
+        for name, value, why in (
+            ("PGSSLMODE", "verify-full", "certificate"),
+            ("PGSSLMODE", "verify-ca", "certificate"),
+            ("PGSSLMODE", "verify", "sslmode"),
+            ("PGREQUIRESSL", "1", "certificate"),
+            ("PGSSLROOTCERT", "system", "certificate"),
+            ("PGCHANNELBINDING", "require", "channel binding"),
+            ("PGSSLCRL", "revoked.pem", "PGSSLCRL"),
+        ):
+            with self.subTest(name), patch.dict(self.program.env, {name: value}):
+                self.assertIn(why, self.mirror(database, 1)["error"]["message"])
+        login = {"PGPORT": str(self.port), "PGUSER": "tintype", "PGPASSWORD": "secret", "PGDATABASE": "variables"}
+        with patch.dict(self.program.env, login, PGSSLMODE="verify-full"):
+            self.mirror(f"{database}?sslmode=disable")
+            self.mirror(f"postgres://127.0.0.1?sslrootcert={self.certificate}&channel_binding=require")
+
+    def test_an_encoding_holds_all_text_or_is_refused_at_once(self):
+        self.program("tx space create accents")
+        self.program(r"""tx put accents escaped '"\u00e9"'""")
+        latin, plain = (
+            self.database(name, f"ENCODING {name} LOCALE 'C' TEMPLATE template0") for name in ("latin1", "sql_ascii")
+        )
+        self.assertIn("LATIN1 cannot hold", self.mirror(latin, 1)["error"]["message"])
+        self.mirror(plain)
+        self.assert_has(self.program(f"mirror verify {plain}"), ok=True, complete=True)
+
+    def test_the_search_path_leads_into_no_other_mirror(self):
+        database = self.database("schemas")
+        height = self.mirror(f"{database} --from early.tintype")["height"]
+        second = f"{database}?options=-csearch_path%3D%22Second%22,public"
+        self.assertIn("search path", self.mirror(second, 1)["error"]["message"])
+        self.sql(database, 'CREATE SCHEMA "Second"')
+        self.assert_fails(f"mirror verify {second}", 3, "not_found")
+        self.mirror(second)
+        self.assert_has(self.program(f"mirror verify {second}"), ok=True, complete=True)
+        self.assertEqual(self.sql(database, "SELECT height FROM public.mirror"), [(height,)])
 
     def test_tls_verifies_the_certificate_and_no_error_has_the_password(self):
         database = self.database("tls") + "?sslmode=require"

@@ -1,12 +1,13 @@
 """A mirror equals the chain or says what it lacks, and `mirror verify` names each changed row."""
 
 import json
+import re
 import sqlite3
 from contextlib import closing
 from datetime import datetime, timezone
 
 from bookkeeping import Books, address, payments
-from harness.program import eventually, example, stop
+from harness.program import ROOT, eventually, example, stop
 
 LARGE = 2**63 + 5
 EDITS = [
@@ -20,7 +21,21 @@ EDITS = [
     ("ALTER TABLE events DROP COLUMN json; ALTER TABLE events ADD json jsonb", "events", "edited"),
     ("DELETE FROM events", "events", "missing"),
     ("INSERT INTO movements (height, tx_index, number, kind) VALUES (99999, 0, 0, 'fee')", "movements", "added"),
+    ("UPDATE movements SET memo = NULL", "movements", "edited"),
 ]
+# Gives a mirror the layout of release c937a96.
+DOWNGRADE = (
+    "DROP TABLE tintype_names; DROP VIEW tintype_unit; DROP INDEX movements_by_memo; "
+    "DROP INDEX movements_by_reference; DROP INDEX transactions_by_reference; ALTER TABLE movements DROP memo; "
+    "ALTER TABLE movements DROP reference; ALTER TABLE transactions DROP reference; DROP INDEX accounts_by_balance; "
+    "CREATE INDEX accounts_by_balance ON accounts (balance) WHERE balance IS NOT NULL"
+)
+MEMO = "März, 5 €"
+
+
+def queries_of_the_manual():
+    """The first sorts all accounts, and the others search."""
+    return re.findall(r"^SELECT[^;]*", (ROOT / "docs/mirror.md").read_text(), re.MULTILINE)
 
 
 class Contents(Books):
@@ -31,7 +46,9 @@ class Contents(Books):
         program = cls.program
         (program.folder / "large.csv").write_text(f"address,balance\n{address('whale')},{LARGE}\n")
         (program.folder / "binary").write_bytes(b"\xff\0")
-        program.start_testnet("--validators 1 --accounts-file large.csv")
+        program.start_testnet("--validators 1 --accounts-file large.csv --unit EUR --decimals 2")
+        program(f"snapshot export {program('snapshot take --local')['height']} early.tintype")
+        program(f"tx transfer alice bob 12.50EUR --reference INV-7 --memo '{MEMO}'")
         program("tx space create cities")
         program("""tx put cities berlin '{"river": "Spree"}'""")
         program("""tx put cities "'); DROP TABLE records; --" 'no JSON'""")
@@ -48,6 +65,31 @@ class Contents(Books):
     def sql(self, database, statement):
         with closing(sqlite3.connect(self.program.folder / database)) as connection, connection:
             return [row for one in statement.split("; ") for row in connection.execute(one)]
+
+    def plan(self, database, query):
+        return "\n".join(row[-1] for row in self.sql(database, f"EXPLAIN QUERY PLAN {query}"))
+
+    def test_an_earlier_layout_gains_memos_references_names_and_the_unit(self):
+        database = self.database("earlier")
+        self.mirror(f"{database} --from early.tintype")
+        self.sql(database, f"{DOWNGRADE}; CREATE TABLE names (mine text)")
+        self.assert_has(self.program(f"mirror verify {database}"), ok=True)
+        self.program("keys add erin")
+        self.mirror(database)
+        self.assert_has(self.program(f"mirror verify {database}"), ok=True, complete=True)
+        (query,) = (one for one in queries_of_the_manual() if "INV-7" in one)
+        self.assertEqual([row[1:] for row in self.sql(database, query)], [("alice", "bob", 1250, MEMO)])
+        senders = self.sql(database, "SELECT sender FROM transactions WHERE reference = 'INV-7'")
+        self.assertEqual(senders, [(self.address_of("alice"),)])
+        self.assertEqual(self.sql(database, "SELECT symbol, decimals FROM tintype_unit"), [("EUR", 2)])
+        self.assertIn((self.address_of("erin"), "erin"), self.sql(database, "SELECT * FROM tintype_names"))
+
+    def test_the_queries_of_the_manual_use_indexes(self):
+        database = self.database("plans")
+        self.mirror(database)
+        indexes = ["accounts_by_balance", *(f"movements_by_{column}" for column in ("time", "reference", "memo"))]
+        for query, index in zip(queries_of_the_manual(), indexes, strict=True):
+            self.assertIn(index, self.plan(database, query))
 
     def test_the_tables_have_the_chain_and_follow_it_after_a_kill(self):
         database = self.database("contents")
@@ -99,6 +141,24 @@ class Creation(Books):
         self.mirror("new.sqlite")
         self.assert_has(self.program("mirror verify new.sqlite"), ok=True)
 
+    def test_foreign_keys_and_indexes_of_users_do_not_stop_it(self):
+        self.program("tx space create notes")
+        self.program("tx put notes gone soon")
+        self.mirror("own.sqlite")
+        calls = [f"{name}(value)" for name in ("floor", "ceil", "trunc", "ln", "sqrt", "degrees", "radians")]
+        with closing(sqlite3.connect(self.program.folder / "own.sqlite")) as sql:
+            sql.executescript(f"""
+                CREATE TABLE mine (space, key, raw_key, FOREIGN KEY (space, key, raw_key) REFERENCES records);
+                INSERT INTO mine VALUES ('notes', 'gone', x'');
+                CREATE INDEX by_size ON accounts (floor(balance / 100.0), floor(nonce));
+                CREATE INDEX by_value ON records ({", ".join(calls)}, mod(value, 7), pow(value, 2));
+            """)
+            self.program("tx delete notes gone")
+            for key, value in enumerate(("0", " -2.5", "1e3", "9007199254740993", "inf", "5 apples")):
+                self.program(f"tx put notes {key} '{value}'")
+            self.assert_has(self.mirror("own.sqlite"), complete=True)
+            self.assertEqual(sql.execute("PRAGMA integrity_check").fetchall(), [("ok",)])
+
 
 class Years(Books):
     @classmethod
@@ -145,6 +205,8 @@ class Years(Books):
         for database in ("pruned.sqlite", "stale.sqlite"):
             self.assertEqual(self.mirror(database)["gaps"][0]["lacks"], "blocks")
             self.assert_has(program(f"mirror verify {database}"), ok=True, complete=False)
+        self.assert_has(self.mirror("stale.sqlite --from backups"), complete=True)
+        self.assert_has(program("mirror verify stale.sqlite --from backups"), ok=True, complete=True)
         self.assert_has(self.mirror("whole.sqlite --from backups"), complete=True)
         verdict = program("mirror verify whole.sqlite")
         self.assert_has(verdict, ok=True, complete=False, gaps=[])

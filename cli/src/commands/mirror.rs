@@ -3,18 +3,21 @@
 use super::snapshot::TrustArgs;
 use crate::{
     failure::{Exit, Failure, Result},
-    nodes::context::Context,
+    names::Names,
+    nodes::{KnownNode, REMOTE_TIMEOUT, ask_all, context::Context},
     output::table::{fields, grouped, table},
     testnet::{Testnet, create::now},
 };
 use books::mirror::{HistoryGap, Mirror, MirrorProgress, Verdict, verify};
 use clap::{Args, Subcommand};
-use client::paths;
-use ledger::{block::Header, genesis::Genesis};
+use client::{Client, paths};
+use ledger::{block::Header, genesis::Genesis, hash::Address};
+use node::config::KeyFile;
 use recovery::{trust::Trust, walk::ChainSource};
 use serde_json::{Value, json};
 use std::{
     cell::Cell,
+    collections::BTreeMap,
     time::{Duration, Instant},
 };
 
@@ -96,17 +99,62 @@ impl SourceArgs {
     }
 }
 
+/// The nodes to ask. If no remote runs the folder's chain, as after a restore, these are all that
+/// answer. The walk compares them with the trusted genesis, which may be the new one.
+fn clients(context: &Context, trust: &Trust) -> Result<Vec<Client>> {
+    let selection = context.selection()?;
+    selection.usable().or_else(|failure| {
+        if !matches!(trust, Trust::Genesis(_)) {
+            return Err(failure);
+        }
+        let ask = |node: &KnownNode| {
+            node.client()
+                .ok()
+                .filter(|client| client.status(REMOTE_TIMEOUT).is_ok())
+        };
+        let answers = ask_all(&selection.without_found().nodes, ask);
+        let answering = Vec::from_iter(answers.into_iter().flatten());
+        (!answering.is_empty()).then_some(answering).ok_or(failure)
+    })
+}
+
+/// The names in the trusted genesis, and those of the folder's keys that can be read.
+fn account_names(context: &Context, trust: &Trust) -> BTreeMap<String, Address> {
+    let genesis = match trust {
+        Trust::Genesis(genesis) => Some(genesis.content.clone()),
+        Trust::Blocks(..) | Trust::SelfSigned => Testnet::at(&context.dir).genesis().ok(),
+    };
+    let (names, mut all) = (Names::of(&context.dir), BTreeMap::new());
+    if let Some(genesis) = genesis {
+        let accounts = genesis.accounts.into_iter().map(|a| (a.name, a.address));
+        all.extend(accounts.filter(|(name, address)| *name != address.to_bech32()));
+        let validators = genesis.validators.into_iter();
+        all.extend(validators.map(|v| (v.name, v.public_key.address())));
+    }
+    let keys = names.client_keys().unwrap_or_default().into_iter();
+    all.extend(keys.filter_map(|name| {
+        let file = KeyFile::read(&names.key_file(&name).ok()?).ok()?;
+        Some((name, file.identity().ok()??.1))
+    }));
+    all
+}
+
 fn follow(context: &Context, database: &str, args: &MirrorArgs) -> Result {
     let ((trust, _), files) = (args.source.trust(context)?, args.source.files()?);
     if files.is_none() {
         // A wrong folder or address is reported at once, and leaves no database behind.
-        context.client()?;
+        match args.source.trust.given()? {
+            Some(_) => drop(clients(context, &trust)?),
+            None => drop(context.client()?),
+        }
     }
-    let (mut mirror, out) = (Mirror::open(database, trust)?, context.out);
+    let (mut mirror, out) = (Mirror::open(database, trust.clone())?, context.out);
+    mirror.name_accounts(&account_names(context, &trust))?;
     let shown_at = Cell::new(None::<Instant>);
     let report = |progress: MirrorProgress<'_>| match progress {
         // A command that ends by itself prints one document.
-        MirrorProgress::Committed(_) | MirrorProgress::Gap(_) if args.once && out.is_json() => {}
+        MirrorProgress::Committed(_) | MirrorProgress::Gap(_) | MirrorProgress::Filled(_)
+            if args.once && out.is_json() => {}
         MirrorProgress::Committed(last)
             if out.is_json() || shown_at.get().is_none_or(|at| at.elapsed() > LINE_INTERVAL) =>
         {
@@ -125,29 +173,40 @@ fn follow(context: &Context, database: &str, args: &MirrorArgs) -> Result {
                 json!({"kind": "gap", "from": gap.from, "to": gap.to, "lacks": gap.lacks});
             out.result(&document, || format!("no source has {gap}"));
         }
+        MirrorProgress::Filled(gaps) => {
+            out.result(&json!({"kind": "filled", "gaps": gaps}), || {
+                list_or(
+                    "added older rows; the mirror still lacks",
+                    gaps,
+                    "filled all gaps",
+                )
+            })
+        }
+        MirrorProgress::NotFilled(why) => out.note(&format!("warning: cannot fill a gap: {why}")),
         MirrorProgress::Waiting(why) => out.note(&format!("warning: {why}; trying again")),
         _ => {}
     };
     if let Some(mut files) = files {
-        if mirror.last_block().is_some() && !mirror.gaps()?.is_empty() {
-            out.note("warning: --from adds only newer blocks; to fill the gaps of this mirror, begin a new one with it");
-        }
         mirror.follow(&mut files, true, &report)?;
     }
     if !args.once || args.source.from.is_empty() {
-        let running = || Ok(context.clients()?);
+        let running = || Ok(clients(context, &trust)?);
         let limit = if args.once { ONCE_GAP_DELAY } else { GAP_DELAY };
         let mut nodes = ChainSource::nodes(&running)
             .waiting_for(context.selection()?.without_found().nodes.len(), limit);
         mirror.follow(&mut nodes, args.once, &report)?;
     }
+    print_summary(context, &mut mirror)
+}
+
+fn print_summary(context: &Context, mirror: &mut Mirror) -> Result {
     let gaps = mirror.gaps()?;
     let last = mirror
         .last_block()
         .ok_or_else(|| Failure::not_found("the source has no block and no snapshot"))?;
     let mut document = block_document("done", last);
     (document["complete"], document["gaps"]) = (gaps.is_empty().into(), json!(gaps));
-    out.result(&document, || {
+    context.out.result(&document, || {
         fields(&[
             ("height", grouped(last.height.0)),
             ("state root", last.state_root.to_string()),
@@ -174,12 +233,13 @@ fn list_or(before: &str, gaps: &[HistoryGap], none: &str) -> String {
 
 fn check(context: &Context, database: &str, args: &SourceArgs) -> Result {
     let (trust, trusted) = args.trust(context)?;
-    // Where there are files, there may be no folder with nodes.
-    let running = || {
-        Ok(context
-            .clients()
-            .map_err(|failure| Failure::unreachable(failure.message))?)
+    let is_given = args.trust.given()?.is_some();
+    let nodes = || match is_given {
+        true => clients(context, &trust),
+        false => context.clients(),
     };
+    // Where there are files, there may be no folder with nodes.
+    let running = || Ok(nodes().map_err(|failure| Failure::unreachable(failure.message))?);
     let mut sources = Vec::from_iter(args.files()?);
     sources.push(ChainSource::nodes(&running));
     let verdict = verify(database, &trust, &mut sources).map_err(|error| {

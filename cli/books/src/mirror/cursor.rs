@@ -1,14 +1,20 @@
 //! The tables that say what a mirror has: its last block, and the gaps in its history.
 
 use super::{
-    database::{ALL, Database},
-    tables::{CURSOR, FORMAT, Field, GAPS, TableRow, UNDONE},
+    database::{ALL, Database, at_heights},
+    tables::{BLOCKS, CURSOR, FORMAT, Field, GAPS, TableRow, UNDONE},
 };
 use crate::spreadsheet::iso_time;
 use client::{Error, ErrorKind, Result};
-use ledger::{block::Header, codec, heights::Heights, light::LightBlock, units::Height};
+use ledger::{
+    codec,
+    heights::{Heights, merged, without},
+    light::LightBlock,
+    units::Height,
+};
 use recovery::walk::Skipped;
 use serde::Serialize;
+use std::ops::RangeInclusive;
 
 /// Heights of which a mirror lacks something.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -29,6 +35,11 @@ pub enum Lacking {
 }
 
 impl Lacking {
+    pub(super) fn heights_in(self, gaps: &[HistoryGap]) -> Heights {
+        let its = gaps.iter().filter(|gap| gap.lacks == self);
+        merged(its.map(|gap| gap.from..=gap.to))
+    }
+
     const fn name(self) -> &'static str {
         match self {
             Self::Blocks => "blocks",
@@ -67,6 +78,27 @@ impl HistoryGap {
             Field::Number(self.to.0),
             Field::word(self.lacks.name()),
         ]
+    }
+
+    /// Records what the mirror now lacks of these heights.
+    pub(super) fn replace(
+        database: &mut dyn Database,
+        heights: &[RangeInclusive<Height>],
+        lacks: Option<Lacking>,
+    ) -> Result {
+        if heights.is_empty() {
+            return Ok(());
+        }
+        let (old, mut new) = (Self::read_all(database)?, Vec::new());
+        for kind in [Lacking::Blocks, Lacking::Movements] {
+            let mut its = without(&kind.heights_in(&old), heights);
+            if lacks == Some(kind) {
+                its.extend_from_slice(heights);
+            }
+            new.extend(Self::of(&merged(its), kind).map(|gap| gap.row()));
+        }
+        database.delete(&GAPS, &Vec::from_iter(old.iter().map(Self::row)))?;
+        database.put(&GAPS, &new)
     }
 
     /// Lowest first. A row that is no gap excuses nothing, and is left out.
@@ -127,42 +159,57 @@ pub(super) fn read(database: &mut dyn Database) -> Result<Option<LightBlock>> {
     }
 }
 
+/// The hash in the table `blocks`.
+pub(super) fn hash_at(database: &mut dyn Database, height: Height) -> Result<Option<Field>> {
+    let mut hash = None;
+    database.scan(&BLOCKS, &at_heights(&(height..=height)), &mut |row| {
+        hash = row.into_iter().nth(2);
+        Ok(())
+    })?;
+    Ok(hash)
+}
+
 /// Remembers that the chain lacks this block. Once its nodes have pruned, nothing else shows that.
-pub(super) fn mark_undone(database: &mut dyn Database, last: &Header) -> Result {
+pub(super) fn mark_undone(database: &mut dyn Database, hash: Field, height: Height) -> Result {
     database.begin(true)?;
     if !database.has_table(&UNDONE)? {
         database.create(&UNDONE)?;
     }
-    database.put(
-        &UNDONE,
-        &[vec![Field::hex(last.hash()), Field::Number(last.height.0)]],
-    )?;
+    database.put(&UNDONE, &[vec![hash, Field::Number(height.0)]])?;
     database.end(true)
 }
 
+/// Fails if the chain was found to lack the block below one of these gaps.
+pub(super) fn check_one_branch(database: &mut dyn Database, gaps: &[HistoryGap]) -> Result {
+    let lacking = Lacking::Blocks.heights_in(gaps);
+    for below in lacking.iter().filter_map(|gap| gap.start().previous()) {
+        if let Some(hash) = hash_at(database, below)? {
+            check_not_undone(database, &hash, below)?;
+        }
+    }
+    Ok(())
+}
+
 /// Fails if the chain was found to lack this block.
-pub(super) fn check_not_undone(database: &mut dyn Database, last: &Header) -> Result {
+pub(super) fn check_not_undone(
+    database: &mut dyn Database,
+    hash: &Field,
+    height: Height,
+) -> Result {
     if !database.has_table(&UNDONE)? {
         return Ok(());
     }
-    database.scan(
-        &UNDONE,
-        ALL,
-        &mut |row| match row[0] == Field::hex(last.hash()) {
-            true => {
-                let message = format!(
-                    "the chain was found to lack the mirror's block {}",
-                    last.height
-                );
-                Err(Error::new(
-                    ErrorKind::NotVerified,
-                    client::WENT_BACK_CODE,
-                    message,
-                ))
-            }
-            false => Ok(()),
-        },
-    )
+    database.scan(&UNDONE, ALL, &mut |row| match row[0] == *hash {
+        true => {
+            let message = format!("the chain was found to lack the mirror's block {height}");
+            Err(Error::new(
+                ErrorKind::NotVerified,
+                client::WENT_BACK_CODE,
+                message,
+            ))
+        }
+        false => Ok(()),
+    })
 }
 
 pub(super) fn edited(why: &str) -> Error {

@@ -9,9 +9,18 @@ use std::{fmt::Display, ops::RangeInclusive};
 pub const DATABASE_CODE: &str = "database";
 
 pub(super) trait Database {
+    /// The schema of the tables, as a name in SQL.
+    fn schema(&self) -> &str;
+    fn batch(&mut self, sql: &str) -> Result;
+    /// Runs before the tables are created or extended.
+    fn prepare(&mut self, _is_new: bool) -> Result {
+        Ok(())
+    }
     fn has_table(&mut self, table: &Table) -> Result<bool>;
     /// The SQL that makes the column `json` from another one.
     fn json_expression(&self, of: &str) -> String;
+    /// The SQL for a member of the object in the column `json`.
+    fn json_member(&self, name: &str) -> String;
     fn create(&mut self, table: &Table) -> Result;
     /// A transaction that reads sees one moment. One that writes excludes other mirrors.
     fn begin(&mut self, writes: bool) -> Result;

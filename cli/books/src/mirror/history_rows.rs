@@ -6,8 +6,9 @@ use client::api;
 use ledger::{
     block::CommittedBlock,
     meaning::{FieldValue, Reason},
-    movement::{BlockMovements, Movement, MovementKind, transfers},
+    movement::{BlockMovements, Movement, MovementKind, transfers, with_memos},
     program::receipt::BlockReceipts,
+    reference,
     state::legacy::transaction_id,
     transaction::Operation,
 };
@@ -42,6 +43,7 @@ impl HistoryRows {
             let fee = its.iter().rfind(|one| one.kind == MovementKind::Fee);
             let has_error = receipt.map(|receipt| receipt.error.is_some());
             let reason = Reason::of(outcome.code, &transaction.operations, has_error);
+            let reference = optional(reference::text_in(&transaction.operations));
             let place = [header.height.0, index.into()].map(Field::Number);
             let fields = [
                 time.clone(),
@@ -53,19 +55,29 @@ impl HistoryRows {
                 known.map_or(Field::Null, |_| {
                     Field::Number(fee.map_or(0, |fee| fee.amount.0))
                 }),
+                reference.clone(),
             ];
             transactions.push(place.clone().into_iter().chain(fields).collect());
             if !transaction.is_made_by_node() {
                 let all = transaction.operations.iter().map(operation_fields);
                 operations.extend(numbered(&place, all));
             }
-            let fields = |one: &Movement| {
+            let fields = |(one, memo): (Movement, _)| {
                 let [from, to] =
                     [one.from, one.to].map(|side| side.map_or(Field::Null, Field::hex));
                 let (kind, amount) = (Field::word(one.kind.name()), Field::Number(one.amount.0));
-                [time.clone(), kind, from, to, amount]
+                [
+                    time.clone(),
+                    kind,
+                    from,
+                    to,
+                    amount,
+                    optional(memo),
+                    reference.clone(),
+                ]
             };
-            movements.extend(numbered(&place, its.iter().map(fields)));
+            let its = with_memos(its, &transaction.operations);
+            movements.extend(numbered(&place, its.map(fields)));
             let calls = receipt.iter().flat_map(|receipt| &receipt.calls);
             let emitted = calls.flat_map(|call| {
                 call.events.iter().map(|event| {
@@ -112,6 +124,10 @@ fn numbered(
         let key = place.clone().into_iter().chain([Field::Number(number)]);
         key.chain(fields).collect()
     })
+}
+
+fn optional(text: Option<&str>) -> Field {
+    text.map_or(Field::Null, |text| Field::lossy(text.as_bytes()))
 }
 
 fn word_of(json: &serde_json::Value) -> Field {

@@ -3,14 +3,16 @@
 //! The mirror [walks](recovery::walk) through the chain, and writes the rows of the blocks, the
 //! changes of the state and its cursor in one transaction of the database. So the tables are always
 //! those of one certified height. It keeps the state in memory, and rebuilds it from the tables at
-//! each start.
+//! each start. In between, it fills the gaps of its history from the same sources.
 
 mod cursor;
 mod database;
+mod filling;
 mod history_rows;
 mod place;
 #[cfg(feature = "postgres")]
 mod postgres;
+mod schema;
 mod sqlite;
 mod state_rows;
 mod tables;
@@ -20,10 +22,13 @@ pub use cursor::{HistoryGap, Lacking};
 pub use verify::{RowDifference, Verdict, verify};
 
 use client::{Error, ErrorKind, Result};
-use database::Database;
+use database::{ALL, Database};
+use filling::GapFiller;
 use history_rows::HistoryRows;
 use ledger::{
-    block::Header,
+    block::{CommittedBlock, Header},
+    hash::Address,
+    movement::BlockMovements,
     state::{State, tree::Tree},
 };
 use recovery::{
@@ -34,7 +39,7 @@ use std::{
     collections::BTreeMap,
     time::{Duration, Instant},
 };
-use tables::{CURSOR, GAPS, HISTORY, Table, TableRow};
+use tables::{CURSOR, Field, GAPS, HISTORY, NAMES, Table, TableRow};
 
 /// While the mirror is behind, it commits this often. Each commit writes the changed accounts and
 /// pages of the indexes once.
@@ -53,7 +58,11 @@ pub enum MirrorProgress<'a> {
     /// The tables are now those after this block.
     Committed(&'a Header),
     Gap(HistoryGap),
-    /// The nodes have begun to fail. The mirror tries again.
+    /// A gap has shrunk, and these are left.
+    Filled(&'a [HistoryGap]),
+    /// The source has blocks of a gap, but they could not be used.
+    NotFilled(&'a Error),
+    /// The nodes have begun to fail, or fail for a new reason. The mirror tries again.
     Waiting(&'a Error),
 }
 
@@ -63,19 +72,20 @@ pub struct Mirror {
 }
 
 impl Mirror {
-    /// Opens a file of SQLite or a URL of PostgreSQL, and creates the tables if there are none.
+    /// Opens a file of SQLite or a URL of PostgreSQL, and creates or extends the tables.
     ///
     /// # Errors
     /// `NotVerified` if the state's tables do not give the root of the mirror's last block.
     pub fn open(place: &str, trust: Trust) -> Result<Self> {
         let mut database = place::open(place, true)?;
         database.begin(true)?;
-        if !database.has_table(&CURSOR)? {
-            let other = "use a database or a schema that has no table of this name";
-            tables::all()
-                .try_for_each(|table| database.create(table).map_err(|error| error.help(other)))?;
-        }
-        let (block, mut has_strays) = (cursor::read(&mut *database)?, false);
+        // A newer format is refused before anything is changed.
+        let block = match database.has_table(&CURSOR)? {
+            true => cursor::read(&mut *database)?,
+            false => None,
+        };
+        schema::prepare(&mut *database)?;
+        let mut has_strays = false;
         let tree = state_rows::load_tree(&mut *database, &mut |_, _| has_strays = true)?;
         database.end(true)?;
         let expected = block
@@ -92,17 +102,46 @@ impl Mirror {
             .transpose()
             .map_err(|why| Error::failed("newer_format", why.to_string()))?;
         let walk = Walk::new(trust, tip).map_err(with_advice)?;
-        Ok(Self { database, walk })
+        let mut mirror = Self { database, walk };
+        mirror.gaps().map(|_| mirror)
+    }
+
+    /// Stores the names of accounts. Earlier names stay, unless they now mean another account.
+    pub fn name_accounts(&mut self, names: &BTreeMap<String, Address>) -> Result {
+        // If an address has several names, the first one counts.
+        let by_address = BTreeMap::from_iter(names.iter().rev().map(|(name, at)| (*at, name)));
+        let rows = by_address
+            .into_iter()
+            .map(|(address, name)| vec![Field::hex(address), Field::lossy(name.as_bytes())]);
+        let mut stale = Vec::new();
+        self.database.begin(true)?;
+        self.database.scan(&NAMES, ALL, &mut |row| {
+            if let Field::Text(name) = &row[1]
+                && names
+                    .get(name)
+                    .is_some_and(|now| Field::hex(*now) != row[0])
+            {
+                stale.push(row);
+            }
+            Ok(())
+        })?;
+        self.database.delete(&NAMES, &stale)?;
+        self.database.put(&NAMES, &Vec::from_iter(rows))?;
+        self.database.end(true)
     }
 
     pub fn last_block(&self) -> Option<&Header> {
         self.walk.tip.as_ref().map(|tip| &tip.block.header)
     }
 
+    /// # Errors
+    /// `chain_went_back` if the rows below a gap were found to be of an abandoned branch.
     pub fn gaps(&mut self) -> Result<Vec<HistoryGap>> {
         self.database.begin(false)?;
         let gaps = HistoryGap::read_all(&mut *self.database)?;
-        self.database.end(true).map(|()| gaps)
+        let checked = cursor::check_one_branch(&mut *self.database, &gaps);
+        self.database.end(true)?;
+        checked.map(|()| gaps).map_err(with_advice)
     }
 
     /// Copies what a source has. With `once` it ends at the height that the source had at first.
@@ -117,6 +156,7 @@ impl Mirror {
         report: &dyn Fn(MirrorProgress<'_>),
     ) -> Result {
         let (mut end, mut failing_since) = (None, None);
+        let (mut filler, mut reported) = (GapFiller::default(), String::new());
         loop {
             let mut attempt = || {
                 let reached = source.reached(&self.walk)?;
@@ -135,13 +175,17 @@ impl Mirror {
                 }
             };
             let error = match attempt() {
-                Ok(None) => return Ok(()),
+                Ok(None) => {
+                    while filler.step(self, source, report)? {}
+                    return Ok(());
+                }
                 Ok(Some(_)) => {
                     failing_since = None;
-                    if source
-                        .reached(&self.walk)
-                        .is_ok_and(|reached| reached <= self.walk.height())
-                        && !once
+                    if !once
+                        && !filler.step(self, source, report)?
+                        && source
+                            .reached(&self.walk)
+                            .is_ok_and(|at| at <= self.walk.height())
                     {
                         std::thread::sleep(POLL_INTERVAL);
                     }
@@ -149,26 +193,23 @@ impl Mirror {
                 }
                 Err(error) => error,
             };
-            if let Some(tip) = self.walk.tip.as_ref()
+            if let Some(last) = self.last_block()
                 && error.code == client::WENT_BACK_CODE
             {
-                cursor::mark_undone(&mut *self.database, &tip.block.header)?;
+                let (hash, height) = (Field::hex(last.hash()), last.height);
+                cursor::mark_undone(&mut *self.database, hash, height)?;
             }
-            let passes = error.kind == ErrorKind::Unreachable
-                || matches!(
-                    &*error.code,
-                    "pruned" | "busy" | "bad_answer" | "internal" | "not_found"
-                );
-            if !passes
+            if !may_pass(&error)
                 || !source.is_of_nodes()
                 || once
                     && failing_since.is_some_and(|since: Instant| since.elapsed() > ONCE_PATIENCE)
             {
                 return Err(with_advice(error));
             }
-            if failing_since.is_none() {
-                failing_since = Some(Instant::now());
+            if failing_since.is_none() || reported != error.message {
+                failing_since.get_or_insert_with(Instant::now);
                 report(MirrorProgress::Waiting(&error));
+                reported = error.message;
             }
             std::thread::sleep(RETRY_INTERVAL);
         }
@@ -180,16 +221,9 @@ impl Mirror {
         source: &mut ChainSource<'_>,
         report: &dyn Fn(MirrorProgress<'_>),
     ) -> Result<bool> {
-        let mut writer = Writer {
-            database: &mut *self.database,
-            before: self.walk.tip.clone(),
-            has_begun: false,
-            rows: HistoryRows::default(),
-        };
         let mut walk = self.walk.clone();
-        let gaps = writer.write(&mut walk, source).inspect_err(|_| {
-            // If this fails, too, the database has ended the transaction by itself.
-            let _ = writer.has_begun.then(|| writer.database.end(false));
+        let gaps = Writer::transaction(&mut *self.database, &self.walk, |writer| {
+            writer.write(&mut walk, source)
         })?;
         let has_advanced = walk.height() > self.walk.height();
         self.walk = walk;
@@ -199,6 +233,14 @@ impl Mirror {
             report(MirrorProgress::Committed(last));
         }
         Ok(has_advanced)
+    }
+}
+
+fn may_pass(error: &Error) -> bool {
+    match &*error.code {
+        "pruned" | "busy" | "bad_answer" | "internal" | "not_found" => true,
+        "other_chain" => false,
+        _ => error.kind == ErrorKind::Unreachable,
     }
 }
 
@@ -220,16 +262,47 @@ struct Writer<'a> {
 }
 
 impl Writer<'_> {
+    /// Commits what `write` has written, unless it fails. The tables must be at the tip of `walk`.
+    fn transaction<T>(
+        database: &mut dyn Database,
+        walk: &Walk,
+        write: impl FnOnce(&mut Writer<'_>) -> Result<T>,
+    ) -> Result<T> {
+        let mut writer = Writer {
+            database,
+            before: walk.tip.clone(),
+            has_begun: false,
+            rows: HistoryRows::default(),
+        };
+        let result = write(&mut writer).and_then(|value| writer.end(true).map(|()| value));
+        // If this fails, too, the database has ended the transaction by itself.
+        result.inspect_err(|_| drop(writer.end(false)))
+    }
+
+    fn end(&mut self, commits: bool) -> Result {
+        if self.has_begun {
+            if commits {
+                self.flush()?;
+            }
+            self.database.end(commits)?;
+            self.has_begun = false;
+        }
+        Ok(())
+    }
+
+    fn add(&mut self, block: &CommittedBlock, movements: Option<&BlockMovements>) -> Result {
+        self.rows.add(block, movements);
+        if self.rows.is_full() {
+            self.flush()?;
+        }
+        Ok(())
+    }
+
     fn write(&mut self, walk: &mut Walk, source: &mut ChainSource<'_>) -> Result<Vec<HistoryGap>> {
         let (started, mut gaps, first) = (Instant::now(), Vec::new(), walk.height());
-        while let Some(skipped) = walk.step(source, &mut |block, movements| {
-            self.rows.add(block, movements);
-            if self.rows.is_full() {
-                self.flush()
-            } else {
-                Ok(())
-            }
-        })? {
+        while let Some(skipped) =
+            walk.step(source, &mut |block, movements| self.add(block, movements))?
+        {
             gaps.extend(HistoryGap::left_by(&skipped));
             if started.elapsed() > COMMIT_INTERVAL || source.reached(walk)? <= walk.height() {
                 break;
@@ -241,13 +314,14 @@ impl Writer<'_> {
         self.flush()?;
         let is_next = |gap: &HistoryGap| gap.from == first.next() && gap.lacks == Lacking::Blocks;
         if let Some(before) = self.before.as_ref().filter(|_| gaps.iter().any(is_next)) {
-            cursor::check_not_undone(self.database, &before.block.header)?;
+            let last = &before.block.header;
+            cursor::check_not_undone(self.database, &Field::hex(last.hash()), last.height)?;
         }
         self.write_state(tip.state.tree())?;
         self.database
             .put(&GAPS, &Vec::from_iter(gaps.iter().map(HistoryGap::row)))?;
         self.database.put(&CURSOR, &[cursor::row_of(&tip.block)])?;
-        self.database.end(true).map(|()| gaps)
+        Ok(gaps)
     }
 
     fn flush(&mut self) -> Result {

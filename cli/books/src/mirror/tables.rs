@@ -55,7 +55,7 @@ pub(super) static CURSOR: Table = Table {
     indexes: &[],
     json_of: None,
 };
-/// Exists only once a mirror has found that the chain lacks its last block.
+/// Exists only once a mirror has found that the chain lacks one of its blocks.
 pub(super) static UNDONE: Table = Table {
     name: "undone",
     columns: &[("block_hash", Text), ("height", Count)],
@@ -153,6 +153,7 @@ pub(super) static TRANSACTIONS: Table = Table {
         ("nonce", Amount),
         ("failure", Text),
         ("fee", Amount),
+        ("reference", Text),
     ],
     key_columns: 2,
     indexes: &["id", "sender"],
@@ -187,6 +188,8 @@ pub(super) static MOVEMENTS: Table = Table {
         ("sender", Text),
         ("recipient", Text),
         ("amount", Amount),
+        ("memo", Text),
+        ("reference", Text),
     ],
     key_columns: 3,
     indexes: &["time", "sender", "recipient"],
@@ -207,6 +210,21 @@ pub(super) static EVENTS: Table = Table {
     indexes: &["program, name"],
     json_of: Some("data"),
 };
+/// The prefix keeps it apart from the tables that users have added to earlier mirrors.
+pub(super) static NAMES: Table = Table {
+    name: "tintype_names",
+    columns: &[("address", Text), ("name", Text)],
+    key_columns: 1,
+    indexes: &["name"],
+    json_of: None,
+};
+
+/// The last columns of these tables, which [`schema`](super::schema) adds with an index each.
+pub(super) const ADDED_COLUMNS: [(&str, &str); 3] = [
+    ("transactions", "reference"),
+    ("movements", "memo"),
+    ("movements", "reference"),
+];
 
 pub(super) static STATE: [&Table; 4] = [&ACCOUNTS, &SPACES, &RECORDS, &OTHER_ENTRIES];
 /// The first column of each is the height.
@@ -217,6 +235,13 @@ pub(super) fn all() -> impl Iterator<Item = &'static Table> {
 }
 
 impl Table {
+    /// The table without its [`ADDED_COLUMNS`].
+    pub fn original(&self) -> Self {
+        let added = ADDED_COLUMNS.iter().filter(|(name, _)| *name == self.name);
+        let columns = &self.columns[..self.columns.len() - added.count()];
+        Self { columns, ..*self }
+    }
+
     pub fn names(&self) -> impl Iterator<Item = &'static str> + Clone {
         self.columns.iter().map(|(name, _)| *name)
     }
@@ -252,7 +277,7 @@ impl Table {
     }
 
     /// The statement that inserts or replaces the rows that `source` gives.
-    pub fn upsert(&self, source: &str) -> String {
+    pub fn upsert(&self, schema: &str, source: &str) -> String {
         let others = self.names().skip(self.key_columns);
         let updates =
             Vec::from_iter(others.map(|name| format!("{name} = excluded.{name}"))).join(", ");
@@ -262,7 +287,7 @@ impl Table {
             self.key_list(),
         );
         format!(
-            "INSERT INTO {name} ({columns}) {source} ON CONFLICT ({key}) DO UPDATE SET {updates}"
+            "INSERT INTO {schema}.{name} ({columns}) {source} ON CONFLICT ({key}) DO UPDATE SET {updates}"
         )
     }
 }

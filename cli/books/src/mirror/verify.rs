@@ -8,9 +8,9 @@ use super::{
     cursor::{self, HistoryGap, Lacking},
     database::{Database, at_heights},
     history_rows::HistoryRows,
-    place,
+    place, schema,
     state_rows::{load_tree, row_of},
-    tables::{self, CURSOR, Field, HISTORY, MOVEMENTS, TRANSACTIONS, Table, TableRow},
+    tables::{self, CURSOR, Field, HISTORY, MOVEMENTS, Table, TableRow},
 };
 use client::{Error, ErrorKind, Result};
 use ledger::{
@@ -93,7 +93,7 @@ pub fn verify(place: &str, trust: &Trust, sources: &mut [ChainSource<'_>]) -> Re
             proven.or_else(|_| walk.prove(source, &block))
         })?;
     let gaps = HistoryGap::read_all(&mut *database)?;
-    let mut comparison = Comparison::new(&mut *database, &gaps);
+    let mut comparison = Comparison::new(&mut *database, &gaps)?;
     comparison.history(&mut walk, &mut usable, &block)?;
     let (root, computed_root) = (block.header.state_root, tree.root());
     match walk.tip.filter(|tip| tip.block.header.height == height) {
@@ -112,6 +112,10 @@ pub fn verify(place: &str, trust: &Trust, sources: &mut [ChainSource<'_>]) -> Re
         }
     }
     comparison.generated_columns()?;
+    // Named rows say more than this error does.
+    if comparison.total == 0 {
+        cursor::check_one_branch(comparison.database, &gaps)?;
+    }
     let available = HistoryGap::of(&comparison.available, Lacking::Blocks);
     warnings.extend(
         available.map(|gap| format!("the rows of {gap} are missing, although a source has them")),
@@ -142,6 +146,8 @@ fn last_block(database: &mut dyn Database) -> Result<LightBlock> {
 
 struct Comparison<'a> {
     database: &'a mut dyn Database,
+    /// Verifying only reads, so the tables may still be those of an earlier release.
+    is_extended: bool,
     /// What the mirror says that it lacks.
     lacks_blocks: Heights,
     lacks_movements: Heights,
@@ -158,18 +164,12 @@ struct Comparison<'a> {
 }
 
 impl<'a> Comparison<'a> {
-    fn new(database: &'a mut dyn Database, gaps: &[HistoryGap]) -> Self {
-        let of = |lacks| {
-            merged(
-                gaps.iter()
-                    .filter(|gap| gap.lacks == lacks)
-                    .map(|gap| gap.from..=gap.to),
-            )
-        };
-        Self {
+    fn new(database: &'a mut dyn Database, gaps: &[HistoryGap]) -> Result<Self> {
+        Ok(Self {
+            is_extended: schema::is_extended(database)?,
             database,
-            lacks_blocks: of(Lacking::Blocks),
-            lacks_movements: of(Lacking::Movements),
+            lacks_blocks: Lacking::Blocks.heights_in(gaps),
+            lacks_movements: Lacking::Movements.heights_in(gaps),
             expected: HistoryRows::default(),
             pending: None,
             compared: Heights::new(),
@@ -177,7 +177,7 @@ impl<'a> Comparison<'a> {
             available: Heights::new(),
             named: Vec::new(),
             total: 0,
-        }
+        })
     }
 
     fn history(
@@ -274,7 +274,14 @@ impl<'a> Comparison<'a> {
             }
             let (mut last, mut number) = (Vec::new(), 0);
             let (named, total) = (&mut self.named, &mut self.total);
-            self.database.scan(table, &condition, &mut |mut row| {
+            let stored = if self.is_extended {
+                table
+            } else {
+                &table.original()
+            };
+            let fee = table.names().position(|name| name == "fee");
+            self.database.scan(stored, &condition, &mut |mut row| {
+                row.resize(table.columns.len(), Field::Null);
                 let mut key = row[..table.key_columns].to_vec();
                 if is_renumbered {
                     number = if last == key[..2] { number + 1 } else { 0 };
@@ -284,11 +291,8 @@ impl<'a> Comparison<'a> {
                 if let Some(wanted) = &mut wanted {
                     wanted[..key.len()].clone_from_slice(&row[..key.len()]);
                 }
-                if let Some(fee) = row
-                    .last_mut()
-                    .filter(|_| only_transfers && *table == TRANSACTIONS)
-                {
-                    *fee = Field::Null;
+                if let Some(fee) = fee.filter(|_| only_transfers) {
+                    row[fee] = Field::Null;
                 }
                 note((named, total), table, wanted.as_ref(), Some(&row));
                 Ok(())

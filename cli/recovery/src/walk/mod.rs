@@ -22,6 +22,7 @@ use client::{Error, ErrorKind, Result, WENT_BACK_CODE};
 use ledger::{
     block::{CommittedBlock, Header},
     genesis::Genesis,
+    hash::BlockHash,
     heights::{Heights, without},
     light::LightBlock,
     meaning::Role,
@@ -30,6 +31,7 @@ use ledger::{
     state::{ExecutedBlock, Execution, State, legacy::matches_header},
     units::{Height, TimestampMs},
 };
+use std::ops::RangeInclusive;
 
 /// A block and the state after it.
 #[derive(Clone, Debug)]
@@ -88,6 +90,28 @@ impl Walk {
         Ok(walk)
     }
 
+    /// A second walk that ends with these blocks. It begins at the oldest state from which the source
+    /// can execute any of them. `None` if there is no such state.
+    pub fn rewound(
+        &self,
+        source: &mut ChainSource<'_>,
+        blocks: &RangeInclusive<Height>,
+    ) -> Result<Option<Self>> {
+        let mut walk = Self::new(self.trust.clone(), None)?;
+        walk.until = *blocks.end();
+        let [first, last] =
+            [blocks.start(), blocks.end()].map(|at| at.previous().unwrap_or_default());
+        if first == Height::GENESIS && walk.has_state() {
+            return Ok(Some(walk));
+        }
+        walk.tip = source.oldest_snapshot(self, &(first..=last))?;
+        Ok(walk.tip.is_some().then_some(walk))
+    }
+
+    fn has_state(&self) -> bool {
+        self.tip.is_some() || self.genesis().is_some_and(|g| g.continues.is_none())
+    }
+
     pub fn height(&self) -> Height {
         self.last().map_or(Height::GENESIS, |last| last.height)
     }
@@ -116,8 +140,7 @@ impl Walk {
         if next > self.until {
             return Ok(None);
         }
-        let page = match self.tip.is_some() || self.genesis().is_some_and(|g| g.continues.is_none())
-        {
+        let page = match self.has_state() {
             true => source
                 .read(self, next, &|blocks| self.execute(blocks))?
                 .flatten(),
@@ -245,7 +268,9 @@ impl Walk {
         source: &mut ChainSource<'_>,
         on_block: OnBlock<'_>,
     ) -> Result<Option<Skipped>> {
-        let Some(tip) = source.oldest_snapshot(self)? else {
+        let next = self.height().next();
+        source.wait_for_others(next)?;
+        let Some(tip) = source.oldest_snapshot(self, &(next..=self.until))? else {
             return Ok(None);
         };
         let skipped = self.list_up_to(source, &tip.block.header, on_block)?;
@@ -264,49 +289,17 @@ impl Walk {
         // A node that has joined by this snapshot lacks the snapshot's own block.
         let run = heights.iter().find(|run| run.contains(&end.height));
         let first = run.map_or(end.height.next(), |run| next.max(*run.start()));
-        let mut parent = self.last().filter(|_| first == next).map(Header::hash);
-        let mut height = first;
-        while height <= end.height {
-            let gone = || {
-                Error::new(
-                    ErrorKind::Unreachable,
-                    "pruned",
-                    format!("the source has lost block {height}"),
-                )
-            };
-            let blocks = source
-                .read(self, height, &Ok)?
-                .filter(|all| !all.is_empty());
-            for block in blocks
-                .ok_or_else(gone)?
-                .iter()
-                .take_while(|one| one.block.header.height <= end.height)
+        if first <= end.height {
+            let parent = self.list(source, first..=end.height, end.hash(), on_block)?;
+            if let Some(last) = self
+                .last()
+                .filter(|last| first == next && last.hash() != parent)
             {
-                let header = &block.block.header;
-                match (self.last(), parent.is_none_or(|hash| hash == header.parent)) {
-                    (Some(last), false) if height == next => {
-                        return Err(went_back(
-                            last,
-                            "the source has another block of that height",
-                        ));
-                    }
-                    (_, true) if header.height == height && matches_header(block) => {}
-                    _ => {
-                        return Err(not_verified(format!(
-                            "block {height} does not follow the one before it"
-                        )));
-                    }
-                }
-                on_block(block, None)?;
-                (parent, height) = (Some(header.hash()), height.next());
+                return Err(went_back(
+                    last,
+                    "the source has another block of that height",
+                ));
             }
-        }
-        if first <= end.height && parent != Some(end.hash()) {
-            let message = format!(
-                "the blocks {first} to {} do not lead to the certified one",
-                end.height
-            );
-            return Err(not_verified(message));
         }
         if let Some(last) = self
             .last()
@@ -323,6 +316,58 @@ impl Walk {
             lacking: without(&[next..=end.height], &listed),
             listed,
         })
+    }
+
+    /// Lists blocks of which the last must have `last_hash`, and returns the parent of the first.
+    /// They are verified only if this succeeds.
+    pub fn list(
+        &self,
+        source: &mut ChainSource<'_>,
+        heights: RangeInclusive<Height>,
+        last_hash: BlockHash,
+        on_block: OnBlock<'_>,
+    ) -> Result<BlockHash> {
+        let (first, last) = heights.into_inner();
+        let (mut height, mut first_parent, mut parent) = (first, None, None);
+        while height <= last {
+            let blocks = source.read(self, height, &Ok)?.unwrap_or_default();
+            if blocks.is_empty() {
+                let message = format!("the source has lost block {height}");
+                return Err(Error::new(ErrorKind::Unreachable, "pruned", message));
+            }
+            for (block, _) in blocks.iter().zip(height.0..=last.0) {
+                let header = &block.block.header;
+                if header.height != height
+                    || parent.is_some_and(|hash| hash != header.parent)
+                    || !matches_header(block)
+                {
+                    let message = format!("block {height} does not follow the one before it");
+                    return Err(not_verified(message));
+                }
+                on_block(block, None)?;
+                first_parent.get_or_insert(header.parent);
+                (parent, height) = (Some(header.hash()), height.next());
+            }
+        }
+        first_parent
+            .filter(|_| parent == Some(last_hash))
+            .ok_or_else(|| {
+                not_verified(format!(
+                    "the blocks {first} to {last} do not lead to the certified one"
+                ))
+            })
+    }
+
+    /// The hash of a block of the source that is certified, and of the same chain as the tip.
+    pub fn proven_hash(&self, source: &mut ChainSource<'_>, height: Height) -> Result<BlockHash> {
+        let block = source.light_block(self, height)?;
+        if self
+            .last()
+            .is_some_and(|last| last.chain != block.header.chain)
+        {
+            return Err(not_verified(format!("block {height} is of another chain")));
+        }
+        self.prove(source, &block).map(|()| block.header.hash())
     }
 
     /// Verifies that a header is of the trusted chain.

@@ -2,7 +2,7 @@
 
 use super::{Tip, Walk, went_back};
 use crate::{
-    blocks::{fetch_header_or_later, fetch_page, from_any, from_any_unless_pruned},
+    blocks::{fetch_header, fetch_header_or_later, fetch_page, from_any, from_any_unless_pruned},
     node_snapshot::NodeSnapshot,
     older_node,
     parallel_requests::with_parallel_requests,
@@ -11,7 +11,7 @@ use crate::{
 };
 use client::{Client, Error, ErrorKind, Result, SeenBlock, api, paths};
 use ledger::{
-    block::CommittedBlock,
+    block::{CommittedBlock, Header},
     heights::{Heights, merged},
     light::{HeaderPath, LightBlock},
     state::{State, tree::Tree},
@@ -21,6 +21,7 @@ use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
 use snapshot::manifest::Manifest;
 use std::{
     cmp::Reverse,
+    ops::RangeInclusive,
     path::Path,
     time::{Duration, Instant},
 };
@@ -101,10 +102,11 @@ impl<'a> ChainSource<'a> {
         })
     }
 
-    pub(super) fn heights(&mut self, walk: &Walk) -> Result<Heights> {
+    /// The heights of the blocks that the source has.
+    pub fn heights(&mut self, walk: &Walk) -> Result<Heights> {
         let nodes = match &mut self.0 {
             Kind::Nodes(nodes) => nodes.clients(walk)?,
-            Kind::Files(_, sources) => return Ok(sources.blocks.heights()),
+            Kind::Files(_, sources) => return Ok(merged(sources.blocks.heights())),
         };
         let (mut all, mut ask) = (Vec::new(), |node: &Client| {
             node.get::<api::PastHeights>(paths::PAST)
@@ -155,15 +157,38 @@ impl<'a> ChainSource<'a> {
         found.inspect_err(|_| nodes.probed_at = None)
     }
 
-    /// The oldest snapshot after the walk's tip and up to its end that can be read. It is verified.
-    pub(super) fn oldest_snapshot(&mut self, walk: &Walk) -> Result<Option<Tip>> {
-        let wanted = walk.height().next()..=walk.until;
+    /// The header of a block, which is not verified. `None` if the source lacks the block.
+    pub fn header(&mut self, walk: &Walk, height: Height) -> Result<Option<Header>> {
+        let blocks = self.read(walk, height, &Ok)?.unwrap_or_default();
+        Ok(blocks.into_iter().next().map(|first| first.block.header))
+    }
+
+    pub(super) fn light_block(&mut self, walk: &Walk, height: Height) -> Result<LightBlock> {
+        match &mut self.0 {
+            Kind::Nodes(nodes) => fetch_header(&nodes.clients(walk)?, height),
+            Kind::Files(_, sources) => sources.blocks.light_block(height),
+        }
+    }
+
+    /// See [`Self::waiting_for`].
+    pub(super) fn wait_for_others(&mut self, lacking: Height) -> Result {
+        match &mut self.0 {
+            Kind::Nodes(nodes) => nodes.wait_for_others(&format!("lack block {lacking}")),
+            Kind::Files(..) => Ok(()),
+        }
+    }
+
+    /// The oldest snapshot of these heights that can be read. It is verified.
+    pub(super) fn oldest_snapshot(
+        &mut self,
+        walk: &Walk,
+        wanted: &RangeInclusive<Height>,
+    ) -> Result<Option<Tip>> {
         let mut failure = None;
         let mut first_intact =
             |found: Result<Tip>| found.map_err(|e| failure.get_or_insert(e).clone()).ok();
         let found = match &mut self.0 {
             Kind::Nodes(nodes) => {
-                nodes.wait_for_others(*wanted.start())?;
                 let (nodes, mut offers) = (nodes.clients(walk)?, Vec::new());
                 for (at, node) in nodes.iter().enumerate() {
                     let list = node.get::<api::Snapshots>(paths::SNAPSHOTS).into_iter();
@@ -188,9 +213,11 @@ impl<'a> ChainSource<'a> {
                     **sources = Sources::open_for_walk(names, *wanted.start())?;
                 }
                 let mut offers = std::mem::take(&mut sources.snapshots);
-                offers.retain(|one| wanted.contains(&one.manifest.height()));
                 offers.sort_by_key(|one| one.manifest.height());
-                let found = offers.iter().find_map(|one| {
+                let mut useful = offers
+                    .iter()
+                    .filter(|one| wanted.contains(&one.manifest.height()));
+                let found = useful.find_map(|one| {
                     let tree = one.tree().map_err(|e| invalid_snapshot(&one.source, &e));
                     let proven = prove_with_files(
                         sources,
@@ -234,7 +261,7 @@ impl Nodes<'_> {
         Ok(self.known.iter().map(|(node, _)| node.clone()).collect())
     }
 
-    fn wait_for_others(&mut self, lacking: Height) -> Result {
+    fn wait_for_others(&mut self, fault: &str) -> Result {
         let (count, limit) = self.patience;
         if self.answering >= count
             || self
@@ -246,7 +273,7 @@ impl Nodes<'_> {
             return Ok(());
         }
         let message = format!(
-            "the nodes that answer lack block {lacking}, and the others get {} s to come back",
+            "the nodes that answer {fault}, and the others get {} s to come back",
             limit.as_secs()
         );
         Err(Error::new(ErrorKind::Unreachable, "unreachable", message))
@@ -272,6 +299,7 @@ impl Nodes<'_> {
         if let Trust::Genesis(genesis) = &walk.trust {
             found.retain(|(_, status)| status.chain_id == genesis.chain);
             if found.is_empty() {
+                self.wait_for_others("run another chain")?;
                 let (name, theirs) = (node.name(), status.chain_id);
                 let message = format!(
                     "{name} runs chain {theirs:.12}, and the trusted genesis is of chain {:.12}",

@@ -2,62 +2,53 @@
 //!
 //! Rows travel as one array of text for each column, so that a statement takes thousands of them.
 
+mod settings;
+
 use super::{
     database::{Database, failure},
-    tables::{CURSOR, ColumnType, Field, Table, TableRow},
+    tables::{ColumnType, Field, Table, TableRow},
 };
-use client::{CaFile, Error, Result};
+use client::{Error, Result};
 use ledger::text::secrets::without_passwords;
-use postgres::{Config, config::SslMode, types::ToSql};
-use std::{error::Error as _, sync::Arc, time::Duration};
-use tokio_postgres_rustls::MakeRustlsConnect;
+use postgres::{error::SqlState, types::ToSql};
+use std::error::Error as _;
 
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 const FETCHED_ROWS_MAX: usize = 2_000;
 /// A cast fails for text that is no JSON, and for some that is.
 const JSON_FUNCTION: &str = "CREATE OR REPLACE FUNCTION tintype_json(value text) RETURNS jsonb IMMUTABLE STRICT \
     LANGUAGE plpgsql AS $$ BEGIN RETURN value::jsonb; \
-    EXCEPTION WHEN data_exception OR program_limit_exceeded THEN RETURN NULL; END $$";
+    EXCEPTION WHEN data_exception OR program_limit_exceeded OR feature_not_supported THEN RETURN NULL; END $$";
+/// The current schema, unless PostgreSQL has skipped one that the search path names before it. That
+/// could lead into another mirror. `$user` is in the default path, and seldom exists.
+const SCHEMA_QUERY: &str = r#"SELECT quote_ident(current_schema()) FROM
+    substring(current_setting('search_path') FROM '^(?:\s*"?\$user"?\s*,)?\s*("(?:[^"]|"")*"|[^,\s]*)') AS named
+    WHERE current_schema() IN (current_user, lower(named), replace(btrim(named, '"'), '""', '"'))"#;
+const ENCODING_HELP: &str = "create a database with `createdb --encoding UTF8 --template template0`; `pg_dump` can move a mirror there";
 
 pub(super) struct Postgres {
     client: postgres::Client,
     name: String,
+    schema: String,
 }
 
 impl Postgres {
-    /// The password may also be in `PGPASSWORD`. TLS is used if the URL has `sslmode=require`, and the
-    /// server's certificate is then always verified.
     pub fn connect(url: &str) -> Result<Self> {
         let name = without_passwords(url.split('?').next().unwrap_or_default());
-        let url = url.replace("sslmode=verify-full", "sslmode=require");
-        let mut config: Config = url.parse().map_err(|why| failed(&name, &why))?;
-        if let (None, Ok(password)) = (config.get_password(), std::env::var("PGPASSWORD")) {
-            config.password(password);
-        }
-        if config.get_connect_timeout().is_none() {
-            config.connect_timeout(CONNECT_TIMEOUT);
-        }
-        if config.get_ssl_mode() == SslMode::Prefer {
-            config.ssl_mode(SslMode::Disable);
-        }
-        let mut roots = rustls::RootCertStore::empty();
-        roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-        let own = CaFile::of_process()?;
-        roots.add_parsable_certificates(own.iter().flat_map(CaFile::certificates).map(Into::into));
-        let tls = rustls::ClientConfig::builder_with_provider(Arc::new(
-            rustls::crypto::ring::default_provider(),
-        ))
-        .with_safe_default_protocol_versions()
-        .map_err(|why| failure(&name, &why))?;
-        let tls = MakeRustlsConnect::new(tls.with_root_certificates(roots).with_no_client_auth());
-        let client = config.connect(tls).map_err(|why| failed(&name, &why))?;
-        Ok(Self { client, name })
-    }
-
-    fn batch(&mut self, sql: &str) -> Result {
-        self.client
-            .batch_execute(sql)
-            .map_err(|why| failed(&self.name, &why))
+        let (config, tls) = settings::read(url, &name)?;
+        let mut client = config.connect(tls).map_err(|why| failed(&name, &why))?;
+        let found = client
+            .query_opt(SCHEMA_QUERY, &[])
+            .and_then(|row| row.map(|row| row.try_get(0)).transpose());
+        let schema = found.map_err(|why| failed(&name, &why))?.ok_or_else(|| {
+            let why =
+                "the first schema of the search path does not exist, or this user may not use it";
+            failure(&name, &why).help("create the schema, or correct search_path")
+        })?;
+        Ok(Self {
+            client,
+            name,
+            schema,
+        })
     }
 
     /// Runs the statement that `sql` makes from a query for the first columns of the rows.
@@ -91,10 +82,34 @@ impl Postgres {
 }
 
 impl Database for Postgres {
+    fn schema(&self) -> &str {
+        &self.schema
+    }
+
+    fn batch(&mut self, sql: &str) -> Result {
+        self.client
+            .batch_execute(sql)
+            .map_err(|why| failed(&self.name, &why))
+    }
+
+    fn prepare(&mut self, is_new: bool) -> Result {
+        let found = self.client.query_one("SHOW server_encoding", &[]);
+        let encoding: String = found
+            .and_then(|row| row.try_get(0))
+            .map_err(|why| failed(&self.name, &why))?;
+        // SQL_ASCII stores the bytes as they come.
+        if is_new && !["UTF8", "SQL_ASCII"].contains(&&*encoding) {
+            let why = format!("the encoding {encoding} cannot hold all text of a chain");
+            return Err(failure(&self.name, &why).help(ENCODING_HELP));
+        }
+        self.batch(JSON_FUNCTION)
+    }
+
     fn has_table(&mut self, table: &Table) -> Result<bool> {
+        let name = format!("{}.{}", self.schema, table.name);
         let found = self
             .client
-            .query_one("SELECT to_regclass($1::text) IS NOT NULL", &[&table.name]);
+            .query_one("SELECT to_regclass($1::text) IS NOT NULL", &[&name]);
         found
             .and_then(|row| row.try_get(0))
             .map_err(|why| failed(&self.name, &why))
@@ -104,10 +119,11 @@ impl Database for Postgres {
         format!("(tintype_json({of}))")
     }
 
+    fn json_member(&self, name: &str) -> String {
+        format!("json ->> '{name}'")
+    }
+
     fn create(&mut self, table: &Table) -> Result {
-        if *table == CURSOR {
-            self.batch(JSON_FUNCTION)?;
-        }
         let json = |of: &str| {
             format!(
                 "json jsonb GENERATED ALWAYS AS {} STORED",
@@ -129,13 +145,15 @@ impl Database for Postgres {
     }
 
     fn put(&mut self, table: &Table, rows: &[TableRow]) -> Result {
-        self.with_rows(table.columns, rows, |given| table.upsert(given))
+        let schema = self.schema.clone();
+        self.with_rows(table.columns, rows, |given| table.upsert(&schema, given))
     }
 
     fn delete(&mut self, table: &Table, rows: &[TableRow]) -> Result {
+        let schema = self.schema.clone();
         let sql = |given: &str| {
             format!(
-                "DELETE FROM {} WHERE ({}) IN ({given})",
+                "DELETE FROM {schema}.{} WHERE ({}) IN ({given})",
                 table.name,
                 table.key_list()
             )
@@ -158,7 +176,7 @@ impl Database for Postgres {
         };
         let (columns, name) = (
             Vec::from_iter(table.columns.iter().map(as_text)).join(", "),
-            table.name,
+            format!("{}.{}", self.schema, table.name),
         );
         self.batch(&format!(
             "DECLARE scan NO SCROLL CURSOR FOR SELECT {columns} FROM {name} WHERE {condition}"
@@ -216,8 +234,15 @@ fn field(text: Option<&str>, kind: ColumnType) -> Field {
 }
 
 fn failed(name: &str, why: &postgres::Error) -> Error {
-    match why.source() {
+    let error = match why.source() {
         Some(cause) => failure(name, &format_args!("{why}: {cause}")),
         None => failure(name, why),
+    };
+    match why.code() {
+        Some(&SqlState::UNTRANSLATABLE_CHARACTER) => error.help(ENCODING_HELP),
+        Some(&SqlState::FOREIGN_KEY_VIOLATION) => {
+            error.help("drop your foreign key, or give it ON DELETE SET NULL or CASCADE")
+        }
+        _ => error,
     }
 }

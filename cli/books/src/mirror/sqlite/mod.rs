@@ -3,6 +3,8 @@
 //! SQLite's integers end at 2^63 - 1, and it would round a larger one to a float. So the columns of
 //! amounts have no type, and such an amount is text of 20 digits. That sorts above all integers.
 
+mod math;
+
 use super::{
     database::{Database, failure},
     tables::{ColumnType, Field, RECORDS, Table, TableRow},
@@ -23,6 +25,9 @@ const CREATING: &str = "PRAGMA journal_mode = OFF;";
 /// transactions may be gone, and are made again.
 const WRITING: &str = "PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL; PRAGMA cache_size = -131072; \
     PRAGMA wal_autocheckpoint = 16384; PRAGMA journal_size_limit = 134217728;";
+/// A user's foreign key cannot keep the chain from deleting a row. Only the bundled SQLite enforces
+/// them by default.
+const NO_FOREIGN_KEYS: &str = "PRAGMA foreign_keys = OFF;";
 
 pub(super) struct Sqlite {
     connection: Connection,
@@ -41,11 +46,13 @@ impl Sqlite {
             let connection = Connection::open_with_flags(Path::new(".").join(path), flags)?;
             connection.busy_timeout(BUSY_TIMEOUT)?;
             connection.set_prepared_statement_cache_capacity(64);
+            math::register(&connection)?;
             if writes {
                 let pages: i64 =
                     connection.pragma_query_value(None, "page_count", |row| row.get(0))?;
                 connection.execute_batch(if pages == 0 { CREATING } else { "" })?;
                 connection.execute_batch(WRITING)?;
+                connection.execute_batch(NO_FOREIGN_KEYS)?;
             }
             Ok(connection)
         };
@@ -70,12 +77,25 @@ impl Sqlite {
 }
 
 impl Database for Sqlite {
+    fn schema(&self) -> &str {
+        "main"
+    }
+
+    fn batch(&mut self, sql: &str) -> Result {
+        self.run(|connection| connection.execute_batch(sql))
+    }
+
     fn has_table(&mut self, table: &Table) -> Result<bool> {
         self.run(|connection| connection.table_exists(None, table.name))
     }
 
     fn json_expression(&self, of: &str) -> String {
         format!("(CASE WHEN json_valid({of}) THEN {of} END)")
+    }
+
+    fn json_member(&self, name: &str) -> String {
+        // With `->>` in a view, SQLite before 3.38 could not open the file.
+        format!("json_extract(json, '$.{name}')")
     }
 
     fn create(&mut self, table: &Table) -> Result {
@@ -92,22 +112,24 @@ impl Database for Sqlite {
         } else {
             " WITHOUT ROWID"
         };
-        self.run(|connection| connection.execute_batch(&table.definition(type_name, json, options)))
+        self.batch(&table.definition(type_name, json, options))
     }
 
     fn begin(&mut self, writes: bool) -> Result {
-        self.run(|connection| {
-            connection.execute_batch(if writes { "BEGIN IMMEDIATE" } else { "BEGIN" })
-        })
+        self.batch(if writes { "BEGIN IMMEDIATE" } else { "BEGIN" })
     }
 
     fn end(&mut self, commits: bool) -> Result {
-        self.run(|connection| connection.execute_batch(if commits { "COMMIT" } else { "ROLLBACK" }))
+        self.batch(if commits { "COMMIT" } else { "ROLLBACK" })
     }
 
     fn put(&mut self, table: &Table, rows: &[TableRow]) -> Result {
         let values = format!("VALUES ({})", vec!["?"; table.columns.len()].join(", "));
-        self.for_each(&table.upsert(&values), rows, table.columns.len())
+        self.for_each(
+            &table.upsert(self.schema(), &values),
+            rows,
+            table.columns.len(),
+        )
     }
 
     fn delete(&mut self, table: &Table, rows: &[TableRow]) -> Result {
