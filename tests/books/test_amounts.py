@@ -27,6 +27,7 @@ class WithoutUnit(Lists):
             [
                 ('to,amount\nbob,"25,000"\ncarol,"1.500,000"', "does not fit line 3"),
                 ("to;amount\nbob;5,00\ncarol;6.00", "does not fit line 2"),
+                ("to,amount,unit\nbob,15,EUR\nbob,2,USD", "looks like a currency"),
                 ("from,to,amount\nalice,bob,1\ndave,carol,5000", "another payer"),
                 ("to,amount,currency\nbob,1500,EUR\ncarol,200,USD", "its currency is USD"),
             ]
@@ -42,7 +43,8 @@ class WithoutUnit(Lists):
         march = "to,amount,reference\nbob,1500,RENT-MARCH"
         (first,), again = self.pay(march, "--label rent")["results"], self.pay(march, "--label rent")
         self.assert_has(again["results"][0], status="already_done", id=first["id"], height=first["height"])
-        self.assertIn("finished on 2", again["summary"]["warnings"][0])
+        self.assertIn("finished on 2", again["summary"]["warnings"][1])
+        self.assertIn("only as a memo", again["summary"]["warnings"][0])
         self.assertEqual(self.pay(march.replace("MARCH", "APRIL"), "--label rent", 3)["error"]["code"], "label_used")
         self.assertNotIn("new label", self.pay("to,amount\nbob,1500", "--label rent", 3)["error"]["help"])
 
@@ -84,6 +86,11 @@ class WithUnit(Lists):
         self.assertIn("set once", program.run("tx unit USD --decimals 2")[1]["error"]["help"])
         self.assert_has(fetch(f"{program.url('testnet/node0')}/v1/unit"), symbol="EUR", decimals=2)
 
+    def test_a_genesis_reads_balances_like_a_testnet(self):
+        self.program("init --dir host")
+        self.program("genesis host --accounts-file accounts.csv --unit EUR --decimals 2")
+        self.assertEqual([one["balance"] for one in self.program.read("host/genesis.json")["accounts"]], [1500])
+
     def test_a_list_names_its_unit(self):
         for text, options in [
             ('to,amount\nbob,"1,500"\nbob,0.29', "--unit EUR"),
@@ -95,6 +102,7 @@ class WithUnit(Lists):
             self.assertEqual(self.pay(text, f"--label a --dry-run {options}")["summary"]["total"], 150_029, text)
         self.assert_refused(
             [
+                ('[{"to": "bob", "amount": 1250, "currency": "eur"}]', "can mean"),
                 ("to,amount\nbob,1500.00", "decimals but no unit"),
                 ("to,amount,currency\nbob,5,USD", "the chain's unit is EUR"),
                 ("to,amount,currency\nbob,5,EUR\nbob,5,", "its currency is none"),
@@ -106,8 +114,8 @@ class WithUnit(Lists):
 class LaterUnit(Lists):
     def test_a_begun_list_keeps_its_meaning(self):
         self.program.start_testnet("--validators 1 --protocol 10")
-        text = "to,amount,currency,memo\nbob,15.00,EUR,a\nbob,2000000,EUR,b"
-        self.assertIn("not sent", self.pay(text, "--label a --force", 3)["summary"]["warnings"][0])
+        text = "to,amount,currency,memo\nbob,15.00,EUR,a\nbob,2000000,EUR," + "b" * 300
+        self.assertIn("not sent", self.pay(text, "--label a --force", 3)["summary"]["warnings"][-1])
         for line in ("tx upgrade", "tx unit EUR --decimals 2", "testnet fund alice 2000000"):
             self.program(line)
         self.assert_has(self.pay(text, "--label a"), done=1, already_done=1)
@@ -128,6 +136,7 @@ class Periods(Books):
         )
         self.assert_has(program(f"query statement bob --until {until}"), closed=True, complete=True, closing=1_000_005)
         self.assert_has(program("query statement bob --until 2999-01"), closed=False, complete=False)
+        self.assertFalse(program("query statement bob --since 2999-01")["proven"]["opening"])
         self.assertIn(b"not closed", program.execute("query statement bob --until 2999-01 --csv").stderr)
         program("testnet stop node0")
         program.start_node("testnet/late")

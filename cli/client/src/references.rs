@@ -30,7 +30,7 @@ pub fn get_reference(
             account.to_bech32()
         );
         Error { message, ..error }
-            .help("a transaction with it may still be pending; it is safe to send another one")
+            .help("a transaction with it may still be pending; repeating that is safe. This says nothing about the rows of a list")
     })?;
     let found = Reference::of(record)
         .ok_or_else(|| checker.invalid_answer("its reference cannot be decoded"))?;

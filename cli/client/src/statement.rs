@@ -103,6 +103,10 @@ pub fn get_statement(
             // The balance at that time is not known yet.
             (found.complete, found.proven.closing) = (false, false);
         }
+        if since.and_then(parse_time).is_some() && !found.closed && found.since > found.until {
+            // Nor has the period begun.
+            found.proven = ProvenParts::default();
+        }
         let differs = |asked: Option<&str>, got: Height| {
             asked
                 .and_then(|text| parse_number(text).ok())

@@ -3,6 +3,8 @@
 use crate::{
     failure::Result,
     names::{Names, is_ambiguous_name},
+    nodes::context::Context,
+    output::table::visible,
 };
 use books::rows;
 use ledger::{
@@ -18,32 +20,18 @@ const ACCOUNTS_MAX: usize = 250_000;
 /// named by its address. `is_taken` knows the names of the other accounts.
 pub(super) fn read(
     path: &Path,
-    names: &Names,
+    context: &Context,
     unit: Option<&ledger::currency::Unit>,
     is_taken: &dyn Fn(&str) -> bool,
 ) -> Result<(Vec<GenesisAccount>, bool)> {
+    let names = Names::of(&context.dir);
     let (known, mut accounts, mut has_hex) = (names.known_accounts(None)?, Vec::new(), false);
     let (mut by_address, mut by_name, mut supply) = (BTreeMap::new(), BTreeMap::new(), 0u64);
     let file = rows::RowFile::open(path, &["address", "balance"])?;
     let mut amounts = rows::AmountColumn::of(&file, "balance", unit, false)?;
     file.read(&mut |row| {
         let ((address, is_hex), balance) = (known.address(row, "address")?, amounts.read(row)?.0);
-        let name = match row.text("name")?.trim() {
-            "" => address.to_bech32(),
-            name if name.len() > NAME_BYTES_MAX
-                || is_ambiguous_name(name) && name != address.to_bech32() =>
-            {
-                return Err(row.invalid(format_args!(
-                    "a name has up to {NAME_BYTES_MAX} bytes, and must not look like an address"
-                )));
-            }
-            name if is_taken(name) => {
-                return Err(row.invalid(format_args!(
-                    "the chain has another account or node called {name}"
-                )));
-            }
-            name => name.to_owned(),
-        };
+        let name = name_in(row, &address, is_taken)?;
         if let Some(first) = by_address.insert(address, row.place) {
             return Err(row
                 .invalid(format_args!("it has the same address as {first}"))
@@ -74,5 +62,29 @@ pub(super) fn read(
         });
         Ok(())
     })?;
+    if let Some(doubt) = amounts.doubt()? {
+        context.out.note(&format!("warning: {}", visible(&doubt)));
+    }
     Ok((accounts, has_hex))
+}
+
+fn name_in(
+    row: &rows::Row<'_>,
+    address: &ledger::hash::Address,
+    is_taken: &dyn Fn(&str) -> bool,
+) -> client::Result<String> {
+    match row.text("name")?.trim() {
+        "" => Ok(address.to_bech32()),
+        name if name.len() > NAME_BYTES_MAX
+            || is_ambiguous_name(name) && name != address.to_bech32() =>
+        {
+            Err(row.invalid(format_args!(
+                "a name has up to {NAME_BYTES_MAX} bytes, and must not look like an address"
+            )))
+        }
+        name if is_taken(name) => Err(row.invalid(format_args!(
+            "the chain has another account or node called {name}"
+        ))),
+        name => Ok(name.to_owned()),
+    }
 }

@@ -46,6 +46,12 @@ pub struct GenesisArgs {
     /// More accounts: CSV, TSV, JSON or JSON Lines with the columns `address`, `balance` and optionally `name`
     #[arg(long, value_name = "FILE")]
     pub accounts_file: Option<PathBuf>,
+    /// Unit of the balances in --accounts-file that name it, such as EUR. The validators then set it with `tx unit`
+    #[arg(long, value_name = "SYMBOL", requires_all = ["decimals", "accounts_file"])]
+    pub unit: Option<String>,
+    /// Digits of --unit after the point
+    #[arg(long, value_name = "N", requires = "unit")]
+    pub decimals: Option<u8>,
     /// Number of blocks between snapshots
     #[arg(long, value_name = "BLOCKS")]
     pub snapshot_interval: Option<u64>,
@@ -88,7 +94,7 @@ pub fn run(context: &Context, args: &GenesisArgs) -> Result {
     let listed = args
         .accounts_file
         .as_ref()
-        .map(|file| accounts_file::read(file, &names, None, &is_taken));
+        .map(|file| read_accounts(context, args, file, &is_taken));
     let (listed, has_hex) = listed.transpose()?.unwrap_or_default();
     accounts.extend(listed);
     refuse_mixed_up(&validators, &accounts)?;
@@ -187,6 +193,21 @@ fn validator(text: &str, typed: &mut TypedIdentities<'_>) -> Result<GenesisValid
         public_key,
         power: Power(1),
     })
+}
+
+fn read_accounts(
+    context: &Context,
+    args: &GenesisArgs,
+    file: &Path,
+    is_taken: &dyn Fn(&str) -> bool,
+) -> Result<(Vec<GenesisAccount>, bool)> {
+    let Some((symbol, decimals)) = args.unit.as_ref().zip(args.decimals) else {
+        return accounts_file::read(file, context, None, is_taken);
+    };
+    let unit = ledger::currency::Unit::new(symbol, decimals)?;
+    let accounts = accounts_file::read(file, context, Some(&unit), is_taken)?;
+    context.out.note(&format!("a genesis has no unit: once the chain runs, approve it with `tintype tx unit {symbol} --decimals {decimals}`"));
+    Ok(accounts)
 }
 
 fn refuse_other_form(name: &str, own: &SecretKey, given: PublicKey) -> Result {

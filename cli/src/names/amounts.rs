@@ -23,6 +23,8 @@ pub struct TypedAmount {
     whole: u64,
     fraction: String,
     symbol: String,
+    /// As in `1,500`, which many people would read as a fraction.
+    has_lone_comma: bool,
 }
 
 impl FromStr for TypedAmount {
@@ -50,6 +52,7 @@ impl FromStr for TypedAmount {
             whole,
             fraction: fraction.into(),
             symbol: symbol.into(),
+            has_lone_comma: number.matches(',').count() == 1 && fraction.is_empty(),
         })
     }
 }
@@ -141,12 +144,17 @@ impl Names {
 
     /// Asks a node only if the amount names a unit.
     pub fn amount(&self, typed: &TypedAmount) -> Result<Amount> {
-        match typed.symbol.as_str() {
-            "" => Ok(Amount(typed.whole)),
-            symbol => Ok(self
-                .unit_named(symbol)?
-                .amount(typed.whole, &typed.fraction)?),
+        if typed.symbol.is_empty() {
+            return Ok(Amount(typed.whole));
         }
+        let unit = self.unit_named(&typed.symbol)?;
+        if typed.has_lone_comma && unit.decimals() >= 3 {
+            return Err(
+                Failure::usage("the comma may group digits or begin a fraction")
+                    .help("write 1500 or 1.500 for 1,500"),
+            );
+        }
+        Ok(unit.amount(typed.whole, &typed.fraction)?)
     }
 }
 

@@ -3,7 +3,6 @@
 //! The hash covers what the rows mean, and not how they were saved: neither the form of the file, of
 //! an address or of a number, nor the order of the columns.
 
-use super::payments::ListReading;
 use crate::rows::{Cell, Row, RowFile, RowPlace};
 use client::{Error, Result};
 use ledger::{
@@ -14,6 +13,7 @@ use ledger::{
     text::{Identity, IdentityError},
     transaction::Operation,
 };
+use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -24,6 +24,17 @@ use std::{
 
 /// Checking so many rows takes 800 MB of memory.
 const ROWS_MAX: usize = 100_000_000;
+
+/// How a list was read when it was begun. Its marker has this, unless release `c937a96` wrote it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct ListReading {
+    /// Whether the chain had its unit.
+    pub has_unit: bool,
+    /// Whether its protocol had memos.
+    pub sends_memos: bool,
+    /// The hash of each column of memos or references. One that is added later contradicts nothing.
+    pub columns: BTreeMap<String, Hash>,
+}
 
 pub struct RowList {
     file: File,
@@ -40,7 +51,7 @@ pub struct RowList {
     pub(super) warnings: Vec<String>,
 }
 
-#[derive(serde::Serialize, serde::Deserialize)]
+#[derive(Serialize, Deserialize)]
 pub(super) struct ListRow {
     pub operation: Operation,
     pub memo: Option<Operation>,

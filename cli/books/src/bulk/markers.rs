@@ -10,10 +10,7 @@
 //! and is found among all spaces. Such a space is created with the nonce of the state that lacked it, so an
 //! account never gets two.
 
-use super::{
-    Bulk, Payer, RowList, RowSet,
-    payments::{ListReading, PaymentRules},
-};
+use super::{Bulk, Payer, RowList, RowSet, list::ListReading, payments::PaymentRules};
 use crate::rows::RowFile;
 use client::{
     Client, Error, ErrorKind, Options, ProofChecker, Result, Sender, api, get_entries, paths,
@@ -285,8 +282,8 @@ impl Payer<'_> {
             .ask(&|node| self.begun(node, label))?
             .map(|marker| marker.reading)
         {
-            None => rules.read(file, true),
-            Some(Some(reading)) => rules.read(file, reading.has_unit),
+            None => rules.read(file, None),
+            Some(Some(reading)) => rules.read(file, Some(&reading)),
             Some(None) => {
                 let mut list = rules.read_as_released(file)?;
                 list.warnings.push("an earlier release has begun this list, so it is read as it was then: each amount by itself and without a unit, and no column but `to` and `amount`".into());

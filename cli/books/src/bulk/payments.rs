@@ -1,6 +1,6 @@
 //! Reads a list of payments as a whole: its amounts, its payer, its memos, and what it ignores.
 
-use super::list::{KnownAccounts, ListRow, RowList};
+use super::list::{KnownAccounts, ListReading, ListRow, RowList};
 use crate::rows::{AmountColumn, CURRENCY_COLUMNS, Row, RowFile, is_named};
 use client::Result;
 use ledger::{
@@ -11,7 +11,6 @@ use ledger::{
     transaction::Operation,
     units::Amount,
 };
-use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
 
@@ -21,13 +20,16 @@ const MEMO_COLUMNS: [&str; 2] = ["memo", "reference"];
 /// Each object in JSON can bring new columns.
 const COLUMNS_MAX: usize = 1_000;
 
-/// How a list was read when it was begun. Its marker has this, unless release `c937a96` wrote it.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct ListReading {
-    /// Whether the chain had its unit.
-    pub has_unit: bool,
-    /// The hash of each column of memos or references. One that is added later contradicts nothing.
-    pub columns: BTreeMap<String, Hash>,
+const ONLY_A_MEMO: &str = "the column `reference` serves only as a memo: the label keeps these rows from being paid twice, \
+    but --reference and `tintype query reference` do not know them";
+
+#[derive(Default)]
+struct MemoColumn<'a> {
+    name: &'a str,
+    digest: Sha256,
+    /// The rows that have a text here, and those whose memo it is.
+    filled: u64,
+    sent: u64,
 }
 
 pub struct PaymentRules<'a> {
@@ -52,15 +54,20 @@ impl PaymentRules<'_> {
         })
     }
 
-    /// A list keeps its meaning if the chain gets its unit between two runs.
-    pub(super) fn read(&self, file: &RowFile<'_>, has_unit: bool) -> Result<RowList> {
-        let unit = self.unit.filter(|_| has_unit || self.is_in_unit);
+    /// A list that was begun keeps its meaning if the chain gets its unit or memos between two runs.
+    pub(super) fn read(&self, file: &RowFile<'_>, begun: Option<&ListReading>) -> Result<RowList> {
+        let unit = self
+            .unit
+            .filter(|_| self.is_in_unit || begun.is_none_or(|it| it.has_unit));
         let mut amounts = AmountColumn::of(file, "amount", unit, self.is_in_unit)?;
-        let sources = self
+        let sends_memos = self.sends_memos && begun.is_none_or(|it| it.sends_memos);
+        let names = self
             .memo_column
             .map_or(MEMO_COLUMNS.to_vec(), |name| vec![name]);
-        let (mut digests, mut count, mut sent) =
-            (BTreeMap::<&str, Sha256>::new(), 0u64, Vec::new());
+        let mut memos = Vec::from_iter(names.into_iter().map(|name| MemoColumn {
+            name,
+            ..MemoColumn::default()
+        }));
         let is_used = |name: &str| {
             let currencies = CURRENCY_COLUMNS.iter().filter(|_| unit.is_some());
             PAYER_COLUMNS
@@ -70,42 +77,29 @@ impl PaymentRules<'_> {
         };
         let mut list = self.read_with(file, &is_used, &mut |row| {
             self.check_payer(row)?;
-            count += 1;
-            let mut memo = None;
-            for &column in &sources {
-                let text = row
-                    .text(column)
-                    .or_else(|error| if self.sends_memos { Err(error) } else { Ok("") })?;
-                // A memo has one line, and programs differ in how they end the lines of a cell.
-                let text = Vec::from_iter(text.split_whitespace()).join(" ");
-                if text.is_empty() {
-                    continue;
-                }
-                digests
-                    .entry(column)
-                    .or_default()
-                    .update(codec::encode(&(count, &text)));
-                if self.sends_memos && memo.is_none() {
-                    memo = Some(self.memo(row, column, &text)?);
-                    sent.extend((!sent.contains(&column)).then_some(column));
-                }
-            }
-            Ok((amounts.read(row)?, memo))
+            Ok((amounts.read(row)?, self.memo(row, &mut memos, sends_memos)?))
         })?;
-        list.ignored
-            .retain(|name| !sent.iter().any(|column| is_named(name, column)));
-        list.memo_columns = sent.into_iter().map(Into::into).collect();
-        if !self.sends_memos && !digests.is_empty() {
-            list.warnings.push(
-                "the memos are not sent: they need protocol 11, see `tintype tx upgrade`".into(),
-            );
+        list.warnings.extend(amounts.doubt()?);
+        let mut columns = BTreeMap::new();
+        for column in memos.into_iter().filter(|column| column.filled > 0) {
+            let name = column.name.trim().to_lowercase();
+            if column.sent == column.filled {
+                list.ignored.retain(|other| !is_named(other, &name));
+            }
+            list.memo_columns
+                .extend((column.sent > 0).then(|| name.clone()));
+            columns.insert(name, Hash(column.digest.finalize().into()));
         }
-        let hash = |(name, digest): (&str, Sha256)| {
-            (name.trim().to_lowercase(), Hash(digest.finalize().into()))
-        };
-        let columns = digests.into_iter().map(hash).collect();
+        if !sends_memos && !columns.is_empty() {
+            list.warnings.push(
+                "the memos are not sent: only a list that begins under protocol 11 has them".into(),
+            );
+        } else if columns.contains_key("reference") && self.memo_column.is_none() {
+            list.warnings.push(ONLY_A_MEMO.into());
+        }
         list.reading = Some(ListReading {
             has_unit: unit.is_some(),
+            sends_memos,
             columns,
         });
         Ok(list)
@@ -159,11 +153,28 @@ impl PaymentRules<'_> {
         Ok(())
     }
 
-    fn memo(&self, row: &Row<'_>, column: &str, text: &str) -> Result<Operation> {
-        let help = "shorten it, or rename the column to send no memos";
-        let memo = reference::memo(text)
-            .map_err(|why| row.wrong_cell(column, &why.to_string()).help(help))?;
-        (self.check)(&memo).map_err(|error| row.invalid(error))?;
-        Ok(memo)
+    fn memo(
+        &self,
+        row: &Row<'_>,
+        columns: &mut [MemoColumn<'_>],
+        sends: bool,
+    ) -> Result<Option<Operation>> {
+        let (mut found, help) = (None, "correct it, or rename the column to send no memos");
+        for column in columns {
+            let text = row
+                .text(column.name)
+                .or_else(|error| if sends { Err(error) } else { Ok("") })?;
+            // A memo has one line, and programs differ in how they end the lines of a cell.
+            let text = Vec::from_iter(text.split_whitespace()).join(" ");
+            column.digest.update(codec::encode(&text));
+            column.filled += u64::from(!text.is_empty());
+            if sends && found.is_none() && !text.is_empty() {
+                let memo = reference::memo(&text)
+                    .map_err(|why| row.wrong_cell(column.name, &why.to_string()).help(help))?;
+                (self.check)(&memo).map_err(|error| row.invalid(error))?;
+                (found, column.sent) = (Some(memo), column.sent + 1);
+            }
+        }
+        Ok(found)
     }
 }

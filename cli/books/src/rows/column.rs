@@ -1,11 +1,19 @@
 //! Reads a column of amounts as a whole: all have one decimal mark, and one currency.
 
-use super::{Row, RowFile, RowPlace, amount};
+use super::{Cell, Row, RowFile, RowPlace, amount, invalid};
 use client::Result;
 use ledger::{currency::Unit, units::Amount};
 
 /// The columns that name the currency of their row.
-pub const CURRENCY_COLUMNS: [&str; 4] = ["currency", "currency code", "currency_code", "ccy"];
+pub const CURRENCY_COLUMNS: [&str; 5] = [
+    "currency",
+    "currency code",
+    "currency_code",
+    "currencycode",
+    "ccy",
+];
+/// A column of any name is one of currencies if it has two of these.
+const COMMON_CURRENCIES: [&str; 8] = ["AUD", "CAD", "CHF", "CNY", "EUR", "GBP", "JPY", "USD"];
 /// The signs that stand for one currency. `$` does not.
 const SIGNS: [(&str, &str); 2] = [("€", "EUR"), ("£", "GBP")];
 
@@ -19,6 +27,11 @@ pub struct AmountColumn<'a> {
     mark: Option<(char, RowPlace)>,
     /// The currency of the first row. It is empty for a bare number.
     currency: Option<(String, RowPlace)>,
+    /// The first common currency in any cell, and its column.
+    common: Option<(&'static str, String, RowPlace)>,
+    /// Whether an amount has decimals, or names its unit itself.
+    shows_unit: bool,
+    has_json_number: bool,
 }
 
 impl<'a> AmountColumn<'a> {
@@ -44,6 +57,9 @@ impl<'a> AmountColumn<'a> {
             is_in_unit,
             mark,
             currency: None,
+            common: None,
+            shows_unit: false,
+            has_json_number: false,
         })
     }
 
@@ -69,6 +85,9 @@ impl<'a> AmountColumn<'a> {
             ))
             .help("write all amounts of the file in one way"));
         }
+        self.refuse_second_currency(row)?;
+        self.shows_unit |= !(decimal.fraction.is_empty() && in_cell.is_empty());
+        self.has_json_number |= row.is_json(name);
         match (unit, self.unit) {
             (Some(unit), _) => {
                 decimal.exact(decimal.whole).map_err(wrong)?;
@@ -82,10 +101,58 @@ impl<'a> AmountColumn<'a> {
             }
             (None, _) => decimal.as_whole().map(Amount).map_err(|why| match why {
                 amount::NOT_WHOLE => wrong(why)
-                    .help("decimals need a chain with a unit: see `tintype tx unit --help`"),
+                    .help("decimals need a unit: `tintype tx unit` gives a chain one, and `genesis` and `testnet` take --unit"),
                 _ => wrong(why),
             }),
         }
+    }
+
+    /// After the last row: a warning if the amounts may be meant in another scale than they were read in.
+    ///
+    /// # Errors
+    /// For whole numbers in JSON beside a currency, which is how payment services write cents.
+    pub fn doubt(&self) -> Result<Option<String>> {
+        let Some((symbol, _)) = self
+            .currency
+            .as_ref()
+            .filter(|(symbol, _)| !symbol.is_empty())
+        else {
+            return Ok(None);
+        };
+        let Some(unit) = self.unit else {
+            return Ok(Some(format!(
+                "no unit is set, so 15 {symbol:.12} is read as the number 15, which is 0.15 under a unit with two decimals"
+            )));
+        };
+        match (self.is_in_unit || self.shows_unit || unit.decimals() == 0, self.has_json_number) {
+            (true, _) => Ok(None),
+            (false, false) => Ok(Some(format!("no amount has decimals, and all are read as whole {symbol}"))),
+            (false, true) => Err(invalid(format_args!("the amount 1250 beside a currency can mean 1250 {symbol} or {}", unit.show(1250)))
+                .help(format!("for the first, write 1250.0, or give `tx pay` --unit {symbol}; for the second, remove the currency"))),
+        }
+    }
+
+    fn refuse_second_currency(&mut self, row: &Row<'_>) -> Result {
+        for (name, cell) in &row.cells {
+            let is_in_cell = |code: &&str| matches!(cell, Cell::Text(text) if text.trim() == *code);
+            let Some(code) = COMMON_CURRENCIES.into_iter().find(is_in_cell) else {
+                continue;
+            };
+            let (first, column, place) = self
+                .common
+                .get_or_insert_with(|| (code, (*name).into(), row.place));
+            // A column that names the currency settles it.
+            let is_settled = || {
+                CURRENCY_COLUMNS
+                    .iter()
+                    .any(|named| row.cell(named).is_some())
+            };
+            if column == name && *first != code && !is_settled() {
+                return Err(row.wrong_cell(name, &format!("it looks like a currency, and {place} has {first}"))
+                    .help("a chain has one currency; if the amounts are all in that, remove this column"));
+            }
+        }
+        Ok(())
     }
 
     /// `None` if the row has the number that the ledger counts.

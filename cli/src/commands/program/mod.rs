@@ -141,15 +141,10 @@ pub fn run(context: &Context, command: &ProgramCommand) -> Result {
             arguments,
             amount,
             send,
-        } => submit(
-            name,
-            call(
-                method,
-                arguments.as_deref(),
-                send.names(context).amount(amount)?,
-            )?,
-            send,
-        ),
+        } => {
+            let amount = send.names(context).amount(amount)?;
+            submit(name, call(method, arguments.as_deref(), amount)?, send)
+        }
         ProgramCommand::Query {
             name,
             method,

@@ -6,7 +6,6 @@ use crate::{
         snapshot::{fork_plan, fork_text},
     },
     failure::{Exit, Failure, Result},
-    names::Names,
     nodes::{
         context::Context,
         status::{NetworkStatus, NodeStatus, Poller},
@@ -123,9 +122,9 @@ impl UpArgs {
 pub fn run(context: &Context, args: &UpArgs) -> Result {
     let testnet = Testnet::at(&context.dir);
     let plan = args.plan();
-    let (unit, names) = (args.unit.checked(args.protocol)?, Names::of(&context.dir));
+    let unit = args.unit.checked(args.protocol)?;
     let (listed, _) = match &args.accounts_file {
-        Some(file) => accounts_file::read(file, &names, unit.as_ref(), &create::is_usual_name)?,
+        Some(file) => accounts_file::read(file, context, unit.as_ref(), &create::is_usual_name)?,
         None => Default::default(),
     };
     let signals = StopSignals::listen()?;
@@ -156,19 +155,15 @@ pub fn run(context: &Context, args: &UpArgs) -> Result {
     )?;
     show_explorer(context, &testnet, args.open)?;
     let mut poller = Poller::new(&testnet)?;
+    let limit = first_block_limit(&members);
     let has_unit = unit.map_or(Ok(()), |unit| {
-        first_block(
-            &mut poller,
-            &testnet,
-            first_block_limit(&members),
-            &is_interrupted,
-        )?;
+        first_block(&mut poller, &testnet, limit, &is_interrupted)?;
         super::unit::ensure(context, &unit)
     });
     let result = if has_unit.is_err() {
         has_unit
     } else if args.detach {
-        show_first_block(context, undone, &mut poller, &members, &is_interrupted)
+        show_first_block(context, undone, &mut poller, limit, &is_interrupted)
     } else {
         let footer = "Press Ctrl-C to stop all nodes. Run other commands in another terminal";
         let is_over = || {
@@ -178,7 +173,6 @@ pub fn run(context: &Context, args: &UpArgs) -> Result {
         view::watch(context.out, &mut poller, footer, is_over)
     };
     if args.detach && result.is_ok() {
-        drop(lock);
         return Ok(());
     }
     let by_ctrl_c = signals.by_ctrl_c();
@@ -333,10 +327,9 @@ fn show_first_block(
     context: &Context,
     undone: Option<Undone>,
     poller: &mut Poller,
-    members: &[Member],
+    limit: Duration,
     is_interrupted: &dyn Fn() -> bool,
 ) -> Result {
-    let limit = first_block_limit(members);
     let status = first_block(poller, &context.testnet()?, limit, is_interrupted)?;
     let status = &status;
     let text = || view::render_for(context.out, status);

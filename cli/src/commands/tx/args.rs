@@ -1,17 +1,16 @@
 //! The arguments of `tintype tx`.
 
-use super::whole_balance::TransferAmount;
 use crate::{
     commands::{
         fees::FeesArgs, parameter::ParameterArgs, review::Consent, validator::ValidatorCommand,
     },
-    names::Names,
+    names::{Names, amounts::TypedAmount},
     nodes::{context::Context, sender::Options},
 };
 use books::bulk::Label;
 use clap::{Args, Subcommand};
 use ledger::{hash::ChainId, reference, transaction::Operation, units::Nonce};
-use std::{ops::Deref, path::PathBuf, time::Duration};
+use std::{ops::Deref, path::PathBuf, str::FromStr, time::Duration};
 
 /// How to sign and send a transaction.
 #[derive(Debug, Args)]
@@ -290,4 +289,21 @@ pub struct ImportArgs {
     /// Column with the value of each record [default: the whole row, as a JSON object]
     #[arg(long, value_name = "COLUMN")]
     pub value_column: Option<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum TransferAmount {
+    Exactly(TypedAmount),
+    All,
+}
+
+impl FromStr for TransferAmount {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        match text.trim().eq_ignore_ascii_case("all") {
+            true => Ok(Self::All),
+            false => text.parse().map(Self::Exactly),
+        }
+    }
 }

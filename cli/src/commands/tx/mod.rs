@@ -22,11 +22,11 @@ use crate::{
     names::{DEFAULT_SENDER, Names, Signer, typed::TypedIdentities},
     nodes::{context::Context, sender::sender},
 };
+use args::TransferAmount;
 use ledger::{keys::SecretKey, text::secrets::concealed, transaction::Operation};
 use recovery::input;
 use std::path::Path;
 use submit::{Submission, dry_run_status};
-use whole_balance::TransferAmount;
 
 pub fn run(context: &Context, args: &TxArgs) -> Result {
     let names = args.names(context);

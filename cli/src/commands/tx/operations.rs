@@ -1,10 +1,9 @@
 //! Turns the arguments of `tintype tx` into operations.
 
 use super::{
-    args::{SpaceCommand, TxArgs, TxCommand},
+    args::{SpaceCommand, TransferAmount, TxArgs, TxCommand},
     batch::read_operations,
     owner::owned_by,
-    whole_balance::TransferAmount,
 };
 use crate::{
     failure::Result,

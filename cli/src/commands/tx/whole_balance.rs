@@ -3,7 +3,7 @@
 use super::submit::Submission;
 use crate::{
     failure::{Exit, Failure, Result},
-    names::{Signer, amounts::TypedAmount},
+    names::Signer,
     nodes::{context::Context, proofs::proof_checker},
 };
 use client::{api, get_prices, get_reference, paths};
@@ -15,29 +15,9 @@ use ledger::{
     transaction::{Operation, Transaction},
     units::{Amount, Height, Nonce},
 };
-use std::{
-    str::FromStr,
-    time::{Duration, Instant},
-};
+use std::time::{Duration, Instant};
 
 const POLL: Duration = Duration::from_millis(100);
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum TransferAmount {
-    Exactly(TypedAmount),
-    All,
-}
-
-impl FromStr for TransferAmount {
-    type Err = String;
-
-    fn from_str(text: &str) -> std::result::Result<Self, String> {
-        match text.trim().eq_ignore_ascii_case("all") {
-            true => Ok(Self::All),
-            false => text.parse().map(Self::Exactly),
-        }
-    }
-}
 
 /// Sends operations whose one transfer is of the whole balance.
 pub(super) fn send(
@@ -82,7 +62,12 @@ fn whole_balance(context: &Context, signer: &Signer, operations: &[Operation]) -
     let (payer, _) = get(&signer.acts_as.unwrap_or_else(|| signer.key.address()))?;
     let text = reference::text_in(operations);
     match text.map(|text| get_reference(&checker, &payer.account.address, text, None)) {
-        Some(Ok((first, _))) => return Ok(first.paid),
+        Some(Ok((first, _))) => {
+            if payer.account.balance.0 > 0 && payer.state_proof.height >= first.height {
+                context.out.note("warning: the reference was applied before, so what the account has now stays there");
+            }
+            return Ok(first.paid);
+        }
         Some(Err(error)) if error.code != "not_found" => return Err(error.into()),
         _ => {}
     }

@@ -114,7 +114,10 @@ async function ofNode(from, wanted, signal) {
   const listed = await list(from.node, address, { since, until, top: last.height });
   const found = { address, since, until, ...addUp(listed, until, first, last) };
   const end = endOf(wanted.until);
-  if (end === null || (await hasPassed(from, wanted, until, end))) return { ...found, closed: wanted.until !== undefined };
+  const closed = wanted.until !== undefined && (end === null || (await hasPassed(from, wanted, until, end)));
+  // The period has not begun.
+  if (!closed && since > until && endOf(wanted.since) !== null) found.proven = { opening: false, closing: false, sum: false };
+  if (closed || end === null) return { ...found, closed };
   // The balance at that time is not known yet.
   return { ...found, closed: false, complete: false, proven: { ...found.proven, closing: false } };
 }

@@ -8,11 +8,13 @@ from __future__ import annotations
 
 from contextlib import suppress
 from dataclasses import replace
+from http import HTTPStatus
 
 from .answers import TransactionStatus
 from .client import Client
 from .errors import Error, RefusedError, UndecidedError
-from .meaning import REFERENCE_USED, Note, actions_of, failure_of, operations_hash
+from .meaning import REFERENCE_USED, REFERENCES_SPACE, Note, actions_of, failure_of, operations_hash, reference_key
+from .node import api_path
 from .operations import ActAs
 from .proof_checker import read_unproven
 from .references import AppliedReference, is_absence
@@ -24,13 +26,18 @@ class FirstResults:
         self._client = client
         self._sender = sender
 
-    def find(self, submission: Submission) -> AppliedReference | None:
+    def find(self, submission: Submission, is_in_bulk: bool = False) -> AppliedReference | None:
         """`None` if it has no reference, or a free one. Raises `Error` if no node says."""
         if submission.reference is None:
             return None
         actors = (one.account for one in reversed(submission.operations) if isinstance(one, ActAs))
+        account = next(actors, self._sender)
+        # A proof takes longer than the payment. A wrong "free" before signing only costs a fee.
+        path = api_path("spaces", REFERENCES_SPACE, "records", reference_key(account, submission.reference))
+        if is_in_bulk and self._client.ask(lambda node: node.request(path))[0] == HTTPStatus.NOT_FOUND:
+            return None
         try:
-            return self._client.reference(next(actors, self._sender), submission.reference)
+            return self._client.reference(account, submission.reference)
         except RefusedError as error:
             if not is_absence(error):
                 raise

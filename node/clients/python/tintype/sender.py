@@ -294,7 +294,7 @@ class Sender:
         wrong = self._mix_ups.find(bare for submission in batch for bare in submission.bare)
         add_salts(self._client, self._key, batch)
         for submission in batch:
-            first = self._first.find(submission)
+            first = self._first.find(submission, is_in_bulk=len(batch) > 1)
             with self._lock:
                 self._new.popleft()
             if not submission.future.running() and not submission.future.set_running_or_notify_cancel():

@@ -129,8 +129,13 @@ class StatementReader:
         if before > until or last.height < until:
             raise _invalid("its period does not fit its states")
         found = _add_up(self._address, (since, until), self._list(node, since, until, last.height), first, last)
-        if (end := end_ms(self._until)) is None or self._has_passed(node, until, end):
-            return replace(found, closed=self._until is not None)
+        end = end_ms(self._until)
+        closed = self._until is not None and (end is None or self._has_passed(node, until, end))
+        if not closed and since > until and end_ms(self._since) is not None:
+            # The period has not begun.
+            found = replace(found, proven=replace(found.proven, opening=False, closing=False, sum=False))
+        if closed or end is None:
+            return replace(found, closed=closed)
         # The balance at that time is not known yet.
         return replace(found, complete=False, proven=replace(found.proven, closing=False))
 
