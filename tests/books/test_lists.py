@@ -161,6 +161,7 @@ class FourValidators(Books):
 
     def test_each_list_has_its_columns_in_csv(self):
         self.program("tx space create listed --from dave")
+        self.program("tx transfer dave bob 1 --reference listed --memo listed")
         self.program("snapshot take")
         for line in (
             "query accounts",
@@ -173,6 +174,7 @@ class FourValidators(Books):
             "picture list",
         ):
             rows = list(csv.DictReader(io.StringIO(text_of(self.program, f"{line} --csv"))))
-            empty = [name for name in rows[0] if not any(row[name] for row in rows)]
+            # This chain has no unit.
+            empty = [name for name in rows[0] if "unit" not in name and not any(row[name] for row in rows)]
             self.assertLessEqual(set(empty), {"failure", "waiting", "missing"}, line)
         self.assertEqual(self.program.execute("query account dave --csv").returncode, 2)

@@ -79,7 +79,7 @@ fn numbers_may_be_grouped_and_keep_their_ranges() {
         Err(error) => error.to_string(),
     };
     for (line, part) in [
-        ("tintype tx transfer a b 1,000,005", "Exactly(1000005)"),
+        ("tintype tx transfer a b 1,000,005", "whole: 1000005"),
         ("tintype testnet --entries 1_000", "entries: Some(1000)"),
         (
             "tintype tx put s -1 -3.5",

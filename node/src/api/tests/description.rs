@@ -24,7 +24,7 @@ fn has_limits(parameter: &serde_json::Value) -> bool {
 }
 
 /// A new path must be added here, too.
-const PATHS: [&str; 45] = [
+const PATHS: [&str; 47] = [
     "/health",
     "/ready",
     "/caught-up",
@@ -37,6 +37,7 @@ const PATHS: [&str; 45] = [
     "/v1/accounts",
     "/v1/accounts/{address}",
     "/v1/accounts/{address}/movements",
+    "/v1/accounts/{address}/references/{text}",
     "/v1/accounts/{address}/transactions",
     "/v1/spaces",
     "/v1/spaces/{space}",
@@ -70,6 +71,7 @@ const PATHS: [&str; 45] = [
     "/v1/members",
     "/v1/charts",
     "/v1/upgrade",
+    "/v1/unit",
 ];
 
 #[tokio::test]
