@@ -48,6 +48,12 @@ class WithoutUnit(Lists):
         self.assertEqual(self.pay(march.replace("MARCH", "APRIL"), "--label rent", 3)["error"]["code"], "label_used")
         self.assertNotIn("new label", self.pay("to,amount\nbob,1500", "--label rent", 3)["error"]["help"])
 
+    def test_each_row_of_a_long_list_keeps_its_id(self):
+        rows = "to,amount" + "\nbob,1" * 200
+        runs = [self.pay(rows, f"--label {label}")["results"] for label in ("one", "two", "one", "two")]
+        ids = [[(row["id"], row["height"]) for row in run] for run in runs]
+        self.assertEqual(ids[2:], ids[:2])
+
     def test_a_column_can_be_added_between_two_runs(self):
         to = address("added")
         self.pay(f"to,amount\n{to},5\n{to},2000000\n{to},7", "--label added --from carol --force", 3)
