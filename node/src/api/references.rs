@@ -11,7 +11,7 @@ use ledger::{reference, state::entries::Record};
 
 #[utoipa::path(get, path = types::paths::REFERENCE, tag = "transactions", summary = "Show the transaction that was applied under a reference",
     params(("address" = String, Path, description = "The sender's address, as for the account itself", pattern = "^((0[xX])?[0-9a-fA-F]{8,64}|[tT]{2}1[0-9a-zA-Z]{58})$"),
-        ("text" = String, Path, description = "The reference, percent-encoded"), StateQuery),
+        ("text" = String, Path, description = "The reference, percent-encoded", min_length = 1, max_length = 128), StateQuery),
     responses(
         (status = 200, description = "Its id and height", body = types::Reference),
         (status = "4XX", description = "The request is invalid, or the reference is free", body = types::ErrorDocument),

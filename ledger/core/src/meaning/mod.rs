@@ -1,6 +1,6 @@
 //! What an operation means, which role a transaction has, and why one has failed.
 //!
-//! [`Operation`] and [`Code`] are the forms in blocks. They cannot get new variants, because every
+//! [`Operation`] and [`Code`](crate::outcome::Code) are the forms in blocks. They cannot get new variants, because every
 //! released client decodes and matches them. So newer operations are writes to the space without a
 //! name, which older protocols forbid, and a failed program has the code of an unsound change. Only
 //! this module knows that. All other code asks a [`Meaning`] what it [pays](Meaning::payment), which
