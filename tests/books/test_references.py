@@ -5,6 +5,7 @@ import re
 import shutil
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
 
 from bookkeeping import Books, address
 from harness.program import ROOT, fetch, request, text_of
@@ -147,9 +148,18 @@ class Device(Books):
 
         program("tx upgrade")
         program("tx fees --per-kib 100 --collector faucet")
-        hosts, to = [elsewhere(program, name) for name in "ab"], address("device")
+        to = address("device")
+
+        def pay_from(name):
+            # SoftHSM rewrites its token at each login, so two processes cannot share one.
+            host, token = elsewhere(program, name), shutil.copytree(folder / "softhsm", folder / name / "softhsm")
+            (folder / f"{name}.conf").write_text(f"directories.tokendir = {token}\n")
+            own = replace(program, env=program.env | {"SOFTHSM2_CONF": str(folder / f"{name}.conf")})
+            return lambda: own(f"tx transfer device {to} 1 {host}")
+
+        payers = [pay_from(name) for name in "ab"]
         for _ in range(8):
-            at_once(program, [f"tx transfer device {to} 1 {host}" for host in hosts])
+            at_once(lambda pay: pay(), payers)
         program(f"tx pay {self.save('list.csv', [(to, 100)])} --label a --from device")
         program("tx transfer device bob all --reference rest")
         self.assertEqual([self.balances()[one] for one in (to, self.address_of("device"))], [116, 0])
