@@ -1,5 +1,4 @@
-//! The requests that `tintype bench` makes for each transaction. They are not generic, so their
-//! JSON is handled by the code of this crate, which is optimised more than the program's own.
+//! The requests with which `tintype bench` and lists send many transactions at once.
 
 use crate::{Client, Result, api::TransactionAnswer, paths};
 use ledger::{block::Header, hash::TxId, units::Height};

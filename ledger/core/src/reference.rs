@@ -40,7 +40,6 @@ pub const UNIT_KEY: &str = "unit";
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct AppliedReference {
-    /// The transaction.
     pub id: TxId,
     /// See [`operations_hash`].
     pub operations_hash: Hash,
