@@ -19,6 +19,7 @@ from pathlib import Path
 from typing import Any
 
 from harness import bucket
+from harness.faults import preloading
 from harness.program import Program, eventually, fetch
 
 FILE = "data.tar.xz"
@@ -295,8 +296,7 @@ def set_clock(program: Program, unix_seconds: int) -> None:
     # A killed node leaves a semaphore named after its process id, and `faketime` fails if it gets that id.
     ask = ["faketime", "-m", "-f", "+0", "printenv", "LD_PRELOAD"]
     library = eventually("faketime answers", lambda: subprocess.run(ask, stdout=subprocess.PIPE, text=True).stdout)
-    program.env |= {
-        "LD_PRELOAD": library.strip(),
+    program.env |= preloading(program.env, library.strip()) | {
         "FAKETIME": f"{unix_seconds - int(time.time()):+}",
         "FAKETIME_DONT_FAKE_MONOTONIC": "1",
         "FAKETIME_DISABLE_SHM": "1",
