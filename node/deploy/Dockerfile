@@ -18,7 +18,9 @@ COPY --from=build /tintype /usr/local/bin/tintype
 USER 10001:10001
 ENV TINTYPE_DIR=/var/lib/tintype
 WORKDIR /var/lib/tintype
-VOLUME /var/lib/tintype
+# Scratch files can be as large as the state, so they need a disk, also with a read-only root.
+ENV TMPDIR=/var/tmp
+VOLUME /var/lib/tintype /var/tmp
 EXPOSE 26000 26001
 # Not /ready: a restart does not help a node whose chain lacks a quorum.
 HEALTHCHECK --start-period=1h CMD ["curl", "--fail", "--silent", "--noproxy", "*", "http://127.0.0.1:26001/health"]

@@ -124,7 +124,9 @@ spec:
             - {name: p2p, containerPort: 26000}
             - {name: http, containerPort: 26001}
           resources:
-            requests: {cpu: "1", memory: 1Gi}
+            requests: {cpu: "1", memory: 4Gi}
+            # The state takes up to half of this. Without a limit, it takes half of the host's memory.
+            limits: {memory: 4Gi}
           # A node answers only when it has read its folder. That may take an hour.
           startupProbe:
             httpGet: {path: /health, port: http}
@@ -142,6 +144,7 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/tintype}
             - {name: tmp, mountPath: /tmp}
+            - {name: scratch, mountPath: /var/tmp}
             # A pod sees only its own key.
             - {name: keys, mountPath: /etc/tintype/key, subPathExpr: $(POD_NAME), readOnly: true}
       volumes:
@@ -150,6 +153,8 @@ spec:
         # 288 is mode 0440.
         - {name: keys, secret: {secretName: tintype-keys, defaultMode: 288}}
         - {name: tmp, emptyDir: {}}
+        # On disk, because it can grow as large as the state.
+        - {name: scratch, emptyDir: {}}
   volumeClaimTemplates:
     - metadata:
         name: data
@@ -202,9 +207,13 @@ spec:
             capabilities: {drop: [ALL]}
           resources:
             requests: {cpu: 100m, memory: 256Mi}
+            limits: {memory: 2Gi}
           volumeMounts:
             - {name: genesis, mountPath: /etc/tintype/genesis, readOnly: true}
             - {name: tmp, mountPath: /tmp}
+            - {name: scratch, mountPath: /var/tmp}
       volumes:
         - {name: genesis, configMap: {name: tintype-genesis}}
         - {name: tmp, emptyDir: {}}
+        # On disk, because it can grow as large as the state.
+        - {name: scratch, emptyDir: {}}

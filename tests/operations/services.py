@@ -106,14 +106,14 @@ class Image:
                     shutil.copy(program_with_s3(), host.path(rest.split()[-1]))
 
     def container(self, args: Sequence[str] | None = None, entrypoint: Sequence[str] | None = None) -> Service:
-        """Its volume is the folder of the host's system, so it outlasts the container."""
+        """Its volumes are folders of the host's system, so they outlast the container."""
         if entrypoint is None:
             entrypoint, args = json.loads(self.last["ENTRYPOINT"]), args or json.loads(self.last["CMD"])
         user, group = self.last["USER"].split(":")
         env = dict(assignments("\n".join(rest for instruction, rest in self.steps if instruction == "ENV")))
-        volume = self.last["VOLUME"]
+        mounts = [(volume, volume, "rw") for volume in self.last["VOLUME"].split()]
         words = [*entrypoint, *(args or ())]
-        return Service(words, user, group, env, self.last["WORKDIR"], [(volume, volume, "rw")])
+        return Service(words, user, group, env, self.last["WORKDIR"], mounts)
 
 
 def compose_service(image: Image, compose: Any, name: str, project: Path) -> Service:
@@ -121,7 +121,8 @@ def compose_service(image: Image, compose: Any, name: str, project: Path) -> Ser
     service, variables = compose["services"][name], dict(assignments((project / ".env").read_text()))
     args = [re.sub(r"\$\{(\w+)[^}]*}", lambda found: variables[found[1]], word) for word in service["command"]]
     container = image.container(args)
-    mounts: list[tuple[str | Path, str, str]] = []
+    # Docker gives a container the image's volumes, unless the service mounts others there.
+    mounts = list(container.mounts)
     for volume, target in (entry.split(":") for entry in service.get("volumes", ())):
         (project / volume).mkdir(exist_ok=True)
         shutil.chown(project / volume, int(container.user), int(container.group))

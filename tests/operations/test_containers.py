@@ -6,6 +6,7 @@ import shutil
 import subprocess
 import sys
 import unittest
+from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
 
@@ -19,6 +20,11 @@ from stateful_set import MANIFEST, Cluster, await_probe, begin_chain, stateful_s
 def validate(module: str, *args: Any) -> None:
     done = subprocess.run([sys.executable, "-m", module, *args], capture_output=True, text=True)
     assert done.returncode == 0 and "WARN" not in done.stdout, done
+
+
+def check_scratch(run: Callable[[list[str]], str]) -> None:
+    """Without TMPDIR, a state spills to /var/tmp, and blocks to /tmp, which may be in memory."""
+    assert run(["sh", "-ec", 'mktemp -p "${TMPDIR:-/var/tmp}" >&2; mktemp']).startswith("/var/tmp/")
 
 
 class Docker(unittest.TestCase):
@@ -42,8 +48,11 @@ class Docker(unittest.TestCase):
                 node.start(host)
             eventually("the container is healthy", lambda: rome.attempt(image.health_check).returncode == 0)
             await_block(hosts, 1)
-            compose_service(image, compose, "backup", rome.folder).start(rome, "backup")
+            backup = compose_service(image, compose, "backup", rome.folder)
+            backup.start(rome, "backup")
             await_backup(rome, env, genesis)
+            for host, service in [*nodes, (rome, backup)]:
+                check_scratch(lambda words, host=host, service=service: replace(service, words=words).run(host))
 
 
 class Kubernetes(unittest.TestCase):
@@ -58,7 +67,16 @@ class Kubernetes(unittest.TestCase):
                 await_probe(pod, "readinessProbe")
                 self.assertFalse((pod.volume("data") / "start-once").exists())
             await_backup(backup.host, backup.objects["tintype-backup"], "genesis.json")
+            for pod in (pods[0], backup):
+                check_scratch(pod.exec)
             self.check_lost_volume(pods[3])
+
+    def test_memory_is_limited_and_holds_no_scratch_files(self) -> None:
+        items = yaml.safe_load_all(MANIFEST.read_text())
+        for pod in (item["spec"]["template"]["spec"] for item in items if "template" in item.get("spec", ())):
+            for container in pod["containers"]:
+                self.assertIn("memory", container["resources"].get("limits", ()), container["name"])
+            self.assertFalse([volume for volume in pod["volumes"] if "medium" in volume.get("emptyDir", ())])
 
     def check_lost_volume(self, pod: Pod) -> None:
         pod.host.kill()
