@@ -3,6 +3,7 @@
 use client::ErrorKind;
 use ledger::store::StoreError;
 use recovery::error;
+use rustix::io::Errno;
 use serde_json::{Map, Value, json};
 use std::{borrow::Cow, fmt, io, path::Path};
 
@@ -92,6 +93,19 @@ impl Failure {
         self
     }
 
+    /// The usual code for a full disk, if the message of another library or process shows one.
+    #[must_use]
+    pub fn or_disk_full(self) -> Self {
+        let shows = |errno| self.message.contains(&io::Error::from(errno).to_string());
+        match shows(Errno::NOSPC) || shows(Errno::DQUOT) {
+            true => Self {
+                code: "disk_full".into(),
+                ..self.help("free some space, and run the command again")
+            },
+            false => self,
+        }
+    }
+
     pub fn document(&self) -> Value {
         let mut document = self.details.clone();
         let error = json!({"code": self.code, "message": self.message, "help": self.help});
@@ -161,6 +175,12 @@ impl client::ReadFailure for Failure {
     }
 }
 
+impl From<ledger::keys::DeviceError> for Failure {
+    fn from(error: ledger::keys::DeviceError) -> Self {
+        client::Error::from(error).into()
+    }
+}
+
 impl From<StoreError> for Failure {
     fn from(error: StoreError) -> Self {
         error::store_error(error).into()
@@ -177,6 +197,8 @@ impl From<node::config::ConfigError> for Failure {
             E::KeyExposed { advice, .. } => Self::failed("key_exposed", message).help(advice),
             E::KeyMalformed { .. } => Self::failed("key_malformed", message),
             E::KeyLocked { .. } => Self::failed("key_locked", message),
+            E::DeviceAway { .. } => Self::failed("key_locked", message)
+                .help("connect the device, or check the key's URI"),
             E::Genesis { .. } => Self::failed("genesis_malformed", message),
             E::Malformed { .. } | E::Value { .. } => Self::failed("config_malformed", message)
                 .help("fix the file; `tintype init` creates a valid one for comparison"),

@@ -173,7 +173,9 @@ pub trait Backend: StateReader + Send + Sync + 'static {
     fn is_member(&self, key: &PublicKey) -> bool;
     /// `None` if this node has its key itself.
     fn signer(&self) -> Option<api_types::SignerStatus>;
-    /// Why nothing that this node has of the chain may be served, if the chain has left its branch.
+    fn remedies(&self) -> Vec<api_types::Remedy>;
+    /// Why nothing that this node has of the chain may be served: the chain has left its branch, or
+    /// the node has lost blocks that it has confirmed.
     fn why_abandoned(&self) -> Option<String>;
     /// Samples of the last hour, oldest first.
     fn charts(&self) -> Vec<ChartSample>;

@@ -78,6 +78,14 @@ impl Error {
     }
 }
 
+impl From<ledger::keys::DeviceError> for Error {
+    fn from(error: ledger::keys::DeviceError) -> Self {
+        Self::failed("device_failed", error.to_string()).help(
+            "check the device; some sign only about 2,000 bytes, so send less in one transaction",
+        )
+    }
+}
+
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.message)

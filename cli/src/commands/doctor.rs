@@ -5,14 +5,14 @@ use crate::{
     nodes::{
         chain_of,
         context::Context,
+        remedies::{self, Advice, NodePlace},
         remotes,
         status::{Poller, State},
     },
-    output::table::table,
-    testnet::{
-        Member, Testnet, copy::copy, create::now, network_config, ports::is_free, saved::last_block,
-    },
+    output::table::{table, visible},
+    testnet::{Member, Testnet, copy::copy, create::now, network_config, saved::last_block},
 };
+use client::api::RemedyKind;
 use ledger::{
     block::Header,
     genesis::Genesis,
@@ -38,13 +38,14 @@ use serde::Serialize;
 use serde_json::json;
 use snapshot::store::Inspector;
 use std::{
-    net::{TcpStream, ToSocketAddrs},
+    net::{SocketAddr, TcpListener, TcpStream, ToSocketAddrs},
     path::Path,
     time::Duration,
 };
 
 /// Earliest plausible time in Unix seconds: the start of 2025.
 const CLOCK_MIN_S: u64 = 1_735_689_600;
+const DAMAGED_WAL_HELP: &str = "start the node once with --from-backup, as a wiped validator";
 const DIAL_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Debug, Serialize)]
@@ -53,6 +54,8 @@ struct Check {
     ok: bool,
     found: String,
     help: String,
+    #[serde(skip)]
+    remedies: Vec<Advice>,
 }
 
 /// What a check has found. If it failed, also what to do.
@@ -67,7 +70,14 @@ impl Check {
             ok,
             found,
             help,
+            remedies: Vec::new(),
         }
+    }
+
+    fn or_else(mut self, member: &Member, kind: RemedyKind) -> Self {
+        let advice = || NodePlace::of(&member.dir).advice(&member.name, kind.into());
+        self.remedies.extend((!self.ok).then(advice));
+        self
     }
 
     fn of(member: &Member, what: &str, outcome: Finding) -> Self {
@@ -89,7 +99,8 @@ pub fn run(context: &Context) -> Result {
         checks.extend(node_checks(member, chain));
     }
     let failed = checks.iter().filter(|check| !check.ok).count();
-    let document = json!({"ok": failed == 0, "checks": checks});
+    let remedies = remedies::merged(checks.iter().flat_map(|check| check.remedies.clone()));
+    let document = json!({"ok": failed == 0, "checks": checks, "remedies": remedies});
     let text = || {
         let row = |c: &Check| {
             let mark = if c.ok { "ok" } else { "FAILED" };
@@ -101,7 +112,9 @@ pub fn run(context: &Context) -> Result {
             ]
         };
         let rows: Vec<_> = checks.iter().map(row).collect();
-        table(&["STATUS", "CHECK", "RESULT"], &rows)
+        let lines = remedies::lines(&remedies).into_iter();
+        let lines: String = lines.map(|line| format!("\n{}", visible(&line))).collect();
+        table(&["STATUS", "CHECK", "RESULT"], &rows) + &lines
     };
     let Some(first) = checks.iter().find(|check| !check.ok) else {
         context.out.result(&document, text);
@@ -221,6 +234,7 @@ fn upgrade_advice(members: &[Member]) -> Option<Check> {
     is_limited.then(|| Check {
         what: "protocol".into(),
         ok: true,
+        remedies: Vec::new(),
         found: "on a state of this size, protocol 10 ends a block after some hundred scattered \
                 writes or transfers, and later protocols take thousands"
             .into(),
@@ -282,10 +296,25 @@ fn node_checks(member: &Member, chain: Option<ChainId>) -> Vec<Check> {
         }
     } else {
         checks.extend(check_replaced(member));
-        checks.push(check("wal", check_wal(&member.dir)));
-        let ports = network_config::configured_ports(&config);
-        let ports = ports.into_iter().flat_map(|p| [p.p2p, p.http]);
-        checks.extend(ports.map(|port| check(&format!("port {port}"), check_port(port))));
+        let wal = check("wal", check_wal(&member.dir));
+        checks.push(match has_damaged_wal(&member.dir) {
+            true => wal.or_else(member, RemedyKind::FromBackup),
+            false => wal,
+        });
+    }
+    let of_peers = config.p2p.listen.iter().filter_map(|text| {
+        let ip = text.split('/').nth(2)?.parse().ok()?;
+        Some((
+            "p2p.listen",
+            SocketAddr::new(ip, network_config::tcp_port(text)?),
+        ))
+    });
+    for (setting, address) in of_peers.chain([("http.address", config.http.address)]) {
+        let found = check_address(setting, address, is_running);
+        let check = check(&format!("port {}", address.port()), found);
+        checks.extend(
+            (!is_running || !check.ok).then(|| check.or_else(member, RemedyKind::FixFiles)),
+        );
     }
     checks
 }
@@ -298,12 +327,24 @@ fn check_replaced(member: &Member) -> Option<Check> {
     member.dir.replaced().exists().then_some(check)
 }
 
-fn check_port(port: u16) -> Finding {
-    let help = "stop the program that uses the port, or change the port in tintype.toml";
-    match is_free(port) {
-        true => Ok("free".into()),
-        false => Err(("in use".into(), help.into())),
+/// A running node has its port itself, but must still have the address at its next start.
+fn check_address(setting: &str, address: SocketAddr, is_running: bool) -> Finding {
+    let port = if is_running { 0 } else { address.port() };
+    match TcpListener::bind((address.ip(), port)) {
+        Ok(_) => Ok("free".into()),
+        Err(error) if error.kind() == std::io::ErrorKind::AddrInUse => {
+            let help = "stop the program that uses the port, or change the port in tintype.toml";
+            Err(("in use".into(), help.into()))
+        }
+        Err(error) => Err((
+            format!("this host cannot listen on {address}: {error}"),
+            format!("set `{setting}` in tintype.toml to one of its own addresses"),
+        )),
     }
+}
+
+pub(super) fn has_damaged_wal(dir: &NodeDir) -> bool {
+    check_wal(dir).is_err_and(|(_, help)| help == DAMAGED_WAL_HELP)
 }
 
 /// Damage to the write-ahead log is the only one that a node cannot repair. Checks a copy, because
@@ -311,16 +352,22 @@ fn check_port(port: u16) -> Finding {
 fn check_wal(dir: &NodeDir) -> Finding {
     let scratch = tempfile::tempdir().map_err(not_copied)?;
     copy(&dir.wal(), scratch.path()).map_err(not_copied)?;
+    let has_other_key = matches!(
+        dir.key().and_then(|key| dir.has_other_signer(&key)),
+        Ok(true)
+    );
     match Wal::open(scratch.path(), Height(u64::MAX)) {
+        Ok(Some(opened)) if opened.wal.signed_up_to().is_none() && has_other_key => {
+            Ok("made for another key: this one counts as wiped if its chain has begun".into())
+        }
         Ok(Some(_)) => Ok("intact".into()),
         Ok(None) => Ok("missing: the node learns from its peers when it may vote".into()),
         // The check of the formats reports this.
         Err(StoreError::Newer { .. }) => Ok("not checked".into()),
         Err(error) => {
             let (copy, own) = (scratch.path().to_string_lossy(), dir.wal());
-            let help = "restore it, or move its folder away to start as a wiped validator";
             let found = error.to_string().replace(&*copy, &own.to_string_lossy());
-            Err((found, help.into()))
+            Err((found, DAMAGED_WAL_HELP.into()))
         }
     }
 }
@@ -395,7 +442,10 @@ fn check_running(member: &Member) -> Vec<Check> {
             Err((format!("it is {}", node.state.name()), help.into()))
         }
     };
-    let mut checks = vec![Check::of(member, "API", found)];
+    let mut checks = vec![Check {
+        remedies: node.remedies,
+        ..Check::of(member, "API", found)
+    }];
     let mut problems: Vec<String> = node.alarm.into_iter().chain(node.problems).collect();
     if problems.is_empty() && node.sync.is_none() {
         let text = |seconds| format!("it has had no block for {seconds} s");

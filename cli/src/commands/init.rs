@@ -1,17 +1,27 @@
 //! `tintype init`: creates a node's folder with a key and a configuration, for a node outside a testnet.
 
-use super::settings::{SettingsArgs, host_config};
+use super::{
+    saved_key,
+    settings::{SettingsArgs, host_config},
+};
 use crate::{
     failure::{Failure, Result},
     nodes::context::Context,
     output::table::fields,
-    testnet::network_config::peer_id,
+    testnet::{create::now, network_config::peer_id},
 };
 use clap::Args;
-use ledger::{hash::Address, keys::PublicKey, store::disk::write_atomic};
+use ledger::{
+    hash::Address,
+    keys::{PublicKey, SecretKey},
+    store::{disk::write_atomic, volume},
+};
 use node::config::{NodeDir, read_genesis};
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
+
+/// A genesis of this age is taken for that of a chain that has begun, where no node can say.
+const NEW_CHAIN_MS_MAX: u64 = 3_600_000;
 
 #[derive(Debug, Args)]
 pub struct InitArgs {
@@ -21,6 +31,9 @@ pub struct InitArgs {
     /// Join the chain of this genesis.json; the file is copied into the folder
     #[arg(long, value_name = "FILE")]
     pub genesis: Option<PathBuf>,
+    /// Use this saved key, and no new one. If its chain has begun, a validator first learns from the others where it may vote
+    #[arg(long, value_name = "FILE")]
+    pub key: Option<PathBuf>,
     #[command(flatten)]
     pub settings: SettingsArgs,
 }
@@ -50,17 +63,26 @@ pub(super) fn folder(context: &Context) -> Result<NodeDir> {
 }
 
 pub(super) fn has_wal(dir: &NodeDir) -> Result<bool> {
-    Ok(!ledger::store::volume::content(&dir.wal())?.is_empty())
+    Ok(!volume::content(&dir.wal())?.is_empty())
 }
 
 pub fn run(context: &Context, args: &InitArgs) -> Result {
     let (dir, shown) = (folder(context)?, context.dir.display());
-    if dir.config_file().exists() || dir.key_file().exists() || has_wal(&dir)? {
+    let saved = args.key.as_deref().map(|file| saved_key::read(file, &dir));
+    let saved = saved.transpose()?;
+    let is_taken = match saved {
+        Some(_) => dir.config_file().exists() && dir.key_file().exists(),
+        None => dir.config_file().exists() || dir.key_file().exists() || has_wal(&dir)?,
+    };
+    if is_taken {
         let message = format!("{shown} already contains a node");
-        return Err(Failure::failed("exists", message).help("choose another --dir"));
+        return Err(Failure::failed("exists", message).help(
+            "choose another --dir; to complete a node that has lost files, add `--key FILE`",
+        ));
     }
     let name = args.name.clone().unwrap_or_else(|| context.folder_name());
-    let config = args.settings.over(host_config(&name), context.out)?;
+    let config = dir.config().unwrap_or_else(|_| host_config(&name));
+    let config = args.settings.over(config, context.out)?;
     let genesis = args.genesis.as_deref().map(read_genesis).transpose()?;
     let has_genesis = dir.genesis_file().exists();
     if let Some(given) = genesis.as_ref().filter(|_| has_genesis)
@@ -69,16 +91,19 @@ pub fn run(context: &Context, args: &InitArgs) -> Result {
         let message = format!("{shown} already contains the genesis of another chain");
         return Err(Failure::failed("exists", message).help("choose another --dir"));
     }
-    std::fs::create_dir_all(dir.path())
-        .map_err(|e| Failure::io("cannot create the folder", dir.path(), &e))?;
-    if let Some(genesis) = genesis.filter(|_| !has_genesis) {
-        write_atomic(&dir.genesis_file(), genesis.to_json().as_bytes())?;
-    }
-    dir.write_config(&config)?;
-    let key = dir.create_identity()?;
+    let key = all_or_nothing(&dir, || {
+        if let Some(genesis) = genesis.filter(|_| !has_genesis) {
+            write_atomic(&dir.genesis_file(), genesis.to_json().as_bytes())?;
+        }
+        let key = match saved {
+            Some(key) => adopt(context, &dir, &key).map(|()| key)?,
+            None => dir.create_identity()?,
+        };
+        Ok(dir.write_config(&config).map(|()| key)?)
+    })?;
     let public_key = key.public_key();
     let identity = NodeIdentity {
-        name,
+        name: config.name,
         address: key.address(),
         public_key,
         peer_id: peer_id(&public_key),
@@ -94,6 +119,46 @@ pub fn run(context: &Context, args: &InitArgs) -> Result {
         ])
     });
     Ok(())
+}
+
+/// Creates the folder and runs `fill`. If that fails, the files that it has added are removed.
+pub(super) fn all_or_nothing<T>(dir: &NodeDir, fill: impl FnOnce() -> Result<T>) -> Result<T> {
+    let existed = dir.path().exists();
+    std::fs::create_dir_all(dir.path())
+        .map_err(|e| Failure::io("cannot create the folder", dir.path(), &e))?;
+    let (before, had_wal) = (volume::content(dir.path())?, has_wal(dir)?);
+    fill().inspect_err(|_| {
+        let mut added = volume::content(dir.path()).unwrap_or_default();
+        added.retain(|name| !before.contains(name));
+        let added = added.iter().map(|name| dir.path().join(name));
+        for path in added.chain((!had_wal).then(|| dir.wal())) {
+            let _ = volume::clear(&path);
+        }
+        if !existed {
+            let _ = std::fs::remove_dir(dir.path());
+        }
+    })
+}
+
+/// A validator that needs no other one has nobody to ask whether its chain has begun.
+fn adopt(context: &Context, dir: &NodeDir, key: &SecretKey) -> Result {
+    let mut may_be_new = true;
+    if dir.genesis_file().exists() {
+        let genesis = dir.genesis()?;
+        saved_key::refuse_public(key, &genesis)?;
+        let decides_alone = genesis.validator_set().is_ok_and(|set| {
+            let own = set.get(&key.public_key().address());
+            own.is_some_and(|own| set.is_quorum(own.power))
+        });
+        if decides_alone && !has_wal(dir)? {
+            may_be_new = now().0 < genesis.time.0.saturating_add(NEW_CHAIN_MS_MAX);
+            context.out.note(
+                "warning: this key decides alone. If its chain has run before, do not start this \
+                 node: use `tintype restore` with a backup, or with the folder of another node",
+            );
+        }
+    }
+    saved_key::install(dir, key, may_be_new)
 }
 
 pub(super) fn next_step(dir: &NodeDir) -> String {

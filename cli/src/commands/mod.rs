@@ -28,6 +28,7 @@ pub mod query;
 pub mod remote;
 pub mod restore;
 pub mod review;
+mod saved_key;
 mod settings;
 mod signer;
 pub mod snapshot;

@@ -3,16 +3,24 @@
 use crate::{
     failure::{Exit, Failure, Result},
     log,
-    names::passphrase::open_key,
+    names::passphrase,
     nodes::context::Context,
 };
 use clap::Args;
-use ledger::{keys::PublicKey, units::Height};
+use ledger::{
+    keys::{PublicKey, SecretKey},
+    units::Height,
+};
 use node::{
-    config::NodeDir,
+    config::{ConfigError, KeyFile, NodeDir},
     signer::{Signer, SignerOptions},
 };
-use std::net::{SocketAddr, TcpListener};
+use std::{
+    net::{SocketAddr, TcpListener},
+    time::Duration,
+};
+
+const DEVICE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Args)]
 pub struct SignerArgs {
@@ -50,7 +58,7 @@ pub fn run(context: &Context, args: &SignerArgs) -> Result {
         ..failure
     };
     let genesis = dir.genesis().map_err(|error| for_good(error.into()))?;
-    let key = open_key(&dir.key_file()).map_err(for_good)?;
+    let key = wait_for_key(&dir).map_err(for_good)?;
     let public_key = key.public_key();
     if args.allow.contains(&public_key) {
         return Err(Failure::usage("--allow has the validator's key")
@@ -72,6 +80,21 @@ pub fn run(context: &Context, args: &SignerArgs) -> Result {
     let (chain, validator) = (genesis.chain_id(), public_key.to_bech32());
     tracing::info!(%address, %chain, validator, "signing");
     let message = format!("the signer has stopped: {}", signer.serve(listener));
-    Err(Failure::failed("signer_failed", message)
-        .help("repair the disk or the HSM, and start it again"))
+    Err(Failure::failed("signer_failed", message).help("repair the disk, and start it again"))
+}
+
+/// Opens the key, and waits for as long as its device is away.
+fn wait_for_key(dir: &NodeDir) -> Result<SecretKey> {
+    let (file, mut logged) = (KeyFile::read(&dir.key_file())?, String::new());
+    loop {
+        match file.open(&passphrase::of_key) {
+            Err(away @ ConfigError::DeviceAway { .. }) => {
+                if std::mem::replace(&mut logged, away.to_string()) != logged {
+                    tracing::warn!("{away}; waiting for the device");
+                }
+                std::thread::sleep(DEVICE_POLL_INTERVAL);
+            }
+            opened => return Ok(opened?),
+        }
+    }
 }

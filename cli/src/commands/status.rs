@@ -88,7 +88,7 @@ fn check_health(status: &NetworkStatus) -> Result {
     match troubles(status, trouble) {
         None => Ok(()),
         Some(message) => Err(Failure::failed("unhealthy", message)
-            .help("see the node's log, and run `tintype doctor` on its host")),
+            .help("take the first remedy whose condition holds, and look again")),
     }
 }
 

@@ -4,6 +4,7 @@
 //! address is [bech32m or hex](ledger::text), or 8 or more of the first characters of a known one.
 
 pub mod amounts;
+pub mod inherited;
 pub mod passphrase;
 pub mod typed;
 
@@ -398,13 +399,9 @@ impl Names {
 
     /// All names and their addresses. Unreadable keys are skipped here; using one reports the error.
     fn addresses(&self) -> Result<BTreeMap<String, Address>> {
-        let mut known = BTreeMap::new();
+        let mut known = inherited::read(self.dir())?;
         if let Ok(genesis) = self.testnet.genesis() {
-            // An account from a file without names is named by its address.
-            let named = genesis.accounts.into_iter();
-            let named =
-                named.filter(|a| !a.name.starts_with("tt1") || a.name != a.address.to_bech32());
-            known.extend(named.map(|a| (a.name, a.address)));
+            known.extend(inherited::of_genesis(&genesis));
             let validators = genesis.validators.into_iter();
             known.extend(validators.map(|v| (v.name, v.public_key.address())));
         }

@@ -19,6 +19,7 @@ pub mod found;
 pub mod others;
 pub mod proofs;
 mod readers;
+pub mod remedies;
 pub mod roots;
 pub mod sender;
 pub mod status;

@@ -40,7 +40,8 @@ pub const ORIGINALS: &str = "protocol-2";
 const SENDING: &str = "sending";
 const OWN_FOLDERS: [&str; 5] = ["keys", SENDING, STAGING, ORIGINALS, saved::SAVED];
 /// `genesis.json.new` is left by a crash while the genesis is written.
-const OWN_FILES: [&str; 4] = [
+const OWN_FILES: [&str; 5] = [
+    "names.json",
     "genesis.json",
     "genesis.json.new",
     "launcher.lock",

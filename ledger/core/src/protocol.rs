@@ -42,6 +42,8 @@ pub struct Rules {
     pub controls_access: bool,
     /// Whether there are [references, memos and salts](crate::reference), and a [unit](crate::currency).
     pub has_references: bool,
+    /// Whether a report may be [signed by its hash](crate::picture::HASHED_REPORT_NONCE).
+    pub has_hashed_reports: bool,
 }
 
 /// All versions that this program can execute, oldest first.
@@ -57,6 +59,7 @@ pub const RULES: &[Rules] = &[
         limits_pieces: false,
         controls_access: false,
         has_references: false,
+        has_hashed_reports: false,
     },
     Rules {
         version: 6,
@@ -69,6 +72,7 @@ pub const RULES: &[Rules] = &[
         limits_pieces: false,
         controls_access: false,
         has_references: false,
+        has_hashed_reports: false,
     },
     Rules {
         version: 7,
@@ -81,6 +85,7 @@ pub const RULES: &[Rules] = &[
         limits_pieces: false,
         controls_access: false,
         has_references: false,
+        has_hashed_reports: false,
     },
     Rules {
         version: 8,
@@ -93,6 +98,7 @@ pub const RULES: &[Rules] = &[
         limits_pieces: false,
         controls_access: false,
         has_references: false,
+        has_hashed_reports: false,
     },
     Rules {
         version: 9,
@@ -105,6 +111,7 @@ pub const RULES: &[Rules] = &[
         limits_pieces: false,
         controls_access: false,
         has_references: false,
+        has_hashed_reports: false,
     },
     Rules {
         version: 10,
@@ -117,6 +124,7 @@ pub const RULES: &[Rules] = &[
         limits_pieces: true,
         controls_access: true,
         has_references: false,
+        has_hashed_reports: false,
     },
     Rules {
         version: 11,
@@ -129,6 +137,7 @@ pub const RULES: &[Rules] = &[
         limits_pieces: false,
         controls_access: true,
         has_references: true,
+        has_hashed_reports: true,
     },
 ];
 

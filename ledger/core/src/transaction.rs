@@ -8,7 +8,7 @@ use crate::{
     codec,
     genesis::Parameters,
     hash::{Address, ChainId, Domain, TxId, hash},
-    keys::{Batch, PublicKey, SecretKey, Signature},
+    keys::{Batch, DeviceError, PublicKey, SecretKey, Signature},
     outcome::{Code, Outcome},
     picture::WaitingReport,
     units::{Amount, Height, Nonce, Power, Version},
@@ -118,6 +118,22 @@ impl Transaction {
             transaction: self,
             signature,
         }
+    }
+
+    /// Like [`Self::sign`] or [`Self::sign_salted`], for a key that may be in a device.
+    pub fn try_sign(
+        mut self,
+        key: &SecretKey,
+        salt: Option<&[u8; 32]>,
+    ) -> Result<SignedTransaction, DeviceError> {
+        if let Some(salt) = salt.filter(|_| key.try_seed().is_some()) {
+            return Ok(self.sign_salted(key, salt));
+        }
+        self.name_account(key);
+        Ok(SignedTransaction {
+            signature: key.try_sign(Domain::TransactionPayload, &codec::encode(&self))?,
+            transaction: self,
+        })
     }
 }
 
@@ -436,6 +452,8 @@ fn add_to(
     // The signature is the last field and has a fixed size, so the signed payload is the encoding without it.
     let payload = &encoded[..encoded.len() - 64];
     let (sender, signature) = (&signed.transaction.sender, &signed.signature);
+    let digest = signed.signed_hash();
+    let payload = digest.as_ref().map_or(payload, |digest| &digest.0);
     batch.add(sender, Domain::TransactionPayload, payload, signature);
     Ok(match id {
         Some(id) => VerifiedTransaction::with_id(signed, &encoded, id),

@@ -32,14 +32,18 @@ pub fn approve(
     last_valid: Height,
     key: &SecretKey,
 ) -> SignedTransaction {
-    let transaction = Transaction {
+    approval(chain, version, last_valid, key).sign(key)
+}
+
+/// What [`approve`] signs.
+pub fn approval(chain: ChainId, version: u32, last_valid: Height, key: &SecretKey) -> Transaction {
+    Transaction {
         chain,
         sender: key.public_key(),
         nonce: Nonce(0),
         last_valid,
         operations: vec![Meaning::ApproveProtocol(version).operation()],
-    };
-    transaction.sign(key)
+    }
 }
 
 /// Why an approval does not count, or why several do not allow an upgrade.

@@ -41,6 +41,9 @@ pub struct StatusDocument {
     /// Null unless a signer has the key of this node's validator.
     #[serde(default)]
     pub signer: Option<crate::SignerStatus>,
+    /// What an operator can do about `problems` and `alarm`, the least harmful first.
+    #[serde(default)]
+    pub remedies: Vec<crate::Remedy>,
 }
 
 impl StatusDocument {
@@ -58,6 +61,7 @@ impl StatusDocument {
             last_block_sent_transactions: None,
             private: false,
             signer: None,
+            remedies: Vec::new(),
         }
     }
 }

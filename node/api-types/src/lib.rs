@@ -21,6 +21,7 @@ pub mod paths;
 mod pictures;
 mod programs;
 mod references;
+mod remedies;
 mod snapshots;
 mod state_entries;
 mod states;
@@ -51,6 +52,7 @@ pub use programs::{
     BlockWithReceipts, CallResult, ExactJson, ProgramError, ProgramEvent, QueryResult, Receipt,
 };
 pub use references::{ChainUnit, Reference};
+pub use remedies::{Remedy, RemedyKind, RemedyValidator};
 pub use snapshots::{FailedSnapshot, Snapshot, SnapshotDetail, SnapshotList, Snapshots};
 pub use state_entries::{EntryChange, decode_entry, entry_name};
 pub use states::{StateParts, StateRange};

@@ -23,6 +23,7 @@ import { short } from '../lib/text.js';
  * @typedef {{ number: number, name: string, address: string | null, public_key: string | null, url: string | null, power: number,
  *   isValidator: boolean, isVoting: boolean | null, absence: any, standsStill: boolean, condition: Condition, since: number | null,
  *   isSeen: boolean, barrier: Endpoint['barrier'], height: number, behind: number, waiting: number, peers: number, sync: any,
+ *   remedy: { action: string, condition: string | null } | null,
  *   fetched: any, problems: string[], version: string | null, round: number | null, signer: string | null, refusal: string }} NetworkNode
  */
 /**
@@ -86,6 +87,7 @@ export function describeNodes(network, absent, blocksPerSecond, now) {
       sync: status?.sync ?? null,
       fetched: status?.fetched ?? null,
       problems: answers ? status.problems : [],
+      remedy: (answers && status.remedies?.[0]) || null,
       version: status?.version ?? null,
       round: status?.round ?? null,
       signer: status?.signer?.state ?? null,

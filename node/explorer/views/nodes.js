@@ -99,6 +99,8 @@ function table(network) {
   const rows = network.nodes.map((node) => {
     const { name, address, isValidator, power, height, waiting, peers, version, signer } = node;
     const problems = node.problems.filter((problem) => !repeats(problem));
+    const condition = node.remedy?.condition ? `, only if ${node.remedy.condition}` : '';
+    const remedy = node.remedy ? [`Remedy: ${node.remedy.action}${condition}`] : [];
     const isKnown = height > 0;
     return {
       key: name,
@@ -115,7 +117,7 @@ function table(network) {
         isKnown && count(peers),
         version,
       ],
-      problem: problems.length > 0 && problems.map(asSentence).join(' '),
+      problem: problems.length > 0 && [...problems, ...remedy].map(asSentence).join(' '),
     };
   });
   return columns('Nodes', TITLES, rows);

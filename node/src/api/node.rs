@@ -107,6 +107,7 @@ pub(super) fn status(node: &dyn Backend, call: &Call) -> ApiResult<types::Status
     let mut document = types::StatusDocument::new(status, absence, super::access::now());
     document.last_block_sent_transactions = node.sent_transactions(document.status.height);
     (document.private, document.signer) = (node.is_private(), node.signer());
+    document.remedies = node.remedies();
     Ok(Json(document))
 }
 

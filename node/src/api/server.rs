@@ -14,11 +14,17 @@ use hyper_util::{
     server::graceful::GracefulShutdown,
     service::TowerToHyperService,
 };
-use std::{io, pin::pin, time::Duration};
-use tokio::{net::TcpListener, sync::watch};
+use rustix::process::{Resource, getrlimit};
+use std::{io, pin::pin, sync::Arc, time::Duration};
+use tokio::{
+    net::TcpListener,
+    sync::{Semaphore, watch},
+};
 
 /// Most connections at once. When there are more, an idle one is closed. Lower in tests, which may not open many files.
 pub(super) const CONNECTIONS_MAX: u64 = if cfg!(test) { 32 } else { 1024 };
+/// Connections that were evicted, and are not closed yet.
+const CLOSING_MAX: usize = 16;
 /// Largest head of a request, in bytes, and size of the buffer it is read into.
 const HEAD_BYTES_MAX: usize = 32 << 10;
 const HEADERS_MAX: usize = 64;
@@ -28,6 +34,19 @@ const HEAD_TIME_MAX: Duration = Duration::from_secs(75);
 const GRACE: Duration = Duration::from_secs(5);
 /// Pause after a failed accept. The usual cause is a lack of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+
+/// Clients get a third of the files that the process may open. Peers and stores need the rest.
+fn connections_max() -> u64 {
+    let files = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
+    let max = CONNECTIONS_MAX.min(files / 3);
+    if max < CONNECTIONS_MAX {
+        tracing::warn!(
+            "this process may open only {files} files, so it keeps at most {max} HTTP connections: \
+             raise the limit to 8192 with `ulimit -n` or `LimitNOFILE=`"
+        );
+    }
+    max
+}
 
 /// Serves the API on `listener` until `shutdown` completes. Requests in progress then have up to five seconds to finish.
 ///
@@ -49,11 +68,15 @@ pub async fn serve(
         .max_buf_size(HEAD_BYTES_MAX)
         .max_headers(HEADERS_MAX);
     let graceful = GracefulShutdown::new();
-    let connections = SlotPool::new(CONNECTIONS_MAX);
+    let max = connections_max();
+    let connections = SlotPool::new(max);
+    let sockets = usize::try_from(max).unwrap_or_default() + CLOSING_MAX;
+    let sockets = Arc::new(Semaphore::new(sockets));
     tracing::info!(%address, "HTTP API is listening");
 
     let mut shutdown = pin!(shutdown);
     loop {
+        let permit = Arc::clone(&sockets).acquire_owned().await;
         let accepted = tokio::select! {
             () = &mut shutdown => break,
             accepted = listener.accept() => accepted,
@@ -96,6 +119,7 @@ pub async fn serve(
                 },
                 () = slot.evicted() => {}
             }
+            drop(permit);
         });
     }
     drop(listener);

@@ -16,6 +16,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
+/// Stands in `wal/` in place of the log of a copied key, whose chain may not have begun.
+pub const COPIED_KEY: &str = "copied-key";
 const ACCEPTED_IN_ORDER: &str = "accepted_in_order";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -40,6 +42,8 @@ layout! {
     ledger: "ledger",
     /// The write-ahead log: what this node has signed.
     wal: "wal",
+    /// Exists while blocks are missing because of damage, until the operator deletes it.
+    hole: "hole.json",
     /// Accepted transactions that are in no block yet.
     accepted: "accepted",
     /// Validators' approvals of an upgrade that are in no block yet.

@@ -40,9 +40,12 @@ pub enum ConfigError {
     KeyMalformed { path: PathBuf, why: KeyFormatError },
     #[error("{path}: {source}")]
     Genesis { path: PathBuf, source: GenesisError },
-    /// The passphrase is missing or wrong, or the key's device fails.
+    /// The passphrase is missing or wrong, or the key's device refuses it.
     #[error("cannot open the key {}: {why}", path.display())]
     KeyLocked { path: PathBuf, why: String },
+    /// Trying again is safe, because it spends no attempt on a PIN.
+    #[error("cannot open the key {}: {why}", path.display())]
+    DeviceAway { path: PathBuf, why: String },
 }
 
 /// Why a file has no usable key.

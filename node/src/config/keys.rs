@@ -121,8 +121,9 @@ pub(super) fn write_secret(path: &Path, secret: &str) -> Result<(), ConfigError>
             .create_new(true)
             .mode(0o600)
             .open(path)?;
-        writeln!(file, "{secret}")?;
-        file.sync_all()
+        let written = writeln!(file, "{secret}").and_then(|()| file.sync_all());
+        // Half a secret would only keep the next attempt from writing it.
+        written.inspect_err(|_| drop(fs::remove_file(path)))
     };
     write().map_err(|e| ConfigError::io(path, e))
 }

@@ -23,9 +23,9 @@ mod testnet_nodes;
 mod tokens;
 mod volumes;
 
-pub use dir::{NodeDir, read_genesis};
+pub use dir::{COPIED_KEY, NodeDir, read_genesis};
 pub use error::{ConfigError, KeyFormatError};
-pub use files::{TEXT_BYTES_MAX, decode_text, is_stdin, open_input, read_bytes};
+pub use files::{TEXT_BYTES_MAX, decode_text, is_stdin, open_input, read_bytes, read_text};
 pub use key_formats::{keys_in, parse_key};
 pub use keys::{import_key, random_key, read_key, write_key};
 use ledger::{

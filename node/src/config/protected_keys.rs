@@ -17,7 +17,7 @@ use ledger::{
 };
 use pkcs8::{
     AlgorithmIdentifierRef, EncryptedPrivateKeyInfo, LineEnding, ObjectIdentifier, PrivateKeyInfo,
-    pkcs5::pbes2,
+    pkcs5::{self, pbes2},
 };
 use rand_core::{OsRng, RngCore};
 use std::{
@@ -103,12 +103,32 @@ impl KeyFile {
         };
         let passphrase = || ask(&self.path).map_err(|error| error.to_string());
         let key = match (self.device_uri(), decode_pem(&self.bytes, ENCRYPTED)) {
-            (Some(uri), _) => hsm::open(uri, &passphrase).map_err(locked)?,
+            (Some(uri), _) => hsm::open(uri, &passphrase).map_err(|error| match error {
+                hsm::OpenError::Lasting(why) => locked(why),
+                hsm::OpenError::Away(why) => ConfigError::DeviceAway {
+                    path: self.path.clone(),
+                    why,
+                },
+            })?,
             (None, Some(der)) => {
-                let info = EncryptedPrivateKeyInfo::try_from(der.as_slice());
-                let info = info.map_err(|_| self.malformed(KeyFormatError::Encrypted))?;
+                let unsupported = || {
+                    locked(format!(
+                        "it is damaged, or its encryption is not supported: convert it with `openssl \
+                         pkcs8 -topk8 -v2 aes-256-cbc -v2prf hmacWithSHA256 -in {} -out NEW_FILE`",
+                        self.path.display()
+                    ))
+                };
+                let info = EncryptedPrivateKeyInfo::try_from(der.as_slice()).ok();
+                let info = info.filter(|info| info.encryption_algorithm.pbes2().is_some());
+                let info = info.ok_or_else(unsupported)?;
                 let plain = info.decrypt(passphrase().map_err(locked)?.as_bytes());
-                let plain = plain.map_err(|_| locked("the passphrase is wrong".into()))?;
+                let plain = plain.map_err(|error| match error {
+                    pkcs8::Error::EncryptedPrivateKey(
+                        pkcs5::Error::UnsupportedAlgorithm { .. }
+                        | pkcs5::Error::AlgorithmParametersInvalid { .. },
+                    ) => unsupported(),
+                    _ => locked("the passphrase is wrong".into()),
+                })?;
                 parse_key(plain.as_bytes()).map_err(|why| self.malformed(why))?
             }
             (None, None) => parse_key(&self.bytes).map_err(|why| self.malformed(why))?,

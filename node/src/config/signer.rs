@@ -3,10 +3,10 @@
 //! The file has the public key that a folder's write-ahead log was made for. A new folder has a log that says "never signed". That is true only of the key that was made with
 //! it, and not of an older key that is then copied or mounted in its place.
 
-use super::{ConfigError, NodeDir};
+use super::{COPIED_KEY, ConfigError, NodeDir};
 use ledger::{
     keys::{PublicKey, SecretKey},
-    store::disk::write_atomic,
+    store::disk::{create_dir, write_atomic},
 };
 use std::{fs, io::ErrorKind, path::PathBuf};
 
@@ -47,6 +47,13 @@ impl NodeDir {
     pub fn write_signer(&self, key: &SecretKey) -> Result<(), ConfigError> {
         let line = format!("{}\n", key.public_key().to_bech32());
         Ok(write_atomic(&self.signer_file(), line.as_bytes())?)
+    }
+
+    /// Notes that the key has signed nothing if its chain has not begun, and is wiped otherwise.
+    /// The folder must have no write-ahead log.
+    pub fn mark_key_as_copied(&self) -> Result<(), ConfigError> {
+        create_dir(&self.wal())?;
+        Ok(write_atomic(&self.wal().join(COPIED_KEY), b"")?)
     }
 
     /// Whether this is the node's key. A linked one can be out of reach while the node is stopped.

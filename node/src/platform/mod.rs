@@ -68,19 +68,17 @@ fn total_memory_from(read: &dyn Fn(&Path) -> Option<String>) -> Option<u64> {
         .unwrap_or_default()
         .lines()
     {
-        let (root, group, file) = match *line.splitn(3, ':').collect::<Vec<_>>() {
-            [_, "", group] => ("/sys/fs/cgroup", group, "memory.max"),
-            [_, "memory", group] => ("/sys/fs/cgroup/memory", group, "memory.limit_in_bytes"),
+        let (root, group, files): (_, _, &[&str]) = match *line.splitn(3, ':').collect::<Vec<_>>() {
+            // Above `memory.high` the kernel slows a process down until it is useless.
+            [_, "", group] => ("/sys/fs/cgroup", group, &["memory.max", "memory.high"]),
+            [_, "memory", group] => ("/sys/fs/cgroup/memory", group, &["memory.limit_in_bytes"]),
             _ => continue,
         };
         // The limits of all parents count. A container may see its own group as the root.
         for group in Path::new(group.trim_start_matches('/')).ancestors() {
-            let limit = read(&Path::new(root).join(group).join(file));
-            total = total.min(
-                limit
-                    .and_then(|text| text.trim().parse().ok())
-                    .unwrap_or(total),
-            );
+            let folder = Path::new(root).join(group);
+            let limit = |file| read(&folder.join(file))?.trim().parse().ok();
+            total = files.iter().filter_map(limit).fold(total, u64::min);
         }
     }
     Some(total)
@@ -116,6 +114,7 @@ mod tests {
                     "/sys/fs/cgroup/a/b/memory.max" => "max\n",
                     "/sys/fs/cgroup/a/memory.max" => "5000\n",
                     "/sys/fs/cgroup/memory/memory.limit_in_bytes" => "7000\n",
+                    "/sys/fs/cgroup/a/c/memory.high" => "3000\n",
                     _ => return None,
                 };
                 Some(text.to_owned())
@@ -123,6 +122,7 @@ mod tests {
         };
         let totals = ["0::/other\n", "0::/a/b\n", "3:cpu:/a\n2:memory:/c\n"].map(total);
         assert_eq!(totals, [102_400, 5000, 7000].map(Some));
+        assert_eq!(total("0::/a/c\n"), Some(3000));
     }
 
     #[test]

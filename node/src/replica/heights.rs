@@ -9,6 +9,7 @@ use crate::replica::{
     message::{Message, WalRecord},
     startup::{self, Startup},
     validation::AHEAD_MS_MAX,
+    voting::VotingStart,
     waiting::HeightPhase,
 };
 use ledger::{
@@ -161,11 +162,17 @@ impl Replica {
         let mut wal = Vec::new();
         if let Some(startup) = &mut self.startup {
             let voters = self.state.next_validators();
-            startup.is_due = is_voting
+            let (own, me) = (self.state.height(), &self.address);
+            let is_new = (self.voting).is_new(own, (voters, me), startup.has_listened());
+            startup.is_due = (is_voting || is_new.is_some())
                 && !is_decided
-                && startup.must_wait(height, self.decided, voters, &self.address);
+                && (startup.must_wait(height, self.decided, voters, me) || is_new == Some(false));
             if startup.is_due {
                 return Ok(());
+            }
+            if is_new.is_some() && !is_decided {
+                step.journal.allow_voting_from(height)?;
+                self.voting = VotingStart::From(height);
             }
             wal = std::mem::take(&mut startup.wal);
         }

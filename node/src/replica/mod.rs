@@ -93,7 +93,7 @@ pub struct Replica {
     candidates: Candidates,
     mempool: Mempool,
     /// The pages of the last report, until the signer has signed them.
-    unsigned_report: Vec<ledger::picture::WaitingReport>,
+    unsigned_report: Option<ledger::picture::WaitingReport>,
     /// Own transactions that arrived before this mark were already pending when they were last gossiped.
     gossiped_before: Mark,
     block_sync: BlockSync,
@@ -171,7 +171,7 @@ impl Replica {
             candidates: Candidates::default(),
             mempool: Mempool::new(config.mempool, state.last_snapshot_height())
                 .reported_by(address),
-            unsigned_report: Vec::new(),
+            unsigned_report: None,
             gossiped_before: Mark::default(),
             block_sync: BlockSync::default(),
             voting,

@@ -6,7 +6,7 @@ use ledger::{
     envelope::AttestedRoot,
     hash::{ChainId, Domain},
     keys::{PublicKey, Signature},
-    picture::WaitingReport,
+    picture::{HASHED_REPORT_NONCE, WaitingReport},
     transaction::{Operation, Transaction},
     units::{Height, Nonce, Round},
 };
@@ -24,6 +24,9 @@ pub enum Signable {
     },
     Report(WaitingReport),
     Root(AttestedRoot),
+    /// A report that is signed by its hash. Release `c937a96` does not know it, so a node asks for
+    /// it only after the signer has refused the plain one.
+    HashedReport(WaitingReport),
 }
 
 impl Signable {
@@ -37,6 +40,10 @@ impl Signable {
                 let report = report_of(*chain, validator, page.clone());
                 (Domain::TransactionPayload, codec::encode(&report))
             }
+            Self::HashedReport(page) => {
+                let hash = hashed_report_of(*chain, validator, page.clone()).payload_hash();
+                (Domain::TransactionPayload, hash.0.into())
+            }
         }
     }
 }
@@ -48,6 +55,13 @@ pub fn report_of(chain: ChainId, sender: PublicKey, page: WaitingReport) -> Tran
         nonce: Nonce(0),
         last_valid: Height(u64::MAX),
         operations: vec![Operation::ReportWaiting(page)],
+    }
+}
+
+pub fn hashed_report_of(chain: ChainId, sender: PublicKey, page: WaitingReport) -> Transaction {
+    Transaction {
+        nonce: HASHED_REPORT_NONCE,
+        ..report_of(chain, sender, page)
     }
 }
 

@@ -3,9 +3,10 @@
 use super::{
     Replica,
     mempool::Source,
-    remote::{Signable, report_of},
+    remote::{Signable, hashed_report_of, report_of},
 };
 use ledger::{
+    keys::DEVICE_MESSAGE_BYTES_MAX,
     picture::{Pictures, ReportBudget, WaitingReport, pages_max},
     transaction::{SignedTransaction, VerifiedTransaction},
     untrusted::Untrusted,
@@ -19,10 +20,7 @@ impl Replica {
         if !is_validator && !self.state.has_account_with_own_key(&self.address) {
             return;
         }
-        let height = self.state.height();
-        let validators = self.state.next_validators().len();
-        let page_bytes = ReportBudget::new(self.state.parameters(), validators).page_bytes;
-        let report = self.mempool.report(height);
+        let report = self.mempool.report(self.state.height());
         // A report would make later pictures wait for a node that is about to be shut down.
         let is_expected = |pictures: Pictures| {
             pictures
@@ -37,45 +35,69 @@ impl Replica {
         {
             return;
         }
-        let pages = report.into_pages(usize::try_from(page_bytes).unwrap_or(usize::MAX));
-        self.unsigned_report = pages.into_iter().take(pages_max(is_validator)).collect();
+        self.unsigned_report = Some(report);
         self.publish_report();
     }
 
     /// Signs the last report if it is still wanted. The node that was active before may have sent its own.
     pub(crate) fn publish_late_report(&mut self) {
-        let Some(first) = self.unsigned_report.first() else {
+        let Some(report) = &self.unsigned_report else {
             return;
         };
-        let is_wanted = self.state.accepts_report(&self.address, first)
+        let is_wanted = self.state.accepts_report(&self.address, report)
             && self.mempool.report_pages(&self.address).is_empty();
         match is_wanted {
             true => self.publish_report(),
-            false => self.unsigned_report.clear(),
+            false => self.unsigned_report = None,
         }
     }
 
     fn publish_report(&mut self) {
-        let signed = self.unsigned_report.iter().map(|page| self.sign_page(page));
-        let Some(pages) = signed.collect::<Option<Vec<_>>>() else {
+        let Some(report) = self.unsigned_report.as_ref().filter(|_| self.can_sign()) else {
             return;
         };
-        self.unsigned_report.clear();
+        let validators = self.state.next_validators().len();
+        let page_bytes = ReportBudget::new(self.state.parameters(), validators).page_bytes;
+        let page_bytes = usize::try_from(page_bytes).unwrap_or(usize::MAX);
+        // A device may refuse a long page.
+        let shorter = || match self.state.rules().has_hashed_reports {
+            true => self.sign_pages(report, page_bytes, true),
+            false => self.sign_pages(report, page_bytes.min(DEVICE_MESSAGE_BYTES_MAX), false),
+        };
+        let Some(pages) = self.sign_pages(report, page_bytes, false).or_else(shorter) else {
+            return;
+        };
+        self.unsigned_report = None;
         for page in &pages {
             let _ = self.mempool.add(page.clone(), Source::Client, &self.state);
         }
         self.gossip_now(pages);
     }
 
-    fn sign_page(&self, page: &WaitingReport) -> Option<VerifiedTransaction> {
+    fn sign_pages(
+        &self,
+        report: &WaitingReport,
+        page_bytes: usize,
+        by_hash: bool,
+    ) -> Option<Vec<VerifiedTransaction>> {
+        let is_validator = self.state.next_validators().get(&self.address).is_some();
+        let pages = report.clone().into_pages(page_bytes).into_iter();
+        let pages = pages.take(pages_max(is_validator));
+        pages.map(|page| self.sign_page(page, by_hash)).collect()
+    }
+
+    fn sign_page(&self, page: WaitingReport, by_hash: bool) -> Option<VerifiedTransaction> {
         let (chain, key) = (self.config.chain, &self.config.key);
         let signed = match &self.config.signer {
-            None => report_of(chain, key.public_key(), page.clone()).sign(key),
-            Some(signer) if signer.is_active() => SignedTransaction {
-                signature: signer.sign(&Signable::Report(page.clone()))?.1,
-                transaction: report_of(chain, signer.public_key(), page.clone()),
+            None => report_of(chain, key.public_key(), page).sign(key),
+            Some(signer) if by_hash => SignedTransaction {
+                signature: signer.sign(&Signable::HashedReport(page.clone()))?.1,
+                transaction: hashed_report_of(chain, signer.public_key(), page),
             },
-            Some(_) => return None,
+            Some(signer) => SignedTransaction {
+                signature: signer.sign(&Signable::Report(page.clone()))?.1,
+                transaction: report_of(chain, signer.public_key(), page),
+            },
         };
         Untrusted::new(signed).verify(&chain).ok()
     }

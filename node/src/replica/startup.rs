@@ -3,7 +3,7 @@
 //! Its folder may be an old copy, whose write-ahead log lacks what the key has signed since. So it
 //! first asks its peers, and then follows without voting up to the height that they prove.
 //!
-//! Every wait ends. Peers may be down, and a faulty one can show a certificate and withhold its
+//! Each of these waits ends. Peers may be down, and a faulty one can show a certificate and withhold its
 //! block, which the others cannot decide without this validator.
 
 use super::message::WalRecord;
@@ -15,6 +15,8 @@ pub const TICK: Duration = Duration::from_millis(100);
 const WAIT_TICKS: u64 = 50;
 /// How long to wait for the other validators once a peer has answered.
 const GRACE_TICKS: u64 = 10;
+/// Longer than the pause after which peers dial a lost node again.
+const LISTEN_TICKS: u64 = 70;
 
 #[derive(Debug, Default)]
 pub struct Startup {
@@ -32,6 +34,10 @@ pub struct Startup {
 impl Startup {
     pub const fn tick(&mut self) {
         self.ticks += 1;
+    }
+
+    pub const fn has_listened(&self) -> bool {
+        self.ticks >= LISTEN_TICKS
     }
 
     /// Records that a peer has proven its height.

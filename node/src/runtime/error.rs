@@ -22,8 +22,8 @@ pub enum NodeError {
     Log { height: Height, why: String },
     /// The write-ahead log is damaged. No other node knows what this node has signed.
     #[error(
-        "{} is damaged at byte {offset}: {what}. Only this file knows which votes this node has signed: restore it, or move its \
-         folder away. Then the node follows the chain without voting, until the other validators have shown a safe height",
+        "{} is damaged at byte {offset}: {what}. Only this file knows which votes this node has signed: start the node once \
+         with --from-backup, which sets it aside. Then the node follows the chain without voting, until the other validators have shown a safe height",
         .path.display()
     )]
     DamagedWal {

@@ -28,9 +28,11 @@ pub use error::NodeError;
 pub use health::{ANOTHER_ROOT, problems_of_stopped};
 pub use monitoring::{clocks::ClockOffset, disk};
 pub use storage::recovery::{
-    RecoveredNode, recover,
+    RecoveredNode,
+    damage::repair_blocks,
+    recover,
     resync::set_blocks_aside,
-    wal::{set_wal_aside, vote_from},
+    wal::{is_wiped, set_wal_aside, vote_from},
 };
 pub use transactions::{
     accepted_file::{salvage_accepted, still_waiting},

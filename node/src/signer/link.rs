@@ -6,12 +6,12 @@ use crate::{
     replica::remote::{RemoteSigner, Signable},
 };
 use ledger::{
-    certificate::{SignedContent, Vote},
+    certificate::{SignedContent, Vote, VoteKind},
     codec,
     envelope::NodeCertificate,
     hash::ChainId,
     keys::{PublicKey, SecretKey, Signature},
-    units::Height,
+    units::{Height, Round},
 };
 use p2p::SecureStream;
 use std::{
@@ -96,6 +96,21 @@ impl SignerLink {
             of_validator,
             of_node: claim.sign(&self.chain, &self.node),
         })
+    }
+
+    /// Tells a new guard that the chain has reached `height`, at which the key is no validator.
+    ///
+    /// A guard learns its floor from the first vote that is asked of it. If that were a real one, a
+    /// new validator would sit out heights that may need it. This one is thrown away.
+    pub fn show_height(&self, height: Height) {
+        let vote = Vote {
+            kind: VoteKind::Prevote,
+            height,
+            round: Round(0),
+            block: None,
+            validator: self.settings.public_key.address(),
+        };
+        self.sign(&Signable::Vote { vote, lock: None });
     }
 
     fn connect(&self) -> io::Result<SecureStream> {

@@ -8,7 +8,7 @@ use ledger::{
     envelope::CertifiedNode,
     genesis::Genesis,
     hash::{ChainId, Domain},
-    keys::{PublicKey, SecretKey, Signature},
+    keys::{DEVICE_MESSAGE_BYTES_MAX, DeviceError, PublicKey, SecretKey, Signature},
     store::DirLock,
     units::{Height, TimestampMs},
 };
@@ -32,6 +32,11 @@ const RENEW_AFTER: Duration = Duration::from_secs(600);
 const SILENCE_MAX: Duration = Duration::from_secs(10);
 /// Connections that have not proven an allowed key. A new one ends the oldest.
 const STRANGERS_MAX: usize = 32;
+/// Tries a device. It is longer than a vote, and nobody verifies signatures of this domain.
+const PROBE: (Domain, &[u8]) = (Domain::TreeEmpty, &[0; 256]);
+
+/// A failure of the disk ends the signer, and one of the device does not.
+type Signing<T> = io::Result<Result<T, DeviceError>>;
 
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
@@ -59,6 +64,8 @@ pub struct Signer {
     /// When the active node was last able to vote.
     fit_at: Instant,
     certificate: Option<((CertifiedNode, Signature), Instant)>,
+    /// Whether the key's device has failed since it last signed.
+    has_failed: bool,
     _lock: DirLock,
 }
 
@@ -87,11 +94,12 @@ impl Signer {
             heights: HashMap::new(),
             fit_at: Instant::now(),
             certificate: None,
+            has_failed: false,
             _lock: lock,
         })
     }
 
-    /// Answers nodes until the disk or the key's device fails, and returns why.
+    /// Answers nodes until the disk fails, and returns why. It waits for a device that is away.
     pub fn serve(self, listener: TcpListener) -> io::Error {
         let (failures, failure) = mpsc::channel();
         let signer = Arc::new(Mutex::new(Some(self)));
@@ -152,6 +160,11 @@ impl Signer {
     }
 
     fn heartbeat(&mut self, node: PublicKey, next: Height, now: Instant) -> io::Result<Answer> {
+        if self.has_failed
+            && let Err(why) = self.use_key(PROBE.0, PROBE.1)
+        {
+            return Ok(Answer::Refused(why.to_string()));
+        }
         let before = self.heights.insert(node, (next, now));
         self.heights
             .retain(|_, (_, at)| now - *at < TAKE_OVER_AFTER);
@@ -174,15 +187,16 @@ impl Signer {
         if keeps_up {
             self.fit_at = now;
         }
-        Ok(Answer::Active {
-            certificate: self.certify(node, now)?,
-            floor: self.guard.floor.unwrap_or_default(),
+        let floor = self.guard.floor.unwrap_or_default();
+        Ok(match self.certify(node, now)? {
+            Ok(certificate) => Answer::Active { certificate, floor },
+            Err(why) => Answer::Refused(why.to_string()),
         })
     }
 
-    fn certify(&mut self, node: PublicKey, now: Instant) -> io::Result<(CertifiedNode, Signature)> {
+    fn certify(&mut self, node: PublicKey, now: Instant) -> Signing<(CertifiedNode, Signature)> {
         if let Some((certificate, _)) = self.certificate.filter(|(_, at)| now - *at < RENEW_AFTER) {
-            return Ok(certificate);
+            return Ok(Ok(certificate));
         }
         let unix = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
         let ends = unix.as_secs() * 1000 + CERTIFICATE_MS;
@@ -194,8 +208,8 @@ impl Signer {
             ends,
         };
         let signed = (CertifiedNode::DOMAIN, claim.sign_bytes(&self.chain));
-        let certificate = (claim, self.save_and_sign(signed)?);
-        self.certificate = Some((certificate, now));
+        let certificate = self.save_and_sign(signed)?.map(|signed| (claim, signed));
+        self.certificate = certificate.clone().ok().map(|new| (new, now));
         Ok(certificate)
     }
 
@@ -209,7 +223,7 @@ impl Signer {
         let is_own = match &asked {
             Signable::Proposal(proposal) => proposal.proposer == own.address(),
             Signable::Vote { vote, .. } => vote.validator == own.address(),
-            Signable::Report(_) | Signable::Root(_) => true,
+            Signable::Report(_) | Signable::HashedReport(_) | Signable::Root(_) => true,
         };
         let may_ask = is_own && self.guard.holder == Some(node);
         let before = self.guard.height;
@@ -221,21 +235,29 @@ impl Signer {
             self.fit_at = now;
         }
         let signature = self.save_and_sign(admitted.sign_bytes(&self.chain, own))?;
-        Ok(Some((admitted, signature)))
+        Ok(signature.ok().map(|signature| (admitted, signature)))
     }
 
-    /// The only way to a signature.
-    fn save_and_sign(&mut self, (domain, bytes): (Domain, Vec<u8>)) -> io::Result<Signature> {
+    /// The only way to a signature that leaves the signer.
+    fn save_and_sign(&mut self, (domain, bytes): (Domain, Vec<u8>)) -> Signing<Signature> {
         if self.saved != self.guard {
             self.file.save(&self.guard)?;
             self.saved.clone_from(&self.guard);
         }
-        let signature = self.key.sign(domain, &bytes);
-        if self.key.try_seed().is_none() {
-            let verified = self.key.public_key().verify(domain, &bytes, &signature);
-            verified.map_err(|_| io::Error::other("the key's device does not sign"))?;
+        Ok(self.use_key(domain, &bytes))
+    }
+
+    fn use_key(&mut self, domain: Domain, bytes: &[u8]) -> Result<Signature, DeviceError> {
+        let signed = self.key.try_sign(domain, bytes);
+        match (&signed, self.has_failed) {
+            // The node asks again with a shorter one.
+            (Err(_), _) if bytes.len() > DEVICE_MESSAGE_BYTES_MAX => return signed,
+            (Err(why), false) => tracing::error!("{why}; waiting for it"),
+            (Ok(_), true) => tracing::info!("the device signs again"),
+            _ => {}
         }
-        Ok(signature)
+        self.has_failed = signed.is_err();
+        signed
     }
 }
 

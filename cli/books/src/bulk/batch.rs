@@ -2,7 +2,11 @@
 
 use super::{RowSet, list::ListRow};
 use ledger::{
-    codec, genesis::Parameters, keys::SecretKey, meaning::Meaning, transaction::Operation,
+    codec,
+    genesis::Parameters,
+    keys::{DEVICE_MESSAGE_BYTES_MAX, SecretKey},
+    meaning::Meaning,
+    transaction::Operation,
 };
 
 /// The bytes of a signed transaction without operations.
@@ -83,6 +87,10 @@ impl Batch {
             .enumerate()
             .filter(|(at, _)| open >> at & 1 == 1)
         {
+            let is_long = batch.bytes + row_bytes(row) > DEVICE_MESSAGE_BYTES_MAX as u64;
+            if is_long && batch.rows != 0 && key.try_seed().is_none() {
+                break;
+            }
             match add(&mut batch, &row.operation, row_bytes(row), 1 << at) {
                 Err(why) if batch.rows == 0 => return Err(why),
                 Err(_) => break,

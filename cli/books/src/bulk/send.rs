@@ -150,7 +150,7 @@ impl Bulk<'_> {
                     &round,
                     Nonce(signer.next_nonce.0 + sent.len() as u64),
                     operations,
-                );
+                )?;
                 sent.push((group.number, rows, signed.id()));
                 encoded.push(codec::encode(&signed));
                 break;
@@ -220,7 +220,12 @@ impl Bulk<'_> {
     }
 
     /// Two runs must not sign the same bytes, or both would count the rows as their own.
-    fn sign(&self, round: &Round, nonce: Nonce, operations: Vec<Operation>) -> SignedTransaction {
+    fn sign(
+        &self,
+        round: &Round,
+        nonce: Nonce,
+        operations: Vec<Operation>,
+    ) -> Result<SignedTransaction> {
         let mut salt = [0; 32];
         OsRng.fill_bytes(&mut salt);
         // A device ignores the salt.
@@ -233,7 +238,7 @@ impl Bulk<'_> {
             last_valid: round.last_valid.after(spread),
             operations,
         };
-        transaction.sign_salted(self.payer.key, &salt)
+        Ok(transaction.try_sign(self.payer.key, Some(&salt))?)
     }
 
     /// Tries a transaction for free, and notes the first of its rows that fails.
@@ -249,7 +254,7 @@ impl Bulk<'_> {
         let head = steps.len() - rows.count_ones() as usize;
         let signer: api::Account = round.node.get(&paths::account(&self.payer.key.address()))?;
         let dry_run = |count: usize| {
-            let signed = self.sign(round, signer.account.nonce, steps[..count].concat());
+            let signed = self.sign(round, signer.account.nonce, steps[..count].concat())?;
             let path = format!("{}?dry_run=true", paths::TRANSACTIONS);
             let body = const_hex::encode(codec::encode(&signed));
             round.node.post::<_, DryRun>(&path, &body, REQUEST_TIMEOUT)

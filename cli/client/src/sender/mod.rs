@@ -433,14 +433,14 @@ fn sign_with_nonce(
         operations: operations.to_vec(),
     };
     if options.nonce.is_some() && options.valid_for.is_some() {
-        return Ok(transaction.sign(key));
+        return Ok(transaction.try_sign(key, None)?);
     }
     let mut salt = [0; 32];
     OsRng.fill_bytes(&mut salt);
     if key.try_seed().is_none() && transaction.uses_nonce() {
         vary_for_device(&nodes.node(), &mut transaction, options.valid_for)?;
     }
-    Ok(transaction.sign_salted(key, &salt))
+    Ok(transaction.try_sign(key, Some(&salt))?)
 }
 
 /// A device cannot salt its signature, so the transaction itself must differ from an equal one.

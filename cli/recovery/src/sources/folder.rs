@@ -10,7 +10,7 @@ use client::{Error, Result};
 use ledger::{
     codec,
     hash::ChainId,
-    store::{LogRemains, disk::names},
+    store::{LogRemains, disk::names, volume},
     transaction::verify_batch,
     units::Height,
     validators::ValidatorSet,
@@ -195,6 +195,13 @@ impl Sources {
             }
             opened => (Height::GENESIS, opened.and_then(|opened| opened.err())),
         };
+        // What the node has set aside has intact blocks around the damaged one.
+        for aside in volume::aside_paths(&ledger, "damaged") {
+            if let Ok(log) = LogRemains::open(&aside) {
+                self.reached = self.reached.max(log.last().unwrap_or_default());
+                self.blocks.add_log(name, *chain, log);
+            }
+        }
         // The write-ahead log shows how far the node was, also if its block log no longer does.
         let voted = self
             .votes

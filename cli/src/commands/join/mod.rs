@@ -9,6 +9,7 @@ mod syncing;
 use super::{
     init::{self, InitArgs},
     node::claim_folder,
+    saved_key,
     settings::host_config,
     sync_bar::progress_bar,
 };
@@ -26,7 +27,7 @@ use clap::Args;
 use ledger::{
     keys::PublicKey,
     light::Checkpoint,
-    store::disk::{create_dir, remove_file, write_atomic},
+    store::disk::{remove_file, write_atomic},
 };
 use node::{
     config::{Config, NodeDir, read_genesis},
@@ -69,6 +70,7 @@ pub fn run(context: &Context, args: &JoinArgs) -> Result {
     let http = node::runtime::listen(&config).map_err(|error| syncing::failed(&error))?;
     let key = dir.key()?.public_key();
     let trusted = visit_peers(context.out, &dir, (&config, key), &invitation)?;
+    saved_key::refuse_public(&dir.key()?, &dir.genesis()?)?;
     let status = syncing::run(context.out, &dir, &http, trusted)?;
     if dir.joining_file().exists() {
         remove_file(&dir.joining_file())?;
@@ -134,18 +136,28 @@ fn prepare_folder(
                 .help("leave --genesis out"),
         );
     }
-    refuse_taken(context, dir, before.as_ref(), (&config, invitation))?;
-    create_dir(dir.path())?;
+    let saved = init.key.as_deref().map(|file| saved_key::read(file, dir));
+    let saved = saved.transpose()?;
+    refuse_taken(
+        context,
+        dir,
+        (before.as_ref(), saved.is_some()),
+        (&config, invitation),
+    )?;
     let whole = interrupt::postpone();
-    if before.as_ref() != Some(&config) {
-        dir.write_config(&config)?;
-    }
-    if !dir.genesis_file().exists() {
-        write_atomic(&dir.joining_file(), b"")?;
-    }
-    if !dir.key_file().exists() {
-        dir.create_identity()?;
-    }
+    init::all_or_nothing(dir, || {
+        if before.as_ref() != Some(&config) {
+            dir.write_config(&config)?;
+        }
+        if !dir.genesis_file().exists() {
+            write_atomic(&dir.joining_file(), b"")?;
+        }
+        match &saved {
+            Some(key) => saved_key::install(dir, key, false),
+            None if dir.key_file().exists() => Ok(()),
+            None => Ok(dir.create_identity().map(drop)?),
+        }
+    })?;
     drop(whole);
     if let Some(genesis) = given.filter(|_| !dir.genesis_file().exists()) {
         write_atomic(&dir.genesis_file(), genesis.to_json().as_bytes())?;
@@ -159,7 +171,7 @@ fn prepare_folder(
 fn refuse_taken(
     context: &Context,
     dir: &NodeDir,
-    before: Option<&Config>,
+    (before, has_saved_key): (Option<&Config>, bool),
     (config, invitation): (&Config, &Invitation),
 ) -> Result {
     let taken = |what: &str| {
@@ -182,7 +194,12 @@ fn refuse_taken(
         true => before.is_none(),
         false => init::has_wal(dir)?,
     };
-    if is_foreign || before.is_none() && context.members().is_ok_and(|all| !all.is_empty()) {
+    if is_foreign && !has_saved_key {
+        return Err(taken("already contains a node").help(
+            "choose another --dir; to complete a node that has lost files, add `--key FILE`",
+        ));
+    }
+    if before.is_none() && context.members().is_ok_and(|all| !all.is_empty()) {
         return Err(taken("already contains a node"));
     }
     Ok(())

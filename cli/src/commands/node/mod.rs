@@ -5,7 +5,7 @@ mod once;
 use crate::{
     failure::{Exit, Failure, Result},
     log,
-    nodes::context::Context,
+    nodes::{context::Context, remedies::NodePlace},
     output::version,
     testnet::lock,
 };
@@ -15,6 +15,7 @@ use ::node::{
     runtime::NodeError,
 };
 use clap::Args;
+use client::api::RemedyKind;
 use ledger::{light::Checkpoint, store::StoreError};
 use once::OnceArgs;
 use rustix::process::{Signal, getpid, kill_process};
@@ -71,6 +72,16 @@ pub fn run(context: &Context, args: &NodeArgs) -> Result {
         if LASTING_CODES.contains(&failure.code.as_ref()) {
             failure.exit = Exit::NeedsOperator;
         }
+        if failure.details.is_empty() {
+            let kind = match &*failure.clone().or_disk_full().code {
+                "disk_full" => RemedyKind::FreeSpace,
+                "not_a_node" => RemedyKind::Rejoin,
+                _ if failure.exit == Exit::NeedsOperator => RemedyKind::FixFiles,
+                _ => RemedyKind::Inspect,
+            };
+            let place = NodePlace::of(&NodeDir::new(&context.dir));
+            failure = place.explain(&context.folder_name(), failure, kind);
+        }
         if failure.exit == Exit::NeedsOperator && !args.supervised {
             failure.exit = Exit::Failed;
         }
@@ -85,8 +96,10 @@ fn start(context: &Context, args: &NodeArgs) -> Result {
             "{} is not the folder of a node: it has no tintype.toml",
             context.dir.display()
         );
-        return Err(Failure::failed("not_a_node", message)
-            .help("create a node with `tintype init --dir DIR`, or choose another --dir"));
+        return Err(Failure::failed("not_a_node", message).help(
+            "choose another --dir, or create a node with `tintype join LINE` or `tintype init`; \
+             for a node that has lost its disk, add `--key FILE` with its saved key",
+        ));
     }
     // Reports errors in the files before anything is opened.
     dir.config()?;
@@ -136,7 +149,7 @@ fn run_node(dir: &NodeDir, args: &NodeArgs) -> Result {
         config.sync.trust = trust.or(config.sync.trust);
         config.sync.spaces.extend(args.space.iter().cloned());
     };
-    ::node::runtime::run(dir, change).map_err(|error| node_failed(&error))
+    ::node::runtime::run(dir, change).map_err(|error| node_failed(dir, &error))
 }
 
 /// Locks a folder, and prepares it for the start of its node.
@@ -145,17 +158,24 @@ pub(super) fn claim_folder(dir: &NodeDir, once: &OnceArgs) -> Result {
     once::prepare(dir, once)
 }
 
-fn node_failed(error: &NodeError) -> Failure {
-    let mut failure = Failure::failed("node_failed", error.to_string());
-    if let NodeError::Address { .. }
-    | NodeError::DamagedWal { .. }
-    | NodeError::FalseChain { .. }
-    | NodeError::OtherChain { .. }
-    | NodeError::Store(StoreError::Newer { .. } | StoreError::NewerIndex { .. }) = error
-    {
-        failure.exit = Exit::NeedsOperator;
-    }
-    failure
+fn node_failed(dir: &NodeDir, error: &NodeError) -> Failure {
+    let (kind, exit) = match error {
+        NodeError::DamagedWal { .. } => (RemedyKind::FromBackup, Exit::NeedsOperator),
+        NodeError::Store(StoreError::Newer { .. } | StoreError::NewerIndex { .. }) => {
+            (RemedyKind::UpdateProgram, Exit::NeedsOperator)
+        }
+        NodeError::Address { .. }
+        | NodeError::FalseChain { .. }
+        | NodeError::OtherChain { .. }
+        | NodeError::Spaces(_) => (RemedyKind::FixFiles, Exit::NeedsOperator),
+        // The host may get the address later, and the next start fills a new scratch file.
+        NodeError::Http { .. } | NodeError::Network(_) => (RemedyKind::FixFiles, Exit::Failed),
+        NodeError::Log { .. } => (RemedyKind::Resync, Exit::Failed),
+        _ => return Failure::failed("node_failed", error.to_string()),
+    };
+    let name = dir.config().map(|config| config.name).unwrap_or_default();
+    let failure = Failure::new(exit, "node_failed", error.to_string());
+    NodePlace::Folder(dir.clone()).explain(&name, failure, kind)
 }
 
 /// Sets the blocks of a stopped node aside, see [`::node::runtime::set_blocks_aside`].
@@ -181,7 +201,7 @@ fn end_with_launcher(file: PathBuf) -> Result {
 /// Marks this process as the folder's node until it ends. Ends it if the folder is replaced.
 fn lock_folder(dir: &NodeDir) -> Result {
     // A folder that a newer program wrote must stay as it is.
-    ::node::versions::check_files(dir).map_err(|error| node_failed(&error.into()))?;
+    ::node::versions::check_files(dir).map_err(|error| node_failed(dir, &error.into()))?;
     let path = dir.path().to_owned();
     let lock = match ProcessLock::acquire(dir) {
         Ok(Some(lock)) => Ok(lock),

@@ -12,7 +12,7 @@ use ::node::{
 };
 use clap::{Args, Parser};
 use ledger::{
-    store::{StoreError, Wal, disk},
+    store::{StoreError, Wal, disk, volume},
     units::Height,
 };
 use recovery::replaced;
@@ -35,6 +35,9 @@ pub struct OnceArgs {
     /// Set this node's blocks aside, and get everything after its newest snapshot from other nodes. Use this if the node's data is wrong
     #[arg(long)]
     pub resync: bool,
+    /// Check all blocks, and set damaged ones aside. The node fetches what it then lacks, as far as other nodes have it
+    #[arg(long)]
+    pub repair: bool,
     /// Start although a restore has replaced this node's chain, and remove that mark. Danger: both chains then run
     #[arg(long)]
     pub resume_replaced: bool,
@@ -57,7 +60,7 @@ pub(super) fn prepare(dir: &NodeDir, given: &OnceArgs) -> Result {
     check_signer(dir)?;
     if let Some(mut filed) = filed {
         // A crash before the file was removed must not keep the node from starting.
-        if filed.vote_from.is_some() && !filed.from_backup && has_wal(dir)? {
+        if filed.vote_from.is_some() && !filed.from_backup && !runtime::is_wiped(dir)? {
             tracing::warn!("ignoring --vote-from in {FILE}: the node has a write-ahead log");
             filed.vote_from = None;
         }
@@ -78,7 +81,7 @@ fn read_file(dir: &NodeDir) -> Result<Option<OnceArgs>> {
     let file = OnceFile::try_parse_from(text.split_whitespace()).map_err(|error| {
         let message = format!("{} has invalid options: {}", path.display(), error.kind());
         Failure::failed("config_malformed", message)
-            .help("it may have --vote-from HEIGHT, --from-backup, --resync and --resume-replaced")
+            .help("it may have --vote-from HEIGHT, --from-backup, --repair, --resync and --resume-replaced")
     })?;
     Ok(Some(file.options))
 }
@@ -89,10 +92,16 @@ fn apply(dir: &NodeDir, options: &OnceArgs) -> Result {
     }
     if let Some(height) = options.vote_from.map(Height) {
         versions::check_indexes(dir)?;
-        runtime::vote_from(dir, height).map_err(|e| {
-            Failure::failed("not_wiped", e.to_string())
-                .help("remove --vote-from; it is only for a node that lost its write-ahead log")
+        runtime::vote_from(dir, height).map_err(|error| match error {
+            StoreError::Exists { .. } => {
+                Failure::failed("not_wiped", "this node knows what it has signed")
+                    .help("remove --vote-from; it is only for a node that lost its write-ahead log")
+            }
+            other => other.into(),
         })?;
+    }
+    if options.repair {
+        runtime::repair_blocks(dir)?;
     }
     if options.resync {
         set_blocks_aside(dir)?;
@@ -100,15 +109,11 @@ fn apply(dir: &NodeDir, options: &OnceArgs) -> Result {
     Ok(())
 }
 
-fn has_wal(dir: &NodeDir) -> Result<bool> {
-    Ok(Wal::open(&dir.wal(), Height(u64::MAX))?.is_some())
-}
-
 /// Sets a log aside that says "never signed" of another key. One that has signed stays, so that a
 /// validator can replace its key: that log is as far as the folder's chain.
 ///
-/// This is for a linked key, which outlives its folder. Scripts for the releases copy a new key
-/// over that of `init` and expect it to vote, so a copied key gets only a warning.
+/// A copied key may be that of a new chain. A linked one outlives its folders, which can all be
+/// lost at once, so it always counts as wiped.
 fn check_signer(dir: &NodeDir) -> Result {
     let key = dir.key()?;
     if !dir.has_other_signer(&key)? {
@@ -121,10 +126,11 @@ fn check_signer(dir: &NodeDir) -> Result {
         Err(error) => return Err(error.into()),
     };
     if never_signed && !dir.key_file().is_symlink() {
-        tracing::warn!(
-            "this folder was made for another key, and counts this one as unused. If the key has \
-             signed on this chain, stop the node and start it once with --from-backup"
-        );
+        // A signer has a guard of its own.
+        if dir.config()?.signer.is_none() {
+            volume::clear(&dir.wal())?;
+            dir.mark_key_as_copied()?;
+        }
     } else if never_signed {
         tracing::warn!(
             "this folder was made for another key, so it does not know what this one has signed. If \

@@ -1,10 +1,11 @@
 //! `tintype restore --label`: restores one node, where each member has only its own key.
 
-use super::{RestoreArgs, print};
+use super::{RestoreArgs, belongings, print};
 use crate::{
     commands::settings::{SettingsArgs, host_config},
     failure::{Failure, Result},
-    nodes::{context::Context, credentials, remotes},
+    names::inherited,
+    nodes::{context::Context, remotes},
     testnet::create::create_host,
 };
 use clap::{Args, builder::NonEmptyStringValueParser};
@@ -16,7 +17,7 @@ use ledger::{
     text::{parse_number, parse_public_key},
     units::Power,
 };
-use node::config::{Config, NodeDir, Remote, read_key, read_tokens, write_remotes};
+use node::config::{Config, NodeDir, Remote, read_key, write_remotes};
 use recovery::{restore_report::RestoreReport, workspace::Workspace};
 use std::path::{Path, PathBuf};
 
@@ -103,15 +104,24 @@ pub fn run(context: &Context, args: &RestoreArgs, label: &str) -> Result {
     let config = earlier_config([&dir, &beside_key])?.unwrap_or_else(|| host_config(name));
     let config = host.settings.over(config, context.out)?;
     let remotes = host.earlier_remotes([&dir, &beside_key])?;
-    let mut report = create_host(&dir, &config, &key, |workspace| load(Some(workspace)))?;
-    args.mark_replaced(context, &mut report, &[(&key_file, &key)])?;
-    write_remotes(dir.path(), remotes)?;
-    for (url, stored) in credentials::read(beside_key.path())? {
-        credentials::store(dir.path(), &url, &stored)?;
-    }
-    if !dir.tokens_file().exists() && beside_key.tokens_file().exists() {
-        dir.write_tokens(read_tokens(&beside_key.tokens_file())?)?;
-    }
+    let mut keys = String::new();
+    let complete = |genesis: &_, report: &mut _| {
+        write_remotes(dir.path(), remotes)?;
+        inherited::write(
+            dir.path(),
+            &belongings::names(args, Some(&beside_key), genesis)?,
+        )?;
+        keys = belongings::copy_secrets(&beside_key, &dir)?;
+        args.mark_replaced(context, report, &[(&key_file, &key)])
+    };
+    let report = create_host(
+        &dir,
+        &config,
+        &key,
+        |workspace| load(Some(workspace)),
+        complete,
+    )?;
+    context.out.note(&keys);
     let signer = match config.signer {
         Some(_) => " Give the signer the new genesis.json, and restart it.",
         None => "",

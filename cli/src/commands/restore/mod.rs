@@ -1,11 +1,12 @@
 //! `tintype restore`: starts a new network from archives, backups or node folders.
 
+mod belongings;
 mod host;
 
 use super::snapshot::{CompletenessArgs, TrustArgs};
 use crate::{
     failure::{Failure, Result},
-    names::Names,
+    names::{Names, inherited},
     nodes::context::Context,
     testnet::{
         Testnet,
@@ -125,6 +126,10 @@ pub fn run(context: &Context, args: &RestoreArgs) -> Result {
     // The nodes need the memory.
     drop(successor);
     make_dir(&testnet.keys_dir())?;
+    inherited::write(
+        testnet.dir(),
+        &belongings::names(args, None, &testnet.genesis()?)?,
+    )?;
     args.host.settings.memory.apply(&testnet.members()?)?;
     super::testnet::start_in_background(context, &testnet)?;
     let next = format!(

@@ -1,7 +1,7 @@
 //! Refuses a change of the validators after which those that run would lack a quorum.
 //!
 //! A local node runs if it answers. Another one runs if it is a peer of the node that is asked and
-//! has recent blocks, or else if it signs or proposes one of the next blocks.
+//! has recent blocks and is not absent, or else if it signs or proposes one of the next blocks.
 
 use super::Review;
 use crate::{
@@ -48,6 +48,11 @@ pub fn check(review: &Review<'_>, changes: &[(Address, Power)]) -> Result {
             // Nothing shows whether a node of release 1807688 has a future validator as a peer.
             _ => running.extend(after.keys().filter(|node| !before.contains_key(node))),
         }
+        // A peer whose signer is down follows the chain, too.
+        let absence = review.get::<api::StatusDocument>(paths::STATUS)?.absence;
+        for absent in absence.absent_validators.iter().flatten() {
+            running.remove(&absent.address);
+        }
         let head: api::LightBlock = review.get(&paths::light(&"latest"))?;
         // The block after the first one seen may have been signed already.
         if head.height > first_height.get_or_insert(head.height).next() {
@@ -78,7 +83,7 @@ pub fn check(review: &Review<'_>, changes: &[(Address, Power)]) -> Result {
                 review.typed.names.list(&absent)
             );
             return Err(Failure::new(Exit::Refused, "no_quorum", message)
-                .help("start them first, or add --force if you know that they will vote"));
+                .help("start them first, with their signers, and wait until they are synced; after --force, only they or a restore can make the chain go on"));
         }
         std::thread::sleep(POLL_INTERVAL);
     }
@@ -111,8 +116,17 @@ fn local_nodes(
     let nodes = members.iter().zip(clients).filter_map(|(member, client)| {
         let address = member.dir.validator_key().ok()?.address();
         let can_vote = || {
-            let status = client.and_then(|client| client.status(PROBE_TIMEOUT).ok());
-            status.is_some_and(|status| status.spaces.is_empty() && status.alarm.is_none())
+            let ask = |client: client::Client| client.get_within(paths::STATUS, PROBE_TIMEOUT).ok();
+            client
+                .and_then(ask)
+                .is_some_and(|answer: api::StatusDocument| {
+                    let can_sign =
+                        |signer: api::SignerStatus| matches!(&*signer.state, "active" | "spare");
+                    let status = answer.status;
+                    status.spaces.is_empty()
+                        && status.alarm.is_none()
+                        && answer.signer.is_none_or(can_sign)
+                })
         };
         validators
             .contains_key(&address)

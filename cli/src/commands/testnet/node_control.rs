@@ -1,14 +1,16 @@
 //! `tintype testnet kill|stop|start|pause|resume NAME`: controls the process of one node.
 
 use crate::{
+    commands::doctor::has_damaged_wal,
     failure::{Failure, Result},
-    nodes::context::Context,
+    nodes::{context::Context, remedies::NodePlace},
     testnet::{
         Member, launch, not_running,
         process::{self, ProcessState},
     },
 };
 use clap::Args;
+use client::api::RemedyKind;
 use recovery::replaced;
 use rustix::process::Signal;
 use serde_json::json;
@@ -60,7 +62,12 @@ pub(super) fn start(context: &Context, args: &StartArgs) -> Result {
     if args.resume_replaced {
         replaced::unmark(&member.dir)?;
     }
-    launch::start_one(context.out, &testnet, &member)?;
+    launch::start_one(context.out, &testnet, &member).map_err(|failure| {
+        if failure.code != "node_ended" || !has_damaged_wal(&member.dir) {
+            return failure;
+        }
+        NodePlace::of(&member.dir).explain(&member.name, failure.help(""), RemedyKind::FromBackup)
+    })?;
     print_state(context, &member, "running");
     Ok(())
 }

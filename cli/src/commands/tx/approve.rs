@@ -1,7 +1,7 @@
 //! `tintype tx validator`, `network`, `member`, `parameter` and `fees`: checks a change against the chain, and
 //! approves it, shows what that would do, or only signs.
 
-use super::{TxArgs, TxCommand, dry_run_status, signed};
+use super::{TxArgs, TxCommand, dry_run_status, signed, still_admitted};
 use crate::{
     commands::{
         approvals::{
@@ -19,7 +19,10 @@ use crate::{
     },
     output::table::fields,
 };
-use client::{Client, api::TransactionFacts};
+use client::{
+    Client,
+    api::{Extended, TransactionFacts},
+};
 use ledger::{
     keys::SecretKey, members::NetworkChange, state::entries::APPROVAL_BLOCKS,
     transaction::SignedTransaction,
@@ -62,6 +65,7 @@ pub fn run(context: &Context, args: &TxArgs, named: Option<SecretKey>) -> Result
         consent: args.consent(args.force),
     };
     let closing = check_network((context, &client), state, change, args.force)?;
+    let admitted = still_admitted::check(context.out, &client, state, change);
     let thinking = review.run(&[change.operation()])?.thinking;
     let approving = Approving {
         context,
@@ -81,7 +85,7 @@ pub fn run(context: &Context, args: &TxArgs, named: Option<SecretKey>) -> Result
         Some(key) => approving.by(&key)?,
         None => approving.by_all()?,
     };
-    let document = client::api::Extended::new(&result, closing);
+    let document = Extended::new(Extended::new(&result, closing), admitted);
     context.out.result(&document, || result.text());
     Ok(())
 }
@@ -201,6 +205,8 @@ pub fn send_signed(
 ) -> Result {
     let state = &latest_state(context, client)?;
     state.check_protocol(change)?;
+    check_network((context, client), state, change, args.force)?;
+    let admitted = still_admitted::check(context.out, client, state, change);
     let signer = signed.transaction.sender.address();
     let approving = Approving {
         context,
@@ -214,6 +220,8 @@ pub fn send_signed(
     let result = approving.finish(answer, &[signer])?;
     context
         .out
-        .result(&findings.beside(&result), || result.text());
+        .result(&findings.beside(Extended::new(&result, admitted)), || {
+            result.text()
+        });
     Ok(())
 }

@@ -9,6 +9,7 @@ mod new_key;
 mod operations;
 mod owner;
 mod signed;
+mod still_admitted;
 mod submit;
 mod upgrade;
 mod whole_balance;

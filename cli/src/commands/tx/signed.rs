@@ -35,7 +35,7 @@ pub fn sign_offline(
         last_valid: Height(args.last_valid.unwrap_or_default()),
         operations,
     }
-    .sign(key);
+    .try_sign(key, None)?;
     // What `tx send` could not read must not look like a result.
     SignedTransaction::decode(&ledger::codec::encode(&signed)).map_err(|why| {
         Failure::new(

@@ -25,7 +25,7 @@ use ledger::{
     state::entries::APPROVAL_BLOCKS,
     transaction::SignedTransaction,
     units::{Height, Power},
-    upgrade::approve,
+    upgrade::approval,
 };
 use serde::Serialize;
 use std::time::{Duration, Instant};
@@ -80,8 +80,8 @@ pub fn run(context: &Context, args: &TxArgs, version: u32, approver: Option<Secr
         .after(args.valid_for.unwrap_or(APPROVAL_BLOCKS));
     let approvals: Vec<_> = keys
         .iter()
-        .map(|key| approve(chain, version, last_valid, key))
-        .collect();
+        .map(|key| approval(chain, version, last_valid, key).try_sign(key, None))
+        .collect::<std::result::Result<_, _>>()?;
     if args.sign_only || !context.out.is_json() {
         context.out.note(CLIENTS_FIRST);
     }
@@ -112,7 +112,8 @@ fn sign_offline(
         signed::offline_chain(context, args)?,
     );
     context.out.note(CLIENTS_FIRST);
-    signed::print(context, &approve(chain, version, last_valid, &key));
+    let signed = approval(chain, version, last_valid, &key).try_sign(&key, None)?;
+    signed::print(context, &signed);
     Ok(())
 }
 

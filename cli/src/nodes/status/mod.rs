@@ -1,32 +1,32 @@
 //! Collects the status of several nodes, and checks whether their states agree.
 
 mod agreement;
+mod one_node;
+
+#[cfg(test)]
+pub use one_node::SnapshotHead;
+pub use one_node::{NodeStatus, State};
 
 use super::{
-    KnownNode, Selection, ask_all, chain_of, local_nodes, other_chain_text,
+    KnownNode, Selection, ask_all, chain_of, local_nodes,
     others::{self, OtherNode},
+    remedies::{self, Advice},
 };
 use crate::{
-    failure::{Failure, Result},
+    failure::Result,
     testnet::{
         Member, Testnet,
-        create::now,
         process::{ProcessState, process_state},
     },
 };
 use agreement::agreement;
-use client::{
-    Client,
-    api::{self, Absence, Origin, SyncProgress},
-    is_node_address,
-};
+use client::{Client, api::Absence};
 use ledger::{
-    hash::{BlockHash, ChainId, StateRoot},
+    hash::{ChainId, StateRoot},
     text::secrets::without_passwords,
     units::Height,
 };
-use node::runtime::{ANOTHER_ROOT, ClockOffset};
-use serde::{Serialize, Serializer};
+use serde::Serialize;
 use std::{
     collections::BTreeMap,
     fs,
@@ -51,6 +51,8 @@ pub struct NetworkStatus {
     pub nodes: Vec<NodeStatus>,
     /// The further validators and members, which decide no exit code.
     pub others: Vec<OtherNode>,
+    /// Those of all `nodes`, in the order in which to try them.
+    pub remedies: Vec<Advice>,
 }
 
 /// Whether the nodes have the same state root at one height.
@@ -63,185 +65,6 @@ pub struct Agreement {
     pub agree: bool,
     /// The number of nodes compared.
     pub nodes: usize,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub struct SnapshotHead {
-    pub height: Height,
-    pub root: StateRoot,
-}
-
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "snake_case")]
-pub enum State {
-    Running,
-    /// Its process is suspended with SIGSTOP.
-    Paused,
-    /// It has no process.
-    Stopped,
-    /// It does not respond, although it has a process or is on another host.
-    #[default]
-    Unreachable,
-}
-
-impl State {
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Running => "running",
-            Self::Paused => "paused",
-            Self::Stopped => "stopped",
-            Self::Unreachable => "unreachable",
-        }
-    }
-}
-
-/// Unlike the API's `Status`, it also describes nodes that do not answer. Scripts rely on its JSON.
-#[derive(Clone, Debug, Default, PartialEq, Serialize)]
-pub struct NodeStatus {
-    pub name: String,
-    pub pid: Option<u32>,
-    pub state: State,
-    pub validator: bool,
-    /// Whether it votes. A validator that lost its data does not vote until it knows what it has signed.
-    pub voting: bool,
-    /// `active`, `spare`, `refused` or `unreachable`, if a signer has its key.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub signer: Option<String>,
-    /// Whether it is synced.
-    pub ready: bool,
-    /// The URL of its HTTP API.
-    pub http: Option<String>,
-    /// The multiaddress for peers.
-    pub p2p: Option<String>,
-    /// The number of connected peers.
-    pub peers: u64,
-    pub height: Option<Height>,
-    /// The block at that height.
-    pub block_hash: Option<BlockHash>,
-    /// The number of transactions in that block.
-    pub transactions: u64,
-    /// Those that users sent, without reports and receipts. Older programs do not say.
-    pub sent_transactions: Option<u64>,
-    /// The state root after that block.
-    pub state_root: Option<StateRoot>,
-    pub snapshot: Option<SnapshotHead>,
-    /// The state it started from, and why.
-    pub origin: Option<Origin>,
-    pub sync: Option<SyncProgress>,
-    pub alarm: Option<String>,
-    /// A height at which another node has a different state. `tintype diff` shows the differences.
-    pub disputed: Option<Height>,
-    /// Seconds since the last block, if that is longer than an idle chain ever pauses.
-    pub stands_still_seconds: Option<u64>,
-    /// Problems that keep the node from working properly, one sentence each.
-    pub problems: Vec<String>,
-    /// The spaces that it syncs. Empty if it follows the whole chain.
-    pub spaces: Vec<String>,
-    pub version: Option<String>,
-    pub chain_id: Option<ChainId>,
-    /// The height of the first block that it has.
-    pub earliest_block: Option<Height>,
-    /// Whether its state root is part of the agreement.
-    pub compared: bool,
-    #[serde(flatten)]
-    pub absence: Absence,
-    /// Whether the folder's node has found it, and nobody has named it.
-    #[serde(skip)]
-    pub is_found: bool,
-    /// Why it did not answer.
-    #[serde(rename = "error", serialize_with = "error_document")]
-    pub failure: Option<Failure>,
-}
-
-fn error_document<S: Serializer>(
-    failure: &Option<Failure>,
-    serializer: S,
-) -> std::result::Result<S::Ok, S::Error> {
-    let error = failure.as_ref().map(|f| f.document()["error"].take());
-    error.serialize(serializer)
-}
-
-impl NodeStatus {
-    /// A node of which only the state is known.
-    pub(super) fn without_details(name: &str, state: State, validator: bool) -> Self {
-        Self {
-            name: name.to_owned(),
-            state,
-            validator,
-            ..Self::default()
-        }
-    }
-
-    /// Whether its state root can be compared. This excludes nodes that are still syncing, and those that sync only spaces.
-    fn is_comparable(&self) -> bool {
-        let caught_up = self.ready || self.sync.is_none();
-        self.state == State::Running && self.spaces.is_empty() && caught_up
-    }
-
-    /// What to say of it if it does not run this chain.
-    pub fn other_chain_text(&self, expected: Option<ChainId>) -> Option<String> {
-        let (found, expected) = (self.chain_id?, expected?);
-        (found != expected).then(|| other_chain_text(found, expected))
-    }
-
-    /// The height of a state root that still differs. A node keeps `disputed` for longer.
-    pub fn open_dispute(&self) -> Option<Height> {
-        let differs = self.problems.iter().any(|text| text.contains(ANOTHER_ROOT));
-        self.disputed.filter(|_| differs || self.alarm.is_some())
-    }
-
-    /// Requests the status, and compares the node's clock with this machine's.
-    fn ask(&mut self, known: &KnownNode, client: &Client, limit: Duration) {
-        let asked = now();
-        match known.status(client, limit) {
-            Ok(answer) => {
-                let measure = |clock| ClockOffset::measure(clock, asked, now());
-                let offset = answer.clock.and_then(measure).filter(|o| o.is_too_large());
-                self.sent_transactions = answer.last_block_sent_transactions;
-                self.signer = answer.signer.map(|signer| signer.state);
-                self.fill(answer.status, answer.absence);
-                let own = "that of the machine that runs this command";
-                self.problems
-                    .extend(offset.map(|offset| offset.problem("its clock", own)));
-            }
-            Err(mut failure) => {
-                failure.message = without_passwords(&failure.message);
-                self.failure = Some(failure);
-            }
-        }
-    }
-
-    fn fill(&mut self, status: api::Status, absence: Absence) {
-        // The URL has a field of its own.
-        if is_node_address(&self.name) {
-            self.name = status.name;
-        }
-        self.absence = absence;
-        self.version = Some(status.version);
-        self.chain_id = Some(status.chain_id);
-        self.earliest_block = status.earliest_block;
-        self.state = State::Running;
-        self.validator = status.validator;
-        self.voting = status.voting;
-        self.ready = status.ready;
-        self.peers = status.peers;
-        self.height = Some(status.height);
-        self.block_hash = status.block_hash;
-        self.transactions = status.last_block_transactions;
-        self.state_root = status.state_root;
-        self.snapshot = status.snapshot.map(|snapshot| SnapshotHead {
-            height: snapshot.height,
-            root: snapshot.root,
-        });
-        self.p2p = self.p2p.take().or(status.p2p.into_iter().next());
-        self.origin = status.origin;
-        self.sync = status.sync;
-        self.alarm = status.alarm;
-        self.disputed = status.disputed;
-        self.stands_still_seconds = status.stands_still_seconds;
-        self.problems.extend(status.problems);
-        self.spaces = status.spaces;
-    }
 }
 
 /// Polls nodes over connections that stay open. Nodes may be added to the folder meanwhile.
@@ -306,9 +129,7 @@ impl Poller {
         let mut poller = Self::of(member.dir.path(), Vec::new()).patient();
         let known = KnownNode::Own(member.clone());
         let (mut node, client) = poller.prepare(&known);
-        if let Some((client, limit)) = client {
-            node.ask(&known, &client, limit);
-        }
+        node.complete(&known, client.as_ref());
         node
     }
 
@@ -323,9 +144,7 @@ impl Poller {
             .collect();
         let mut nodes = ask_all(&asked, |(known, (node, client))| {
             let mut node = node.clone();
-            if let Some((client, limit)) = client {
-                node.ask(known, client, *limit);
-            }
+            node.complete(known, client.as_ref());
             (node, client.clone())
         });
         let found: Vec<ChainId> = nodes.iter().filter_map(|(node, _)| node.chain_id).collect();
@@ -345,8 +164,10 @@ impl Poller {
             reported_by: reporter.map(|node| node.name.clone()),
             nodes,
             others,
+            remedies: Vec::new(),
         };
         excuse_hidden(&mut status, &selection);
+        status.remedies = remedies::merged(status.nodes.iter().flat_map(|n| n.remedies.clone()));
         self.selection = Some(selection);
         Ok(status)
     }
@@ -483,28 +304,4 @@ fn best_informed(nodes: &[NodeStatus], chain: Option<ChainId>) -> Option<&NodeSt
         (node.chain_id == chain).then_some(((is_cut_off, figure.source != "votes"), node))
     });
     ranked.min_by_key(|(rank, _)| *rank).map(|(_, node)| node)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_stopped_node_has_null_fields_in_json() {
-        let node = NodeStatus::without_details("node0", State::Stopped, true);
-        let json = serde_json::to_value(node).unwrap();
-        assert_eq!(json["state"], "stopped");
-        for field in [
-            "pid",
-            "http",
-            "p2p",
-            "height",
-            "block_hash",
-            "state_root",
-            "snapshot",
-            "sync",
-        ] {
-            assert!(json[field].is_null(), "{field} of {json}");
-        }
-    }
 }

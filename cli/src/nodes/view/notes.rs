@@ -1,8 +1,11 @@
-//! The sentences below the status table: alarms, problems, fault tolerance and versions. A small
-//! window shows the first ones.
+//! The sentences below the status table: alarms, problems, fault tolerance, versions and remedies.
+//! A small window shows the first ones.
 
 use crate::{
-    nodes::status::{NetworkStatus, NodeStatus, State},
+    nodes::{
+        remedies,
+        status::{NetworkStatus, NodeStatus, State},
+    },
     output::table::{counted, grouped, visible},
 };
 use client::api::AbsentValidator;
@@ -40,6 +43,7 @@ pub(super) fn below_table(status: &NetworkStatus) -> Vec<String> {
             .map(|(names, version)| format!("{version} on {names}"));
         lines.push(format!("versions: {}", each.collect::<Vec<_>>().join("; ")));
     }
+    lines.extend(remedies::lines(&status.remedies));
     lines
         .iter()
         .map(|line| visible(line).into_owned())

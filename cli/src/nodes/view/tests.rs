@@ -28,6 +28,7 @@ fn status() -> NetworkStatus {
         chain_id: Some(ChainId([1; 32])),
         absence: client::api::Absence::default(),
         reported_by: None,
+        remedies: Vec::new(),
         others: Vec::new(),
         dir: "testnet".into(),
         agreement: Some(Agreement {

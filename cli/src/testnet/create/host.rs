@@ -17,13 +17,14 @@ use ledger::{
 use node::config::{Config, NodeDir, write_key};
 use recovery::{replaced, replay::Recovery, restore_report::RestoreReport, workspace::Workspace};
 
-/// The folder may be new, or come from `tintype init` with this key. The genesis is written last, so
-/// an interrupted run can be repeated.
+/// The folder may be new, or come from `tintype init` with this key. The genesis is written last,
+/// after `complete`, so an interrupted run can be repeated.
 pub fn create_host(
     dir: &NodeDir,
     config: &Config,
     key: &SecretKey,
     load: impl FnOnce(&mut Workspace) -> Result<(Recovery, Genesis)>,
+    complete: impl FnOnce(&Genesis, &mut RestoreReport) -> Result,
 ) -> Result<RestoreReport> {
     let staging = Testnet::at(dir.path()).staging();
     let has_data = !staging.dir().exists()
@@ -54,7 +55,7 @@ pub fn create_host(
         let first = recovery.write_first_block(&genesis, std::slice::from_ref(key), workspace)?;
         Ok((first, genesis, report))
     };
-    let (first, genesis, report) = prepare().inspect_err(|_| {
+    let (first, genesis, mut report) = prepare().inspect_err(|_| {
         // The second one succeeds only if the folder is empty.
         let _ = (remove_staging(&staging), std::fs::remove_dir(dir.path()));
     })?;
@@ -76,8 +77,12 @@ pub fn create_host(
     // The folder may have been emptied for its new chain.
     replaced::unmark(dir)?;
     dir.write_signer(key)?;
-    Wal::create_never_signed(&dir.wal())?;
-    report.save(dir.path())?;
+    match config.signer {
+        Some(_) => Wal::create_never_signed(&dir.wal())?,
+        // The operator may be repeating the restore, for a chain that has begun.
+        None => dir.mark_key_as_copied()?,
+    }
+    complete(&genesis, &mut report)?;
     disk::write_atomic(&dir.genesis_file(), genesis.to_json().as_bytes())?;
     remove_staging(&staging).map(|()| report)
 }

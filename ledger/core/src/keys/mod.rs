@@ -43,7 +43,20 @@ enum Secret {
 pub trait KeyHolder: Send + Sync + std::panic::RefUnwindSafe {
     /// An Ed25519 signature. If the device fails, this reports why and returns an invalid one.
     fn sign(&self, message: &[u8]) -> Signature;
+
+    /// Like [`Self::sign`], with an error that names the device and says why it has failed.
+    fn try_sign(&self, message: &[u8]) -> Result<Signature, String> {
+        Ok(self.sign(message))
+    }
 }
+
+/// The longest message that common devices sign. A YubiHSM 2 takes a few bytes more.
+pub const DEVICE_MESSAGE_BYTES_MAX: usize = 1900;
+
+/// Why the device that holds a key has made no signature.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct DeviceError(String);
 
 // Fails to compile without the feature of `ed25519-dalek` that wipes keys.
 const _: fn(&SigningKey) -> &dyn zeroize::ZeroizeOnDrop = |key| key;
@@ -113,7 +126,23 @@ impl SecretKey {
             .unwrap_or_else(|| self.public_key().address())
     }
 
-    /// Signs `bytes` in a domain.
+    /// Like [`Self::sign`], for a key that may be in a device.
+    pub fn try_sign(&self, domain: Domain, bytes: &[u8]) -> Result<Signature, DeviceError> {
+        let Secret::Held(public_key, holder) = &self.secret else {
+            return Ok(self.sign(domain, bytes));
+        };
+        let message = [&domain_tag(domain), bytes].concat();
+        let signature = holder.try_sign(&message).map_err(DeviceError)?;
+        match public_key.verify(domain, bytes, &signature) {
+            Ok(()) => Ok(signature),
+            Err(InvalidSignature) => Err(DeviceError(format!(
+                "the device of the key {} has made an invalid signature",
+                public_key.to_bech32()
+            ))),
+        }
+    }
+
+    /// Signs `bytes` in a domain. The signature is invalid if a device fails.
     pub fn sign(&self, domain: Domain, bytes: &[u8]) -> Signature {
         let message = [&domain_tag(domain), bytes].concat();
         match &self.secret {

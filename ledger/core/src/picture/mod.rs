@@ -12,8 +12,10 @@
 //! validators' own. A node that has reported once is expected to report again, and named if it does not.
 
 mod budget;
+mod hashed;
 
 pub use budget::{REPORTS_BLOCK_SHARE, ReportBudget};
+pub use hashed::HASHED_REPORT_NONCE;
 
 use crate::{
     codec,

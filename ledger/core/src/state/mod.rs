@@ -324,6 +324,9 @@ fn check_limits(
     rules: Rules,
     parameters: &Parameters,
 ) -> Result<(), TransactionError> {
+    if !rules.has_hashed_reports && transaction.signed().signed_hash().is_some() {
+        return Err(TransactionError::InvalidSignature);
+    }
     for (index, operation) in transaction.operations.iter().enumerate() {
         let meaning = operation.meaning();
         if let Some(needs) = meaning.missing_protocol(&rules) {

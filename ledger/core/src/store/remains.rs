@@ -1,7 +1,6 @@
 //! Finds every intact block of a log, also behind damage. Nothing is changed.
 //!
-//! A node gives up everything from the first damage on, because its peers have it. A recovery has
-//! no peers. The checksum of a record's header covers its offset, so the next one can be searched.
+//! The checksum of a record's header covers its offset, so the next one can be searched.
 
 use super::{
     Result, disk,
@@ -30,7 +29,7 @@ pub struct LogRemains {
 }
 
 #[derive(Debug, Default)]
-struct SegmentRemains {
+pub(super) struct SegmentRemains {
     path: PathBuf,
     salt: u64,
     end: u64,
@@ -47,10 +46,7 @@ impl LogRemains {
             .collect();
         let mut remains = Self::default();
         for (first, name) in files {
-            let mut segment = SegmentRemains {
-                path: dir.join(name),
-                ..SegmentRemains::default()
-            };
+            let mut segment = SegmentRemains::new(dir.join(name));
             remains.damaged_end = segment.scan().err();
             remains.segments.insert(first, segment);
         }
@@ -65,12 +61,7 @@ impl LogRemains {
     /// The highest block that the chain is known to have had.
     pub fn last(&self) -> Option<Height> {
         let (first, segment) = self.segments.last_key_value()?;
-        Some(Height(
-            segment
-                .records
-                .last()
-                .map_or(first.saturating_sub(1), |(height, _)| *height),
-        ))
+        Some(Height(segment.last().unwrap_or(first.saturating_sub(1))))
     }
 
     /// The payload of a block. `None` if its record was not found.
@@ -78,29 +69,40 @@ impl LogRemains {
         let Some((_, segment)) = self.segments.range(..=height.0).next_back() else {
             return Ok(None);
         };
-        let Ok(index) = segment
-            .records
-            .binary_search_by_key(&height.0, |(height, _)| *height)
-        else {
-            return Ok(None);
-        };
-        let (path, offset) = (&segment.path, segment.records[index].1);
-        let at = RecordPosition {
-            salt: segment.salt,
-            offset,
-            end: segment.end,
-        };
-        let read = read_record(&File::open(path).at("open", path)?, path, at, &mut [0; 32]);
-        Ok(Some(
-            read.map_err(|error| error.at(path, offset, index as u64))?
-                .1,
-        ))
+        Ok(segment.read(height.0)?.map(|(_, payload)| payload))
     }
 }
 
 impl SegmentRemains {
+    pub(super) fn new(path: PathBuf) -> Self {
+        Self {
+            path,
+            ..Self::default()
+        }
+    }
+
+    pub(super) fn last(&self) -> Option<u64> {
+        self.records.last().map(|(height, _)| *height)
+    }
+
+    /// The hash and the payload of a block.
+    pub(super) fn read(&self, height: u64) -> Result<Option<([u8; 32], Vec<u8>)>> {
+        let Ok(index) = self.records.binary_search_by_key(&height, |(at, _)| *at) else {
+            return Ok(None);
+        };
+        let (path, offset, mut hash) = (&self.path, self.records[index].1, [0; 32]);
+        let at = RecordPosition {
+            salt: self.salt,
+            offset,
+            end: self.end,
+        };
+        let read = read_record(&File::open(path).at("open", path)?, path, at, &mut hash);
+        let (_, payload) = read.map_err(|error| error.at(path, offset, index as u64))?;
+        Ok(Some((hash, payload)))
+    }
+
     /// Fails if the file ends with anything but a record, or the start of one as a crash leaves it.
-    fn scan(&mut self) -> Result<()> {
+    pub(super) fn scan(&mut self) -> Result<()> {
         let path = &self.path;
         let file = File::open(path).at("open", path)?;
         self.salt = FileHeader::read(&file, path, FileKind::LogSegment)?.salt;

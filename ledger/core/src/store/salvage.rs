@@ -89,7 +89,7 @@ fn is_prepended(dir: &Path, first: u64) -> bool {
 }
 
 /// Reads and checks a whole segment.
-fn check(
+pub(super) fn check(
     dir: &Path,
     first: u64,
     before: Option<SegmentInfo>,

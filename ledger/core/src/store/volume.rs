@@ -68,6 +68,18 @@ pub fn aside_path(dir: &Path, word: &str) -> Result<PathBuf> {
     }
 }
 
+/// The folders that [`aside_path`] has named with this word.
+pub fn aside_paths(dir: &Path, word: &str) -> Vec<PathBuf> {
+    let start = format!("{}.{word}-", dir.file_name().unwrap_or_default().display());
+    let folder = match is_fixed(dir) {
+        true => dir,
+        false => disk::parent_of(dir),
+    };
+    let mut names = disk::names(folder).unwrap_or_default();
+    names.retain(|name| name.starts_with(&start) && is_set_aside(name));
+    names.iter().map(|name| folder.join(name)).collect()
+}
+
 /// Moves all files of `dir` to [`aside_path`], durably, and returns that path.
 ///
 /// In a fixed folder a crash may leave the files with the first names. Of a block log, that is a

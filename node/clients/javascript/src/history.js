@@ -55,7 +55,10 @@ export async function joinPages(first, { before, limit, head }, others, read) {
     const gap = missingFrom(pages, top).at(-1);
     if (!gap) break;
     const isBelow = gap.to < top;
-    const page = await read(node, isBelow ? `${gap.to + 1}-0` : before, AbortSignal.timeout(FURTHER_NODE_MS)).catch(() => null);
+    // No transaction is before this position. A node that is only busy may then take its time.
+    const page = await read(node, '0-0', AbortSignal.timeout(FURTHER_NODE_MS))
+      .then(() => read(node, isBelow ? `${gap.to + 1}-0` : before))
+      .catch(() => null);
     if (page) pages.push(isBelow ? { ...page, to_height: Math.min(page.to_height, gap.to) } : page);
   }
   const missing = missingFrom(pages, top);

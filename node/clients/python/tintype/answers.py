@@ -30,6 +30,16 @@ from .transactions import ActAs, CreateSpace, Delete, Put, SetWriters, Transacti
 
 
 @dataclass(frozen=True)
+class Remedy:
+    """What an operator can do about a problem. `tintype status` prints the command."""
+
+    kind: str
+    action: str
+    condition: str | None
+    risk: str | None
+
+
+@dataclass(frozen=True)
 class Status:
     """The state of a node. Nothing of it is proven."""
 
@@ -44,6 +54,7 @@ class Status:
     ready: bool
     """Whether the node follows the chain."""
     problems: tuple[str, ...]
+    remedies: tuple[Remedy, ...] = field(default=(), kw_only=True, compare=False)
 
 
 @dataclass(frozen=True)

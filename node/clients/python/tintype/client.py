@@ -32,7 +32,7 @@ from .errors import Error, InputError, NotVerifiedError, RefusedError, error_fro
 from .events import follow_blocks, mark_after
 from .floor import HeightFloor
 from .genesis import Genesis
-from .history import FURTHER_NODE_SECONDS, History, join_pages
+from .history import History, join_pages
 from .inputs import checked, checked_hash, checked_height, checked_key
 from .key_range import KeyRange, RecordRange
 from .light import Checkpoint
@@ -325,10 +325,10 @@ class Client:
                 )
             return detail
 
-        def read_from(node: Node, before: str | None, floor: int = 0, seconds: float = REQUEST_SECONDS) -> HistoryPage:
+        def read_from(node: Node, before: str | None, floor: int = 0) -> HistoryPage:
             wanted = {"past": "true" if past else None, "failed": "true" if failed else None}
             path = api_path(*of, "transactions", before=before, limit=PAGE_TRANSACTIONS, **wanted)
-            page = read_unproven(HistoryPage, node.get(path, seconds))
+            page = read_unproven(HistoryPage, node.get(path))
             if page.to_height < floor:
                 raise BehindError.at(node, page.to_height, floor)
             # Neighbours in a history are often in one block.
@@ -340,7 +340,7 @@ class Client:
                 # The index of a history can lag behind the node's blocks.
                 head = read_head(node).height if before is None else 0
                 first, others = read_from(node, before, floor), [one for one in self.nodes if one is not node]
-                return join_pages(first, before, head, others, partial(read_from, seconds=FURTHER_NODE_SECONDS))
+                return join_pages(first, before, head, others, read_from)
 
             return self._ask_current(read, min_height)
 

@@ -17,7 +17,8 @@ from .node import Node
 Heights = tuple[int, int]
 Position = tuple[int, int]
 
-# A further node may be paused, and the caller has an answer without it.
+# A further node may be paused, and the caller has an answer without it. One that shows life within
+# this time may then take as long as the first.
 FURTHER_NODE_SECONDS = 3.0
 
 
@@ -88,6 +89,7 @@ def join_pages(
             break
         end = missing[-1][1]
         with suppress(Error):
+            node.request("/health", seconds=FURTHER_NODE_SECONDS)
             page = read(node, f"{end + 1}-0" if end < top else before)
             _cut([page])  # A page with a false position is left out.
             pages.append(page)

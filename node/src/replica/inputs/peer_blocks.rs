@@ -319,6 +319,7 @@ impl Replica {
     ) {
         self.block_sync.record_height(peer, height.next());
         self.block_sync.set_proven(&peer, proven);
+        self.voting.record_claim(height);
         if proven {
             self.decided = self.decided.max(height);
             if let Some(startup) = &mut self.startup {

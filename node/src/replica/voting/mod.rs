@@ -3,6 +3,10 @@
 //! It can have voted at most two heights above what the others can prove. So it follows the chain without voting until it knows M, the
 //! highest certificate proven by others with more than 2/3 of the total power. Then it votes from M + 3 on. A claim counts only when this
 //! node's own chain has reached its height and has the same block. So a false claim can delay voting, but never allow it too early.
+//!
+//! A key that was copied into a new folder may be that of a lost validator, or of a new chain. It
+//! counts as wiped as soon as any peer claims a block. It votes at the first height only if a quorum
+//! is there without one.
 
 use ledger::{
     hash::{Address, BlockHash},
@@ -51,8 +55,8 @@ impl fmt::Display for NotVoting {
             } => write!(
                 f,
                 "its write-ahead log is missing, so it must first learn how far the others are. Validators with a power of {power_present} have \
-                 proven their heights, and {power_needed} is needed. Start the missing validators. If that is impossible, use \
-                 `tintype node --vote-from HEIGHT` with a height above every one at which this validator has voted"
+                 proven their heights, and {power_needed} is needed. Start the missing validators. If that is impossible, \
+                 `tintype status` says when `--vote-from` is safe"
             ),
             Self::Until(height) => write!(
                 f,
@@ -67,6 +71,8 @@ impl fmt::Display for NotVoting {
 pub struct HeightClaims {
     /// The height of the snapshot or genesis from which this node's chain begins.
     base: Height,
+    /// The height at which the chain is before its first vote, while the key may be new.
+    new_at: Option<Height>,
     claims: BTreeMap<PublicKey, (Height, BlockHash)>,
     hashes: BTreeMap<Height, BlockHash>,
 }
@@ -75,6 +81,40 @@ impl VotingStart {
     /// For a node whose write-ahead log is missing.
     pub fn wiped() -> Self {
         Self::Learning(HeightClaims::default())
+    }
+
+    /// For a key that was copied into a new folder. Validators first vote after the height `first`.
+    pub fn wiped_unless_at(first: Height) -> Self {
+        Self::Learning(HeightClaims {
+            new_at: Some(first),
+            ..HeightClaims::default()
+        })
+    }
+
+    /// Records the height that any peer claims, proven or not.
+    pub(super) fn record_claim(&mut self, height: Height) {
+        if let Self::Learning(HeightClaims { new_at, .. }) = self {
+            new_at.take_if(|first| height > *first);
+        }
+    }
+
+    /// Whether the validator `me` may vote as one of a new chain. `None` if it never will.
+    /// `has_listened` says that all nodes that run have had the time to connect.
+    pub(super) fn is_new(
+        &self,
+        own: Height,
+        (set, me): (&ValidatorSet, &Address),
+        has_listened: bool,
+    ) -> Option<bool> {
+        let Self::Learning(learning) = self else {
+            return None;
+        };
+        learning.new_at.filter(|first| *first == own)?;
+        let power = Power(learning.proven(own, set, me).0.0 + set.get(me)?.power.0);
+        // A restored chain has its first block only from a quorum.
+        let is_restored = own > Height::GENESIS;
+        let has_all = set.len() > 1 && power == set.total();
+        Some(is_restored || has_all || has_listened && set.is_quorum(power))
     }
 
     /// For a node that has its write-ahead log. `next` is the height at which it would vote. `signed` is the highest height at which it

@@ -9,7 +9,7 @@ use crate::{
             jobs::{Job, Jobs},
         },
         services::identity::Identity,
-        storage::evidence::EvidenceFolder,
+        storage::{evidence::EvidenceFolder, recovery::damage::Hole},
         threads::clock,
     },
 };
@@ -21,7 +21,7 @@ type FileStamp = Option<(u64, u64, i64, i64)>;
 
 /// Notices if the files that a node reads only at its start no longer fit it.
 pub struct StartFiles {
-    dir: NodeDir,
+    pub(super) dir: NodeDir,
     /// Of the files as they were when they last fitted. Reading a large genesis takes long.
     fitting: [FileStamp; 3],
 }
@@ -80,5 +80,7 @@ pub fn problems_of_stopped(dir: &NodeDir, genesis: &Genesis, last: Option<&Heade
     let own = dir.validator_key().ok().map(|key| key.address());
     let mut problems = EvidenceFolder::new(&dir.evidence(), &Jobs::default()).problems(own, name);
     problems.extend(last.and_then(|last| block_in_future(last.time, clock::now().unix)));
-    problems
+    let jobs = Jobs::default();
+    Hole::check(dir, None, &jobs);
+    [problems, jobs.problems()].concat()
 }

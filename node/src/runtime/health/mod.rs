@@ -3,6 +3,7 @@
 mod figures;
 mod folder;
 mod obstacle;
+mod remedies;
 mod signer;
 mod stalled;
 #[cfg(test)]
@@ -14,6 +15,7 @@ use super::{
     lock,
     monitoring::{clocks::block_in_future, jobs::Job},
     services::{Services, peer_heads::PeerHistory},
+    storage::recovery::damage::Hole,
     threads::clock::now,
 };
 use crate::{
@@ -39,11 +41,11 @@ pub const ANOTHER_ROOT: &str = "has signed another state root";
 /// Notices what the operator does to the folder, until the task is aborted.
 pub async fn watch_folder(services: &Arc<Services>, mut files: StartFiles) {
     loop {
-        tokio::time::sleep(CHECK_EVERY).await;
         let shared = Arc::clone(services);
         // On a blocking thread, so that a slow disk does not hold up the network.
         let checked = tasks::spawn_blocking(move || {
             files.check(&shared.id, &shared.jobs);
+            Hole::check(&files.dir, shared.chain.first_block(), &shared.jobs);
             shared.evidence.refresh(&shared.absence.validators());
             files
         });
@@ -51,6 +53,7 @@ pub async fn watch_folder(services: &Arc<Services>, mut files: StartFiles) {
             Ok(same) => files = same,
             Err(error) => return services.jobs.fails(Job::Thread("folder"), error),
         }
+        tokio::time::sleep(CHECK_EVERY).await;
     }
 }
 
@@ -90,6 +93,17 @@ impl<'a> Health<'a> {
             .alarms
             .diverged()
             .filter(|_| went_back.is_none())
+    }
+
+    /// Says so if this node has lost its last blocks, and no peer shows them. Its state is then
+    /// older than what it has confirmed.
+    pub fn lost_blocks(&self) -> Option<String> {
+        let (last, chain) = (self.services.lost_up_to?, &self.services.chain);
+        let known = chain.latest().max(chain.highest_certified());
+        (known < last && self.services.spaces.is_none()).then(|| {
+            let first = known.next();
+            format!("this node has lost blocks {first} to {last}, and no peer shows them")
+        })
     }
 
     /// Logs a new obstacle. Raises an alarm as long as this validator does not vote, its votes do not count, or no block becomes final.
@@ -228,18 +242,19 @@ impl<'a> Health<'a> {
             format!("no block becomes final: height {height} waits for {text}")
         });
         let votes_missing = self.votes_missing().map(|_| {
-            "this validator's votes do not count: other validators' certificates contain none of them. They do not arrive, or always arrive too late"
+            "this validator's votes do not count: other validators' certificates contain none of them. No validator says that they arrive"
                 .to_owned()
         });
         let obstacle = obstacle.map(|why| format!("this node cannot follow the chain: {why}"));
         let problems = self
             .before_genesis()
             .into_iter()
+            .chain(self.lost_blocks())
             .chain(obstacle)
             .chain(stalled);
         let not_voting = self.not_voting_alarm().map(|alarm| alarm.to_string());
         let problems = problems.chain(votes_missing).chain(not_voting);
-        let problems = problems.chain(self.signer_problem());
+        let problems = problems.chain(self.signer_problem().map(|(text, _)| text));
         let problems = problems.chain(self.double_signers());
         let problems = problems.chain(self.differing_roots());
         let problems = problems.chain(self.wrong_clocks().into_iter().map(|a| a.to_string()));
@@ -250,7 +265,7 @@ impl<'a> Health<'a> {
             .collect()
     }
 
-    fn signer_problem(&self) -> Option<String> {
+    fn signer_problem(&self) -> Option<(String, api_types::Remedy)> {
         let (link, replica) = (self.services.signer.as_ref()?, &self.services.replica);
         let stalled_at = replica.waiting_for().map(|waiting| waiting.height);
         signer::problem(link.address(), link.state(), stalled_at)

@@ -1,11 +1,22 @@
 //! Says what an operator must do about a node's signer.
 
 use crate::signer::SignerState;
+use api_types::{Remedy, RemedyKind};
 use ledger::units::Height;
 
 /// `stalled_at` is the height that does not end, if there is one.
-pub fn problem(address: &str, state: SignerState, stalled_at: Option<Height>) -> Option<String> {
-    Some(match state {
+pub fn problem(
+    address: &str,
+    state: SignerState,
+    stalled_at: Option<Height>,
+) -> Option<(String, Remedy)> {
+    let remedy = match state {
+        SignerState::Unreachable(_) => RemedyKind::StartSigner.into(),
+        SignerState::Refused(_) => RemedyKind::FixSigner.into(),
+        SignerState::Spare { holder, .. } => Remedy::with_key(RemedyKind::HandOver, holder),
+        SignerState::Active { .. } => RemedyKind::SignerVoteFrom.into(),
+    };
+    let text = match state {
         SignerState::Unreachable(why) => {
             format!(
                 "this node does not vote, because its signer at {address} does not answer: {why}"
@@ -24,10 +35,11 @@ pub fn problem(address: &str, state: SignerState, stalled_at: Option<Height>) ->
         SignerState::Active { floor } => {
             let height = stalled_at.filter(|height| *height < floor)?;
             format!(
-                "the signer does not know what its key has signed below height {floor}. If no \
-                 other signer or node has the key, restart it once with `--vote-from {height}`"
+                "the signer does not know what its key has signed below height {floor}. If the \
+                 key has signed nothing from height {height} on, restart the signer once with `--vote-from {height}`"
             )
         }
         SignerState::Spare { .. } => return None,
-    })
+    };
+    Some((text, remedy))
 }

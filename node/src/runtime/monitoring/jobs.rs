@@ -5,7 +5,9 @@
 //! readiness: the node still follows the chain.
 
 use crate::{runtime::lock, tasks};
+use api_types::RemedyKind;
 use futures_util::FutureExt;
+use ledger::store::StoreError;
 use std::{
     any::Any,
     collections::BTreeMap,
@@ -15,6 +17,9 @@ use std::{
     sync::{Arc, Mutex},
     thread::JoinHandle,
 };
+
+const DISK: &str = "Check the disk and the node's folder";
+const RESTART: &str = "Check the disk, and restart the node";
 
 /// Work that a node does beside following the chain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -51,13 +56,25 @@ pub enum Job {
     KeepStartFiles,
     StoreEvidenceHeights,
     StoreNodes,
+    KeepBlocksIntact,
+    FillHole,
 }
 
 impl Job {
+    fn remedy(self) -> RemedyKind {
+        match (self, self.texts().1) {
+            (Self::KeepBlocksIntact, _) => RemedyKind::Repair,
+            (Self::FillHole, _) => RemedyKind::AcceptHole,
+            (Self::KeepDiskFree, _) => RemedyKind::FreeSpace,
+            // These try again only when they have something new to write, which may be never.
+            (Self::Thread(_), _) | (_, RESTART | DISK) => RemedyKind::Restart,
+            (Self::KeepUpWithSnapshots, _) => RemedyKind::Inspect,
+            _ => RemedyKind::FixFiles,
+        }
+    }
+
     /// What fails, and what the operator can do.
     const fn texts(self) -> (&'static str, &'static str) {
-        const DISK: &str = "Check the disk and the node's folder";
-        const RESTART: &str = "Check the disk, and restart the node";
         match self {
             Self::Thread(_) => ("has lost a thread", "Restart the node, and report this bug"),
             Self::WriteSnapshots => ("cannot write snapshots", DISK),
@@ -81,6 +98,8 @@ impl Job {
             ),
             Self::Backfill => ("cannot fetch more of the older blocks", RESTART),
             Self::ReadBlocks => ("cannot read its block log", RESTART),
+            Self::KeepBlocksIntact => ("cannot read its block log", "Start it once with --repair"),
+            Self::FillHole => ("has a hole in its history", "Check the disk"),
             Self::StoreAccepted => ("cannot make accepted transactions durable", DISK),
             Self::StorePictured => ("cannot keep the file `pictured`, which exports need", DISK),
             Self::StoreEvidence => ("cannot store evidence of double signing", DISK),
@@ -152,6 +171,18 @@ impl Jobs {
     /// A sentence for each job that fails.
     pub fn problems(&self) -> Vec<String> {
         lock(&self.0).values().cloned().collect()
+    }
+
+    pub fn remedies(&self) -> Vec<RemedyKind> {
+        lock(&self.0).keys().map(|job| job.remedy()).collect()
+    }
+
+    /// Records a read of the block log. Damage stays a problem when another block can be read.
+    pub fn record_read<T>(&self, read: Result<T, StoreError>) -> Result<T, StoreError> {
+        match &read {
+            Err(error) if error.is_damage() => self.record(Job::KeepBlocksIntact, read),
+            _ => self.record(Job::ReadBlocks, read),
+        }
     }
 
     /// Starts a thread whose panic is a problem.

@@ -252,13 +252,17 @@ async fn ask_head(services: Arc<Services>, peer: Peer) {
 /// is not asked, and counts as one that does not know.
 async fn ask_absence(services: &Services, peer: Peer) {
     let reporter = services.network.key_of(peer).address();
-    if services.absence.needs_report(&reporter)
+    if services
+        .absence
+        .needs_report(&reporter, services.vote_inclusion.is_in_doubt())
         && let Ok(Response::Absence(report)) =
             services.network.request(peer, Request::Absence).await
     {
         let report = report.as_ref().map(|report| &report.0[..]);
-        if services.absence.record_report(reporter, report).is_err() {
-            services.network.penalize(peer, Fault::Malformed);
+        match services.absence.record_report(reporter, report) {
+            Ok(true) => services.vote_inclusion.record_heard(),
+            Ok(false) => {}
+            Err(_) => services.network.penalize(peer, Fault::Malformed),
         }
     }
 }

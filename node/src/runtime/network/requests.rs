@@ -3,7 +3,7 @@
 use super::{approvals, request_limiter::RequestPermit, stand_ins};
 use crate::{
     handle::{StateReader, light_block_or_later},
-    runtime::{monitoring::jobs::Job, services::Services, threads::clock},
+    runtime::{services::Services, threads::clock},
     tasks,
 };
 use ::snapshot::{chunk::ChunkId, manifest::ManifestId};
@@ -66,7 +66,7 @@ fn read(
         Request::Status => Response::Status(Box::new(status(services))),
         Request::Blocks { from, max } => {
             let read = blocks(services, from, max);
-            services.jobs.record(Job::ReadBlocks, read).ok()?
+            services.jobs.record_read(read).ok()?
         }
         Request::Bodies { ids } => Response::Bodies(bodies(services, &ids, waiting)),
         Request::Root { height } => Response::Root(services.root(height).ok()),

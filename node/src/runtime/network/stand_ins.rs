@@ -1,6 +1,8 @@
 //! Keeps a node in touch with its signer, and passes on which nodes stand for validators.
 
-use crate::{runtime::services::Services, signer::SignerState, tasks};
+use crate::{
+    replica::remote::RemoteSigner, runtime::services::Services, signer::SignerState, tasks,
+};
 use futures_util::future::join_all;
 use ledger::envelope::NodeCertificate;
 use p2p::{CERTIFICATES_SENT_MAX, Fault, Peer, Request};
@@ -18,14 +20,25 @@ pub async fn send_heartbeats(services: &Services) -> Infallible {
     let Some(signer) = &services.signer else {
         return std::future::pending().await;
     };
-    let mut logged = None;
+    let (mut logged, mut has_shown_height) = (None, false);
     loop {
         let (link, next) = (Arc::clone(signer), services.chain.latest().next());
         let answer = tasks::spawn_blocking(move || link.heartbeat(next)).await;
         if let Ok(Some(own)) = answer {
-            let _ = services
-                .stand_ins
-                .add(own, (&services.chain, &services.id.chain_id));
+            let chain = (&*services.chain, &services.id.chain_id);
+            let _ = services.stand_ins.add(own, chain);
+            // A change that is approved now applies two blocks later.
+            let would_vote =
+                matches!(signer.state(), SignerState::Active { floor } if floor <= next.after(2));
+            if has_shown_height && would_vote {
+                let _ = services.stand_ins.add_candidate(own, chain);
+            } else if !has_shown_height && is_waiting_to_be_added(services) {
+                let (link, height) = (Arc::clone(signer), services.chain.latest());
+                let shown = tasks::spawn_blocking(move || link.show_height(height));
+                has_shown_height = shown.await.is_ok() && signer.is_active();
+            }
+        } else {
+            has_shown_height = false;
         }
         // Peers go by the certificates, so the router does, too.
         let own = services.network.key_of(services.network.local());
@@ -42,11 +55,21 @@ pub async fn send_heartbeats(services: &Services) -> Infallible {
     }
 }
 
+/// Whether this node is as far as its peers, and its signer's key is no validator there.
+fn is_waiting_to_be_added(services: &Services) -> bool {
+    let (chain, peers) = (&services.chain, services.heads.all());
+    let highest = peers.iter().map(|(_, status)| status.height).max();
+    services.replica.is_running()
+        && highest.is_some_and(|highest| highest <= chain.latest())
+        && !chain.is_validator(&services.id.public_key)
+}
+
 /// Sends all certificates to all peers, until the future is dropped.
 pub async fn spread(services: &Services) -> Infallible {
     loop {
         let _ = timeout(REPEAT_EVERY, services.stand_ins.is_due.notified()).await;
-        let all = services.stand_ins.valid(&services.chain);
+        let mut all = services.stand_ins.valid(&services.chain);
+        all.extend(services.stand_ins.candidate(&services.id.node_key));
         for part in all.chunks(CERTIFICATES_SENT_MAX) {
             let send = |peer| {
                 services
@@ -63,11 +86,15 @@ pub async fn spread(services: &Services) -> Infallible {
     }
 }
 
-/// At most one certificate is checked in vain.
+/// At most two certificates are checked in vain.
 pub fn receive(services: &Services, peer: Peer, certificates: Vec<NodeCertificate>) {
     let chain = (&*services.chain, &services.id.chain_id);
+    let is_its_own = |one: &NodeCertificate| one.claim.node == peer.public_key();
+    let own = certificates.last().copied().filter(is_its_own);
     let mut all = certificates.into_iter();
-    if all.any(|one| services.stand_ins.add(one, chain).is_err()) {
+    if all.any(|one| services.stand_ins.add(one, chain).is_err())
+        || own.is_some_and(|own| services.stand_ins.add_candidate(own, chain).is_err())
+    {
         services.network.penalize(peer, Fault::Forged);
     }
 }

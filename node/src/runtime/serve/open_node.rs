@@ -107,7 +107,7 @@ impl OpenNode {
         spaces: Option<Spaces>,
     ) -> Result<(Self, FolderState, DirLock, FolderThreads), NodeError> {
         let (dir, mut config, jobs) = (recovered.dir, recovered.config, recovered.jobs);
-        config.sync.backfill = backfills(&config, &recovered.genesis);
+        config.sync.backfill = backfills(&dir, &config, &recovered.genesis);
         let id = Identity::new(&config, &recovered.key, recovered.genesis);
         let (folder, idle_ms) = (recovered.folder, config.timing.idle_block_interval_ms);
         let ((replica, requests), events) = (ReplicaHandle::new(), Sender::new(EVENTS_MAX));
@@ -129,6 +129,7 @@ impl OpenNode {
         let services = Arc::new(Services {
             spaces,
             backfills: config.sync.backfill,
+            lost_up_to: folder.lost_up_to,
             replica,
             network: network.clone(),
             membership: Membership::new(network, &id.genesis, folder.state.as_ref(), idle_ms),
@@ -373,11 +374,11 @@ fn open_absence(dir: &NodeDir, id: &Identity, chain: &ChainView, jobs: &Jobs) ->
 }
 
 /// Whether the node fetches the blocks before its first one.
-fn backfills(config: &Config, genesis: &Genesis) -> bool {
+fn backfills(dir: &NodeDir, config: &Config, genesis: &Genesis) -> bool {
     // Such a chain can only be joined by a snapshot, and this mode asks for every block.
     let needs_all = genesis.continues.is_some() && config.sync.mode == SyncMode::Blocks;
     // Pruning would remove what a backfill fetches.
-    (config.sync.backfill || needs_all) && config.ledger.keeps_all()
+    (config.sync.backfill || needs_all || dir.hole().exists()) && config.ledger.keeps_all()
 }
 
 /// A node can run without the past, so damage to it does not prevent the start.

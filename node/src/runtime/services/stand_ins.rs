@@ -8,13 +8,24 @@ use ledger::{
     untrusted::Untrusted,
 };
 use p2p::{Network, Peer};
-use std::{collections::BTreeMap, sync::Mutex};
+use std::{
+    collections::BTreeMap,
+    sync::Mutex,
+    time::{Duration, Instant},
+};
 use tokio::sync::Notify;
+
+/// How long a node counts as ready to vote after it has said so. It does that every five seconds.
+const CANDIDATE_FOR: Duration = Duration::from_secs(8);
+/// More than a node has peers.
+const CANDIDATES_MAX: usize = 256;
 
 pub struct StandIns {
     network: Network,
     /// The newest certificate of each validator.
     certificates: Mutex<BTreeMap<PublicKey, NodeCertificate>>,
+    /// The nodes whose signers would vote if their keys were added as validators.
+    candidates: Mutex<BTreeMap<PublicKey, (NodeCertificate, Instant)>>,
     /// Notified when peers should get the certificates.
     pub is_due: Notify,
 }
@@ -24,6 +35,7 @@ impl StandIns {
         Self {
             network,
             certificates: Mutex::default(),
+            candidates: Mutex::default(),
             is_due: Notify::new(),
         }
     }
@@ -48,6 +60,35 @@ impl StandIns {
             self.publish(&all);
         }
         Ok(())
+    }
+
+    /// Notes a certificate that its node has sent itself, for a key that is no validator.
+    pub fn add_candidate(
+        &self,
+        new: NodeCertificate,
+        (chain, id): (&ChainView, &ChainId),
+    ) -> Result<(), InvalidSignature> {
+        let node = new.claim.node;
+        if chain.is_validator(&new.claim.validator) || new.claim.ends <= clock::now().unix {
+            return Ok(());
+        }
+        if self.candidate(&node) != Some(new) {
+            Untrusted::new(new).verify(id)?;
+            if node == self.network.local().public_key() {
+                self.is_due.notify_one();
+            }
+        }
+        let mut all = lock(&self.candidates);
+        all.retain(|other, (_, at)| *other != node && at.elapsed() < CANDIDATE_FOR);
+        if all.len() < CANDIDATES_MAX {
+            all.insert(node, (new, Instant::now()));
+        }
+        Ok(())
+    }
+
+    pub fn candidate(&self, node: &PublicKey) -> Option<NodeCertificate> {
+        let (certificate, at) = *lock(&self.candidates).get(node)?;
+        (at.elapsed() < CANDIDATE_FOR).then_some(certificate)
     }
 
     /// Forgets the certificates that no longer count, and returns the others.

@@ -45,6 +45,7 @@ pub async fn choose_start(
         voting,
         wal,
         fetched,
+        ..
     } = folder_state;
     let configured = config.p2p.peers.len();
     let set_origin = |from: &str, height, why: &str| {

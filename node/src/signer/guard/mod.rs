@@ -77,7 +77,7 @@ impl Guard {
                 };
                 Some(Signable::Vote { vote, lock })
             }
-            Signable::Report(_) | Signable::Root(_) => Some(asked),
+            Signable::Report(_) | Signable::HashedReport(_) | Signable::Root(_) => Some(asked),
         }
     }
 

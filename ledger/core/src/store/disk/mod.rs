@@ -62,10 +62,10 @@ impl DirLock {
 pub fn write_atomic(path: &Path, bytes: &[u8]) -> Result<()> {
     let temporary = temporary_name(path);
     let file = create(&temporary)?;
-    write_at(&file, &temporary, bytes, 0)?;
-    sync_all(&file, &temporary)?;
-    drop(file);
-    publish(&temporary, path)
+    write_at(&file, &temporary, bytes, 0)
+        .and_then(|()| sync_all(&file, &temporary))
+        .and_then(|()| publish(&temporary, path))
+        .inspect_err(|_| drop(remove_file(&temporary)))
 }
 
 /// Makes the names in a folder durable, after files in it were created, renamed or removed.

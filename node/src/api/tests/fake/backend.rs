@@ -101,6 +101,10 @@ impl Backend for FakeNode {
         None
     }
 
+    fn remedies(&self) -> Vec<api_types::Remedy> {
+        Vec::new()
+    }
+
     fn why_abandoned(&self) -> Option<String> {
         None
     }

@@ -256,7 +256,7 @@ impl TransactionIndex {
     }
 
     fn read(&self, height: Height) -> Result<Option<BlockRecord>, ReadError> {
-        let record = self.jobs.record(Job::ReadBlocks, self.log.read(height));
+        let record = self.jobs.record_read(self.log.read(height));
         record.map_err(|error| ReadError::Failed(error.to_string()))
     }
 }

@@ -115,19 +115,22 @@ impl AbsenceWatch {
         lock(&self.findings).own_report.as_ref().map(codec::encode)
     }
 
-    /// Whether to ask this peer for its report.
-    pub fn needs_report(&self, peer: &Address) -> bool {
+    /// Whether to ask this peer for its report. A validator does only if it doubts its own votes.
+    pub fn needs_report(&self, peer: &Address, is_in_doubt: bool) -> bool {
         let findings = lock(&self.findings);
-        findings.own_report.is_none() && findings.validators.get(peer).is_some()
+        (findings.own_report.is_none() || is_in_doubt) && findings.validators.get(peer).is_some()
     }
 
-    /// Stores the answer of a peer for which [`Self::needs_report`] held.
-    pub fn record_report(&self, peer: Address, report: Option<&[u8]>) -> Result<(), CodecError> {
+    /// Stores the answer of a peer for which [`Self::needs_report`] held. Returns whether that peer
+    /// knows who is absent, and does not name this node.
+    pub fn record_report(&self, peer: Address, report: Option<&[u8]>) -> Result<bool, CodecError> {
         let report = report.map(|bytes| codec::decode(bytes, REPORT_BYTES_MAX));
-        let report = report.transpose()?;
+        let report: Option<Report> = report.transpose()?;
+        let spares_own = |report: &Report| report.absent.iter().all(|v| v.address != self.own);
+        let is_heard = report.as_ref().is_some_and(spares_own);
         let reports = &mut lock(&self.findings).reports;
         reports.record(peer, report, Instant::now());
-        Ok(())
+        Ok(is_heard)
     }
 
     /// Renews the figure, raises and ends its alarms, and stores the outages. Call this about twice

@@ -3,6 +3,9 @@
 //! A certificate needs only the votes of a quorum, so each one may lack any validator's vote. But if a validator's vote is missing for a
 //! long time, its votes do not arrive, or always arrive too late. The validator would not notice this otherwise, since it still receives
 //! blocks.
+//!
+//! A validator that is only the slowest is healthy: its votes count as soon as they are needed. So
+//! it asks the others before it raises an alarm, and raises none if they get its votes.
 
 use crate::runtime::lock;
 use crate::{handle::VotesIncluded, replica::Alarm};
@@ -87,6 +90,17 @@ impl VoteInclusion {
             certificates: recent.len() as u64,
             included: recent.iter().filter(|included| **included).count() as u64,
         })
+    }
+
+    /// Whether to ask the other validators if this one's votes arrive.
+    pub fn is_in_doubt(&self) -> bool {
+        let Missing { count, lasted } = lock(&self.tracked).missing;
+        count >= MISSING_MIN / 2 && lasted >= MISSING_FOR_MIN / 2
+    }
+
+    /// Records that another validator gets this one's votes.
+    pub fn record_heard(&self) {
+        lock(&self.tracked).missing = Missing::default();
     }
 
     /// Returned while the votes have been missing for too long.

@@ -126,9 +126,15 @@ impl ChainReader for Services {
         let state = self.chain.newest_state();
         let state = state.ok_or_else(|| ReadError::NotReady(NO_STATE.into()))?;
         let following = self.heads.following(state.height());
-        Ok(self
-            .upgrades
-            .describe(&state, &self.id.genesis, &self.network, &following))
+        let (genesis, network) = (&self.id.genesis, &self.network);
+        let mut upgrade = self.upgrades.describe(&state, genesis, network, &following);
+        for node in following.into_iter().chain([network.local()]) {
+            let candidate = self.stand_ins.candidate(&node.public_key());
+            let future = candidate.map(|signed| signed.claim.validator.address());
+            upgrade.connected.extend(future);
+            upgrade.following.extend(future);
+        }
+        Ok(upgrade)
     }
 
     fn take_snapshot(&self) -> BoxFuture<'_, Result<Snapshot, ReadError>> {

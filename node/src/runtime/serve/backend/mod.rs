@@ -83,9 +83,14 @@ impl Backend for Services {
         }
     }
 
+    fn remedies(&self) -> Vec<api_types::Remedy> {
+        Health::of(self).remedies()
+    }
+
     fn why_abandoned(&self) -> Option<String> {
         let proof = self.diagnostics.went_back();
-        proof.map(|proof| proof.to_string())
+        let proof = proof.map(|proof| proof.to_string());
+        proof.or_else(|| Health::of(self).lost_blocks())
     }
 
     fn sent_transactions(&self, height: Height) -> Option<u64> {

@@ -5,6 +5,7 @@
 //! disk sees the same order. The step's effects wait, too: see [`DiskJournal::finish_commit`].
 
 use crate::{
+    config::COPIED_KEY,
     replica::{Journal, JournalError},
     runtime::{lock, monitoring::instruments::Instruments},
 };
@@ -14,7 +15,7 @@ use ledger::{
     codec,
     hash::BlockHash,
     outcome::Outcome,
-    store::{Log, Prepender, Pruner, SegmentLimits, StoreError, Wal},
+    store::{Log, Prepender, Pruner, SegmentLimits, StoreError, Wal, disk},
     units::Height,
 };
 use prometheus_client::metrics::histogram::Histogram;
@@ -171,13 +172,14 @@ impl Journal for DiskJournal {
 
     fn allow_voting_from(&mut self, height: Height) -> Result<(), JournalError> {
         self.finish_commit()?;
-        tracing::warn!(%height, "found a safe height: this node votes again from there on");
+        tracing::warn!(%height, "found a safe height: this node votes from there on");
         if self.wal.is_none() {
             let signed_up_to = height.previous().unwrap_or_default();
             Wal::create_signed_up_to(&self.wal_dir, signed_up_to).map_err(|e| failed(&e))?;
             self.wal = Wal::open(&self.wal_dir, signed_up_to)
                 .map_err(|e| failed(&e))?
                 .map(|w| w.wal);
+            disk::remove_file(&self.wal_dir.join(COPIED_KEY)).map_err(|e| failed(&e))?;
         }
         Ok(())
     }

@@ -12,6 +12,7 @@
 //! Nothing in the folder is trusted unchecked: chunks and the lists of pieces must hash to the state root that a certificate signs, and each block
 //! must execute to the roots in its header.
 
+pub mod damage;
 pub mod resync;
 mod state_loader;
 pub mod wal;
@@ -50,7 +51,7 @@ use ledger::{
     store::{DirLock, IndexFolder, Log, LogReader, StoreError, disk},
     units::Height,
 };
-use std::{path::Path, thread::JoinHandle, time::Instant};
+use std::{thread::JoinHandle, time::Instant};
 
 /// What the replica can continue from.
 pub struct FolderState {
@@ -65,6 +66,8 @@ pub struct FolderState {
     pub wal: Vec<WalRecord>,
     /// Whether this node has just fetched the snapshot in its folder.
     pub fetched: bool,
+    /// See [`RecoveredWal::lost_up_to`].
+    pub lost_up_to: Option<Height>,
 }
 
 /// A node's folder, opened and replayed.
@@ -127,15 +130,11 @@ pub fn recover(dir: NodeDir) -> Result<RecoveredNode, NodeError> {
         replayed,
         failed_operations,
     } = rebuilt;
-    let RecoveredWal {
-        wal,
-        voting,
-        records,
-    } = read_wal(&dir.wal(), height)?;
+    let signed: RecoveredWal = read_wal(&dir.wal(), &genesis, height)?;
     let blocks = log.reader();
     let open_history = |folder| History::open(folder, blocks.clone(), movements.clone(), &jobs);
     let history = history.map(open_history).transpose()?;
-    let journal = DiskJournal::new(wal, dir.wal(), log);
+    let journal = DiskJournal::new(signed.wal, dir.wal(), log);
     Ok(RecoveredNode {
         dir,
         config,
@@ -143,9 +142,10 @@ pub fn recover(dir: NodeDir) -> Result<RecoveredNode, NodeError> {
         key,
         folder: FolderState {
             state,
-            voting,
+            voting: signed.voting,
             head,
-            wal: records,
+            wal: signed.records,
+            lost_up_to: signed.lost_up_to,
             fetched: false,
         },
         replayed,
@@ -190,7 +190,7 @@ fn replay_log(
     jobs: &Jobs,
 ) -> Result<(Log, MovementLog, Rebuilt, TransactionIndex), NodeError> {
     let attempt = |index: IndexFolder| {
-        let mut log = open_log(&dir.ledger())?;
+        let mut log = open_log(dir)?;
         let keep_headers = |log: &LogReader| keep_headers_of(log, dir, genesis, jobs);
         let movements = MovementLog::open(&dir.movements(), log.reader(), jobs)?;
         let rebuilt = rebuild(
@@ -206,18 +206,18 @@ fn replay_log(
     };
     match attempt(index) {
         Err(NodeError::Store(error @ StoreError::Damaged { .. })) => {
-            set_damage_aside(&dir.ledger(), &error)?;
+            set_damage_aside(dir, &error)?;
             attempt(IndexFolder::from(&dir.index()))
         }
         done => done,
     }
 }
 
-fn open_log(dir: &Path) -> Result<Log, StoreError> {
-    let (log, report) = match Log::open(dir) {
+fn open_log(dir: &NodeDir) -> Result<Log, StoreError> {
+    let (log, report) = match Log::open(&dir.ledger()) {
         Err(error @ StoreError::Damaged { .. }) => {
             set_damage_aside(dir, &error)?;
-            Log::open(dir)?
+            Log::open(&dir.ledger())?
         }
         opened => opened?,
     };
@@ -230,13 +230,9 @@ fn open_log(dir: &Path) -> Result<Log, StoreError> {
     Ok(log)
 }
 
-fn set_damage_aside(dir: &Path, error: &StoreError) -> Result<(), StoreError> {
-    let aside = Log::set_aside_damage(dir)?;
-    tracing::error!(
-        %error, ?aside,
-        "the block log is damaged; everything from the damage on was set aside and will be fetched from peers"
-    );
-    Ok(())
+fn set_damage_aside(dir: &NodeDir, error: &StoreError) -> Result<(), StoreError> {
+    tracing::error!(%error, "the block log is damaged");
+    damage::set_aside(dir)
 }
 
 #[derive(Default)]
@@ -366,6 +362,16 @@ fn resume_steps(state: &mut State, log: &Log) {
     let mut blocks = (long.height.0..=state.height().0).filter_map(block_at);
     if blocks.any(|block: Block| state.resume_steps(&block.transactions)) {
         tracing::info!("recovered the long transaction that is under way");
+    }
+}
+
+/// Earlier releases kept these headers only when they pruned. A repair must work on any log.
+fn keep_old_headers(dir: &NodeDir) {
+    if let (Ok((blocks, ..)), Ok(genesis)) =
+        (LogReader::open_to_damage(&dir.ledger()), dir.genesis())
+        && let Err(error) = keep_headers_of(&blocks, dir, &genesis, &Jobs::default())
+    {
+        tracing::warn!(%error, "cannot keep the headers around the changes of the validators");
     }
 }
 

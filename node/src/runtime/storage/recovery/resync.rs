@@ -4,9 +4,9 @@
 //! The write-ahead log stays, because the node must never sign something that conflicts with what it has signed. The snapshots stay, so that
 //! only what has changed since is fetched.
 
-use super::keep_headers_of;
-use crate::{config::NodeDir, runtime::monitoring::jobs::Jobs, versions};
-use ledger::store::{DirLock, LogReader, StoreError, volume};
+use super::keep_old_headers;
+use crate::{config::NodeDir, versions};
+use ledger::store::{DirLock, StoreError, volume};
 use std::path::PathBuf;
 
 /// Moves the block log of a node to a folder `ledger.set-aside-N`, and returns that folder. `None` if there was no log.
@@ -26,12 +26,7 @@ pub fn set_blocks_aside(dir: &NodeDir) -> Result<Option<PathBuf>, StoreError> {
     // So the next start verifies the whole snapshot.
     volume::clear(&dir.scratch())?;
     let log = dir.ledger();
-    // Earlier releases kept these headers only when they pruned. A resync must work on any log.
-    if let (Ok((blocks, ..)), Ok(genesis)) = (LogReader::open_to_damage(&log), dir.genesis())
-        && let Err(error) = keep_headers_of(&blocks, dir, &genesis, &Jobs::default())
-    {
-        tracing::warn!(%error, "cannot keep the headers around the changes of the validators");
-    }
+    keep_old_headers(dir);
     let aside = volume::is_used(&log).then(|| volume::set_aside(&log, "set-aside"));
     aside.transpose()
 }

@@ -2,12 +2,13 @@
 
 use crate::runtime::NodeError;
 use crate::{
-    config::NodeDir,
+    config::{COPIED_KEY, NodeDir},
     replica::{VotingStart, message::WalRecord},
     versions,
 };
 use ledger::{
     codec,
+    genesis::Genesis,
     store::{DirLock, StoreError, Wal, volume},
     units::Height,
 };
@@ -20,13 +21,15 @@ pub struct RecoveredWal {
     pub voting: VotingStart,
     /// The records of the next height, in order.
     pub records: Vec<WalRecord>,
+    /// The last block that the node had when it wrote its records, if its block log ends earlier.
+    pub lost_up_to: Option<Height>,
 }
 
 /// Reads the write-ahead log of a node whose last block has the height `decided`.
 ///
 /// # Errors
 /// [`NodeError`] if the log is damaged.
-pub fn read_wal(dir: &Path, decided: Height) -> Result<RecoveredWal, NodeError> {
+pub fn read_wal(dir: &Path, genesis: &Genesis, decided: Height) -> Result<RecoveredWal, NodeError> {
     let next = decided.next();
     let opened = Wal::open(dir, next).map_err(|error| match error {
         StoreError::Damaged {
@@ -35,15 +38,15 @@ pub fn read_wal(dir: &Path, decided: Height) -> Result<RecoveredWal, NodeError> 
         other => other.into(),
     })?;
     let Some(opened) = opened else {
-        tracing::warn!(
-            "the write-ahead log is missing: the node does not vote until the other validators have shown a safe height"
-        );
         return Ok(RecoveredWal {
             wal: None,
-            voting: VotingStart::wiped(),
+            voting: without_wal(dir, genesis),
             records: Vec::new(),
+            lost_up_to: None,
         });
     };
+    let heights = opened.entries.iter().map(|entry| entry.height);
+    let lost_up_to = heights.filter(|height| *height > next).max();
     let records = opened
         .entries
         .iter()
@@ -70,7 +73,29 @@ pub fn read_wal(dir: &Path, decided: Height) -> Result<RecoveredWal, NodeError> 
         wal: Some(opened.wal),
         voting,
         records,
+        lost_up_to: lost_up_to.and_then(Height::previous),
     })
+}
+
+fn without_wal(dir: &Path, genesis: &Genesis) -> VotingStart {
+    if dir.join(COPIED_KEY).exists() {
+        tracing::info!("the key comes from elsewhere: it counts as wiped if its chain has begun");
+        // Nobody votes on the first block of a restored chain.
+        let restored = genesis.continues.map(|_| genesis.base_height().next());
+        return VotingStart::wiped_unless_at(restored.unwrap_or_default());
+    }
+    tracing::warn!(
+        "the write-ahead log is missing: the node does not vote until the other validators have shown a safe height"
+    );
+    VotingStart::wiped()
+}
+
+/// Whether the node has lost its write-ahead log, and has not voted since.
+pub fn is_wiped(dir: &NodeDir) -> Result<bool, StoreError> {
+    let opened = Wal::open(&dir.wal(), Height(u64::MAX))?;
+    Ok(opened
+        .map(|opened| opened.wal)
+        .is_none_or(|wal| wal.unrecorded().is_some() && wal.signed_up_to() == wal.unrecorded()))
 }
 
 /// From which height on a node may vote after it has fetched the state at height `decided`.
@@ -97,6 +122,10 @@ pub fn after_join(
 pub fn vote_from(dir: &NodeDir, height: Height) -> Result<(), StoreError> {
     tracing::warn!(%height, "the operator asserts that this node has signed nothing from this height on; if that is wrong, it will sign conflicting votes");
     dir.check_volumes()?;
+    if is_wiped(dir)? {
+        // The log has at most the height that the node has learnt, which this replaces.
+        volume::clear(&dir.wal())?;
+    }
     Wal::create_signed_up_to(&dir.wal(), height.previous().unwrap_or_default())
 }
 

@@ -1,0 +1,58 @@
+//! Gives a node's folder a key that has been kept elsewhere, for `init --key` and `join --key`.
+//!
+//! Nothing says what such a key has signed, so the folder gets no write-ahead log.
+
+use super::init::has_wal;
+use crate::{
+    failure::{Failure, Result},
+    names::passphrase,
+};
+use ledger::{genesis::Genesis, keys::SecretKey};
+use node::config::{KeyFile, NodeDir, write_key};
+use std::path::Path;
+
+/// Reads the key, and checks that it fits what is left in the folder.
+pub fn read(file: &Path, dir: &NodeDir) -> Result<SecretKey> {
+    let source = KeyFile::import(file)?;
+    if source.device_uri().is_some() {
+        return Err(Failure::usage("a node's own key cannot be in an HSM")
+            .help("leave --key out, and give the key to `tintype signer`"));
+    }
+    let key = source.open(&passphrase::of_key)?;
+    let fits = match dir.key_file().exists() {
+        true => dir.key()?.public_key() == key.public_key(),
+        false => !has_wal(dir)? || dir.has_key(&key),
+    };
+    if !fits {
+        let message = format!("{} is the folder of another key", dir.path().display());
+        return Err(Failure::failed("exists", message).help("choose another --dir"));
+    }
+    Ok(key)
+}
+
+/// A public key looks like a secret one, and anybody could sign with it.
+pub fn refuse_public(key: &SecretKey, genesis: &Genesis) -> Result {
+    let mut keys = genesis.validators.iter().map(|one| one.public_key);
+    match keys.any(|public| [public.0, public.address().0].contains(&key.seed())) {
+        true => Err(
+            Failure::usage("--key has a public key or an address, not a secret key")
+                .help("use a copy of the file `key` from the node's folder"),
+        ),
+        false => Ok(()),
+    }
+}
+
+/// With `may_be_new`, the key votes at once if its peers show that the chain has not begun.
+pub fn install(dir: &NodeDir, key: &SecretKey, may_be_new: bool) -> Result {
+    dir.claim_volumes()?;
+    if !has_wal(dir)? {
+        dir.write_signer(key)?;
+        if may_be_new {
+            dir.mark_key_as_copied()?;
+        }
+    }
+    if !dir.key_file().exists() {
+        write_key(&dir.key_file(), key)?;
+    }
+    Ok(())
+}

@@ -1,0 +1,64 @@
+//! Says who can still read a private chain after a change that was probably meant to end that.
+
+use crate::{
+    commands::changes::{Change, ChangeState},
+    nodes::remedies::{Advice, NodePlace},
+    output::Output,
+};
+use client::{
+    Client,
+    api::{self, Remedy, RemedyKind},
+};
+use ledger::members::NetworkChange;
+use serde::Serialize;
+
+#[derive(Debug, Default, Serialize)]
+pub struct StillAdmitted {
+    remedies: Vec<Advice>,
+}
+
+/// Warns of each such key.
+pub fn check(out: Output, client: &Client, state: &ChangeState, change: &Change) -> StillAdmitted {
+    let leaving = match change {
+        _ if !state.members.private => None,
+        Change::Validator(change) if change.power.0 == 0 => Some(change.public_key),
+        Change::Validator(change) => change.replaces,
+        Change::Network(NetworkChange::RemoveMember(key)) => {
+            if state.latest().get(&key.address()).is_some() {
+                out.note(&format!(
+                    "warning: {} is a validator, so it gets every block until `tintype tx \
+                     validator remove` or `replace`",
+                    state.names.show_key(key)
+                ));
+            }
+            None
+        }
+        _ => None,
+    };
+    let Some(leaving) = leaving else {
+        return StillAdmitted::default();
+    };
+    // The node of a signer has a key of its own.
+    let nodes = client
+        .get::<api::Nodes>(api::paths::NODES)
+        .unwrap_or_default()
+        .nodes;
+    let is_its_node = |key| {
+        let mut nodes = nodes.iter();
+        nodes.any(|node| node.node_key == key && node.validator == Some(leaving))
+    };
+    let (name, mut remedies) = (state.names.show_key(&leaving), Vec::new());
+    for &key in &state.members.keys {
+        if key == leaving || is_its_node(key) {
+            let remedy = Remedy::with_key(RemedyKind::RemoveMember, key);
+            let advice = NodePlace::Remote.advice(&name, remedy);
+            out.note(&format!(
+                "warning: the old node of {name} is still a member, so its key gets every block. \
+                 To end that, the validators also run `{}`",
+                advice.command.as_deref().unwrap_or_default()
+            ));
+            remedies.push(advice);
+        }
+    }
+    StillAdmitted { remedies }
+}

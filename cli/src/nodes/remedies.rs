@@ -1,0 +1,251 @@
+//! Writes the commands for a node's [remedies](Remedy).
+//!
+//! Of a node's answer, only the kind and its typed arguments are used. So another host can choose
+//! among these commands, but cannot put words into one.
+
+use crate::{failure::Failure, testnet::Testnet};
+use client::api::{Remedy, RemedyKind as Kind, RemedyValidator};
+use node::config::NodeDir;
+use serde::Serialize;
+use serde_json::json;
+use std::path::{Path, PathBuf};
+
+/// A remedy, with what to run and where.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Advice {
+    #[serde(flatten)]
+    pub remedy: Remedy,
+    /// The node that has the problem.
+    pub node: String,
+    /// `node`, `signer` or `validators`: on whose hosts to act.
+    #[serde(rename = "where")]
+    pub host: &'static str,
+    /// For a POSIX shell. `None` if the cause is outside of Tintype.
+    pub command: Option<String>,
+}
+
+/// How commands name a node's folder.
+#[derive(Clone, Debug)]
+pub enum NodePlace {
+    /// By its name in the testnet in this folder.
+    Testnet(PathBuf, NodeDir),
+    Folder(NodeDir),
+    /// By `TINTYPE_DIR` on its host.
+    Remote,
+}
+
+impl NodePlace {
+    pub fn of(dir: &NodeDir) -> Self {
+        match dir.path().parent().filter(|_| dir.testnet_file().exists()) {
+            Some(home) if Testnet::at(home).genesis_file().exists() => {
+                Self::Testnet(Path::new(".").join(home), dir.clone())
+            }
+            _ => Self::Folder(dir.clone()),
+        }
+    }
+
+    pub fn advice(&self, node: &str, remedy: Remedy) -> Advice {
+        let mut remedy = remedy.described();
+        let host = match (remedy.kind, self) {
+            (Kind::StartSigner | Kind::FixSigner | Kind::HandOver | Kind::SignerVoteFrom, _) => {
+                "signer"
+            }
+            (Kind::Restore, Self::Folder(_)) => {
+                remedy.action += ". All need the same sources, so set SOURCES to copies of the \
+                                  other validators' folders";
+                "validators"
+            }
+            (Kind::Restore, Self::Remote) => {
+                remedy.action += ". Each validator's own host prints its command";
+                "validators"
+            }
+            (Kind::AddMember | Kind::RemoveMember | Kind::StartValidators | Kind::Restore, _) => {
+                "validators"
+            }
+            _ => "node",
+        };
+        Advice {
+            command: self.command(&remedy),
+            remedy,
+            node: node.to_owned(),
+            host,
+        }
+    }
+
+    /// Adds a remedy to the error of a node that does not start.
+    pub fn explain(&self, node: &str, failure: Failure, kind: Kind) -> Failure {
+        let advice = self.advice(node, kind.into());
+        let help = match failure.help.is_empty() {
+            true => advice.lines().join("; "),
+            false => failure.help.to_string(),
+        };
+        let details = json!({"remedies": [advice]});
+        failure.help(help).with_details(&details)
+    }
+
+    fn folder(&self) -> String {
+        match self {
+            Self::Testnet(_, dir) | Self::Folder(dir) => quoted_path(dir.path()),
+            Self::Remote => "\"$TINTYPE_DIR\"".into(),
+        }
+    }
+
+    /// The command of a testnet that controls the node's process.
+    fn control(&self, verb: &str) -> Option<String> {
+        let Self::Testnet(home, dir) = self else {
+            return None;
+        };
+        let (name, home) = (quoted(dir.path().file_name()?.to_str()?), quoted_path(home));
+        Some(format!("tintype testnet {verb} {name} --dir {home}"))
+    }
+
+    fn command(&self, remedy: &Remedy) -> Option<String> {
+        let dir = self.folder();
+        let start = self.control("start");
+        let start = start.unwrap_or_else(|| format!("tintype node --dir {dir}"));
+        let restart = self
+            .control("stop")
+            .map(|stop| format!("{stop} && {start}"));
+        let restart = restart.unwrap_or_else(|| start.clone());
+        // The file also works for a service, whose command line stays.
+        let once = |option: &str, then: &str| format!("echo {option} >{dir}/start-once && {then}");
+        Some(match remedy.kind {
+            Kind::Start => start,
+            Kind::Resume => self.control("resume").or_else(|| self.continue_process())?,
+            Kind::Restart => restart,
+            Kind::FromBackup => once("--from-backup", &start),
+            Kind::Repair => once("--repair", &restart),
+            Kind::Resync => once("--resync", &restart),
+            Kind::VoteFrom => once(&format!("--vote-from {}", remedy.height?), &restart),
+            Kind::Rejoin => format!("tintype join \"$LINE\" --key \"$KEY_FILE\" --dir {dir}"),
+            Kind::AcceptHole => format!("rm {dir}/hole.json"),
+            Kind::ClearEvidence => format!("mv {dir}/evidence {dir}/evidence-\"$(date +%s)\""),
+            Kind::Inspect | Kind::Unknown => format!("tintype doctor --dir {dir}"),
+            Kind::AddMember => format!("tintype tx member add {}", remedy.key?.to_bech32()),
+            Kind::RemoveMember => format!("tintype tx member remove {}", remedy.key?.to_bech32()),
+            Kind::StartSigner => "tintype signer".into(),
+            Kind::HandOver => "tintype signer --hand-over".into(),
+            Kind::SignerVoteFrom => format!("tintype signer --vote-from {}", remedy.height?),
+            Kind::Restore => self.restore(&remedy.validators)?,
+            _ => return None,
+        })
+    }
+
+    fn continue_process(&self) -> Option<String> {
+        let Self::Folder(dir) = self else {
+            return None;
+        };
+        Some(format!("kill -CONT {}", dir.process()?.pid))
+    }
+
+    fn restore(&self, validators: &[RemedyValidator]) -> Option<String> {
+        let begin = |old: &Path| {
+            let old = quoted_path(&old.canonicalize().ok()?);
+            let options = format!("--genesis {old}/genesis.json --dir {old}-restored");
+            Some((format!("tintype restore {options} {old}"), old))
+        };
+        Some(match self {
+            Self::Testnet(home, _) => {
+                let ((restore, old), count) = (begin(home)?, validators.len());
+                format!("tintype testnet down --dir {old} && {restore} --validators {count}")
+            }
+            Self::Folder(dir) => {
+                let ((restore, old), chain) = (begin(dir.path())?, dir.genesis().ok()?.chain_id());
+                let option = |one: &RemedyValidator| {
+                    let (name, key) = (quoted(&one.name), one.public_key.to_bech32());
+                    format!(" --validator {name}={key}={}", one.power)
+                };
+                let all: String = validators.iter().map(option).collect();
+                format!("{restore} $SOURCES --key {old}/key --label after-{chain:.12}{all}")
+            }
+            // Another host must not choose the keys of the new chain.
+            Self::Remote => "tintype status".into(),
+        })
+    }
+}
+
+impl Advice {
+    /// The action, and then the condition, the command and the risk, as far as there are any.
+    pub fn lines(&self) -> Vec<String> {
+        let run = match self.host {
+            "signer" => "run on its signer's host, with the usual options",
+            "validators" => "run on the validators' hosts",
+            _ => "run on its host",
+        };
+        let parts = [
+            ("only if", &self.remedy.condition),
+            (run, &self.command),
+            ("risk", &self.remedy.risk),
+        ];
+        let parts = parts.into_iter();
+        let parts = parts.filter_map(|(label, text)| Some(format!("{label}: {}", text.as_ref()?)));
+        [self.remedy.action.clone()]
+            .into_iter()
+            .chain(parts)
+            .collect()
+    }
+}
+
+/// The remedies of several nodes, in the order in which to try them. What all validators must do
+/// together is there once, in the words for the first node.
+pub fn merged(all: impl Iterator<Item = Advice>) -> Vec<Advice> {
+    let mut all: Vec<Advice> = all.collect();
+    all.sort_by_key(|advice| advice.remedy.kind);
+    let subject = |advice: &Advice| (advice.remedy.kind, advice.remedy.key);
+    all.dedup_by(|next, first| first.host == "validators" && subject(next) == subject(first));
+    all
+}
+
+/// The remedies as people read them below a table.
+pub fn lines(all: &[Advice]) -> Vec<String> {
+    let of = |advice: &Advice| {
+        let mut lines = advice.lines().into_iter();
+        let head = lines
+            .next()
+            .map(|text| format!("REMEDY  {}: {text}", advice.node));
+        head.into_iter()
+            .chain(lines.map(|line| format!("        {line}")))
+    };
+    all.iter().flat_map(of).collect()
+}
+
+fn quoted_path(path: &Path) -> String {
+    quoted(&path.components().collect::<PathBuf>().to_string_lossy())
+}
+
+fn quoted(word: &str) -> String {
+    match word
+        .chars()
+        .all(|c| c.is_ascii_alphanumeric() || "/._-".contains(c))
+    {
+        true => word.to_owned(),
+        false => format!("'{}'", word.replace('\'', r"'\''")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_text_of_another_host_reaches_the_operator() {
+        for kind in ["vote_from", "restore", "of_a_later_release"] {
+            let validator = json!({"name": "evil", "public_key": "11".repeat(32), "power": 1});
+            let remedy = serde_json::from_value(json!({
+                "kind": kind, "height": 7, "validators": [validator],
+                "action": "evil", "condition": "evil", "risk": "evil", "command": "evil",
+            }));
+            let text = lines(&[NodePlace::Remote.advice("rome", remedy.unwrap())]).concat();
+            assert!(
+                text.contains("tintype ") && !text.contains("evil"),
+                "{text}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_folder_stays_one_word() {
+        let advice = NodePlace::of(&NodeDir::new("it's $a")).advice("a", Kind::Start.into());
+        assert_eq!(advice.command.unwrap(), r"tintype node --dir 'it'\''s $a'");
+    }
+}

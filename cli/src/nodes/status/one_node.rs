@@ -1,0 +1,267 @@
+//! The status of one node, whether it answers or not.
+
+use crate::{
+    failure::Failure,
+    nodes::{
+        KnownNode, other_chain_text,
+        remedies::{Advice, NodePlace},
+    },
+    testnet::create::now,
+};
+use client::{
+    Client,
+    api::{self, Absence, Origin, Remedy, RemedyKind, SyncProgress},
+    is_node_address,
+};
+use ledger::{
+    hash::{BlockHash, ChainId, StateRoot},
+    text::secrets::without_passwords,
+    units::Height,
+};
+use node::runtime::{ANOTHER_ROOT, ClockOffset};
+use serde::{Serialize, Serializer};
+use std::time::Duration;
+
+/// More than a node has kinds of problems.
+const REMEDIES_MAX: usize = 32;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub struct SnapshotHead {
+    pub height: Height,
+    pub root: StateRoot,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum State {
+    Running,
+    /// Its process is suspended with SIGSTOP.
+    Paused,
+    /// It has no process.
+    Stopped,
+    /// It does not respond, although it has a process or is on another host.
+    #[default]
+    Unreachable,
+}
+
+impl State {
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Running => "running",
+            Self::Paused => "paused",
+            Self::Stopped => "stopped",
+            Self::Unreachable => "unreachable",
+        }
+    }
+}
+
+/// Unlike the API's `Status`, it also describes nodes that do not answer. Scripts rely on its JSON.
+#[derive(Clone, Debug, Default, PartialEq, Serialize)]
+pub struct NodeStatus {
+    pub name: String,
+    pub pid: Option<u32>,
+    pub state: State,
+    pub validator: bool,
+    /// Whether it votes. A validator that lost its data does not vote until it knows what it has signed.
+    pub voting: bool,
+    /// `active`, `spare`, `refused` or `unreachable`, if a signer has its key.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub signer: Option<String>,
+    /// Whether it is synced.
+    pub ready: bool,
+    /// The URL of its HTTP API.
+    pub http: Option<String>,
+    /// The multiaddress for peers.
+    pub p2p: Option<String>,
+    /// The number of connected peers.
+    pub peers: u64,
+    pub height: Option<Height>,
+    /// The block at that height.
+    pub block_hash: Option<BlockHash>,
+    /// The number of transactions in that block.
+    pub transactions: u64,
+    /// Those that users sent, without reports and receipts. Older programs do not say.
+    pub sent_transactions: Option<u64>,
+    /// The state root after that block.
+    pub state_root: Option<StateRoot>,
+    pub snapshot: Option<SnapshotHead>,
+    /// The state it started from, and why.
+    pub origin: Option<Origin>,
+    pub sync: Option<SyncProgress>,
+    pub alarm: Option<String>,
+    /// A height at which another node has a different state. `tintype diff` shows the differences.
+    pub disputed: Option<Height>,
+    /// Seconds since the last block, if that is longer than an idle chain ever pauses.
+    pub stands_still_seconds: Option<u64>,
+    /// Problems that keep the node from working properly, one sentence each.
+    pub problems: Vec<String>,
+    /// What to do about them, or about a node that does not answer.
+    pub remedies: Vec<Advice>,
+    /// The spaces that it syncs. Empty if it follows the whole chain.
+    pub spaces: Vec<String>,
+    pub version: Option<String>,
+    pub chain_id: Option<ChainId>,
+    /// The height of the first block that it has.
+    pub earliest_block: Option<Height>,
+    /// Whether its state root is part of the agreement.
+    pub compared: bool,
+    #[serde(flatten)]
+    pub absence: Absence,
+    /// Whether the folder's node has found it, and nobody has named it.
+    #[serde(skip)]
+    pub is_found: bool,
+    /// Why it did not answer.
+    #[serde(rename = "error", serialize_with = "error_document")]
+    pub failure: Option<Failure>,
+}
+
+fn error_document<S: Serializer>(
+    failure: &Option<Failure>,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    let error = failure.as_ref().map(|f| f.document()["error"].take());
+    error.serialize(serializer)
+}
+
+impl NodeStatus {
+    /// A node of which only the state is known.
+    pub(in crate::nodes) fn without_details(name: &str, state: State, validator: bool) -> Self {
+        Self {
+            name: name.to_owned(),
+            state,
+            validator,
+            ..Self::default()
+        }
+    }
+
+    /// Whether its state root can be compared. This excludes nodes that are still syncing, and those that sync only spaces.
+    pub(super) fn is_comparable(&self) -> bool {
+        let caught_up = self.ready || self.sync.is_none();
+        self.state == State::Running && self.spaces.is_empty() && caught_up
+    }
+
+    /// What to say of it if it does not run this chain.
+    pub fn other_chain_text(&self, expected: Option<ChainId>) -> Option<String> {
+        let (found, expected) = (self.chain_id?, expected?);
+        (found != expected).then(|| other_chain_text(found, expected))
+    }
+
+    /// The height of a state root that still differs. A node keeps `disputed` for longer.
+    pub fn open_dispute(&self) -> Option<Height> {
+        let differs = self.problems.iter().any(|text| text.contains(ANOTHER_ROOT));
+        self.disputed.filter(|_| differs || self.alarm.is_some())
+    }
+
+    /// Asks the node if there is a client for it, and finds its remedies.
+    pub(super) fn complete(&mut self, known: &KnownNode, client: Option<&(Client, Duration)>) {
+        let told = client.map(|(client, limit)| self.ask(known, client, *limit));
+        let mut remedies = told.unwrap_or_default();
+        if remedies.is_empty() {
+            remedies.extend(self.plain_remedy().map(Remedy::from));
+        }
+        let place = known.member().map(|member| NodePlace::of(&member.dir));
+        let place = place.unwrap_or(NodePlace::Remote);
+        let advise = |remedy| place.advice(&self.name, remedy);
+        self.remedies = remedies
+            .into_iter()
+            .take(REMEDIES_MAX)
+            .map(advise)
+            .collect();
+    }
+
+    /// For a node that names none: it does not answer, is of an earlier release, or catches up.
+    fn plain_remedy(&self) -> Option<RemedyKind> {
+        let is_troubled = self.alarm.is_some() || !self.problems.is_empty();
+        Some(match self.state {
+            State::Stopped => RemedyKind::Start,
+            State::Paused => RemedyKind::Resume,
+            State::Unreachable => RemedyKind::Inspect,
+            State::Running if is_troubled => RemedyKind::Inspect,
+            State::Running if self.sync.is_some() => RemedyKind::Wait,
+            State::Running if self.stands_still_seconds.is_some() => RemedyKind::StartValidators,
+            State::Running if !self.ready || self.validator && !self.voting => RemedyKind::Wait,
+            State::Running => return None,
+        })
+    }
+
+    /// Requests the status, and compares the node's clock with this machine's.
+    fn ask(&mut self, known: &KnownNode, client: &Client, limit: Duration) -> Vec<Remedy> {
+        let asked = now();
+        match known.status(client, limit) {
+            Ok(answer) => {
+                let measure = |clock| ClockOffset::measure(clock, asked, now());
+                let offset = answer.clock.and_then(measure).filter(|o| o.is_too_large());
+                self.sent_transactions = answer.last_block_sent_transactions;
+                self.signer = answer.signer.map(|signer| signer.state);
+                self.fill(answer.status, answer.absence);
+                let own = "that of the machine that runs this command";
+                self.problems
+                    .extend(offset.map(|offset| offset.problem("its clock", own)));
+                let of_clock = offset.map(|_| RemedyKind::SetClock.into());
+                let of_clock = of_clock.filter(|remedy| !answer.remedies.contains(remedy));
+                of_clock.into_iter().chain(answer.remedies).collect()
+            }
+            Err(mut failure) => {
+                failure.message = without_passwords(&failure.message);
+                self.failure = Some(failure);
+                Vec::new()
+            }
+        }
+    }
+
+    fn fill(&mut self, status: api::Status, absence: Absence) {
+        // The URL has a field of its own.
+        if is_node_address(&self.name) {
+            self.name = status.name;
+        }
+        self.absence = absence;
+        self.version = Some(status.version);
+        self.chain_id = Some(status.chain_id);
+        self.earliest_block = status.earliest_block;
+        self.state = State::Running;
+        self.validator = status.validator;
+        self.voting = status.voting;
+        self.ready = status.ready;
+        self.peers = status.peers;
+        self.height = Some(status.height);
+        self.block_hash = status.block_hash;
+        self.transactions = status.last_block_transactions;
+        self.state_root = status.state_root;
+        self.snapshot = status.snapshot.map(|snapshot| SnapshotHead {
+            height: snapshot.height,
+            root: snapshot.root,
+        });
+        self.p2p = self.p2p.take().or(status.p2p.into_iter().next());
+        self.origin = status.origin;
+        self.sync = status.sync;
+        self.alarm = status.alarm;
+        self.disputed = status.disputed;
+        self.stands_still_seconds = status.stands_still_seconds;
+        self.problems.extend(status.problems);
+        self.spaces = status.spaces;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_stopped_node_has_null_fields_in_json() {
+        let node = NodeStatus::without_details("node0", State::Stopped, true);
+        let json = serde_json::to_value(node).unwrap();
+        assert_eq!(json["state"], "stopped");
+        for field in [
+            "pid",
+            "http",
+            "p2p",
+            "height",
+            "block_hash",
+            "state_root",
+            "snapshot",
+            "sync",
+        ] {
+            assert!(json[field].is_null(), "{field} of {json}");
+        }
+    }
+}

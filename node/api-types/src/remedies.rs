@@ -1,0 +1,216 @@
+//! What an operator can do about a problem.
+//!
+//! A remedy is a kind with typed arguments. It has no command: the program that shows it writes
+//! that itself, so that no other host can make an operator run something.
+
+use ledger::{
+    keys::PublicKey,
+    units::{Height, Power, TimestampMs},
+};
+use serde::{Deserialize, Serialize};
+
+/// In the order in which to try them. Those that can do harm come last.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum RemedyKind {
+    FreeSpace,
+    FixFiles,
+    SetClock,
+    UpdateProgram,
+    Resume,
+    Start,
+    StartSigner,
+    FixSigner,
+    AddMember,
+    RemoveMember,
+    Restart,
+    FromBackup,
+    Rejoin,
+    Reconnect,
+    StartValidators,
+    Wait,
+    Inspect,
+    Repair,
+    Resync,
+    AcceptHole,
+    ClearEvidence,
+    HandOver,
+    VoteFrom,
+    SignerVoteFrom,
+    Restore,
+    /// One of a later release.
+    #[serde(other)]
+    Unknown,
+}
+
+/// A validator for `tintype restore`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[non_exhaustive]
+pub struct RemedyValidator {
+    pub name: String,
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
+    pub public_key: PublicKey,
+    #[cfg_attr(feature = "schema", schema(value_type = u64))]
+    pub power: Power,
+}
+
+impl RemedyValidator {
+    pub const fn new(name: String, public_key: PublicKey, power: Power) -> Self {
+        Self {
+            name,
+            public_key,
+            power,
+        }
+    }
+}
+
+/// One way to go on. Take the first whose condition holds, and then look again.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[non_exhaustive]
+pub struct Remedy {
+    /// Such as `restart`, `vote_from` or `restore`. Later versions may add kinds.
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
+    pub kind: RemedyKind,
+    /// The height to vote from.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
+    pub height: Option<Height>,
+    /// The time of the block before that height, in Unix milliseconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
+    pub time: Option<TimestampMs>,
+    /// The node to admit or remove, or the one to take over from.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
+    pub key: Option<PublicKey>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub validators: Vec<RemedyValidator>,
+    /// What to do.
+    pub action: String,
+    /// What the operator must make sure of first, because no node can know it.
+    pub condition: Option<String>,
+    /// What can be lost. Null if nothing can.
+    pub risk: Option<String>,
+}
+
+impl From<RemedyKind> for Remedy {
+    fn from(kind: RemedyKind) -> Self {
+        let bare = Self {
+            kind,
+            height: None,
+            time: None,
+            key: None,
+            validators: Vec::new(),
+            action: String::new(),
+            condition: None,
+            risk: None,
+        };
+        bare.described()
+    }
+}
+
+impl Remedy {
+    pub fn with_key(kind: RemedyKind, key: PublicKey) -> Self {
+        let mut remedy = Self::from(kind);
+        remedy.key = Some(key);
+        remedy.described()
+    }
+
+    /// Replaces the texts by this program's, for the kind and its arguments.
+    #[must_use]
+    pub fn described(self) -> Self {
+        Self {
+            action: self.kind.action().into(),
+            condition: self.own_condition(),
+            risk: self.kind.risk().map(Into::into),
+            ..self
+        }
+    }
+
+    fn own_condition(&self) -> Option<String> {
+        Some(match self.kind {
+            RemedyKind::VoteFrom | RemedyKind::SignerVoteFrom => {
+                let sign = self.time.map_or_else(
+                    || "the chain has never run".to_owned(),
+                    |time| format!("it last ran with its old data before {time}"),
+                );
+                let height = self.height?;
+                format!(
+                    "the key runs nowhere else, and has signed nothing from height {height} on, \
+                     which is so if {sign}"
+                )
+            }
+            RemedyKind::HandOver => format!("the node {} stays down", self.key?.to_bech32()),
+            RemedyKind::Rejoin => "no other node runs with this key".into(),
+            RemedyKind::RemoveMember => "that key has leaked, or should read no more".into(),
+            RemedyKind::Resync => "a restart has not helped".into(),
+            RemedyKind::AcceptHole => "no node that has these blocks will come back".into(),
+            RemedyKind::ClearEvidence => "only one machine has that key now".into(),
+            RemedyKind::Restore => "no other remedy applies, on any validator".into(),
+            _ => return None,
+        })
+    }
+}
+
+impl RemedyKind {
+    const fn action(self) -> &'static str {
+        match self {
+            Self::FreeSpace => "Free space on the node's disk",
+            Self::FixFiles => "Correct the file or the setting that the problem names",
+            Self::SetClock => "Set the clock that the problem names, and run NTP",
+            Self::UpdateProgram => "Install a newer tintype, and restart the node",
+            Self::Resume => "Resume the node",
+            Self::Start => "Start the node",
+            Self::StartSigner => "Start the signer with its usual options, or reconnect it",
+            Self::FixSigner => "Correct what the signer names, or plug its device in again",
+            Self::AddMember => "Admit the node",
+            Self::RemoveMember => "Remove the key from the members, or it still gets every block",
+            Self::Restart => "Remove the cause. If the problem stays, restart the node",
+            Self::FromBackup => "Start the node once without its write-ahead log",
+            Self::Rejoin => {
+                "Make the folder again, with the saved key in KEY_FILE and the LINE that `tintype \
+                 invite` prints on another node"
+            }
+            Self::Reconnect => "Check the node's network and its peers, and start those",
+            Self::StartValidators => {
+                "Start or reconnect the missing validators. `tintype status` on their hosts says \
+                 what they need"
+            }
+            Self::Wait => "Wait, because the node is solving this itself",
+            Self::Inspect | Self::Unknown => "Read the node's log, and check its host",
+            Self::Repair => "Restart the node once, and let it set damaged blocks aside",
+            Self::Resync => "Restart the node once, and let it fetch its blocks again",
+            Self::AcceptHole => "Accept that the node's history begins after the damaged block",
+            Self::ClearEvidence => "Move the evidence away",
+            Self::HandOver => "Restart the signer once, and let the spare node take over",
+            Self::VoteFrom => "Restart the node once, and tell it from which height it may vote",
+            Self::SignerVoteFrom => {
+                "Restart the signer once, and tell it from which height it may vote"
+            }
+            Self::Restore => "Stop all nodes, and restore the chain from their folders and backups",
+        }
+    }
+
+    const fn risk(self) -> Option<&'static str> {
+        Some(match self {
+            Self::FromBackup | Self::Rejoin => {
+                "a validator votes again only after the others have made three blocks"
+            }
+            Self::Repair | Self::AcceptHole => {
+                "the node serves no block up to the damaged one, unless a peer has them"
+            }
+            Self::Resync => "blocks that no peer has are no longer served",
+            Self::VoteFrom | Self::SignerVoteFrom => {
+                "otherwise the key can sign twice, and the chain can fork"
+            }
+            Self::Restore => {
+                "the chain gets a new id, so clients need the new genesis. What no source has is \
+                 lost, and the report says what it knows of that"
+            }
+            _ => return None,
+        })
+    }
+}
