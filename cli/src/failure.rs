@@ -95,15 +95,25 @@ impl Failure {
 
     /// The usual code for a full disk, if the message of another library or process shows one.
     #[must_use]
-    pub fn or_disk_full(self) -> Self {
-        let shows = |errno| self.message.contains(&io::Error::from(errno).to_string());
-        match shows(Errno::NOSPC) || shows(Errno::DQUOT) {
-            true => Self {
-                code: "disk_full".into(),
-                ..self.help("free some space, and run the command again")
-            },
-            false => self,
+    pub fn or_disk_full(mut self) -> Self {
+        // Other codes say more, or quote a node on another host.
+        let is_vague = matches!(
+            &*self.code,
+            "io" | "node_failed" | "node_ended" | "not_set_aside"
+        );
+        let shows = |errno| {
+            let text = io::Error::from(errno).to_string();
+            // sled prints the system's words without the number after them.
+            self.message
+                .contains(text.split(" (").next().unwrap_or(&text))
+        };
+        if is_vague && (shows(Errno::NOSPC) || shows(Errno::DQUOT)) {
+            self.code = "disk_full".into();
+            if self.details.is_empty() {
+                self.help = "free some space, and run the command again".into();
+            }
         }
+        self
     }
 
     pub fn document(&self) -> Value {

@@ -16,6 +16,7 @@ pub mod args;
 pub mod bench;
 pub mod commands;
 pub mod failure;
+mod files;
 pub mod log;
 mod names;
 pub mod nodes;
@@ -64,8 +65,9 @@ pub fn main() -> ExitCode {
         .and_then(|()| cli.check_csv())
         .and_then(|()| cli.apply_ca_file())
         .and_then(|()| cli.apply_secrets(&context))
-        .and_then(|()| commands::run(&context, cli.command, Cli::command));
-    match result {
+        .and_then(|()| commands::run(&context, cli.command, Cli::command))
+        .and_then(|()| context.out.check_written_after_work());
+    match result.map_err(Failure::or_disk_full) {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
             if !log::json::log_failure(&failure) || context.out.is_json() {

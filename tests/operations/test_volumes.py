@@ -102,7 +102,7 @@ def begin_on_a_small_volume(program: Program) -> None:
     program.cleanup.callback(unmount, folder)
     options = f"--validators 1 --entries 400000 --state-memory 1MB --base-port {program.reserve_ports()}"
     error = program(f"testnet --detach --dir small/net {options}", 1)["error"]
-    assert error["code"] == "node_ended" and "scratch file" in error["message"], error
+    assert error["code"] == "disk_full" and "scratch file" in error["message"], error
 
 
 def fill_the_scratch_volume(program: Program) -> None:

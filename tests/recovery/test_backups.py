@@ -99,7 +99,7 @@ class InFolder(Scene):
         other = self.network({"other": 1})
         other.take_snapshot("other")
         before = contents(self.program.folder / self.FILES)
-        self.assert_fails(f"backup {self.PLACE}/all --keep 1 --dir other", 1, "other_chain")
+        self.assert_fails(f"backup {self.PLACE}/all --keep 1 --dir other", 4, "other_chain")
         self.assertEqual(contents(self.program.folder / self.FILES), before)
         self.assertIn(self.program.run(f"backup verify {self.PLACE}/all --genesis {other.genesis}")[0], (1, 4))
 

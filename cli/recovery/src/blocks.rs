@@ -87,7 +87,12 @@ pub fn fetch_after(
     last: &Header,
     validators: &mut KnownValidators,
 ) -> Result<Vec<CommittedBlock>> {
-    let blocks = fetch_page(node, &paths::log(&last.height.next()))?;
+    let page = fetch_page(node, &paths::log(&last.height.next()));
+    // What cannot be decoded, such as a proxy's page, proves nothing against the chain.
+    let blocks = page.map_err(|error| match error.kind {
+        ErrorKind::NotVerified => Error::failed("bad_answer", error.message),
+        _ => error,
+    })?;
     verify_after(node, last, blocks, validators)
 }
 

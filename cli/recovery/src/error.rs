@@ -2,7 +2,10 @@
 
 use client::{Error, ErrorKind};
 use ledger::{store::StoreError, text::secrets::concealed};
-use std::{io, path::Path};
+use std::{
+    io::{self, Write},
+    path::Path,
+};
 
 /// The caller has asked for something invalid, so trying again does not help.
 pub const USAGE_CODE: &str = "usage";
@@ -19,11 +22,26 @@ pub(crate) fn not_verified(message: impl Into<String>) -> Error {
     Error::new(ErrorKind::NotVerified, "verification_failed", message)
 }
 
+/// Whether the disk or the user's quota has no space left.
+pub fn is_disk_full(error: &io::Error) -> bool {
+    matches!(
+        error.kind(),
+        io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded
+    )
+}
+
+/// Finds out with a write whether a folder's disk is full, after a failure that does not say why.
+pub fn probe_disk_full(folder: &Path) -> bool {
+    let written =
+        tempfile::NamedTempFile::new_in(folder).and_then(|mut file| file.write_all(&[0; 4096]));
+    written.is_err_and(|error| is_disk_full(&error))
+}
+
 /// A failed file operation. `what` says which one, such as "cannot read".
 pub fn io_error(what: &str, path: &Path, error: &io::Error) -> Error {
     let code = match error.kind() {
         io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem => "not_writable",
-        io::ErrorKind::StorageFull => "disk_full",
+        _ if is_disk_full(error) => "disk_full",
         _ => "io",
     };
     let help = match code {

@@ -23,7 +23,7 @@
 //! # Ok::<(), client::Error>(())
 //! ```
 
-mod atomic_file;
+pub mod atomic_file;
 pub mod backup;
 pub mod backup_monitor;
 mod base;

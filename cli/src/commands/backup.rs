@@ -79,6 +79,18 @@ pub fn run(context: &Context, args: &BackupArgs) -> Result {
             ));
         }
     };
+    follow(context, args, &place).map_err(|failure| {
+        // The service is not restarted after these exit codes.
+        let exit = match &*failure.code {
+            "other_chain" => Exit::Disagreement,
+            "genesis_malformed" => Exit::Usage,
+            _ => failure.exit,
+        };
+        Failure { exit, ..failure }
+    })
+}
+
+fn follow(context: &Context, args: &BackupArgs, place: &BackupPlace) -> Result {
     let monitor = BackupMonitor::default();
     args.http.map_or(Ok(()), |address| monitor.serve(address))?;
     let backup = Backup {
@@ -98,7 +110,7 @@ pub fn run(context: &Context, args: &BackupArgs) -> Result {
             print(context, &progress);
         },
     };
-    Ok(backup.follow_chain(&place)?)
+    Ok(backup.follow_chain(place)?)
 }
 
 fn print(context: &Context, progress: &BackupProgress<'_>) {

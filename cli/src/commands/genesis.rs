@@ -3,6 +3,7 @@
 use super::{accounts_file, init::NodeIdentity, review::confirm_hex};
 use crate::{
     failure::{Failure, Result},
+    files::with_rollback,
     names::{
         Names,
         typed::{TypedIdentities, is_address, is_public_key, is_secret},
@@ -134,10 +135,8 @@ pub fn run(context: &Context, args: &GenesisArgs) -> Result {
     if !args.yes && (has_hex || all.any(|bytes| typed.is_unchecked(bytes))) {
         confirm_hex(context)?;
     }
-    // The output is the most likely to fail, and then no folder must have a genesis.
-    for file in files.iter().rev() {
-        write_atomic(file, genesis.to_json().as_bytes())?;
-    }
+    let write = |file: &PathBuf| write_atomic(file, genesis.to_json().as_bytes());
+    with_rollback(&files, || Ok(files.iter().try_for_each(write)?))?;
     print(context, &genesis, &files);
     Ok(())
 }

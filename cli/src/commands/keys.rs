@@ -124,8 +124,10 @@ pub fn run(context: &Context, command: &KeysCommand) -> Result {
         } => {
             let (file, key) = (client_key(&names, name)?, names.secret(name)?);
             let new = (!remove).then(|| passphrase::choose(new_passphrase_file.as_deref()));
-            write_key_text(&file, &text_of(&key, new.transpose()?)?, true)?;
+            let text = text_of(&key, new.transpose()?)?;
+            // The link holds for both forms of the key, so it comes first.
             link_account(&file, key.signs_for())?;
+            write_key_text(&file, &text, true)?;
             show(context, &names, name)
         }
         KeysCommand::Account { name, account } => {
@@ -208,11 +210,16 @@ fn store(context: &Context, (name, file): (&str, &Path), key: &SecretKey, text: 
         std::fs::create_dir_all(dir)
             .map_err(|e| Failure::io("cannot create the folder", dir, &e))?;
     }
-    write_key_text(file, text, false)?;
-    link_account(file, key.signs_for())?;
+    create_key_file(file, key, text)?;
     let info = KeyInfo::of(name, key);
     context.out.result(&info, || info.text());
     Ok(())
+}
+
+/// Leaves no key without its link, since it would stand for another account.
+fn create_key_file(file: &Path, key: &SecretKey, text: &str) -> Result {
+    write_key_text(file, text, false)?;
+    Ok(link_account(file, key.signs_for()).inspect_err(|_| drop(std::fs::remove_file(file)))?)
 }
 
 fn all(names: &Names) -> Result<Vec<KeyInfo>> {
@@ -282,8 +289,7 @@ fn export(context: &Context, names: &Names, name: &str, file: Option<&Path>) -> 
         let passphrase = KeyFile::read(&source)?
             .is_protected()
             .then(|| passphrase::of_key(&source).ok());
-        write_key_text(file, &text_of(&key, passphrase.flatten())?, false)?;
-        link_account(file, key.signs_for())?;
+        create_key_file(file, &key, &text_of(&key, passphrase.flatten())?)?;
         let file = file.display().to_string();
         document["file"] = json!(file);
         context.out.result(&document, || {

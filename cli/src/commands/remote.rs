@@ -3,6 +3,7 @@
 use crate::{
     commands::snapshot::read_token,
     failure::{Exit, Failure, Result},
+    files::with_rollback,
     nodes::{
         KnownNode, REMOTE_TIMEOUT, context::Context, credentials, found::FoundNodes, local_nodes,
         remotes,
@@ -134,12 +135,17 @@ fn add(context: &Context, client: &Client, chain_id: Option<ChainId>) -> Result 
         &remote,
         node_key,
     )?;
-    credentials::store(&context.dir, &remote.url, client.credentials())?;
     let replaces_found = all.len() == 1 && FoundNodes::read(&context.dir).is_some();
-    write_remotes(&context.dir, all)?;
-    if let Some(genesis) = &genesis {
-        write_atomic(&folder.genesis_file(), genesis)?;
-    }
+    with_rollback(
+        &[credentials::file(&context.dir), folder.genesis_file()],
+        || {
+            credentials::store(&context.dir, &remote.url, client.credentials())?;
+            if let Some(genesis) = &genesis {
+                write_atomic(&folder.genesis_file(), genesis)?;
+            }
+            Ok(write_remotes(&context.dir, all)?)
+        },
+    )?;
     context.out.result(&document(&remote), || {
         let mut text = format!("added {name}: {}", remote.url);
         text.extend(remote.chain_id.map(|chain| format!(", chain {chain}")));
@@ -341,8 +347,10 @@ fn remove(context: &Context, name: &str) -> Result {
         );
     };
     let removed = all.remove(index);
-    credentials::store(&context.dir, &removed.url, &client::Credentials::default())?;
-    write_remotes(&context.dir, all)?;
+    with_rollback(&[credentials::file(&context.dir)], || {
+        credentials::store(&context.dir, &removed.url, &client::Credentials::default())?;
+        Ok(write_remotes(&context.dir, all)?)
+    })?;
     let text = || format!("removed {name}: {}", removed.url);
     context.out.result(&document(&removed), text);
     Ok(())

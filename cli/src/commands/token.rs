@@ -3,6 +3,7 @@
 use crate::{
     commands::snapshot::read_token,
     failure::{Failure, Result},
+    files::with_rollback,
     nodes::context::Context,
     output::table::table,
     testnet::{Member, Testnet, lock::lock_testnet},
@@ -137,13 +138,17 @@ fn add(
             "--token-file has no token of `tintype token add`, or one that is here already",
         ));
     }
-    for (mut tokens, node) in files {
-        tokens.push(stored.clone());
-        node.dir.write_tokens(tokens)?;
-    }
-    let document = json!({"name": name, "scope": scope, "token": token});
-    context.out.result(&document, || token.clone());
-    Ok(())
+    let paths = Vec::from_iter(files.iter().map(|(_, node)| node.dir.tokens_file()));
+    with_rollback(&paths, || {
+        for (mut tokens, node) in files {
+            tokens.push(stored.clone());
+            node.dir.write_tokens(tokens)?;
+        }
+        let document = json!({"name": name, "scope": scope, "token": token});
+        context.out.result(&document, || token.clone());
+        // The token cannot be shown again.
+        context.out.check_written()
+    })
 }
 
 fn list(context: &Context, files: &Files) {

@@ -20,7 +20,7 @@ pub const TOKEN_VARIABLE: &str = "TINTYPE_TOKEN";
 const FILE_BYTES_MAX: u64 = 1 << 20;
 const TOKEN_BYTES_MAX: usize = 4 << 10;
 
-fn file(dir: &Path) -> PathBuf {
+pub(crate) fn file(dir: &Path) -> PathBuf {
     dir.join("credentials.json")
 }
 

@@ -126,15 +126,24 @@ impl Output {
     }
 
     /// # Errors
-    /// `io` if a result could not be written, although standard output has a reader.
+    /// `disk_full` or `io` if a result could not be written, although standard output has a reader.
     pub fn check_written(self) -> Result<(), Failure> {
+        self.check_written_with("")
+    }
+
+    /// Like [`Self::check_written`], for a command that may have paid and must not be run again.
+    pub(crate) fn check_written_after_work(self) -> Result<(), Failure> {
+        self.check_written_with("; the command did its work, and what it sent or changed stands")
+    }
+
+    fn check_written_with(self, ending: &str) -> Result<(), Failure> {
         WRITE_ERROR.get().map_or(Ok(()), |error| {
-            let message = format!("cannot write the result to standard output: {error}");
+            let message = format!("cannot write the result to standard output: {error}{ending}");
             if self.json {
                 // The document of this failure goes the same way.
                 self.note(&format!("error: {message}"));
             }
-            Err(Failure::failed("io", message))
+            Err(Failure::failed("io", message).or_disk_full().help(""))
         })
     }
 

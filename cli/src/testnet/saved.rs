@@ -164,6 +164,11 @@ pub fn prepare(testnet: &Testnet, name: &str) -> Result<SavedTestnet> {
     Ok(saved)
 }
 
+/// Frees the space of the copy that a failed save or load has begun.
+pub(crate) fn discard_incomplete(testnet: &Testnet) {
+    let _ = remove(&testnet.dir().join(SAVED).join(INCOMPLETE));
+}
+
 /// Tells all nodes, which must be stopped, that all their blocks up to `now` may be abandoned.
 pub fn mark_load(chain_id: ChainId, members: &[Member], now: TimestampMs) -> Result {
     let mut mark = newest_mark(chain_id, members)?.unwrap_or(LoadMark {

@@ -69,7 +69,9 @@ impl GapFiller {
         let before = mirror.gaps()?;
         match step.run(mirror, source, &before) {
             Ok(next) => self.steps.extend(next),
-            Err(error) if [DATABASE_CODE, "already_running"].contains(&&*error.code) => {
+            Err(error)
+                if [DATABASE_CODE, "disk_full", "already_running"].contains(&&*error.code) =>
+            {
                 return Err(error);
             }
             Err(error) => {

@@ -103,7 +103,10 @@ fn start(context: &Context, args: &NodeArgs) -> Result {
     }
     // Reports errors in the files before anything is opened.
     dir.config()?;
-    dir.key()?;
+    dir.key().map_err(|error| Failure {
+        exit: Exit::NeedsOperator,
+        ..error.into()
+    })?;
     if dir.joining_file().exists() {
         let message = format!(
             "`tintype join` has not finished in {}",

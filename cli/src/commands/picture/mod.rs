@@ -7,7 +7,8 @@ mod list;
 
 use super::snapshot::TrustArgs;
 use crate::{
-    failure::{Failure, Result},
+    failure::Result,
+    files::write_output,
     names::{Names, short_address},
     nodes::{context::Context, proofs::trusting_checker},
     output::table::{counted, fields, grouped, table},
@@ -26,7 +27,6 @@ use ledger::{
 use serde::Serialize;
 use std::{
     collections::BTreeSet,
-    fs,
     path::{Path, PathBuf},
 };
 
@@ -157,8 +157,7 @@ fn show(
         .waiting
         .extend(prefixes.iter().map(ToString::to_string));
     if let Some(file) = svg {
-        fs::write(file, drawing::draw(&shown))
-            .map_err(|e| Failure::io("cannot write", file, &e))?;
+        write_output(file, drawing::draw(&shown).as_bytes())?;
     }
     context.out.result(&shown, || shown.text());
     Ok(())

@@ -4,6 +4,7 @@ use super::project;
 use crate::{
     commands::module_file::read_code,
     failure::{Failure, Result},
+    files::write_output,
     nodes::context::Context,
     output::table::{fields, grouped},
 };
@@ -11,7 +12,7 @@ use ledger::program::{Program, limits::CODE_BYTES_MAX};
 use recovery::input;
 use sdk::cargo;
 use serde_json::json;
-use std::{fs, io, path::Path};
+use std::{io, path::Path};
 
 pub(super) fn run(context: &Context, folder: &Path) -> Result {
     let manifest = folder.join("Cargo.toml");
@@ -27,7 +28,7 @@ pub(super) fn run(context: &Context, folder: &Path) -> Result {
     let (name, built) = cargo::build(folder).map_err(|error| build_failure(&error))?;
     let (code, compiled) = read_code(&built)?;
     let file = folder.join(format!("{name}.wasm"));
-    fs::write(&file, &code).map_err(|error| Failure::io("cannot write", &file, &error))?;
+    write_output(&file, &code)?;
     let (hash, methods) = (
         Program::new(Default::default(), &code).code_hash,
         compiled.methods(),

@@ -4,10 +4,12 @@
 //! its tests run on the very code that this program's nodes run.
 
 use crate::{
+    commands::init::all_or_nothing,
     failure::{Failure, Result},
     nodes::context::Context,
 };
 use ledger::program::is_program_name;
+use node::config::NodeDir;
 use serde_json::json;
 use std::{
     env, fs,
@@ -69,8 +71,10 @@ pub(super) fn create(context: &Context, folder: &Path) -> Result {
         ),
         ("src/lib.rs", COUNTER),
     ];
-    write_files(folder, &files)?;
-    ensure_sdk(context, folder)?;
+    all_or_nothing(&NodeDir::new(folder), || {
+        write_files(folder, &files)?;
+        ensure_sdk(context, folder)
+    })?;
     let shown = folder.display();
     context
         .out
@@ -91,7 +95,9 @@ pub(super) fn create(context: &Context, folder: &Path) -> Result {
 pub(super) fn ensure_sdk(context: &Context, project: &Path) -> Result {
     let folder = project.join(SDK_FOLDER);
     if !folder.join("sdk").exists() {
-        write_files(&folder, &sdk_files())?;
+        all_or_nothing(&NodeDir::new(&folder), || {
+            write_files(&folder, &sdk_files())
+        })?;
     }
     match (check_sdk(&folder), env::current_exe()) {
         (Err(other), _) => context.out.note(&format!("note: {other}; {}", other.help)),

@@ -117,21 +117,21 @@ pub fn run(context: &Context, args: &RestoreArgs) -> Result {
         })
     })?;
     let mut report = RestoreReport::new(&successor.recovery, &testnet.genesis()?)?;
-    let files = args.validator_key.iter().map(PathBuf::as_path);
-    args.mark_replaced(
-        context,
-        &mut report,
-        &Vec::from_iter(files.zip(&validator_keys)),
-    )?;
     // The nodes need the memory.
     drop(successor);
-    make_dir(&testnet.keys_dir())?;
-    inherited::write(
-        testnet.dir(),
-        &belongings::names(args, None, &testnet.genesis()?)?,
-    )?;
-    args.host.settings.memory.apply(&testnet.members()?)?;
-    super::testnet::start_in_background(context, &testnet)?;
+    // An incomplete testnet would only keep the command from being repeated.
+    args.complete(context, &testnet, &mut report, &validator_keys)
+        .inspect_err(|_| drop(testnet.wipe()))?;
+    super::testnet::start_in_background(context, &testnet).map_err(|failure| {
+        let (failure, dir) = (failure.or_disk_full(), context.dir.display());
+        let first = match &*failure.code {
+            "disk_full" => "free some space",
+            _ => "remove the cause",
+        };
+        failure.help(format!(
+            "the chain is restored: {first}, and run `tintype testnet --detach --dir {dir}`"
+        ))
+    })?;
     let next = format!(
         "To use the old accounts, copy their keys to {}.\nThe network is running. See it with `tintype testnet status --dir {}`.",
         testnet.keys_dir().display(),
@@ -142,6 +142,22 @@ pub fn run(context: &Context, args: &RestoreArgs) -> Result {
 }
 
 impl RestoreArgs {
+    /// Writes what a restored testnet needs besides its nodes.
+    fn complete(
+        &self,
+        context: &Context,
+        testnet: &Testnet,
+        report: &mut RestoreReport,
+        keys: &[SecretKey],
+    ) -> Result {
+        make_dir(&testnet.keys_dir())?;
+        let names = belongings::names(self, None, &testnet.genesis()?)?;
+        inherited::write(testnet.dir(), &names)?;
+        self.host.settings.memory.apply(&testnet.members()?)?;
+        let files = self.validator_key.iter().map(PathBuf::as_path);
+        self.mark_replaced(context, report, &Vec::from_iter(files.zip(keys)))
+    }
+
     fn recover(&self, context: &Context, workspace: Option<&mut Workspace>) -> Result<Recovery> {
         let drops_waiting = self.in_flight == KeepOrDrop::Drop;
         let options = RecoveryOptions {

@@ -195,9 +195,10 @@ pub(super) fn wait_until_synced(
     while Instant::now() < deadline {
         let Some(info) = member.dir.running() else {
             bar.finish_and_clear();
-            let message = format!("{name} stopped while it was syncing");
-            return Err(Failure::failed("node_ended", message)
-                .help(format!("see its log with `tintype testnet logs {name}`")));
+            return Err(crate::testnet::process::ended(
+                member,
+                "stopped while it was syncing",
+            ));
         };
         let client = client.get_or_insert_with(|| Client::new(name, &info.http));
         // Requested before the new node's status. A node that does not respond takes seconds, and the chain would have moved on.

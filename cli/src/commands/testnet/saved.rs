@@ -45,8 +45,9 @@ pub(super) fn save(context: &Context, args: &SavedArgs) -> Result {
     let stopped = StoppedNodes::stop(context, &testnet, was_running)?;
     let running = stopped.ready.iter().map(|member| member.name.clone());
     let saved = saved::save(&testnet, &stopped.members, running.collect(), &args.name);
-    if saved.is_ok() {
-        report_if_interrupted(&args.name, "was saved");
+    match saved {
+        Ok(_) => report_if_interrupted(&args.name, "was saved"),
+        Err(_) => saved::discard_incomplete(&testnet),
     }
     // Nothing has changed, so the nodes go on in any case.
     let started = match was_running {
@@ -62,8 +63,9 @@ pub(super) fn save(context: &Context, args: &SavedArgs) -> Result {
 pub(super) fn load(context: &Context, args: &SavedArgs) -> Result {
     let testnet = context.testnet()?;
     launch::check_versions(&testnet.members()?)?;
-    let saved = saved::prepare(&testnet, &args.name)?;
-    let was_running = ensure_running(context, &testnet)?;
+    let discard = |_: &_| saved::discard_incomplete(&testnet);
+    let saved = saved::prepare(&testnet, &args.name).inspect_err(discard)?;
+    let was_running = ensure_running(context, &testnet).inspect_err(discard)?;
     let has_outside_peers = has_outside_peers(&testnet.members()?);
     let clients = || {
         Vec::from_iter(
@@ -76,18 +78,22 @@ pub(super) fn load(context: &Context, args: &SavedArgs) -> Result {
     };
     let before = super::add::private_members(&clients());
     let admitted = |key| before.as_ref().is_none_or(|all| all.contains(&key));
-    let validators = validator_sets(&context.client()?)?.after_next;
-    let mut stopped = StoppedNodes::stop(context, &testnet, was_running)?;
+    let validators = context.client().and_then(|client| validator_sets(&client));
+    let validators = validators.inspect_err(discard)?.after_next;
+    let mut stopped = StoppedNodes::stop(context, &testnet, was_running).inspect_err(discard)?;
     if let Err(failure) = saved::mark_load(saved.chain_id, &stopped.members, now()) {
+        saved::discard_incomplete(&testnet);
         // No data has changed, so the nodes go on.
         if was_running {
             stopped.start(context, &testnet)?;
         }
         return Err(failure);
     }
-    saved::replace(&testnet, &stopped.members).map_err(|failure| {
-        failure.help("the nodes now have different states; create a new testnet with --fresh")
-    })?;
+    saved::replace(&testnet, &stopped.members)
+        .map_err(|failure| {
+            failure.help("the nodes now have different states; create a new testnet with --fresh")
+        })
+        .inspect_err(discard)?;
     report_if_interrupted(&args.name, "was loaded");
     note_in_logs(&stopped.members, &saved);
     stopped.add_running(&saved.running);

@@ -219,7 +219,7 @@ fn send_checked(
     out.tell(&counts_text(counts));
     match failure {
         Some(failure) if out.is_json() => Err(Failure::silent(failure.exit)),
-        failure => failure.map_or_else(|| out.check_written(), Err),
+        failure => failure.map_or_else(|| out.check_written_after_work(), Err),
     }
 }
 

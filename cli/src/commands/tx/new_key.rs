@@ -9,6 +9,8 @@ use crate::{
 use client::{Lookup, api, paths};
 use ledger::meaning::Meaning;
 use node::config::{KeyFile, link_account};
+use recovery::atomic_file::AtomicFile;
+use std::{io::Write, path::Path};
 
 /// A key of this folder then stands for the account under its own name.
 pub(super) fn replace_key(context: &Context, args: &TxArgs, names: &Names, new: &str) -> Result {
@@ -34,25 +36,46 @@ pub(super) fn replace_key(context: &Context, args: &TxArgs, names: &Names, new: 
         return Err(Failure::usage("the new key is in use already")
             .help("create one with `tintype keys add NAME`"));
     }
+    let shown = account.to_bech32();
+    let file = file.filter(|_| !(args.dry_run || args.sign_only || args.no_wait));
+    let linked = file.as_ref().filter(|_| account != key.address());
+    let link = linked
+        .map(|file| stage_link(context, file, &shown))
+        .transpose()?;
     let submission = Submission::new(context, args, args.force, &typed);
     submit(
         &submission,
         &signer,
         vec![Meaning::ReplaceKey(key).operation()],
     )?;
-    let is_committed = !(args.dry_run || args.sign_only || args.no_wait);
-    let shown = account.to_bech32();
-    match file.filter(|_| is_committed) {
-        Some(file) => {
-            link_account(&file, Some(account).filter(|own| *own != key.address()))?;
-            context
-                .out
-                .note(&format!("from now on, sign for {shown} with --from {new}"));
+    let linked = file.map(|file| -> Result {
+        match link {
+            Some(link) => Ok(link.commit()?),
+            None => Ok(link_account(&file, None)?),
         }
+    });
+    match linked {
+        Some(Ok(())) => context
+            .out
+            .note(&format!("from now on, sign for {shown} with --from {new}")),
+        Some(Err(why)) => context.out.note(&format!(
+            "warning: the key is replaced, but {why}; run `tintype keys account {new} {shown}`"
+        )),
         None if args.dry_run => {}
         None => context.out.note(&format!(
             "once this is committed, run `tintype keys account NAME {shown}` where the new key is"
         )),
     }
     Ok(())
+}
+
+/// Prepares the file of [`link_account`], so that a full disk shows before anything is sent.
+fn stage_link<'a>(context: &'a Context, key: &Path, account: &str) -> Result<AtomicFile<'a>> {
+    let name = key.file_name().unwrap_or_default().to_string_lossy();
+    let path = key.with_file_name(format!(".{name}.account"));
+    let mut link = AtomicFile::create(&path, true, &context.out)?;
+    writeln!(link.file(), "{account}")
+        .and_then(|()| link.file().sync_all())
+        .map_err(|error| Failure::io("cannot write", &path, &error))?;
+    Ok(link)
 }

@@ -152,12 +152,13 @@ pub fn wait_started(
 /// The failure for a node whose process has ended, with the end of its log.
 pub fn ended(member: &Member, how: &str) -> Failure {
     let name = &member.name;
-    let help = if has_disk_space(member) {
-        format!("see its log with `tintype testnet logs {name}`")
-    } else {
-        "the disk is full, and the log may be incomplete; free some disk space".into()
-    };
-    Failure::failed("node_ended", format!("{name} {how}: {}", log_end(member))).help(help)
+    let message = format!("{name} {how}: {}", log_end(member));
+    match is_disk_full(member) {
+        true => Failure::failed("disk_full", message)
+            .help("the disk is full, and the log may be incomplete; free some disk space"),
+        false => Failure::failed("node_ended", message)
+            .help(format!("see its log with `tintype testnet logs {name}`")),
+    }
 }
 
 /// Extends a timeout by the time that the node needs to create the generated records of its genesis, if there are any.
@@ -192,9 +193,10 @@ pub fn interrupted() -> Failure {
     .help("run the same command again to resume")
 }
 
-fn has_disk_space(member: &Member) -> bool {
+fn is_disk_full(member: &Member) -> bool {
     let disk = rustix::fs::statvfs(member.dir.path());
-    disk.is_ok_and(|disk| disk.f_bavail.saturating_mul(disk.f_frsize) >= DISK_FREE_MIN_BYTES)
+    disk.is_ok_and(|disk| disk.f_bavail.saturating_mul(disk.f_frsize) < DISK_FREE_MIN_BYTES)
+        || recovery::error::probe_disk_full(member.dir.path())
 }
 
 fn log_end(member: &Member) -> String {

@@ -10,8 +10,9 @@ use super::{
     tables::{ColumnType, Field, RECORDS, Table, TableRow},
 };
 use client::{Error, Result};
+use recovery::error::probe_disk_full;
 use rusqlite::{
-    Connection, OpenFlags, ToSql, params_from_iter,
+    Connection, ErrorCode, OpenFlags, ToSql, params_from_iter,
     types::{Assign, ValueRef},
 };
 use std::{path::Path, time::Duration};
@@ -32,6 +33,19 @@ const NO_FOREIGN_KEYS: &str = "PRAGMA foreign_keys = OFF;";
 pub(super) struct Sqlite {
     connection: Connection,
     name: String,
+}
+
+fn sqlite_failure(file: &str, why: &rusqlite::Error) -> Error {
+    let is_full = match why.sqlite_error_code() {
+        Some(ErrorCode::CannotOpen | ErrorCode::SystemIoFailure) => {
+            Path::new(file).parent().is_some_and(probe_disk_full)
+        }
+        code => code == Some(ErrorCode::DiskFull),
+    };
+    match is_full {
+        true => Error::failed("disk_full", format!("{file}: {why}")).help("free some disk space"),
+        false => failure(file, why),
+    }
 }
 
 impl Sqlite {
@@ -56,12 +70,12 @@ impl Sqlite {
             }
             Ok(connection)
         };
-        let connection = open().map_err(|why: rusqlite::Error| failure(&name, &why))?;
+        let connection = open().map_err(|why| sqlite_failure(&name, &why))?;
         Ok(Self { connection, name })
     }
 
     fn run<T>(&self, action: impl FnOnce(&Connection) -> rusqlite::Result<T>) -> Result<T> {
-        action(&self.connection).map_err(|why| failure(&self.name, &why))
+        action(&self.connection).map_err(|why| sqlite_failure(&self.name, &why))
     }
 
     fn for_each(&self, sql: &str, rows: &[TableRow], columns: usize) -> Result {
@@ -148,7 +162,7 @@ impl Database for Sqlite {
         condition: &str,
         on_row: &mut dyn FnMut(TableRow) -> Result,
     ) -> Result {
-        let failed = |why: rusqlite::Error| -> Error { failure(&self.name, &why) };
+        let failed = |why: rusqlite::Error| -> Error { sqlite_failure(&self.name, &why) };
         let columns = Vec::from_iter(table.names()).join(", ");
         let sql = format!("SELECT {columns} FROM {} WHERE {condition}", table.name);
         let mut statement = self.connection.prepare(&sql).map_err(failed)?;

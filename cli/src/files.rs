@@ -1,0 +1,50 @@
+//! Changes to files that a failure, such as a full disk, does not leave half made.
+
+use crate::failure::{Failure, Result};
+use ledger::store::disk::write_atomic;
+use recovery::error::is_disk_full;
+use std::{
+    fs,
+    io::ErrorKind,
+    path::{Path, PathBuf},
+};
+
+/// Runs `change`, which may create, remove or atomically replace `files`, and undoes that if it
+/// fails. Hard links keep the old files, so going back needs no space. A file that cannot have such
+/// a link stays changed.
+pub fn with_rollback(files: &[PathBuf], change: impl FnOnce() -> Result) -> Result {
+    let (mut kept, mut absent) = (Vec::new(), Vec::new());
+    let prepared = files.iter().try_for_each(|file| {
+        let mut old = file.clone().into_os_string();
+        old.push(".rollback");
+        let _ = fs::remove_file(&old);
+        match fs::hard_link(file, &old) {
+            Ok(()) => kept.push((old, file)),
+            Err(e) if e.kind() == ErrorKind::NotFound => absent.push(file),
+            Err(e) if is_disk_full(&e) => return Err(Failure::io("cannot write", file, &e)),
+            Err(_) => {}
+        }
+        Ok(())
+    });
+    let result = prepared.and_then(|()| change());
+    if result.is_err() {
+        for file in absent {
+            let _ = fs::remove_file(file);
+        }
+        for (old, file) in &kept {
+            let _ = fs::rename(old, file);
+        }
+    }
+    for (old, _) in kept {
+        let _ = fs::remove_file(old);
+    }
+    result
+}
+
+/// Replaces a regular file atomically, and writes through anything else, such as /dev/stdout.
+pub fn write_output(file: &Path, bytes: &[u8]) -> Result {
+    match file.symlink_metadata().is_ok_and(|found| !found.is_file()) {
+        true => fs::write(file, bytes).map_err(|e| Failure::io("cannot write", file, &e)),
+        false => Ok(write_atomic(file, bytes)?),
+    }
+}
