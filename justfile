@@ -70,7 +70,7 @@ objects: (ci "objects")
 upgrade-test *ARGS: (script "releases/upgrade.py" ARGS)
 
 # Run random steps of users and operators on real processes, and judge all answers with a model.
-search *ARGS="--seeds 200 --all-pairs": python-packages
+search *ARGS="--seeds 200 --all-pairs --old": python-packages
     cargo build --release --locked --workspace --bin tintype --bin rust-user
     TINTYPE="${TINTYPE:-target/release/tintype}" target/python/bin/python tests/search/search.py {{ARGS}}
 

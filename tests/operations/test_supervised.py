@@ -49,7 +49,7 @@ class Supervised(unittest.TestCase):
             program("genesis node")
             program.start_node("node")
             program.reach("node", 1)
-            self.assertIn("counts this one as unused", (program.folder / "node" / "node.log").read_text())
+            self.assertIn("counts as wiped if its chain has begun", (program.folder / "node" / "node.log").read_text())
 
     def test_only_lasting_failures_have_their_own_exit_code(self) -> None:
         with sandbox(binary()) as program:

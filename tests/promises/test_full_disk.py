@@ -21,8 +21,10 @@ PLENTY = 1_000_000
 FAULTS_SHOWN = 12
 # These hold nothing that a later command relies on.
 HARMLESS = ("*lock", "*.log", "*/sending/*", "*/tintype-path")
-# SQLite, sled and the write-ahead log take an empty file as a new one.
-MAY_BE_EMPTY = ("*.db", "*/db", "*/wal/synced")
+# A node that the disk has ended cleans these up at its next start, as after a crash.
+OF_A_NODE = tuple(f"*/{store}/*" for store in ("index", "history", "wal", "ledger*", "movements*", "snapshots"))
+# SQLite takes an empty file as a new one.
+MAY_BE_EMPTY = ("*.db",)
 GENESIS = "--genesis testnet/genesis.json"
 NODE, NET = "--dir disk/node", "--dir disk/net"
 
@@ -108,7 +110,7 @@ def wrong_exit(done):
 
 def leftovers(before, after, complete, progress):
     for name in sorted(before.keys() | after.keys()):
-        if before.get(name) == after.get(name):
+        if before.get(name) == after.get(name) or matches(name, OF_A_NODE) and matches(name, progress):
             continue
         is_half = after.get(name) == b"" and complete.get(name) and not matches(name, MAY_BE_EMPTY)
         if is_half or name.endswith((".new", ".tmp", ".partial")) or not matches(name, progress):

@@ -62,6 +62,18 @@ def is_of_a_user(transaction: Transaction) -> bool:
     return True
 
 
+def records_of(file: Path) -> Iterator[tuple[int, range, bytes]]:
+    """The height, the place and the payload of each record in a file of a stopped node."""
+    data, at = file.read_bytes(), FILE_HEADER_BYTES
+    while at + RECORD_HEADER_BYTES <= len(data):
+        length, height = struct.unpack_from(">4xIQ", data, at)
+        end = at + RECORD_HEADER_BYTES + length
+        if not length or end > len(data):
+            return
+        yield height, range(at, end), data[end - length : end]
+        at = end
+
+
 class Logs:
     """Collects the blocks that nodes write. A thread does so too, because nodes prune at any time."""
 
@@ -77,6 +89,12 @@ class Logs:
             self.offsets: dict[tuple[Path, int], int] = {}
             self.heads: dict[Path, int] = {}
             self.unread: list[tuple[int, Path, bytes]] = []
+
+    def read_again(self, node: Path) -> None:
+        """For a node whose log was cut or lost."""
+        with self.lock:
+            self.offsets = {key: at for key, at in self.offsets.items() if node not in key[0].parents}
+            self.heads.pop(node, None)
 
     def take(self) -> list[tuple[int, Path, bytes]]:
         """The new blocks in ascending order, each with its height and its node."""

@@ -139,7 +139,7 @@ def true_history(chain: Chain, heights: set[int], unexecuted: set[int]) -> dict[
 def may_lack_blocks(world: World) -> bool:
     """Whether a node may have lacked a block, now or earlier."""
     nodes = world.net.nodes
-    return world.first_block > 1 or any(world.first_block_of(n) > 1 or n.settings()["sync"]["backfill"] for n in nodes)
+    return world.first_block > 1 or any(world.first_block_of(n) > 1 or n.backfills() for n in nodes)
 
 
 def compare_tables(world: World, mirror: Mirror) -> None:

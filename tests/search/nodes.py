@@ -87,6 +87,8 @@ class Node:
     process: "subprocess.Popen[str] | None" = None
     # The scope of each token that it should know, by name.
     tokens: dict[str, str] = field(default_factory=dict)
+    # Whether it has fetched blocks again after damage.
+    was_repaired: bool = False
     name: str = field(init=False)
 
     def __post_init__(self) -> None:
@@ -96,6 +98,9 @@ class Node:
 
     def settings(self) -> Any:
         return tomllib.loads((self.folder / "tintype.toml").read_text())
+
+    def backfills(self) -> bool:
+        return self.was_repaired or bool(self.settings()["sync"]["backfill"])
 
     def get(self, path: str, body: Any = None) -> Any:
         """Returns `None` for any failure."""
@@ -107,6 +112,15 @@ class Node:
         except (OSError, HTTPException):
             return None
 
+    def launch(self, program: Program, line: str = "") -> Any:
+        """Runs `tintype node`. Returns its error if it does not start."""
+        log = self.folder / "node.log" if self.folder.exists() else "command.log"
+        process = self.process = program.spawn(line or f"node --dir {self.folder}", str(log))
+        # A paused node would not end otherwise.
+        program.cleanup.callback(process.kill)
+        wait(Promise.LIVE, f"{self.name} answers", lambda: process.poll() is not None or self.get("status"))
+        return None if process.poll() is None else json.loads(process.communicate()[0])
+
     def metric(self, name: str) -> float:
         with HTTP.open(f"{self.url}/metrics", timeout=PROBE_SECONDS) as response:
             lines = response.read().decode().splitlines()
@@ -116,6 +130,10 @@ class Node:
         """The node's height if it follows the chain, and otherwise 0."""
         status = self.get("status") if self.state == "running" else None
         return status["height"] if status and status["ready"] else 0
+
+    def is_silent(self) -> bool:
+        status = self.get("status")
+        return not status or status["validator"] and not status["voting"]
 
 
 class Network:
@@ -165,12 +183,8 @@ class Network:
         if node.is_in_testnet:
             self._control("start", node)
         else:
-            program = replace(self.program, env=environment(self.program, node.clock))
-            process = node.process = program.spawn(f"node --dir {node.folder}", f"{node.folder}/node.log")
-            # A paused node would not end otherwise.
-            self.program.cleanup.callback(process.kill)
-            wait(Promise.LIVE, f"{node.name} answers", lambda: process.poll() is not None or node.get("status"))
-            expect(process.poll() is None, Promise.LIVE, f"{node.name} does not start")
+            failure = node.launch(replace(self.program, env=environment(self.program, node.clock)))
+            expect(not failure, Promise.LIVE, f"{node.name} does not start: {failure}")
         node.state = "running"
 
     def end(self, node: Node, how: str) -> None:

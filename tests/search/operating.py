@@ -10,6 +10,7 @@ from pathlib import Path
 from nodes import Node, addresses, command, succeed, wait
 from orders import Verdict
 from promises import Broken, Promise, expect
+from remedies import Operator
 from sending import admit
 from world import SOME_NODE, World, step
 
@@ -84,6 +85,9 @@ def heal_all(world: World) -> None:
 
 @step(8, lambda world: world.faulty())
 def heal(world: World) -> None:
+    for node in [node for node in world.faulty() if node.clock]:
+        bring_back(world, node)
+    Operator(world).follow_remedies()
     heal_all(world)
 
 
@@ -196,9 +200,13 @@ def join_by_invitation(world: World) -> None:
 
 
 def dismiss(world: World, node: Node) -> None:
-    """Removes a node for good, with what only it had accepted."""
+    """Removes a node for good."""
     world.net.remove(node)
     world.close_libraries()
+    forget_accepted(world, node)
+
+
+def forget_accepted(world: World, node: Node) -> None:
     for order in world.orders.all:
         order.accepted = {name: at for name, at in order.accepted.items() if name not in (node.name, SOME_NODE)}
 

@@ -26,6 +26,7 @@ class Promise(Enum):
     CLOSED = "A private chain serves only validators and members"
     TOKEN = "A token allows its scope, until it is removed"
     KEY = "A replaced key signs nothing"
+    REMEDY = "A node that stands says how to go on"
     HEALTH = "`status` and `doctor` fail when an operator is needed"
 
 

@@ -144,7 +144,7 @@ def read_history(world: World) -> None:
     expect(said == [pair for pair in true_ones if pair in said], Promise.READ, f"{user.name} gets the history {said}")
     lacking = [one.height for one, pair in zip(truth, true_ones, strict=True) if pair not in said]
     # A node that fetches older blocks indexes them later.
-    keepers = [node for node in ready if node in user.nodes and not node.settings()["sync"]["backfill"]]
+    keepers = [node for node in ready if node in user.nodes and not node.backfills()]
     first = min(map(world.first_block_of, keepers), default=world.chain.height + 1)
     promise = Promise.PAST if lacking and lacking[0] < world.first_block else Promise.READ
     expect(not lacking or lacking[0] < first, promise, f"{user.name} lacks blocks {lacking}; a node has {first} on")

@@ -297,15 +297,21 @@ def restore(world: World, to_hosts: bool) -> None:
     expect(in_flight == "keep" or not carried, Promise.ONCE, f"it has carried {carried} unasked")
     for order in owed:
         expect(not (order.signed and chain.state.admits(order.signed)), Promise.WAITED, f"it has dropped {order}")
-    for order in world.orders.all:
-        order.accepted, order.signed = {}, None
     check_report(world, report, later)
     check_past(world, source, report)
     for node in heirs:
         check_replaced(world, node)
         succeed(world.program, "restore", *arguments, "--dry-run", "--dir", world.new_folder("unused"))
+    go_on(world)
+
+
+def go_on(world: World) -> None:
+    """Forgets what belongs to the old chain, and waits for the restored one."""
+    for order in world.orders.all:
+        order.accepted, order.signed = {}, None
     world.kept = {name: value for name, value in world.kept.items() if name in ("position", "mirror")}
     world.settle()
+    wait(Promise.LIVE, "all validators vote", lambda: not any(node.is_silent() for node in world.net.nodes))
     judge_members(world)
     judge_keys(world)
 

@@ -15,13 +15,16 @@ from pathlib import Path
 from random import Random
 from typing import Any
 
+import disasters  # noqa: F401
 import going_back  # noqa: F401
+import guest_validators  # noqa: F401
 import invoices  # noqa: F401
 import lists  # noqa: F401
 import restoring  # noqa: F401
 import statements  # noqa: F401
 import tokens  # noqa: F401
-from harness.program import binary, example, sandbox
+from harness.faults import CONTROL, with_faults
+from harness.program import LAST_RELEASE, binary, build, example, sandbox
 from members import judge_members
 from mirroring import judge_mirror
 from nodes import CommandOptions, succeed
@@ -94,8 +97,10 @@ def run(seed: int, options: Any, steps: list[Step] | None = None) -> Run:
     Findings.keeps_going, Findings.found = options.keep_going, {}
     CommandOptions.state_memory = Random(f"memory {seed}").choice(((), (), ("--state-memory", "1KB")))
     with sandbox(binary()) as program:
+        program.env = with_faults(program.env)
+        program.cleanup.callback(Path(program.env[CONTROL]).unlink)
         try:
-            world = World(program, Random(seed), options.code)
+            world = World(program, Random(seed), options.code, options.old)
             result.story = world.story
             for number, name in draw(world, seed, options.steps, options.deadline) if steps is None else steps:
                 if steps is None or KINDS[name].is_possible(world):
@@ -192,10 +197,12 @@ def main() -> None:
     parser.add_argument("--keep", type=Path, metavar="DIR", help="copy the folders of failed seeds here")
     parser.add_argument("--keep-going", action="store_true", help="go on with a seed after a broken promise")
     parser.add_argument("--all-pairs", action="store_true", help="fail unless every pair of kinds has met")
+    parser.add_argument("--old", action="store_true", help="build the last release, and let its nodes take part")
     options = parser.parse_args()
     if min(options.seeds, options.steps, options.jobs) < 1:
         parser.error("--seeds, --steps and --jobs must be at least 1")
     options.code = example("vault").read_bytes()
+    options.old = build(LAST_RELEASE) if options.old else None
     options.deadline = time.time() + (options.seconds or float("inf"))
     runs = []
     for one in search(options):

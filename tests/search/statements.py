@@ -103,7 +103,7 @@ def read_statement(world: World) -> None:
     faults = faults_of(chain, account, answer, is_open)
     expect(not faults, Promise.STATEMENT, f"{shown}: {'; '.join(faults)}")
     # A node has the movements of the blocks that it has executed itself.
-    keepers = [node for node in ready if node in user.nodes and not node.settings()["sync"]["backfill"]]
+    keepers = [node for node in ready if node in user.nodes and not node.backfills()]
     firsts = [max(world.first_block_of(node), world.first_block) for node in keepers]
     is_kept = any(first == 1 or first < (since or 1) for first in firsts)
     expect(not (answer["missing"] and is_kept), Promise.STATEMENT, f"{shown} without {answer['missing']}, but {firsts}")

@@ -50,7 +50,9 @@ def step(weight: float, when: Callable[["World"], object]) -> Callable[[Callable
 
 
 class World:
-    def __init__(self, program: Program, random: Random, code: bytes) -> None:
+    def __init__(self, program: Program, random: Random, code: bytes, old: Path | None) -> None:
+        # The program of the last release.
+        self.old = old
         self.program, self.random, self.code = program, random, code
         self.story: list[str] = []
         self.names = 0

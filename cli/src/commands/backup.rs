@@ -83,6 +83,7 @@ pub fn run(context: &Context, args: &BackupArgs) -> Result {
         // The service is not restarted after these exit codes.
         let exit = match &*failure.code {
             "other_chain" => Exit::Disagreement,
+            // The file is one of its arguments.
             "genesis_malformed" => Exit::Usage,
             _ => failure.exit,
         };

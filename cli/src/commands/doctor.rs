@@ -357,9 +357,10 @@ fn check_wal(dir: &NodeDir) -> Finding {
         Ok(true)
     );
     match Wal::open(scratch.path(), Height(u64::MAX)) {
-        Ok(Some(opened)) if opened.wal.signed_up_to().is_none() && has_other_key => {
-            Ok("made for another key: this one counts as wiped if its chain has begun".into())
-        }
+        Ok(Some(_)) if has_other_key => Ok(
+            "made for another key: this one begins the chain unless a peer shows a block. If no other node has the chain, use `tintype restore`"
+                .into(),
+        ),
         Ok(Some(_)) => Ok("intact".into()),
         Ok(None) => Ok("missing: the node learns from its peers when it may vote".into()),
         // The check of the formats reports this.

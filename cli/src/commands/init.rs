@@ -1,14 +1,14 @@
 //! `tintype init`: creates a node's folder with a key and a configuration, for a node outside a testnet.
 
 use super::{
-    saved_key,
+    saved_key::{self, has_wal},
     settings::{SettingsArgs, host_config},
 };
 use crate::{
     failure::{Failure, Result},
     nodes::context::Context,
     output::table::fields,
-    testnet::{create::now, network_config::peer_id},
+    testnet::network_config::peer_id,
 };
 use clap::Args;
 use ledger::{
@@ -19,9 +19,6 @@ use ledger::{
 use node::config::{NodeDir, read_genesis};
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
-
-/// A genesis of this age is taken for that of a chain that has begun, where no node can say.
-const NEW_CHAIN_MS_MAX: u64 = 3_600_000;
 
 #[derive(Debug, Args)]
 pub struct InitArgs {
@@ -60,10 +57,6 @@ pub(super) fn folder(context: &Context) -> Result<NodeDir> {
     let dir = NodeDir::new(&context.dir);
     dir.check_volumes()?;
     Ok(dir)
-}
-
-pub(super) fn has_wal(dir: &NodeDir) -> Result<bool> {
-    Ok(!volume::content(&dir.wal())?.is_empty())
 }
 
 pub fn run(context: &Context, args: &InitArgs) -> Result {
@@ -142,23 +135,17 @@ pub(super) fn all_or_nothing<T>(dir: &NodeDir, fill: impl FnOnce() -> Result<T>)
 
 /// A validator that needs no other one has nobody to ask whether its chain has begun.
 fn adopt(context: &Context, dir: &NodeDir, key: &SecretKey) -> Result {
-    let mut may_be_new = true;
     if dir.genesis_file().exists() {
         let genesis = dir.genesis()?;
         saved_key::refuse_public(key, &genesis)?;
-        let decides_alone = genesis.validator_set().is_ok_and(|set| {
-            let own = set.get(&key.public_key().address());
-            own.is_some_and(|own| set.is_quorum(own.power))
-        });
-        if decides_alone && !has_wal(dir)? {
-            may_be_new = now().0 < genesis.time.0.saturating_add(NEW_CHAIN_MS_MAX);
+        if node::runtime::decides_alone(&genesis, key.public_key()) && !has_wal(dir)? {
             context.out.note(
                 "warning: this key decides alone. If its chain has run before, do not start this \
                  node: use `tintype restore` with a backup, or with the folder of another node",
             );
         }
     }
-    saved_key::install(dir, key, may_be_new)
+    saved_key::install(dir, key, true)
 }
 
 pub(super) fn next_step(dir: &NodeDir) -> String {

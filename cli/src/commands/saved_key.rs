@@ -2,14 +2,21 @@
 //!
 //! Nothing says what such a key has signed, so the folder gets no write-ahead log.
 
-use super::init::has_wal;
 use crate::{
     failure::{Failure, Result},
     names::passphrase,
+    testnet::create::now,
 };
-use ledger::{genesis::Genesis, keys::SecretKey};
+use ledger::{genesis::Genesis, keys::SecretKey, store::volume, units::TimestampMs};
 use node::config::{KeyFile, NodeDir, write_key};
 use std::path::Path;
+
+/// A genesis of this age is taken for that of a chain that has begun, where no node can say.
+const NEW_CHAIN_MS_MAX: u64 = 3_600_000;
+
+pub fn has_wal(dir: &NodeDir) -> Result<bool> {
+    Ok(!volume::content(&dir.wal())?.is_empty())
+}
 
 /// Reads the key, and checks that it fits what is left in the folder.
 pub fn read(file: &Path, dir: &NodeDir) -> Result<SecretKey> {
@@ -48,7 +55,8 @@ pub fn install(dir: &NodeDir, key: &SecretKey, may_be_new: bool) -> Result {
     if !has_wal(dir)? {
         dir.write_signer(key)?;
         if may_be_new {
-            dir.mark_key_as_copied()?;
+            let genesis_min = TimestampMs(now().0.saturating_sub(NEW_CHAIN_MS_MAX));
+            dir.mark_key_as_copied(Some(genesis_min))?;
         }
     }
     if !dir.key_file().exists() {

@@ -5,6 +5,7 @@
 
 use crate::{failure::Failure, testnet::Testnet};
 use client::api::{Remedy, RemedyKind as Kind, RemedyValidator};
+use ledger::store::volume;
 use node::config::NodeDir;
 use serde::Serialize;
 use serde_json::json;
@@ -36,12 +37,19 @@ pub enum NodePlace {
 
 impl NodePlace {
     pub fn of(dir: &NodeDir) -> Self {
-        match dir.path().parent().filter(|_| dir.testnet_file().exists()) {
-            Some(home) if Testnet::at(home).genesis_file().exists() => {
-                Self::Testnet(Path::new(".").join(home), dir.clone())
-            }
-            _ => Self::Folder(dir.clone()),
+        let has_home = |home| Testnet::at(home).genesis_file().exists();
+        match dir.testnet_file().exists() && dir.path().parent().is_some_and(has_home) {
+            true => Self::in_testnet(dir),
+            false => Self::Folder(dir.clone()),
         }
+    }
+
+    pub fn in_testnet(dir: &NodeDir) -> Self {
+        let home = dir
+            .path()
+            .parent()
+            .filter(|home| !home.as_os_str().is_empty());
+        Self::Testnet(home.unwrap_or(Path::new(".")).to_owned(), dir.clone())
     }
 
     pub fn advice(&self, node: &str, remedy: Remedy) -> Advice {
@@ -50,18 +58,25 @@ impl NodePlace {
             (Kind::StartSigner | Kind::FixSigner | Kind::HandOver | Kind::SignerVoteFrom, _) => {
                 "signer"
             }
+            (Kind::Restore, Self::Folder(_)) if self.command(&remedy).is_none() => {
+                remedy.action += ". Give the validators a copy of this folder";
+                "validators"
+            }
             (Kind::Restore, Self::Folder(_)) => {
-                remedy.action += ". All need the same sources, so set SOURCES to copies of the \
-                                  other validators' folders";
+                remedy.action += ". Set SOURCES to the backup and to copies of the other nodes' \
+                                  folders, the same on all hosts. Leave out each --validator that \
+                                  will not come back";
+                "validators"
+            }
+            (Kind::Restore, Self::Testnet(..)) => {
+                remedy.action += ". SOURCES may name those outside the testnet";
                 "validators"
             }
             (Kind::Restore, Self::Remote) => {
                 remedy.action += ". Each validator's own host prints its command";
                 "validators"
             }
-            (Kind::AddMember | Kind::RemoveMember | Kind::StartValidators | Kind::Restore, _) => {
-                "validators"
-            }
+            (Kind::AddMember | Kind::RemoveMember | Kind::StartValidators, _) => "validators",
             _ => "node",
         };
         Advice {
@@ -147,16 +162,26 @@ impl NodePlace {
         Some(match self {
             Self::Testnet(home, _) => {
                 let ((restore, old), count) = (begin(home)?, validators.len());
-                format!("tintype testnet down --dir {old} && {restore} --validators {count}")
+                format!(
+                    "tintype testnet down --dir {old} && {restore} $SOURCES --validators {count}"
+                )
             }
             Self::Folder(dir) => {
+                let own = dir.validator_key().ok()?;
+                validators.iter().find(|one| one.public_key == own)?;
                 let ((restore, old), chain) = (begin(dir.path())?, dir.genesis().ok()?.chain_id());
                 let option = |one: &RemedyValidator| {
                     let (name, key) = (quoted(&one.name), one.public_key.to_bech32());
                     format!(" --validator {name}={key}={}", one.power)
                 };
+                // A wiped folder alone would restore the genesis.
+                let sources = if has_blocks(dir) {
+                    "$SOURCES"
+                } else {
+                    "${SOURCES:?}"
+                };
                 let all: String = validators.iter().map(option).collect();
-                format!("{restore} $SOURCES --key {old}/key --label after-{chain:.12}{all}")
+                format!("{restore} {sources} --key {old}/key --label after-{chain:.12}{all}")
             }
             // Another host must not choose the keys of the new chain.
             Self::Remote => "tintype status".into(),
@@ -167,7 +192,18 @@ impl NodePlace {
 impl Advice {
     /// The action, and then the condition, the command and the risk, as far as there are any.
     pub fn lines(&self) -> Vec<String> {
+        let restarts = [Kind::Restart, Kind::Repair, Kind::Resync, Kind::VoteFrom];
+        let is_own_process = self
+            .command
+            .iter()
+            .any(|line| line.contains("tintype node"));
         let run = match self.host {
+            _ if is_own_process && restarts.contains(&self.remedy.kind) => {
+                "stop the node, and run on its host"
+            }
+            "signer" if self.remedy.kind != Kind::StartSigner => {
+                "stop the signer, and run with its usual options"
+            }
             "signer" => "run on its signer's host, with the usual options",
             "validators" => "run on the validators' hosts",
             _ => "run on its host",
@@ -207,6 +243,10 @@ pub fn lines(all: &[Advice]) -> Vec<String> {
             .chain(lines.map(|line| format!("        {line}")))
     };
     all.iter().flat_map(of).collect()
+}
+
+fn has_blocks(dir: &NodeDir) -> bool {
+    volume::content(&dir.ledger()).is_ok_and(|segments| !segments.is_empty())
 }
 
 fn quoted_path(path: &Path) -> String {

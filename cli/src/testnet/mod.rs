@@ -74,7 +74,7 @@ impl Testnet {
         }
         let exists = dir.is_dir() && !testnet.foreign_entries()?.is_empty();
         let shown = dir.display();
-        let help = "create a testnet with `tintype testnet`, or set --dir or TINTYPE_DIR to an existing one";
+        let help = "create a testnet with `tintype testnet`, or set --dir or TINTYPE_DIR to an existing one; after a lost disk, `tintype node` says how to go on";
         if exists {
             let message = format!("{shown} is not a testnet: it has no genesis.json");
             return Err(Failure::failed("not_a_testnet", message).help(help));

@@ -20,6 +20,7 @@ pub mod fees;
 pub mod genesis;
 pub mod hash;
 pub mod hash_prefix;
+mod hashed_report;
 pub mod heights;
 pub mod keys;
 pub mod light;

@@ -127,3 +127,28 @@ fn from_protocol_7_on_a_request_leaves_room_for_the_longest_reports() {
         assert_eq!(first_snapshot(execution.finish().state), 110);
     }
 }
+
+#[test]
+fn only_a_marked_report_of_protocol_11_may_be_signed_by_its_hash() {
+    let by_hash = |nonce, operation| {
+        let mut signed = test_chain::signed(CHAIN, &key(1), nonce, 9, vec![operation]);
+        let hash = signed.transaction.payload_hash();
+        signed.signature = key(1).sign(ledger::hash::Domain::TransactionPayload, &hash.0);
+        Untrusted::new(signed).verify(&CHAIN)
+    };
+    let report = || Operation::ReportWaiting(WaitingReport::default());
+    by_hash(0, report()).unwrap_err();
+    by_hash(1, Operation::TakeSnapshot).unwrap_err();
+    let hashed = by_hash(1, report()).unwrap();
+    let plain = test_chain::signed(CHAIN, &key(1), 1, 9, vec![report()]);
+    let plain = Untrusted::new(plain).verify(&CHAIN).unwrap();
+    for protocol_version in [10, 11] {
+        let genesis = Genesis {
+            protocol_version,
+            ..genesis()
+        };
+        let state = State::genesis(&genesis).unwrap();
+        assert_eq!(state.check_limits(&hashed).is_ok(), protocol_version == 11);
+        state.check_limits(&plain).unwrap();
+    }
+}

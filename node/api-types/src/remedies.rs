@@ -144,6 +144,10 @@ impl Remedy {
                 )
             }
             RemedyKind::HandOver => format!("the node {} stays down", self.key?.to_bech32()),
+            RemedyKind::StartValidators => {
+                "one of them is stopped or cut off, and can return".into()
+            }
+            RemedyKind::Reconnect => "a peer of it runs, or can be started".into(),
             RemedyKind::Rejoin => "no other node runs with this key".into(),
             RemedyKind::RemoveMember => "that key has leaked, or should read no more".into(),
             RemedyKind::Resync => "a restart has not helped".into(),

@@ -48,6 +48,15 @@ fn connections_max() -> u64 {
     max
 }
 
+fn bounded_http() -> http1::Builder {
+    let mut http = http1::Builder::new();
+    http.timer(TokioTimer::new())
+        .header_read_timeout(HEAD_TIME_MAX)
+        .max_buf_size(HEAD_BYTES_MAX)
+        .max_headers(HEADERS_MAX);
+    http
+}
+
 /// Serves the API on `listener` until `shutdown` completes. Requests in progress then have up to five seconds to finish.
 ///
 /// # Errors
@@ -62,11 +71,7 @@ pub async fn serve(
     let (close, closing) = watch::channel(false);
     let api = Api::new(handle, config, address.ip().is_loopback(), closing);
     let service = TowerToHyperService::new(routes::router(api));
-    let mut http = http1::Builder::new();
-    http.timer(TokioTimer::new())
-        .header_read_timeout(HEAD_TIME_MAX)
-        .max_buf_size(HEAD_BYTES_MAX)
-        .max_headers(HEADERS_MAX);
+    let http = bounded_http();
     let graceful = GracefulShutdown::new();
     let max = connections_max();
     let connections = SlotPool::new(max);

@@ -37,7 +37,8 @@ use origin::is_host;
 pub use origin::{is_origin, origin_of};
 pub use process_lock::{ProcessLock, is_same_file, wait_for_ending_processes};
 pub use protected_keys::{
-    AskPassphrase, KeyFile, encrypt_key, link_account, with_public_key, write_key_text,
+    AskPassphrase, KeyFile, account_link, encrypt_key, link_account, with_public_key,
+    write_key_text,
 };
 pub use remotes::{
     REMOTES_MAX, Remote, check_remotes, is_plain_url, read_remotes, remotes_file, write_remotes,

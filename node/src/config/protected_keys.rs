@@ -191,9 +191,14 @@ pub fn write_key_text(path: &Path, text: &str, replaces: bool) -> Result<(), Con
     )?)
 }
 
+/// The file that says which account the key in `path` signs for.
+pub fn account_link(path: &Path) -> PathBuf {
+    beside(path, "account")
+}
+
 /// Notes beside a key file which account the key signs for. `None` stands for its own.
 pub fn link_account(path: &Path, account: Option<Address>) -> Result<(), ConfigError> {
-    let link = beside(path, "account");
+    let link = account_link(path);
     Ok(match account {
         Some(account) => write_atomic(&link, format!("{}\n", account.to_bech32()).as_bytes()),
         None => remove_file(&link),
@@ -201,7 +206,7 @@ pub fn link_account(path: &Path, account: Option<Address>) -> Result<(), ConfigE
 }
 
 fn linked_account(path: &Path) -> Result<Option<Address>, ConfigError> {
-    let link = beside(path, "account");
+    let link = account_link(path);
     if is_stdin(path) || !link.exists() {
         return Ok(None);
     }

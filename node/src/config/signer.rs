@@ -7,6 +7,7 @@ use super::{COPIED_KEY, ConfigError, NodeDir};
 use ledger::{
     keys::{PublicKey, SecretKey},
     store::disk::{create_dir, write_atomic},
+    units::TimestampMs,
 };
 use std::{fs, io::ErrorKind, path::PathBuf};
 
@@ -51,9 +52,13 @@ impl NodeDir {
 
     /// Notes that the key has signed nothing if its chain has not begun, and is wiped otherwise.
     /// The folder must have no write-ahead log.
-    pub fn mark_key_as_copied(&self) -> Result<(), ConfigError> {
+    ///
+    /// A key that decides alone may have no peer to ask. With `genesis_min`, it takes an earlier
+    /// genesis for that of a chain that has begun.
+    pub fn mark_key_as_copied(&self, genesis_min: Option<TimestampMs>) -> Result<(), ConfigError> {
         create_dir(&self.wal())?;
-        Ok(write_atomic(&self.wal().join(COPIED_KEY), b"")?)
+        let text = genesis_min.unwrap_or_default().0.to_string();
+        Ok(write_atomic(&self.wal().join(COPIED_KEY), text.as_bytes())?)
     }
 
     /// Whether this is the node's key. A linked one can be out of reach while the node is stopped.
@@ -64,6 +69,15 @@ impl NodeDir {
                 self.signer_file().exists() && matches!(self.has_other_signer(key), Ok(false))
             }
         }
+    }
+
+    /// The key that the folder was made for, if it says.
+    pub fn recorded_signer(&self) -> Option<PublicKey> {
+        fs::read_to_string(self.signer_file())
+            .ok()?
+            .trim()
+            .parse()
+            .ok()
     }
 
     /// Whether the folder was made for another key. A folder of an earlier release does not say.

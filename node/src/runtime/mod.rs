@@ -32,7 +32,7 @@ pub use storage::recovery::{
     damage::repair_blocks,
     recover,
     resync::set_blocks_aside,
-    wal::{is_wiped, set_wal_aside, vote_from},
+    wal::{allows_new_key, decides_alone, is_wiped, set_wal_aside, vote_from},
 };
 pub use transactions::{
     accepted_file::{salvage_accepted, still_waiting},

@@ -11,7 +11,7 @@ use crate::{
 const ORDERS: [(&str, &str); 7] = [
     (
         "ledger/core/src",
-        "test_engine > test_chain > {light, scratch_folder} > state > {block, envelope, movement, reference, upgrade} > meaning > {fees, program, validator_change} > transaction > {certificate, picture} > genesis > {members, validators} > {keys, store}",
+        "test_engine > test_chain > {light, scratch_folder} > state > {block, envelope, movement, reference, upgrade} > meaning > {fees, hashed_report, program, validator_change} > transaction > {certificate, picture} > genesis > {members, validators} > {keys, store}",
     ),
     (
         "snapshot/src",

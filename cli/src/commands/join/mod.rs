@@ -192,7 +192,7 @@ fn refuse_taken(
     // A key or a log from elsewhere must not become that of a node that has never signed.
     let is_foreign = match dir.key_file().exists() {
         true => before.is_none(),
-        false => init::has_wal(dir)?,
+        false => saved_key::has_wal(dir)?,
     };
     if is_foreign && !has_saved_key {
         return Err(taken("already contains a node").help(

@@ -68,11 +68,13 @@ pub struct NodeArgs {
 }
 
 pub fn run(context: &Context, args: &NodeArgs) -> Result {
+    let is_taken = NodeDir::new(&context.dir).process().is_some();
     start(context, args).map_err(|mut failure| {
         if LASTING_CODES.contains(&failure.code.as_ref()) {
             failure.exit = Exit::NeedsOperator;
         }
-        if failure.details.is_empty() {
+        // The error of a folder that is in use says all.
+        if failure.details.is_empty() && !is_taken {
             let kind = match &*failure.clone().or_disk_full().code {
                 "disk_full" => RemedyKind::FreeSpace,
                 "not_a_node" => RemedyKind::Rejoin,
@@ -98,7 +100,8 @@ fn start(context: &Context, args: &NodeArgs) -> Result {
         );
         return Err(Failure::failed("not_a_node", message).help(
             "choose another --dir, or create a node with `tintype join LINE` or `tintype init`; \
-             for a node that has lost its disk, add `--key FILE` with its saved key",
+             for a node that has lost its disk, add `--key FILE` with its saved key, or use \
+             `tintype restore` if it was the only validator",
         ));
     }
     // Reports errors in the files before anything is opened.

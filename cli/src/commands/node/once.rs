@@ -109,8 +109,7 @@ fn apply(dir: &NodeDir, options: &OnceArgs) -> Result {
     Ok(())
 }
 
-/// Sets a log aside that says "never signed" of another key. One that has signed stays, so that a
-/// validator can replace its key: that log is as far as the folder's chain.
+/// Sets the write-ahead log of another key aside, unless a validator has replaced its key.
 ///
 /// A copied key may be that of a new chain. A linked one outlives its folders, which can all be
 /// lost at once, so it always counts as wiped.
@@ -119,24 +118,26 @@ fn check_signer(dir: &NodeDir) -> Result {
     if !dir.has_other_signer(&key)? {
         return Ok(());
     }
-    let never_signed = match Wal::open(&dir.wal(), Height(u64::MAX)) {
-        Ok(opened) => opened.is_some_and(|opened| opened.wal.signed_up_to().is_none()),
+    let opened = match Wal::open(&dir.wal(), Height::GENESIS) {
         // The start reports this with advice, unless `--from-backup` sets the log aside.
         Err(StoreError::Damaged { .. }) => return Ok(()),
-        Err(error) => return Err(error.into()),
+        opened => opened?,
     };
-    if never_signed && !dir.key_file().is_symlink() {
-        // A signer has a guard of its own.
-        if dir.config()?.signer.is_none() {
+    // A signer has a guard of its own.
+    let has_signer = dir.config()?.signer.is_some();
+    if let Some(entries) = opened.map(|opened| opened.entries).filter(|_| !has_signer)
+        && !runtime::allows_new_key(&entries, dir.recorded_signer(), key.public_key())
+    {
+        if entries.is_empty() && !dir.key_file().is_symlink() {
             volume::clear(&dir.wal())?;
-            dir.mark_key_as_copied()?;
+            dir.mark_key_as_copied(None)?;
+        } else {
+            tracing::warn!(
+                "this folder was made for another key, so it does not know what this one has signed. If \
+                 the key has never signed on this chain, start once with --vote-from 1"
+            );
+            runtime::set_wal_aside(dir)?;
         }
-    } else if never_signed {
-        tracing::warn!(
-            "this folder was made for another key, so it does not know what this one has signed. If \
-             the key has never signed on this chain, start once with --vote-from 1"
-        );
-        runtime::set_wal_aside(dir)?;
     }
     Ok(dir.write_signer(&key)?)
 }

@@ -10,7 +10,7 @@ use crate::{
 };
 use clap::{Args, builder::NonEmptyStringValueParser};
 use ledger::{
-    genesis::GenesisValidator,
+    genesis::{Genesis, GenesisValidator},
     hash::Address,
     keys::{PublicKey, SecretKey},
     state::{State, access::LaterAccess},
@@ -105,7 +105,14 @@ pub fn run(context: &Context, args: &RestoreArgs, label: &str) -> Result {
     let config = host.settings.over(config, context.out)?;
     let remotes = host.earlier_remotes([&dir, &beside_key])?;
     let mut keys = String::new();
-    let complete = |genesis: &_, report: &mut _| {
+    let complete = |genesis: &Genesis, report: &mut _| {
+        let mark = std::fs::read_to_string(beside_key.replaced()).unwrap_or_default();
+        if mark.contains(&genesis.chain_id().to_string()) {
+            context.out.note(
+                "warning: this key was restored for this chain before. If that node has run, start \
+                 this one with --from-backup",
+            );
+        }
         write_remotes(dir.path(), remotes)?;
         inherited::write(
             dir.path(),

@@ -71,8 +71,7 @@ pub(super) fn replace_key(context: &Context, args: &TxArgs, names: &Names, new: 
 
 /// Prepares the file of [`link_account`], so that a full disk shows before anything is sent.
 fn stage_link<'a>(context: &'a Context, key: &Path, account: &str) -> Result<AtomicFile<'a>> {
-    let name = key.file_name().unwrap_or_default().to_string_lossy();
-    let path = key.with_file_name(format!(".{name}.account"));
+    let path = node::config::account_link(key);
     let mut link = AtomicFile::create(&path, true, &context.out)?;
     writeln!(link.file(), "{account}")
         .and_then(|()| link.file().sync_all())

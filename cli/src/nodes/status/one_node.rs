@@ -154,13 +154,16 @@ impl NodeStatus {
 
     /// Asks the node if there is a client for it, and finds its remedies.
     pub(super) fn complete(&mut self, known: &KnownNode, client: Option<&(Client, Duration)>) {
-        let told = client.map(|(client, limit)| self.ask(known, client, *limit));
-        let mut remedies = told.unwrap_or_default();
+        let reported = client.map(|(client, limit)| self.ask(known, client, *limit));
+        let mut remedies = reported.unwrap_or_default();
         if remedies.is_empty() {
             remedies.extend(self.plain_remedy().map(Remedy::from));
         }
-        let place = known.member().map(|member| NodePlace::of(&member.dir));
-        let place = place.unwrap_or(NodePlace::Remote);
+        let place = match known {
+            KnownNode::OfTestnet(member) => NodePlace::in_testnet(&member.dir),
+            KnownNode::Own(member) => NodePlace::of(&member.dir),
+            _ => NodePlace::Remote,
+        };
         let advise = |remedy| place.advice(&self.name, remedy);
         self.remedies = remedies
             .into_iter()

@@ -80,7 +80,7 @@ pub fn create_host(
     match config.signer {
         Some(_) => Wal::create_never_signed(&dir.wal())?,
         // The operator may be repeating the restore, for a chain that has begun.
-        None => dir.mark_key_as_copied()?,
+        None => dir.mark_key_as_copied(None)?,
     }
     complete(&genesis, &mut report)?;
     disk::write_atomic(&dir.genesis_file(), genesis.to_json().as_bytes())?;

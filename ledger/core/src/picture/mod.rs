@@ -12,15 +12,13 @@
 //! validators' own. A node that has reported once is expected to report again, and named if it does not.
 
 mod budget;
-mod hashed;
 
 pub use budget::{REPORTS_BLOCK_SHARE, ReportBudget};
-pub use hashed::HASHED_REPORT_NONCE;
 
 use crate::{
     codec,
     hash::{Address, Domain, Hash, TxId, fixed_bytes, hash},
-    units::Height,
+    units::{Height, Nonce},
     validators::ValidatorSet,
 };
 use serde::{Deserialize, Serialize};
@@ -34,6 +32,8 @@ use std::{
 pub const REPORT_BLOCKS_MIN: u64 = 32;
 /// The most pages that a report may have. 16 pages of 256 KiB list 125,000 transactions, which is all that a mempool holds.
 pub const REPORT_PAGES_MAX: usize = 16;
+/// Marks a report that may be signed by its hash, from protocol 11 on.
+pub const HASHED_REPORT_NONCE: Nonce = Nonce(1);
 /// The most nodes in a picture that are not validators.
 pub const OTHER_NODES_MAX: usize = 16;
 /// The pictures that the state certifies. Older ones are forgotten.

@@ -2,7 +2,7 @@
 a node."""
 
 from .access import replace_key, set_program_owner, set_space_owner
-from .answers import Account, Block, BlockEvent, Members, Record, Space, Status, TransactionDetail, TransactionStatus
+from .answers import Account, Block, BlockEvent, Members, Record, Remedy, Space, Status, TransactionDetail, TransactionStatus
 from .client import Client
 from .errors import (
     BlocksUndoneWarning,
@@ -123,6 +123,7 @@ __all__ = [
     "Statement",
     "StatementLine",
     "Status",
+    "Remedy",
     "Step",
     "TakeSnapshot",
     "Transaction",

@@ -54,7 +54,8 @@ class Status:
     ready: bool
     """Whether the node follows the chain."""
     problems: tuple[str, ...]
-    remedies: tuple[Remedy, ...] = field(default=(), kw_only=True, compare=False)
+    remedies: tuple[Remedy, ...] | None = field(default=None, compare=False)
+    """The least harmful first. `None` from a node of an earlier release."""
 
 
 @dataclass(frozen=True)

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 
 from .answers import HistoryPage, TransactionDetail
 from .errors import Error, NotVerifiedError
-from .node import Node
+from .node import Node, api_path
 
 Heights = tuple[int, int]
 Position = tuple[int, int]
@@ -89,7 +89,7 @@ def join_pages(
             break
         end = missing[-1][1]
         with suppress(Error):
-            node.request("/health", seconds=FURTHER_NODE_SECONDS)
+            node.get(api_path("status"), FURTHER_NODE_SECONDS)
             page = read(node, f"{end + 1}-0" if end < top else before)
             _cut([page])  # A page with a false position is left out.
             pages.append(page)

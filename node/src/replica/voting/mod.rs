@@ -52,6 +52,12 @@ impl fmt::Display for NotVoting {
             Self::Learning {
                 power_present,
                 power_needed,
+            } if power_present >= power_needed => f.write_str(
+                "its write-ahead log is missing, so the others must first make blocks without it",
+            ),
+            Self::Learning {
+                power_present,
+                power_needed,
             } => write!(
                 f,
                 "its write-ahead log is missing, so it must first learn how far the others are. Validators with a power of {power_present} have \
@@ -110,11 +116,14 @@ impl VotingStart {
             return None;
         };
         learning.new_at.filter(|first| *first == own)?;
-        let power = Power(learning.proven(own, set, me).0.0 + set.get(me)?.power.0);
+        let own_power = set.get(me)?.power;
+        if set.is_quorum(own_power) {
+            return Some(has_listened);
+        }
+        let power = Power(learning.proven(own, set, me).0.0 + own_power.0);
         // A restored chain has its first block only from a quorum.
         let is_restored = own > Height::GENESIS;
-        let has_all = set.len() > 1 && power == set.total();
-        Some(is_restored || has_all || has_listened && set.is_quorum(power))
+        Some(is_restored || power == set.total() || has_listened && set.is_quorum(power))
     }
 
     /// For a node that has its write-ahead log. `next` is the height at which it would vote. `signed` is the highest height at which it

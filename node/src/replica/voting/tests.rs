@@ -77,3 +77,22 @@ fn a_peer_that_is_behind_the_snapshot_does_not_block_voting() {
         Some(Height(106))
     );
 }
+
+#[test]
+fn a_copied_key_is_new_only_with_a_quorum_and_while_no_peer_has_a_block() {
+    let keys = keys(1, 4);
+    let (set, me) = (validator_set(&keys), keys[0].address());
+    let mut start = VotingStart::wiped_unless_at(Height::GENESIS);
+    let is_new = |start: &VotingStart| {
+        [false, true].map(|has_listened| start.is_new(Height::GENESIS, (&set, &me), has_listened))
+    };
+    for (key, expected) in keys[1..]
+        .iter()
+        .zip([[false, false], [false, true], [true, true]])
+    {
+        start.record_proven_height(key.public_key(), Height::GENESIS, BlockHash::default());
+        assert_eq!(is_new(&start), expected.map(Some));
+    }
+    start.record_claim(Height(1));
+    assert_eq!(is_new(&start), [None; 2]);
+}

@@ -306,7 +306,8 @@ impl ChainView {
 
     pub fn is_indexed_from_first_block(&self) -> bool {
         let first = self.blocks.first();
-        first.is_some() && self.index.begins_at() == first
+        // After pruning or damage, the index can still have blocks that have left the log.
+        self.index.begins_at().is_some_and(|at| Some(at) <= first)
     }
 
     /// The transaction index, and the history's if there is one.

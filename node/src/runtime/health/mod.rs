@@ -45,7 +45,10 @@ pub async fn watch_folder(services: &Arc<Services>, mut files: StartFiles) {
         // On a blocking thread, so that a slow disk does not hold up the network.
         let checked = tasks::spawn_blocking(move || {
             files.check(&shared.id, &shared.jobs);
-            Hole::check(&files.dir, shared.chain.first_block(), &shared.jobs);
+            // A node whose snapshot was damaged, too, has a worse problem.
+            if shared.diagnostics.lost_up_to <= Some(shared.chain.latest()) {
+                Hole::check(&files.dir, shared.chain.first_block(), &shared.jobs);
+            }
             shared.evidence.refresh(&shared.absence.validators());
             files
         });
@@ -98,7 +101,7 @@ impl<'a> Health<'a> {
     /// Says so if this node has lost its last blocks, and no peer shows them. Its state is then
     /// older than what it has confirmed.
     pub fn lost_blocks(&self) -> Option<String> {
-        let (last, chain) = (self.services.lost_up_to?, &self.services.chain);
+        let (last, chain) = (self.services.diagnostics.lost_up_to?, &self.services.chain);
         let known = chain.latest().max(chain.highest_certified());
         (known < last && self.services.spaces.is_none()).then(|| {
             let first = known.next();

@@ -54,7 +54,7 @@ impl Health<'_> {
             kinds.push(Kind::StartValidators);
         }
         let is_lost = self.stands_still() || validators.len() == 1 && self.lost_blocks().is_some();
-        if is_stuck && is_lost && services.chain.is_validator(&own) {
+        if is_stuck && is_lost {
             kinds.push(Kind::Restore);
         }
         kinds
@@ -65,7 +65,7 @@ impl Health<'_> {
             return vec![Kind::Restart];
         }
         let chain = &self.services.chain;
-        let lacks_blocks = self.services.lost_up_to > Some(chain.latest());
+        let lacks_blocks = self.services.diagnostics.lost_up_to > Some(chain.latest());
         match self
             .not_voting_alarm()
             .and(self.services.replica.why_not_voting())
@@ -97,7 +97,7 @@ impl Health<'_> {
         let others = [
             (has_diverged, Kind::Restart),
             (has_diverged, Kind::Resync),
-            (!self.differing_roots().is_empty(), Kind::StartValidators),
+            (!self.differing_roots().is_empty(), Kind::Inspect),
             (!self.double_signers().is_empty(), Kind::ClearEvidence),
             (!self.wrong_clocks().is_empty(), Kind::SetClock),
         ];

@@ -200,6 +200,11 @@ async fn a_validator_whose_votes_do_not_count_reports_it() {
         problems.contains("this validator's votes do not count"),
         "{problems}"
     );
+
+    // It is only slow if another validator gets its votes.
+    assert!(node.services.vote_inclusion.is_in_doubt());
+    node.services.vote_inclusion.record_heard();
+    assert_eq!(node.health().problems(), [""; 0]);
 }
 
 #[tokio::test]

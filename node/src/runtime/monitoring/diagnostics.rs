@@ -34,13 +34,16 @@ impl fmt::Display for WentBack {
         write!(
             f,
             "the chain went back, as after `tintype testnet load`: it has gone on without this \
-             node's block {}. This node's data is not the chain's any more: replace it with a new node",
+             node's block {}. This node's data is not the chain's any more: replace it with a new node. \
+             But if the validators have lost their data, keep this folder, and restore from it",
             self.height
         )
     }
 }
 
 pub struct Diagnostics {
+    /// The last block that the node once had, if its block log ended earlier at its start.
+    pub lost_up_to: Option<Height>,
     pub clocks: ValidatorClocks,
     /// The last reason in the log why this node cannot follow the chain.
     pub logged_obstacle: Mutex<Option<String>>,
@@ -62,6 +65,7 @@ impl Diagnostics {
             started,
             clocks: ValidatorClocks::default(),
             logged_obstacle: Mutex::default(),
+            lost_up_to: None,
             not_voting_since: Mutex::default(),
             went_back: Mutex::new(WentBack::read(&file)),
             file,

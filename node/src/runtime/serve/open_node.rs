@@ -129,7 +129,6 @@ impl OpenNode {
         let services = Arc::new(Services {
             spaces,
             backfills: config.sync.backfill,
-            lost_up_to: folder.lost_up_to,
             replica,
             network: network.clone(),
             membership: Membership::new(network, &id.genesis, folder.state.as_ref(), idle_ms),
@@ -146,7 +145,7 @@ impl OpenNode {
             absence: open_absence(&dir, &id, &chain, &jobs),
             alarms: Alarms::new(&id.public_key, &id.genesis, events.clone()),
             charts: Charts::open(dir.charts()),
-            diagnostics: Diagnostics::open(dir.went_back(), Instant::now()),
+            diagnostics: open_diagnostics(&dir, &folder),
             disk: DiskWatch::default(),
             instruments: Instruments::new(&config.software.version),
             vote_inclusion: VoteInclusion::new(id.public_key.address()),
@@ -366,6 +365,12 @@ fn open_upgrades(
 ) -> Upgrades {
     let software = config.software.clone();
     Upgrades::new(software, id.chain_id, dir.approvals(), approvals, jobs)
+}
+
+fn open_diagnostics(dir: &NodeDir, folder: &FolderState) -> Diagnostics {
+    let mut diagnostics = Diagnostics::open(dir.went_back(), Instant::now());
+    diagnostics.lost_up_to = folder.lost_up_to;
+    diagnostics
 }
 
 fn open_absence(dir: &NodeDir, id: &Identity, chain: &ChainView, jobs: &Jobs) -> AbsenceWatch {

@@ -53,8 +53,6 @@ pub struct Services {
     pub spaces: Option<Spaces>,
     /// Whether this node fetches the blocks from before its history.
     pub backfills: bool,
-    /// The last block that the node once had, if its block log ended earlier at its start.
-    pub lost_up_to: Option<ledger::units::Height>,
     pub events: broadcast::Sender<Event>,
     pub replica: ReplicaHandle,
 

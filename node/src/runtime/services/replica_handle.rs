@@ -202,9 +202,9 @@ impl ReplicaHandle {
         if !self.send(submit) {
             return refuse_all("it is overloaded or stopping");
         }
-        answers
-            .await
-            .unwrap_or_else(|_| refuse_all("it is stopping"))
+        // The replica may have failed after it had put them into a block.
+        let undecided = |_| vec![Err(Refusal::NotStored("it is stopping".into())); count];
+        answers.await.unwrap_or_else(undecided)
     }
 
     /// The nonce for an account's next transaction, after its pending ones.

@@ -192,8 +192,9 @@ class Program:
         assert not found, f"a node set files aside, or accused a validator: {found}"
 
     def stop_testnets(self) -> None:
-        for lock in (*self.folder.glob("*/node0/lock"), *self.folder.glob("*/*/node0/lock")):
-            self.run(f"testnet down --dir {shlex.quote(str(lock.parent.parent))}")
+        locks = (*self.folder.glob("*/node[0-9]/lock"), *self.folder.glob("*/*/node[0-9]/lock"))
+        for testnet in {lock.parent.parent for lock in locks}:
+            self.run(f"testnet down --dir {shlex.quote(str(testnet))}")
 
     def _words(self, line: str) -> list[str]:
         return self.enter([str(self.binary), *shlex.split(line)])

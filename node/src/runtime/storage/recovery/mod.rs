@@ -130,7 +130,7 @@ pub fn recover(dir: NodeDir) -> Result<RecoveredNode, NodeError> {
         replayed,
         failed_operations,
     } = rebuilt;
-    let signed: RecoveredWal = read_wal(&dir.wal(), &genesis, height)?;
+    let signed: RecoveredWal = read_wal(&dir.wal(), (&genesis, key.public_key()), height)?;
     let blocks = log.reader();
     let open_history = |folder| History::open(folder, blocks.clone(), movements.clone(), &jobs);
     let history = history.map(open_history).transpose()?;

@@ -9,10 +9,11 @@ use crate::{
 use ledger::{
     codec,
     genesis::Genesis,
-    store::{DirLock, StoreError, Wal, volume},
+    keys::PublicKey,
+    store::{DirLock, StoreError, Wal, WalEntry, volume},
     units::Height,
 };
-use std::path::Path;
+use std::{fs, path::Path};
 
 /// The contents of the write-ahead log.
 pub struct RecoveredWal {
@@ -29,7 +30,11 @@ pub struct RecoveredWal {
 ///
 /// # Errors
 /// [`NodeError`] if the log is damaged.
-pub fn read_wal(dir: &Path, genesis: &Genesis, decided: Height) -> Result<RecoveredWal, NodeError> {
+pub fn read_wal(
+    dir: &Path,
+    (genesis, key): (&Genesis, PublicKey),
+    decided: Height,
+) -> Result<RecoveredWal, NodeError> {
     let next = decided.next();
     let opened = Wal::open(dir, next).map_err(|error| match error {
         StoreError::Damaged {
@@ -40,7 +45,7 @@ pub fn read_wal(dir: &Path, genesis: &Genesis, decided: Height) -> Result<Recove
     let Some(opened) = opened else {
         return Ok(RecoveredWal {
             wal: None,
-            voting: without_wal(dir, genesis),
+            voting: without_wal(dir, genesis, key),
             records: Vec::new(),
             lost_up_to: None,
         });
@@ -77,12 +82,29 @@ pub fn read_wal(dir: &Path, genesis: &Genesis, decided: Height) -> Result<Recove
     })
 }
 
-fn without_wal(dir: &Path, genesis: &Genesis) -> VotingStart {
-    if dir.join(COPIED_KEY).exists() {
+/// Whether this key needs no other one to make the first blocks.
+pub fn decides_alone(genesis: &Genesis, key: PublicKey) -> bool {
+    genesis.validator_set().is_ok_and(|set| {
+        let own = set.get(&key.address());
+        own.is_some_and(|own| set.is_quorum(own.power))
+    })
+}
+
+fn without_wal(dir: &Path, genesis: &Genesis, key: PublicKey) -> VotingStart {
+    let (mark, is_alone) = (
+        fs::read_to_string(dir.join(COPIED_KEY)),
+        decides_alone(genesis, key),
+    );
+    let genesis_min = mark.ok().and_then(|text| text.parse::<u64>().ok());
+    if genesis_min.is_some_and(|min| !is_alone || genesis.time.0 >= min) {
         tracing::info!("the key comes from elsewhere: it counts as wiped if its chain has begun");
-        // Nobody votes on the first block of a restored chain.
-        let restored = genesis.continues.map(|_| genesis.base_height().next());
-        return VotingStart::wiped_unless_at(restored.unwrap_or_default());
+        if is_alone {
+            tracing::warn!(
+                "this key decides alone, so it begins the chain unless a peer shows a block within \
+                 7 s. If the chain has run before, stop this node, and use `tintype restore`"
+            );
+        }
+        return VotingStart::wiped_unless_at(genesis.base_height());
     }
     tracing::warn!(
         "the write-ahead log is missing: the node does not vote until the other validators have shown a safe height"
@@ -142,4 +164,19 @@ pub fn set_wal_aside(dir: &NodeDir) -> Result<(), StoreError> {
         volume::set_aside(&dir.wal(), "set-aside")?;
     }
     Ok(())
+}
+
+/// Whether these entries may stay when their folder gets the key `new` in place of `old`.
+///
+/// They may if a validator has replaced its key: the old one has voted in them, and the new one has
+/// not been seen to vote elsewhere. Any other key may have signed what the folder does not know.
+pub fn allows_new_key(entries: &[WalEntry], old: Option<PublicKey>, new: PublicKey) -> bool {
+    let has_voted = |key: PublicKey| {
+        let address = key.address();
+        entries.iter().any(|entry| {
+            let record = codec::decode_unchecked(&entry.payload, codec::ENCODED_BYTES_MAX);
+            matches!(record, Ok(WalRecord::Vote(signed)) if signed.vote.validator == address)
+        })
+    };
+    old.is_some_and(has_voted) && !has_voted(new)
 }

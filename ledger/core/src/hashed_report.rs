@@ -7,12 +7,9 @@
 use crate::{
     codec,
     hash::{Domain, Hash, hash},
+    picture::HASHED_REPORT_NONCE,
     transaction::{SignedTransaction, Transaction},
-    units::Nonce,
 };
-
-/// Marks a report that may be signed by its [hash](Transaction::payload_hash), from protocol 11 on.
-pub const HASHED_REPORT_NONCE: Nonce = Nonce(1);
 
 impl Transaction {
     pub fn payload_hash(&self) -> Hash {

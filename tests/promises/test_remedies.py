@@ -1,0 +1,210 @@
+"""A node that stands says how to go on, and that works."""
+
+import os
+import resource
+import socket
+import subprocess
+from contextlib import ExitStack
+from dataclasses import replace
+from urllib.parse import urlsplit
+
+from harness.program import eventually, request
+from harness.scene import PAYEE, Network, Scene, addresses, damage
+
+
+class Remedies(Scene):
+    def remedy(self, kind, folder):
+        def find():
+            printed = self.program.run(f"status --ready --dir {folder}")[1]["remedies"]
+            return next((one for one in printed if one["kind"] == kind), None)
+
+        return eventually(f"{folder} prints {kind}", find)
+
+    def follow(self, net, node, command):
+        """Types a command. The harness stands in for whoever stops and starts the node."""
+        before, _, last = command.rpartition(" && ")
+        self.assertEqual(last, f"tintype node --dir {node}")
+        net.stop(*{node} & net.running.keys())
+        self.shell(before)
+        net.start(node)
+
+    def shell(self, line):
+        script = f'tintype() {{ "{self.program.binary}" "$@"; }}\n{line}'
+        subprocess.run(["sh", "-ec", script], cwd=self.program.folder, env=self.program.env, check=True)
+
+    def lose_disk(self, net, node):
+        """The key is saved as NODE.key, and the settings as NODE.toml."""
+        net.kill(node)
+        self.shell(f"cp {node}/key {node}.key; cp {node}/tintype.toml {node}.toml; rm -r {node}")
+
+    def make_again(self, net, node, is_copied=False):
+        key = "" if is_copied else f"--key {node}.key"
+        self.program(f"init --dir {node} --genesis {net.genesis} {key}")
+        self.shell(f"cp {node}.key {node}/key; cp {node}.toml {node}/tintype.toml")
+
+    def assert_no_evidence(self):
+        self.assertFalse(list(self.program.folder.glob("*/evidence/*")))
+
+
+class LostDisks(Remedies):
+    def test_a_copied_key_does_not_sign_again_and_a_restore_goes_on(self):
+        program, net = self.program, self.network({"a": 1, "b": 1, "reader": 0})
+        program.reach("reader", net.commit("a", *net.payments("alice", 3)))
+        self.lose_disk(net, "b")
+        self.assertEqual([one["kind"] for one in program("node --dir b", 1)["remedies"]], ["rejoin"])
+        # This folder has a write-ahead log, but only with the votes of others.
+        net.stop("reader")
+        self.shell("cp b.key reader/key")
+        net.start("reader")
+        self.assertFalse(program.status("reader")["voting"])
+        net.stop("reader")
+        self.make_again(net, "b", is_copied=True)
+        net.start("b")
+        self.assertIn("has signed nothing from height", self.remedy("vote_from", "b")["condition"])
+        self.assertFalse(program.status("b")["voting"])
+
+        commands = {node: self.remedy("restore", node)["command"] for node in "ab"}
+        net.stop("a", "b")
+        made = program("keys add erin --dir a")
+        for node, other in ("ab", "ba"):
+            self.shell(f"SOURCES={other}; {commands[node]} >{node}.out 2>&1")
+        net.running |= {node: program.start_node(node) for node in ("a-restored", "b-restored")}
+        program("status --ready --wait 100 --dir a-restored")
+        self.assertEqual(self.paid("a-restored"), 3)
+        self.assertEqual(program("keys list --dir a-restored")["keys"], [made])
+        self.assertEqual(self.query("account of-alice", "a-restored")["address"], net.keys["alice"].address)
+        self.assertIn("copy their keys", (program.folder / "b.out").read_text())
+        self.assert_no_evidence()
+
+    def test_a_validator_that_has_learnt_a_height_that_cannot_come_is_told_another(self):
+        program, net = self.program, self.network({"c": 1, "d": 1, "e": 1, "f": 1})
+        net.commit("f", *net.payments("alice", 1))
+        self.lose_disk(net, "f")
+        program.reach("c", net.height("c") + 3)
+        self.lose_disk(net, "e")
+        self.make_again(net, "f")
+        line = program("invite --dir c")["invitation"]
+        program(f"join {line} --key e.key --dir e {addresses(program, ['e'])['e']}")
+        # As if it had learnt this height just before the other one was lost.
+        self.shell(f"echo --vote-from {net.height('c') + 3} >f/start-once")
+        net.start("e", "f")
+        self.follow(net, "f", self.remedy("vote_from", "f")["command"])
+        net.commit("c", *net.payments("alice", 1))
+        eventually("e votes again", lambda: program.status("e")["voting"])
+        net.stop("c")
+        net.commit("d", *net.payments("alice", 1))
+        self.assert_no_evidence()
+        self.assert_fails("node --dir c --vote-from 1", 1, "not_wiped")
+
+    def test_a_new_chain_starts_with_saved_and_copied_keys(self):
+        for powers in ({"g": 1, "h": 1}, {"sole": 1}):
+            net = Network(self.program, powers)
+            for node in powers:
+                self.shell(f"cp {node}/key {node}.key; cp {node}/tintype.toml {node}.toml; rm -r {node}")
+                self.make_again(net, node, is_copied=node != "g")
+            net.start(*powers)
+            net.commit(node, *net.payments("alice", 1))
+            self.assertEqual(self.paid(node), 1)
+            net.stop(*powers)
+
+    def test_a_saved_key_does_not_begin_an_old_chain_alone(self):
+        program, net = self.program, Network(self.program, {"old": 1})
+        genesis = program.read(net.genesis)
+        program(f"init --dir again --key old/key {addresses(program, ['again'])['again']}")
+        program.write("again/genesis.json", genesis | {"time": genesis["time"] - 7_200_000})
+        net.start("again")
+        self.assertIn("${SOURCES:?}", self.remedy("restore", "again")["command"])
+        self.assertEqual(net.height("again"), 0)
+        net.stop("again")
+
+    def test_init_completes_a_folder_only_with_its_own_key(self):
+        program = self.program
+        made, _ = program("init --dir part"), program("init --dir other")
+        self.shell("rm -r part/tintype.toml part/wal")
+        self.assertIn("--key", program("init --dir part", 1)["error"]["help"])
+        self.assert_fails("init --dir part --key other/key", 1, "exists")
+        self.assertEqual(program("init --dir part --key part/key"), made)
+
+
+class Damage(Remedies):
+    def damaged(self, powers, is_below_snapshot):
+        net, node = self.network(powers), next(iter(powers))
+        first, second, third = net.payments("alice", 3)
+        heights = {first: net.commit(node, first)}
+        net.take_snapshot(node)
+        heights[second], last = net.commit(node, second), net.commit(node, third)
+        for one in powers:
+            self.program.reach(one, last)
+        net.stop(node)
+        hit = first if is_below_snapshot else second
+        damage(next((self.program.folder / node).glob("ledger/*.log")), hit.encoded)
+        net.running[node] = self.program.start_node(node)
+        return net, heights[hit]
+
+    def test_a_sole_validator_goes_on_and_reports_the_hole(self):
+        net, height = self.damaged({"a": 1}, is_below_snapshot=True)
+        self.program.reach("a", 0)
+        self.assertEqual(self.paid("a"), 3)
+        net.commit("a", *net.payments("alice", 1))
+        command = self.remedy("accept_hole", "a")["command"]
+        self.assertIn(f"block {height} is damaged", self.program.status("a")["problems"][0])
+        self.shell(command)
+        self.program("status --wait 60 --dir a")
+        net.stop("a")
+        self.assertTrue(self.program("verify ledger a")["ok"])
+
+    def test_a_peer_fills_the_hole(self):
+        self.damaged({"b": 1, "keeper": 0}, is_below_snapshot=True)
+        eventually("b has all blocks", lambda: not (self.program.folder / "b/hole.json").exists())
+        self.program("status --wait 60 --dir b")
+        self.assertEqual(self.query("block 1", "b")["height"], 1)
+
+    def test_a_node_that_cannot_replay_its_blocks_shows_no_old_balance(self):
+        net, _ = self.damaged({"c": 1}, is_below_snapshot=False)
+        self.assertEqual(request(f"{self.program.url('c')}/v1/accounts/{PAYEE}")[0], 503)
+        command = self.remedy("restore", "c")["command"]
+        net.stop("c")
+        self.shell(f"{command} >c.out 2>&1")
+        # The write-ahead log still has the damaged block.
+        net.start("c-restored")
+        self.program.reach("c-restored", 1)
+        self.assertEqual(self.paid("c-restored"), 3)
+
+
+class Hosts(Remedies):
+    def test_idle_clients_do_not_use_up_the_files(self):
+        hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+        resource.setrlimit(resource.RLIMIT_NOFILE, (min(hard, 4096), hard))
+        limited = replace(self.program, enter=lambda words: ["prlimit", "--nofile=1024:1024", *words])
+        net = Network(limited, {"a": 1}, snapshot_interval=5)
+        net.start("a")
+        self.addCleanup(net.stop, "a")
+        url = urlsplit(limited.url("a"))
+        with ExitStack() as clients:
+            for _ in range(1100):
+                clients.enter_context(socket.create_connection((url.hostname, url.port)))
+            net.snapshot_from("a", net.commit("a", *net.payments("alice", 1)))
+            self.assertLess(len(os.listdir(f"/proc/{net.running['a'].pid}/fd")), 512)
+            self.assertEqual(limited.status("a")["problems"], [])
+
+    def test_doctor_fails_for_an_address_that_the_host_lacks(self):
+        Network(self.program, {"b": 1})
+        self.program("doctor --dir b")
+        for setting, own in (("http.address", '"127.0.0.1:'), ("p2p.listen", "/ip4/127.0.0.1/")):
+            foreign = own.replace("127.0.0.1", "192.0.2.99")
+            self.program.configure("b", own, foreign)
+            self.assertIn(setting, self.program("doctor --dir b", 1)["error"]["help"])
+            self.program.configure("b", foreign, own)
+
+    def test_a_replaced_validator_that_is_still_a_member_is_named(self):
+        program = self.program
+        program.start_testnet("--validators 1 --private")
+        self.addCleanup(program, "testnet down")
+        program("testnet add leaked --validator")
+        program("testnet add fresh")
+        old = program("keys show leaked")["public_key"]
+        self.assertIn(b"is a validator", program.execute("tx member remove leaked --dry-run").stderr)
+        [remedy] = program("tx validator replace leaked fresh")["remedies"]
+        self.assertIn(old, program("query members")["members"])
+        self.shell(f"{remedy['command']} >out 2>&1")
+        self.assertNotIn(old, program("query members")["members"])
