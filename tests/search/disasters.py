@@ -90,7 +90,7 @@ def wipe(operator: Operator, node: Node) -> None:
         (node.folder / name).touch(0o600)
         (node.folder / name).write_bytes(content)
     node.tokens = {}
-    forget_accepted(world, node)
+    forget_accepted(node, world.orders.all)
 
 
 @step(0.8, lambda world: world.is_calm() and len(world.net.nodes) > 1)

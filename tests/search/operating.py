@@ -8,7 +8,7 @@ import time
 from pathlib import Path
 
 from nodes import Node, addresses, command, succeed, wait
-from orders import Verdict
+from orders import Order, Verdict
 from promises import Broken, Promise, expect
 from remedies import Operator
 from sending import admit
@@ -203,11 +203,13 @@ def dismiss(world: World, node: Node) -> None:
     """Removes a node for good."""
     world.net.remove(node)
     world.close_libraries()
-    forget_accepted(world, node)
+    forget_accepted(node, world.orders.all)
+    if "saved" in world.kept:
+        forget_accepted(node, world.kept["saved"][2])
 
 
-def forget_accepted(world: World, node: Node) -> None:
-    for order in world.orders.all:
+def forget_accepted(node: Node, orders: list[Order]) -> None:
+    for order in orders:
         order.accepted = {name: at for name, at in order.accepted.items() if name not in (node.name, SOME_NODE)}
 
 

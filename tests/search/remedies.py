@@ -98,7 +98,7 @@ class Operator:
             case "restart" | "accept_hole" | "start_signer" | "hand_over":
                 return lasted > RESTART_AFTER_SECONDS
             case "restore":
-                return self.may_restore and lasted > REPORT_SECONDS
+                return self.may_restore and bool(remedy["command"]) and lasted > REPORT_SECONDS
             case kind:
                 return kind in HARMLESS
 

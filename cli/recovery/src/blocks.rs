@@ -45,17 +45,23 @@ pub fn from_any_unless_pruned<T>(
     nodes: &[Client],
     mut ask: impl FnMut(&Client) -> Result<T>,
 ) -> Result<Option<T>> {
-    let mut codes = Vec::new();
+    let mut failures = Vec::new();
     let found = from_any(nodes, |node| {
-        ask(node).inspect_err(|failure| codes.push(failure.code.clone()))
+        ask(node).inspect_err(|failure| failures.push(failure.clone()))
     });
+    let Err(first) = found else {
+        return found.map(Some);
+    };
     // A node that follows only some spaces never has blocks.
-    codes.retain(|code| code != "not_followed");
-    let is_pruned = !codes.is_empty() && codes.iter().all(|code| code == "pruned");
-    match found {
-        Err(_) if is_pruned => Ok(None),
-        found => found.map(Some),
+    failures.retain(|failure| failure.code != "not_followed");
+    if failures.is_empty() {
+        return Err(first);
     }
+    // A node that has pruned must not hide what the blocks of another one show.
+    let other = failures
+        .into_iter()
+        .find(|failure| failure.code != "pruned");
+    other.map_or(Ok(None), Err)
 }
 
 pub fn fetch_header(nodes: &[Client], height: Height) -> Result<LightBlock> {
@@ -191,4 +197,23 @@ impl BlockSpool {
 fn spool_failure(error: &io::Error) -> Error {
     io_error("cannot hold blocks in", &std::env::temp_dir(), error)
         .help("set TMPDIR to a folder with more room")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_node_that_has_pruned_hides_no_other_failure() {
+        let ask = |codes: [&str; 2]| {
+            let nodes = codes.map(|code| Client::new(code, "127.0.0.1:1"));
+            let fail = |node: &Client| Error::new(ErrorKind::Failed, node.name().to_owned(), "");
+            from_any_unless_pruned::<()>(&nodes, |node| Err(fail(node))).map_err(|why| why.code)
+        };
+        assert_eq!(
+            ask(["pruned", "chain_went_back"]),
+            Err("chain_went_back".into())
+        );
+        assert_eq!(ask(["not_followed", "pruned"]), Ok(None));
+    }
 }

@@ -81,10 +81,9 @@ pub fn run(context: &Context, args: &BackupArgs) -> Result {
     };
     follow(context, args, &place).map_err(|failure| {
         // The service is not restarted after these exit codes.
-        let exit = match &*failure.code {
-            "other_chain" => Exit::Disagreement,
-            // The file is one of its arguments.
-            "genesis_malformed" => Exit::Usage,
+        let exit = match &failure.code {
+            code if code == "other_chain" => Exit::Disagreement,
+            code if code == "genesis_malformed" => Exit::Usage,
             _ => failure.exit,
         };
         Failure { exit, ..failure }

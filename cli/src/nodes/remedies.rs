@@ -162,8 +162,10 @@ impl NodePlace {
         Some(match self {
             Self::Testnet(home, _) => {
                 let ((restore, old), count) = (begin(home)?, validators.len());
+                let members = Testnet::at(home).members().ok()?;
+                let sources = sources(members.iter().map(|member| &member.dir));
                 format!(
-                    "tintype testnet down --dir {old} && {restore} $SOURCES --validators {count}"
+                    "tintype testnet down --dir {old} && {restore} {sources} --validators {count}"
                 )
             }
             Self::Folder(dir) => {
@@ -174,12 +176,7 @@ impl NodePlace {
                     let (name, key) = (quoted(&one.name), one.public_key.to_bech32());
                     format!(" --validator {name}={key}={}", one.power)
                 };
-                // A wiped folder alone would restore the genesis.
-                let sources = if has_blocks(dir) {
-                    "$SOURCES"
-                } else {
-                    "${SOURCES:?}"
-                };
+                let sources = sources([dir]);
                 let all: String = validators.iter().map(option).collect();
                 format!("{restore} {sources} --key {old}/key --label after-{chain:.12}{all}")
             }
@@ -245,8 +242,14 @@ pub fn lines(all: &[Advice]) -> Vec<String> {
     all.iter().flat_map(of).collect()
 }
 
-fn has_blocks(dir: &NodeDir) -> bool {
-    volume::content(&dir.ledger()).is_ok_and(|segments| !segments.is_empty())
+/// The word for further sources. Wiped folders alone would restore the genesis, so they need some.
+fn sources<'a>(folders: impl IntoIterator<Item = &'a NodeDir>) -> &'static str {
+    let has_blocks =
+        |dir: &NodeDir| volume::content(&dir.ledger()).is_ok_and(|all| !all.is_empty());
+    match folders.into_iter().any(has_blocks) {
+        true => "$SOURCES",
+        false => "${SOURCES:?}",
+    }
 }
 
 fn quoted_path(path: &Path) -> String {

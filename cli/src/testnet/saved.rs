@@ -51,7 +51,7 @@ pub struct SavedTestnet {
 }
 
 /// The files and folders that belong to a copy.
-fn data(dir: &NodeDir) -> [PathBuf; 14] {
+fn data(dir: &NodeDir) -> [PathBuf; 15] {
     [
         dir.ledger(),
         dir.wal(),
@@ -67,6 +67,7 @@ fn data(dir: &NodeDir) -> [PathBuf; 14] {
         dir.evidence(),
         dir.evidence_heights(),
         dir.validators(),
+        dir.hole(),
     ]
 }
 

@@ -36,7 +36,8 @@ const GRACE: Duration = Duration::from_secs(5);
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Clients get a third of the files that the process may open. Peers and stores need the rest.
-fn connections_max() -> u64 {
+/// The semaphore counts the sockets, which close a moment after their slots are evicted.
+fn connection_limits() -> (Arc<SlotPool>, Arc<Semaphore>) {
     let files = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
     let max = CONNECTIONS_MAX.min(files / 3);
     if max < CONNECTIONS_MAX {
@@ -45,7 +46,8 @@ fn connections_max() -> u64 {
              raise the limit to 8192 with `ulimit -n` or `LimitNOFILE=`"
         );
     }
-    max
+    let sockets = usize::try_from(max).unwrap_or_default() + CLOSING_MAX;
+    (SlotPool::new(max), Arc::new(Semaphore::new(sockets)))
 }
 
 fn bounded_http() -> http1::Builder {
@@ -73,10 +75,7 @@ pub async fn serve(
     let service = TowerToHyperService::new(routes::router(api));
     let http = bounded_http();
     let graceful = GracefulShutdown::new();
-    let max = connections_max();
-    let connections = SlotPool::new(max);
-    let sockets = usize::try_from(max).unwrap_or_default() + CLOSING_MAX;
-    let sockets = Arc::new(Semaphore::new(sockets));
+    let (connections, sockets) = connection_limits();
     tracing::info!(%address, "HTTP API is listening");
 
     let mut shutdown = pin!(shutdown);

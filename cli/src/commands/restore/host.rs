@@ -107,7 +107,8 @@ pub fn run(context: &Context, args: &RestoreArgs, label: &str) -> Result {
     let mut keys = String::new();
     let complete = |genesis: &Genesis, report: &mut _| {
         let mark = std::fs::read_to_string(beside_key.replaced()).unwrap_or_default();
-        if mark.contains(&genesis.chain_id().to_string()) {
+        let is_repeat = mark.contains(&genesis.chain_id().to_string());
+        if is_repeat {
             context.out.note(
                 "warning: this key was restored for this chain before. If that node has run, start \
                  this one with --from-backup",
@@ -119,7 +120,8 @@ pub fn run(context: &Context, args: &RestoreArgs, label: &str) -> Result {
             &belongings::names(args, Some(&beside_key), genesis)?,
         )?;
         keys = belongings::copy_secrets(&beside_key, &dir)?;
-        args.mark_replaced(context, report, &[(&key_file, &key)])
+        args.mark_replaced(context, report, &[(&key_file, &key)])?;
+        Ok(!is_repeat)
     };
     let report = create_host(
         &dir,

@@ -18,13 +18,14 @@ use node::config::{Config, NodeDir, write_key};
 use recovery::{replaced, replay::Recovery, restore_report::RestoreReport, workspace::Workspace};
 
 /// The folder may be new, or come from `tintype init` with this key. The genesis is written last,
-/// after `complete`, so an interrupted run can be repeated.
+/// after `complete`, so an interrupted run can be repeated. `complete` returns whether the key
+/// gets this chain for the first time, as far as is known.
 pub fn create_host(
     dir: &NodeDir,
     config: &Config,
     key: &SecretKey,
     load: impl FnOnce(&mut Workspace) -> Result<(Recovery, Genesis)>,
-    complete: impl FnOnce(&Genesis, &mut RestoreReport) -> Result,
+    complete: impl FnOnce(&Genesis, &mut RestoreReport) -> Result<bool>,
 ) -> Result<RestoreReport> {
     let staging = Testnet::at(dir.path()).staging();
     let has_data = !staging.dir().exists()
@@ -77,12 +78,10 @@ pub fn create_host(
     // The folder may have been emptied for its new chain.
     replaced::unmark(dir)?;
     dir.write_signer(key)?;
-    match config.signer {
-        Some(_) => Wal::create_never_signed(&dir.wal())?,
-        // The operator may be repeating the restore, for a chain that has begun.
-        None => dir.mark_key_as_copied(None)?,
+    match complete(&genesis, &mut report)? || config.signer.is_some() {
+        true => Wal::create_never_signed(&dir.wal())?,
+        false => dir.mark_key_as_copied(None)?,
     }
-    complete(&genesis, &mut report)?;
     disk::write_atomic(&dir.genesis_file(), genesis.to_json().as_bytes())?;
     remove_staging(&staging).map(|()| report)
 }

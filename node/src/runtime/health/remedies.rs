@@ -38,7 +38,12 @@ impl Health<'_> {
             return vec![Kind::Wait];
         }
         let (validators, own) = (services.chain.next_validators(), services.id.public_key);
-        let is_stuck = services.replica.waiting_for().is_some()
+        // A wiped validator of a restored chain cannot even begin from the genesis.
+        let lacks_state = !services.replica.is_running()
+            && services.past.is_none()
+            && services.chain.is_validator(&own);
+        let is_stuck = lacks_state && self.obstacle().is_some()
+            || services.replica.waiting_for().is_some()
             || self.lost_blocks().is_some()
             || self.not_voting_alarm().is_some() && self.stands_still();
         if self.obstacle().is_some() {
