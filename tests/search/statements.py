@@ -85,7 +85,9 @@ def read_statement(world: World) -> None:
     period, height = [an_end(world, since), an_end(world, until)], chain.height
     query = urlencode({name: end for name, end in zip(("since", "until"), period, strict=True) if end})
     ready = [node for node in world.running() if node.ready_height() >= height]
-    path = f"accounts/{account}/movements?{query}"
+    # A time is checked against the block at that time, and no header leads across a hole.
+    is_behind_hole = world.has_hole and until is not None and period[1] != str(until) and until < world.past_from
+    path = "blocks/none" if is_behind_hole else f"accounts/{account}/movements?{query}"
     user, answer = read(world, "statement", path, Promise.STATEMENT, name=account, period=period)
     if not answer:
         return
