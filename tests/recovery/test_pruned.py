@@ -187,3 +187,23 @@ class WithAnArchiveNode(Scene):
         eventually("it has jumped", lambda: (net.get("archive", "status")["earliest_block"] or 0) > pruned)
         net.stop("new")
         self.program("verify chain --dir archive --node archive")
+
+
+class LeftBehind(Scene):
+    def test_two_nodes_that_lack_one_pruned_block_do_not_wait_for_each_other(self):
+        net = Network(self.program, {"a": 1, "b": 0, "c": 0}, snapshot_interval=10)
+        prune(self.program, "a")
+        net.start("a", "b", "c")
+        for node in "bc":
+            self.program.reach(node, net.commit("a", net.sign("alice", PAY)) + 3)
+        net.stop("b", "c")
+        left = net.height("a") + 2
+        eventually("blocks are pruned", lambda: net.get("a", "status")["earliest_block"] > left)
+        net.stop("a")
+        self.program.configure("a", "idle_block_interval_ms = 30", "idle_block_interval_ms = 1000")
+        net.start("b", "c")
+        eventually("they have met", lambda: net.get("b", "status")["peers"])
+        net.start("a")
+        for node in "bc":
+            self.program.reach(node, left)
+            self.assertEqual(net.get(node, "status")["origin"]["from"], "snapshot")

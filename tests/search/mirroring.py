@@ -175,7 +175,9 @@ def edit_and_verify(world: World, file: Path) -> None:
     with closing(sqlite3.connect(file)) as database, database:
         # Long keys are named in part, and others than text by their bytes.
         only = "WHERE length(key) < 100 AND length(raw_key) = 0" * (table == "records")
-        if not (rows := database.execute(f"SELECT {', '.join(key)} FROM {table} {only}").fetchall()):
+        found = database.execute(f"SELECT {', '.join(key)} FROM {table} {only}")
+        # The condition below is SQL only where Python needs no escapes.
+        if not (rows := [cells for cells in found if not set(repr(cells)) & set('\\"')]):
             return
         cells = world.random.choice(rows)
         row = " AND ".join(f"{name} = {cell!r}" for name, cell in zip(key, cells, strict=True))

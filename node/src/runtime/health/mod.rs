@@ -221,7 +221,7 @@ impl<'a> Health<'a> {
             no_snapshot: diagnostics.no_snapshot(),
             executes_blocks,
             next,
-            has_next: heads.histories().iter().any(has_next),
+            has_next: heads.histories_reaching(next).iter().any(has_next),
             is_left_behind: waits_for_blocks && chain.highest_certified() >= next,
         })
     }

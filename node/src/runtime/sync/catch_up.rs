@@ -115,11 +115,9 @@ pub async fn while_running(
         }
         let lag_min =
             lag_min.filter(|_| !is_with_validators(services) && !catches_up_soon(services, before));
-        let Some(height_min) = snapshot_height_min(
-            lag_min,
-            services.chain.latest(),
-            &services.heads.histories(),
-        ) else {
+        let own = services.chain.latest();
+        let ahead = services.heads.histories_reaching(own.next());
+        let Some(height_min) = snapshot_height_min(lag_min, own, &ahead) else {
             services.diagnostics.set_no_snapshot(None);
             continue;
         };

@@ -91,11 +91,18 @@ impl PeerHeads {
     }
 
     pub fn histories(&self) -> Vec<PeerHistory> {
+        self.histories_reaching(Height::GENESIS)
+    }
+
+    /// Leaves out the peers below this height. They lack its block, however early they begin.
+    pub fn histories_reaching(&self, height: Height) -> Vec<PeerHistory> {
         let history = |status: &Arc<p2p::Status>| PeerHistory {
             earliest_block: Some(status.earliest_block).filter(|first| *first <= status.height),
             snapshot: status.snapshots.iter().map(|s| s.height).max(),
         };
-        lock(&self.0).values().map(history).collect()
+        let statuses = lock(&self.0);
+        let reaching = statuses.values().filter(|status| status.height >= height);
+        reaching.map(history).collect()
     }
 }
 
