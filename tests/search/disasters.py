@@ -3,6 +3,7 @@
 Each ends its outside cause, and leaves the rest to the printed remedies.
 """
 
+import re
 import shutil
 import time
 from pathlib import Path
@@ -56,7 +57,7 @@ def restore_as_advised(world: World, commands: dict[Node, str]) -> Any:
     for node, line in list(commands.items())[: 1 if old.is_testnet else None]:
         world.note(f"  {line:.300}".replace(f"{program.folder}/", ""))
         others = (str(one.folder) for one in old.nodes if one is not node and not one.is_in_testnet)
-        words = line.split(" && ")[-1].replace("${SOURCES:?}", "$SOURCES").replace("$SOURCES", " ".join(others)).split()[1:]
+        words = re.sub(r"\$SOURCES|\$\{SOURCES:\?}", " ".join(others), line.split(" && ")[-1]).split()[1:]
         ports = ["--base-port", program.reserve_ports()] if old.is_testnet else []
         folder = Path(words[words.index("--dir") + 1])
         reports[folder] = report = succeed(program, *words, *ports, promise=Promise.REMEDY)

@@ -1,8 +1,10 @@
 """Draws steps at random, runs them on real processes, and judges everything that users are told."""
 
 import argparse
+import json
 import os
 import shutil
+import subprocess
 import sys
 import time
 import traceback
@@ -91,6 +93,16 @@ def finish(world: World) -> None:
         expect(not node.metric("state_pieces_borrowed_total"), Promise.MEMORY, f"{node.name} exceeds its budget")
 
 
+def processes_in(folder: Path) -> list[str]:
+    """What the threads of each node are doing, for a node that neither answers nor logs."""
+    lines = []
+    for file in sorted((*folder.glob("*/run.json"), *folder.glob("*/*/run.json"))):
+        words = ["ps", "-L", "-o", "comm=,state=,wchan=", "-p", str(json.loads(file.read_text())["pid"])]
+        if threads := subprocess.run(words, capture_output=True, text=True).stdout.splitlines():
+            lines.append(f"threads of {file.parent.name}: {sorted({' '.join(one.split()) for one in threads})}")
+    return lines
+
+
 def run(seed: int, options: Any, steps: list[Step] | None = None) -> Run:
     """Runs the given steps as far as they are possible, or else draws them."""
     result = Run(seed)
@@ -116,6 +128,7 @@ def run(seed: int, options: Any, steps: list[Step] | None = None) -> Run:
                 judge_mirror(world)
         except Broken as broken:
             Findings.found[str(broken)] = broken
+            result.story += processes_in(program.folder)
         except Exception:
             result.broken["The search itself"] = traceback.format_exc()
         for found in Findings.found.values():
