@@ -88,7 +88,7 @@ pub struct Remedy {
     pub key: Option<PublicKey>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub validators: Vec<RemedyValidator>,
-    /// What to do.
+    /// The remedy in words, for people. Programs go by `kind`.
     pub action: String,
     /// What the operator must make sure of first, because no node can know it.
     pub condition: Option<String>,

@@ -26,7 +26,7 @@ pub struct RecoveredWal {
     pub lost_up_to: Option<Height>,
 }
 
-/// Reads the write-ahead log of a node whose last block has the height `decided`.
+/// Reads the write-ahead log of the node with this key, whose last block has the height `decided`.
 ///
 /// # Errors
 /// [`NodeError`] if the log is damaged.
