@@ -97,6 +97,15 @@ class Validators(Scene):
         with self.device.away():
             eventually("b names the device", lambda: 'device "tintype"' in "".join(program.status("b")["problems"]))
         net.commit("a", *net.payments("alice", 1))
+        # A device that is still starting can show its token without the key.
+        objects = [file for file in program.folder.glob("b-signer/tokens/*/*.object") if file.stem != "token"]
+        with self.device.away():
+            hidden = {file.rename(program.folder / file.name): file for file in objects}
+        eventually("b misses the key", lambda: "0 that fit" in "".join(program.status("b")["problems"]))
+        with self.device.away():
+            for file, place in hidden.items():
+                file.rename(place)
+        net.commit("a", *net.payments("alice", 1))
         self.assertEqual((signer.poll(), self.device.logins()[1]), (None, 0))
         stop(signer)
 

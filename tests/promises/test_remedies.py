@@ -125,6 +125,23 @@ class LostDisks(Remedies):
         self.assert_fails("init --dir part --key other/key", 1, "exists")
         self.assertEqual(program("init --dir part --key part/key"), made)
 
+        self.shell("mv part/key part.key; cp part/tintype.toml part.toml; echo 'typo = 1' >>part/tintype.toml")
+        self.assert_fails("init --dir part --key part.key", 1, "config_malformed")
+        self.shell("cp part.toml part/tintype.toml")
+        advice = program("node --dir part", 1)["error"]["help"].split("`")[1]
+        self.assertEqual(program(advice.removeprefix("tintype ").replace("FILE", "part.key")), made)
+
+    def test_join_takes_the_secret_key_after_it_has_refused_the_public_one(self):
+        program, net = self.program, self.network({"i": 3, "j": 1})
+        net.commit("i", *net.payments("alice", 1))
+        self.lose_disk(net, "j")
+        (program.folder / "public").touch(0o600)
+        (program.folder / "public").write_text(net.keys["j"].public_key)
+        join = f"join {program('invite --dir i')['invitation']} --dir j {addresses(program, ['j'])['j']} --key"
+        self.assert_fails(f"{join} public", 2, "usage")
+        program(f"{join} j.key")
+        self.assertEqual(program("keys show --dir j")["address"], net.keys["j"].address)
+
 
 class Damage(Remedies):
     def damaged(self, powers, is_below_snapshot):
@@ -158,6 +175,40 @@ class Damage(Remedies):
         eventually("b has all blocks", lambda: not (self.program.folder / "b/hole.json").exists())
         self.program("status --wait 60 --dir b")
         self.assertEqual(self.query("block 1", "b")["height"], 1)
+
+    def test_a_running_node_saves_its_state_and_denies_no_payment_of_a_damaged_block(self):
+        program = self.program
+        for node, route in (("d", "blocks/{height}"), ("e", "transactions/{id}")):
+            net = self.network({node: 1}, snapshot_interval=100_000)
+            hit, later = net.payments("alice", 2)
+            height = net.commit(node, hit)
+            net.commit(node, later)
+            # The transaction index keeps its last blocks in memory.
+            net.stop(node)
+            net.start(node)
+            damage(next((program.folder / node).glob("ledger/*.log")), hit.encoded)
+            request(f"{program.url(node)}/v1/{route.format(height=height, id=hit.id)}")
+            command = self.remedy("repair", node)["command"]
+            self.assertGreater(program.status(node)["snapshot"]["height"], height)
+            self.assertIn("do not sign it again", program(f"query tx {hit.id} --dir {node}", 3)["error"]["help"])
+            self.assertEqual(net.offer(node, [hit])[0]["status"], "unknown")
+            self.follow(net, node, command)
+            net.commit(node, *net.payments("alice", 1))
+            self.assertEqual(self.paid(node), 3)
+            net.stop(node)
+            self.assertEqual([one["kind"] for one in program(f"doctor --dir {node}", 1)["remedies"]], ["start"])
+
+    def test_the_restore_of_a_service_keeps_its_path(self):
+        (self.program.folder / "volume").mkdir()
+        (self.program.folder / "f").symlink_to("volume")
+        net, _ = self.damaged({"f": 1}, is_below_snapshot=False)
+        remedy = self.remedy("restore", "f")
+        self.assertIn("set OLD", remedy["action"])
+        net.stop("f")
+        self.shell(f"mkdir moved; mv f/* moved; OLD=moved; {remedy['command']} >f.out 2>&1")
+        net.start("f")
+        self.program.reach("f", 1)
+        self.assertEqual(self.paid("f"), 3)
 
     def test_a_node_that_cannot_replay_its_blocks_shows_no_old_balance(self):
         net, _ = self.damaged({"c": 1}, is_below_snapshot=False)
@@ -197,7 +248,8 @@ class Hosts(Remedies):
             self.program.configure("b", foreign, own)
 
     def test_a_replaced_validator_that_is_still_a_member_is_named(self):
-        program = self.program
+        # Not in the default folder, which a command without --dir would find.
+        program = replace(self.program, env=self.program.env | {"TINTYPE_DIR": "private"})
         program.start_testnet("--validators 1 --private")
         self.addCleanup(program, "testnet down")
         program("testnet add leaked --validator")

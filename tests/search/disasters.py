@@ -11,6 +11,7 @@ from typing import Any
 
 from certified import records_of
 from harness.faults import cut_off, full_disk
+from harness.scene import flip_bits
 from nodes import Network, Node, succeed
 from operating import forget_accepted, heal_all
 from promises import Promise, expect
@@ -127,9 +128,7 @@ def change_a_byte(world: World) -> None:
     world.note(f"a byte of height {height} changes in {file.relative_to(node.folder.parent)}")
     if not is_block:
         operator.record_votes(node)
-    data = bytearray(file.read_bytes())
-    data[random.choice(place)] ^= 1 << random.randrange(8)
-    file.write_bytes(data)
+    flip_bits(file, random.choice(place), 1 << random.randrange(8))
     if not is_block:
         return recover(operator, head)
     others = [one for one in world.net.nodes if one is not node]
@@ -140,6 +139,25 @@ def change_a_byte(world: World) -> None:
     # A node notices damage in a finished segment only when somebody reads it.
     node.get(f"blocks/{height}")
     return recover(operator, height - 1, head)
+
+
+@step(0.5, World.is_calm)
+def damage_running_node(world: World) -> None:
+    """A byte of a block changes, and somebody reads it. The node's state is intact, so nothing may be lost."""
+    world.settle()
+    random, node = world.random, world.random.choice(world.net.nodes)
+    world.net.pause(node)
+    world.chain.advance()
+    files = sorted(node.folder.glob("ledger/*.log"))
+    # Its last block may not be durable yet, and then counts as torn by a crash.
+    records = [(file, height, place) for file in files for height, place, _ in records_of(file)][:-1]
+    for file, height, place in random.sample(records[-random.choice((5, 100)) :], min(1, len(records))):
+        world.note(f"a byte of height {height} changes in {file.relative_to(node.folder.parent)}, while it runs")
+        flip_bits(file, random.choice(place), 1 << random.randrange(8))
+        world.net.resume(node)
+        expect(not node.get(f"blocks/{height}"), Promise.READ, f"{node.name} serves the damaged block {height}")
+        node.was_repaired = True
+    recover(Operator(world), world.chain.height)
 
 
 @step(0.8, World.is_calm)

@@ -273,7 +273,12 @@ fn node_checks(member: &Member, chain: Option<ChainId>) -> Vec<Check> {
     let genesis = member.dir.genesis().map_err(describe);
     if let (Ok(genesis), false) = (&genesis, is_running) {
         let problems = problems_of_stopped(&member.dir, genesis, block.as_ref());
-        checks.extend(problem_checks(member, problems));
+        // Only a running node can fill its hole, or find that no peer has the blocks.
+        let advise = |check: Check| match member.dir.hole().exists() {
+            true => check.or_else(member, RemedyKind::Start),
+            false => check,
+        };
+        checks.extend(problem_checks(member, problems).into_iter().map(advise));
     }
     let genesis = genesis.and_then(|genesis| check_genesis(&genesis, block.as_ref(), chain));
     checks.push(check("genesis", genesis));

@@ -74,7 +74,10 @@ pub fn run(context: &Context, args: &InitArgs) -> Result {
         ));
     }
     let name = args.name.clone().unwrap_or_else(|| context.folder_name());
-    let config = dir.config().unwrap_or_else(|_| host_config(&name));
+    let config = match dir.config_file().exists() {
+        true => dir.config()?,
+        false => host_config(&name),
+    };
     let config = args.settings.over(config, context.out)?;
     let genesis = args.genesis.as_deref().map(read_genesis).transpose()?;
     let has_genesis = dir.genesis_file().exists();

@@ -9,7 +9,10 @@ use ledger::store::volume;
 use node::config::NodeDir;
 use serde::Serialize;
 use serde_json::json;
-use std::path::{Path, PathBuf};
+use std::{
+    os::unix::fs::MetadataExt,
+    path::{Path, PathBuf},
+};
 
 /// A remedy, with what to run and where.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -62,7 +65,11 @@ impl NodePlace {
                 remedy.action += ". Give the validators a copy of this folder";
                 "validators"
             }
-            (Kind::Restore, Self::Folder(_)) => {
+            (Kind::Restore, Self::Folder(dir)) => {
+                if has_fixed_path(dir) {
+                    remedy.action += ". Move this folder's content to a folder of the node's \
+                                      user, and set OLD to that";
+                }
                 remedy.action += ". Set SOURCES to the backup and to copies of the other nodes' \
                                   folders, the same on all hosts. Leave out each --validator that \
                                   will not come back";
@@ -136,8 +143,18 @@ impl NodePlace {
             Kind::AcceptHole => format!("rm {dir}/hole.json"),
             Kind::ClearEvidence => format!("mv {dir}/evidence {dir}/evidence-\"$(date +%s)\""),
             Kind::Inspect | Kind::Unknown => format!("tintype doctor --dir {dir}"),
-            Kind::AddMember => format!("tintype tx member add {}", remedy.key?.to_bech32()),
-            Kind::RemoveMember => format!("tintype tx member remove {}", remedy.key?.to_bech32()),
+            Kind::AddMember => {
+                let add = format!("tintype tx member add {}", remedy.key?.to_bech32());
+                match self {
+                    Self::Testnet(home, _) => format!("{add} --dir {}", quoted_path(home)),
+                    // This node's folder is not that of a validator.
+                    _ => add,
+                }
+            }
+            Kind::RemoveMember => {
+                let key = remedy.key?.to_bech32();
+                format!("tintype tx member remove {key} --dir {dir}")
+            }
             Kind::StartSigner => "tintype signer".into(),
             Kind::HandOver => "tintype signer --hand-over".into(),
             Kind::SignerVoteFrom => format!("tintype signer --vote-from {}", remedy.height?),
@@ -154,14 +171,18 @@ impl NodePlace {
     }
 
     fn restore(&self, validators: &[RemedyValidator]) -> Option<String> {
-        let begin = |old: &Path| {
-            let old = quoted_path(&old.canonicalize().ok()?);
-            let options = format!("--genesis {old}/genesis.json --dir {old}-restored");
+        let begin = |folder: &Path, is_fixed: bool| {
+            let folder = quoted_path(&folder.canonicalize().ok()?);
+            let (old, new) = match is_fixed {
+                true => ("\"${OLD:?}\"".into(), folder),
+                false => (folder.clone(), folder + "-restored"),
+            };
+            let options = format!("--genesis {old}/genesis.json --dir {new}");
             Some((format!("tintype restore {options} {old}"), old))
         };
         Some(match self {
             Self::Testnet(home, _) => {
-                let ((restore, old), count) = (begin(home)?, validators.len());
+                let ((restore, old), count) = (begin(home, false)?, validators.len());
                 let members = Testnet::at(home).members().ok()?;
                 let sources = sources(members.iter().map(|member| &member.dir));
                 format!(
@@ -171,7 +192,8 @@ impl NodePlace {
             Self::Folder(dir) => {
                 let own = dir.validator_key().ok()?;
                 validators.iter().find(|one| one.public_key == own)?;
-                let ((restore, old), chain) = (begin(dir.path())?, dir.genesis().ok()?.chain_id());
+                let (restore, old) = begin(dir.path(), has_fixed_path(dir))?;
+                let chain = dir.genesis().ok()?.chain_id();
                 let option = |one: &RemedyValidator| {
                     let (name, key) = (quoted(&one.name), one.public_key.to_bech32());
                     format!(" --validator {name}={key}={}", one.power)
@@ -225,7 +247,9 @@ pub fn merged(all: impl Iterator<Item = Advice>) -> Vec<Advice> {
     let mut all: Vec<Advice> = all.collect();
     all.sort_by_key(|advice| advice.remedy.kind);
     let subject = |advice: &Advice| (advice.remedy.kind, advice.remedy.key);
-    all.dedup_by(|next, first| first.host == "validators" && subject(next) == subject(first));
+    all.dedup_by(|next, first| {
+        next == first || first.host == "validators" && subject(next) == subject(first)
+    });
     all
 }
 
@@ -240,6 +264,12 @@ pub fn lines(all: &[Advice]) -> Vec<String> {
             .chain(lines.map(|line| format!("        {line}")))
     };
     all.iter().flat_map(of).collect()
+}
+
+/// Whether the folder is that of a service or a container, which can use no other one beside it.
+fn has_fixed_path(dir: &NodeDir) -> bool {
+    let owner = |path: &Path| path.metadata().map(|found| found.uid()).ok();
+    volume::is_fixed(dir.path()) || owner(dir.path()) != owner(&dir.path().join(".."))
 }
 
 /// The word for further sources. Wiped folders alone would restore the genesis, so they need some.

@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum RemedyKind {
+    KeepRunning,
     FreeSpace,
     FixFiles,
     SetClock,
@@ -162,6 +163,10 @@ impl Remedy {
 impl RemedyKind {
     const fn action(self) -> &'static str {
         match self {
+            Self::KeepRunning => {
+                "Do not stop the node before it has saved its state in a snapshot. It does that \
+                 itself, if its disk works and has room"
+            }
             Self::FreeSpace => "Free space on the node's disk",
             Self::FixFiles => "Correct the file or the setting that the problem names",
             Self::SetClock => "Set the clock that the problem names, and run NTP",
@@ -169,14 +174,17 @@ impl RemedyKind {
             Self::Resume => "Resume the node",
             Self::Start => "Start the node",
             Self::StartSigner => "Start the signer with its usual options, or reconnect it",
-            Self::FixSigner => "Correct what the signer names, or plug its device in again",
+            Self::FixSigner => {
+                "Plug the signer's device in again, or correct what it names and restart it"
+            }
             Self::AddMember => "Admit the node",
             Self::RemoveMember => "Remove the key from the members, or it still gets every block",
             Self::Restart => "Remove the cause. If the problem stays, restart the node",
             Self::FromBackup => "Start the node once without its write-ahead log",
             Self::Rejoin => {
                 "Make the folder again, with the saved key in KEY_FILE and the LINE that `tintype \
-                 invite` prints on another node"
+                 invite` prints on another node. Add your earlier options, such as --listen and \
+                 --http, and put other settings back before you start the node"
             }
             Self::Reconnect => "Check the node's network and its peers, and start those",
             Self::StartValidators => {
@@ -203,9 +211,11 @@ impl RemedyKind {
             Self::FromBackup | Self::Rejoin => {
                 "a validator votes again only after the others have made three blocks"
             }
-            Self::Repair | Self::AcceptHole => {
-                "the node serves no block up to the damaged one, unless a peer has them"
+            Self::Repair => {
+                "the blocks up to the damaged one must come from peers again, or else stay a hole \
+                 in the node's history"
             }
+            Self::AcceptHole => "the node serves no block up to the damaged one",
             Self::Resync => "blocks that no peer has are no longer served",
             Self::VoteFrom | Self::SignerVoteFrom => {
                 "otherwise the key can sign twice, and the chain can fork"

@@ -44,8 +44,12 @@ pub(super) enum OpenError {
     /// The device may come back.
     #[error("{0}")]
     Away(String),
+    /// The URI does not fit the device as it is now.
     #[error("{0}")]
     Lasting(String),
+    /// The device may have counted a wrong PIN.
+    #[error("{0}")]
+    Refused(String),
 }
 
 impl From<Error> for OpenError {
@@ -92,8 +96,9 @@ impl Device {
                 signed => return Ok(signed?),
             }
         }
-        if let Err(OpenError::Away(_)) = &*login {
-            *login = open_session(&self.uri).and_then(|new| log_in(new, &self.uri, &self.pin));
+        // The URI has fitted before, so a device that lacks the key may only be starting.
+        if let Err(OpenError::Away(_) | OpenError::Lasting(_)) = &*login {
+            *login = with_session(&self.uri, |new| log_in(new, &self.uri, &self.pin));
         }
         Ok(login.as_ref().map_err(Clone::clone)?.sign(message)?)
     }
@@ -125,10 +130,11 @@ pub(super) fn open(
     pin: &dyn Fn() -> Result<Zeroizing<String>, String>,
 ) -> Result<SecretKey, OpenError> {
     let uri = parse(uri).map_err(OpenError::Lasting)?;
-    let session = open_session(&uri)?;
-    let pin = text(&uri, "pin-value").map_or_else(pin, |pin| Ok(Zeroizing::new(pin)));
-    let pin = pin.map_err(OpenError::Lasting)?;
-    let login = log_in(session, &uri, &pin)?;
+    let (login, pin) = with_session(&uri, |session| {
+        let pin = text(&uri, "pin-value").map_or_else(pin, |pin| Ok(Zeroizing::new(pin)));
+        let pin = pin.map_err(OpenError::Lasting)?;
+        Ok((log_in(session, &uri, &pin)?, pin))
+    })?;
     let (public_key, login) = (login.public_key, Mutex::new(Ok(login)));
     let key = SecretKey::held_by(public_key, Arc::new(Device { uri, pin, login }));
     // No message of this domain is empty, so the signature is good for nothing.
@@ -138,21 +144,26 @@ pub(super) fn open(
 }
 
 fn log_in(session: Session, uri: &Uri, pin: &str) -> Result<Login, OpenError> {
-    use RvError::{DeviceRemoved, SessionClosed, SessionHandleInvalid, TokenNotPresent};
+    use RvError::{
+        DeviceError, DeviceRemoved, SessionClosed, SessionHandleInvalid, TokenNotPresent,
+    };
     let lasting = |why: &str| OpenError::Lasting(why.into());
     if pin.is_empty() {
         return Err(lasting("the PIN is empty, so it was not tried"));
     }
     match session.login(UserType::User, Some(&AuthPin::from(pin))) {
         Ok(()) | Err(Error::Pkcs11(RvError::UserAlreadyLoggedIn, _)) => {}
-        Err(Error::Pkcs11(RvError::PinIncorrect, _)) => return Err(lasting("the PIN is wrong")),
+        Err(Error::Pkcs11(RvError::PinIncorrect, _)) => {
+            return Err(OpenError::Refused("the PIN is wrong".into()));
+        }
         Err(
             error @ Error::Pkcs11(
-                DeviceRemoved | SessionClosed | SessionHandleInvalid | TokenNotPresent,
+                DeviceError | DeviceRemoved | SessionClosed | SessionHandleInvalid
+                | TokenNotPresent,
                 _,
             ),
         ) => return Err(error.into()),
-        Err(error) => return Err(lasting(&reason(&error))),
+        Err(error) => return Err(OpenError::Refused(reason(&error))),
     }
     let find = |class| {
         let mut template = vec![
@@ -199,7 +210,10 @@ fn text(uri: &Uri, name: &str) -> Option<String> {
     Some(String::from_utf8_lossy(uri.get(name)?).into_owned())
 }
 
-fn open_session(uri: &Uri) -> Result<Session, OpenError> {
+fn with_session<T>(
+    uri: &Uri,
+    then: impl FnOnce(Session) -> Result<T, OpenError>,
+) -> Result<T, OpenError> {
     let path = text(uri, "module-path");
     let path =
         path.ok_or_else(|| OpenError::Lasting("its URI lacks `?module-path=FILE`".into()))?;
@@ -209,12 +223,12 @@ fn open_session(uri: &Uri) -> Result<Session, OpenError> {
         Ok(()) | Err(Error::Pkcs11(RvError::CryptokiAlreadyInitialized, _)) => {}
         Err(error) => return Err(error.into()),
     }
-    let session = session_of(&module, uri);
-    if session.is_err() {
-        // Many modules look for their devices only when they are initialised.
+    let result = session_of(&module, uri).and_then(then);
+    if result.is_err() {
+        // Many modules look for their devices and keys only when they are initialised.
         let _ = module.finalize();
     }
-    session
+    result
 }
 
 fn session_of(module: &Pkcs11, uri: &Uri) -> Result<Session, OpenError> {

@@ -104,7 +104,7 @@ impl KeyFile {
         let passphrase = || ask(&self.path).map_err(|error| error.to_string());
         let key = match (self.device_uri(), decode_pem(&self.bytes, ENCRYPTED)) {
             (Some(uri), _) => hsm::open(uri, &passphrase).map_err(|error| match error {
-                hsm::OpenError::Lasting(why) => locked(why),
+                hsm::OpenError::Lasting(why) | hsm::OpenError::Refused(why) => locked(why),
                 hsm::OpenError::Away(why) => ConfigError::DeviceAway {
                     path: self.path.clone(),
                     why,

@@ -70,7 +70,11 @@ pub fn run(context: &Context, args: &JoinArgs) -> Result {
     let http = node::runtime::listen(&config).map_err(|error| syncing::failed(&error))?;
     let key = dir.key()?.public_key();
     let trusted = visit_peers(context.out, &dir, (&config, key), &invitation)?;
-    saved_key::refuse_public(&dir.key()?, &dir.genesis()?)?;
+    if args.init.key.is_some() {
+        // Without this key, which is no secret, the folder can take the right one.
+        saved_key::refuse_public(&dir.key()?, &dir.genesis()?)
+            .inspect_err(|_| drop(remove_file(&dir.key_file())))?;
+    }
     let status = syncing::run(context.out, &dir, &http, trusted)?;
     if dir.joining_file().exists() {
         remove_file(&dir.joining_file())?;

@@ -106,10 +106,7 @@ fn start(context: &Context, args: &NodeArgs) -> Result {
     }
     // Reports errors in the files before anything is opened.
     dir.config()?;
-    dir.key().map_err(|error| Failure {
-        exit: Exit::NeedsOperator,
-        ..error.into()
-    })?;
+    dir.key().map_err(|error| key_failed(&dir, error.into()))?;
     if dir.joining_file().exists() {
         let message = format!(
             "`tintype join` has not finished in {}",
@@ -162,6 +159,17 @@ fn run_node(dir: &NodeDir, args: &NodeArgs) -> Result {
 pub(super) fn claim_folder(dir: &NodeDir, once: &OnceArgs) -> Result {
     lock_folder(dir)?;
     once::prepare(dir, once)
+}
+
+fn key_failed(dir: &NodeDir, mut failure: Failure) -> Failure {
+    failure.exit = Exit::NeedsOperator;
+    match dir.key_file().symlink_metadata() {
+        Ok(_) => failure,
+        Err(_) => failure.help(format!(
+            "put the saved key back with `tintype init --key FILE --dir {}`",
+            dir.path().display()
+        )),
+    }
 }
 
 fn node_failed(dir: &NodeDir, error: &NodeError) -> Failure {

@@ -65,7 +65,7 @@ pub fn run(context: &Context, args: &TxArgs, named: Option<SecretKey>) -> Result
         consent: args.consent(args.force),
     };
     let closing = check_network((context, &client), state, change, args.force)?;
-    let admitted = still_admitted::check(context.out, &client, state, change);
+    let admitted = still_admitted::check(context, &client, state, change);
     let thinking = review.run(&[change.operation()])?.thinking;
     let approving = Approving {
         context,
@@ -206,7 +206,7 @@ pub fn send_signed(
     let state = &latest_state(context, client)?;
     state.check_protocol(change)?;
     check_network((context, client), state, change, args.force)?;
-    let admitted = still_admitted::check(context.out, client, state, change);
+    let admitted = still_admitted::check(context, client, state, change);
     let signer = signed.transaction.sender.address();
     let approving = Approving {
         context,

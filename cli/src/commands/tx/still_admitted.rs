@@ -2,14 +2,17 @@
 
 use crate::{
     commands::changes::{Change, ChangeState},
-    nodes::remedies::{Advice, NodePlace},
-    output::Output,
+    nodes::{
+        context::Context,
+        remedies::{Advice, NodePlace},
+    },
 };
 use client::{
     Client,
     api::{self, Remedy, RemedyKind},
 };
 use ledger::members::NetworkChange;
+use node::config::NodeDir;
 use serde::Serialize;
 
 #[derive(Debug, Default, Serialize)]
@@ -18,7 +21,13 @@ pub struct StillAdmitted {
 }
 
 /// Warns of each such key.
-pub fn check(out: Output, client: &Client, state: &ChangeState, change: &Change) -> StillAdmitted {
+pub fn check(
+    context: &Context,
+    client: &Client,
+    state: &ChangeState,
+    change: &Change,
+) -> StillAdmitted {
+    let (out, place) = (context.out, NodePlace::Folder(NodeDir::new(&context.dir)));
     let leaving = match change {
         _ if !state.members.private => None,
         Change::Validator(change) if change.power.0 == 0 => Some(change.public_key),
@@ -51,10 +60,10 @@ pub fn check(out: Output, client: &Client, state: &ChangeState, change: &Change)
     for &key in &state.members.keys {
         if key == leaving || is_its_node(key) {
             let remedy = Remedy::with_key(RemedyKind::RemoveMember, key);
-            let advice = NodePlace::Remote.advice(&name, remedy);
+            let advice = place.advice(&name, remedy);
             out.note(&format!(
                 "warning: the old node of {name} is still a member, so its key gets every block. \
-                 To end that, the validators also run `{}`",
+                 To end that, the validators also run `{}`, each with its own folder or key",
                 advice.command.as_deref().unwrap_or_default()
             ));
             remedies.push(advice);

@@ -274,7 +274,12 @@ impl ChainView {
     }
 
     pub fn block_payload(&self, height: Height) -> Result<Option<Vec<u8>>, StoreError> {
-        Ok(self.blocks.read(height)?.map(|record| record.payload))
+        Ok(self.index.read(height)?.map(|record| record.payload))
+    }
+
+    /// The highest block of the log whose last read has failed.
+    pub fn unreadable_block(&self) -> Option<Height> {
+        self.index.unreadable()
     }
 
     /// A block of the log, if it is there.

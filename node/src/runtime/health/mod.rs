@@ -32,6 +32,8 @@ use std::{
 };
 
 const CHECK_EVERY: Duration = Duration::from_millis(500);
+/// The pause after a snapshot that has failed.
+const SAVE_AGAIN_AFTER: Duration = Duration::from_secs(10);
 /// A validator that does not vote for this long needs help. One that was wiped usually votes again after a few seconds.
 const NOT_VOTING_MIN: Duration = Duration::from_secs(10);
 
@@ -56,7 +58,18 @@ pub async fn watch_folder(services: &Arc<Services>, mut files: StartFiles) {
             Ok(same) => files = same,
             Err(error) => return services.jobs.fails(Job::Thread("folder"), error),
         }
+        save_state_after_damage(services).await;
         tokio::time::sleep(CHECK_EVERY).await;
+    }
+}
+
+/// Takes a snapshot if the next start could not rebuild the state, which may exist nowhere else.
+async fn save_state_after_damage(services: &Services) {
+    if Health::of(services).has_unsaved_state()
+        && let Some((state, head)) = services.chain.newest_certified()
+        && services.snapshots.take_now(state, head).await.is_err()
+    {
+        tokio::time::sleep(SAVE_AGAIN_AFTER).await;
     }
 }
 
@@ -107,6 +120,13 @@ impl<'a> Health<'a> {
             let first = known.next();
             format!("this node has lost blocks {first} to {last}, and no peer shows them")
         })
+    }
+
+    /// Whether a block after the newest snapshot cannot be read, so that a restart loses the state.
+    fn has_unsaved_state(&self) -> bool {
+        let saved = || self.services.snapshots.newest().map(|newest| newest.height);
+        let unreadable = self.services.chain.unreadable_block();
+        unreadable.is_some() && unreadable > saved()
     }
 
     /// Logs a new obstacle. Raises an alarm as long as this validator does not vote, its votes do not count, or no block becomes final.

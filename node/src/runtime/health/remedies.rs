@@ -17,7 +17,11 @@ impl Health<'_> {
         if self.services.diagnostics.went_back().is_some() {
             return vec![Kind::Inspect.into()];
         }
-        let kinds = [self.for_chain(), self.for_own_votes(), self.for_host()].concat();
+        let mut kinds = [self.for_chain(), self.for_own_votes(), self.for_host()].concat();
+        if self.has_unsaved_state() {
+            kinds.retain(|kind| !matches!(kind, Kind::Restart | Kind::Repair | Kind::Resync));
+            kinds.push(Kind::KeepRunning);
+        }
         let mut remedies: Vec<Remedy> = kinds.into_iter().map(Remedy::from).collect();
         remedies.extend(self.signer_problem().map(|(_, remedy)| remedy));
         remedies.sort_by_key(|remedy| remedy.kind);

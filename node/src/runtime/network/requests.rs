@@ -64,10 +64,7 @@ fn read(
     let snapshots = &services.snapshots;
     Some(match request {
         Request::Status => Response::Status(Box::new(status(services))),
-        Request::Blocks { from, max } => {
-            let read = blocks(services, from, max);
-            services.jobs.record_read(read).ok()?
-        }
+        Request::Blocks { from, max } => blocks(services, from, max).ok()?,
         Request::Bodies { ids } => Response::Bodies(bodies(services, &ids, waiting)),
         Request::Root { height } => Response::Root(services.root(height).ok()),
         Request::Manifest { id } => {

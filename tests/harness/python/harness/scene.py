@@ -6,6 +6,7 @@ them, and resumes it. With two validators, neither can fall behind and miss its 
 
 import io
 import json
+import os
 import queue
 import shutil
 import signal
@@ -278,9 +279,14 @@ def contents(*folders: Path) -> dict[Path, Any]:
 
 def damage(file: Path, within: bytes = b"") -> None:
     """Inverts the last byte of `within`, or the byte in the middle of the file."""
-    data = bytearray(file.read_bytes())
-    data[data.index(within) + len(within) - 1 if within else len(data) // 2] ^= 0xFF
-    file.write_bytes(data)
+    data = file.read_bytes()
+    flip_bits(file, data.index(within) + len(within) - 1 if within else len(data) // 2, 0xFF)
+
+
+def flip_bits(file: Path, offset: int, mask: int) -> None:
+    """Writes only this byte, so a node may append to the file meanwhile."""
+    with file.open("r+b", buffering=0) as opened:
+        os.pwrite(opened.fileno(), bytes([os.pread(opened.fileno(), 1, offset)[0] ^ mask]), offset)
 
 
 def serve_bucket(program: Program) -> None:

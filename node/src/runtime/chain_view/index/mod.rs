@@ -74,6 +74,8 @@ pub struct TransactionIndex {
     disk: Index,
     log: LogReader,
     cached: Arc<Mutex<CachedBlocks>>,
+    /// The highest block whose last read has failed.
+    unreadable: Arc<Mutex<Option<Height>>>,
     jobs: Jobs,
     /// The thread ends when the last clone is dropped.
     _worker: Arc<Worker>,
@@ -106,6 +108,7 @@ impl TransactionIndex {
             disk,
             log,
             cached: Arc::default(),
+            unreadable: Arc::default(),
             jobs: jobs.clone(),
             _worker: Arc::new(worker),
         })
@@ -130,11 +133,15 @@ impl TransactionIndex {
     /// before they are in the index.
     pub fn history_start(&self) -> Option<Height> {
         let first = self.log.first()?;
-        let indexed = self
-            .begins_at()
-            .max(self.backlog.dropped().map(Height::next));
+        // A search that could not read a block must not count as complete.
+        let missing = self.backlog.dropped().max(self.unreadable());
+        let indexed = self.begins_at().max(missing.map(Height::next));
         // The first blocks are in memory for a while, and not yet on disk.
         Some(indexed.map_or(first, |indexed| indexed.max(first)))
+    }
+
+    pub fn unreadable(&self) -> Option<Height> {
+        *lock(&self.unreadable)
     }
 
     /// Whether all blocks above a height are indexed. Then a transaction that the index does not know is in none of them.
@@ -247,7 +254,8 @@ impl TransactionIndex {
         if cached.is_some() && self.log.first() <= Some(height) {
             return Ok(cached);
         }
-        let Some(record) = self.read(height)? else {
+        let failed = |error: StoreError| ReadError::Failed(error.to_string());
+        let Some(record) = self.read(height).map_err(failed)? else {
             return Ok(None);
         };
         let block = Arc::new(IndexedBlock::from_log(&record.payload).map_err(ReadError::Failed)?);
@@ -255,8 +263,16 @@ impl TransactionIndex {
         Ok(Some(block))
     }
 
-    fn read(&self, height: Height) -> Result<Option<BlockRecord>, ReadError> {
-        let record = self.jobs.record_read(self.log.read(height));
-        record.map_err(|error| ReadError::Failed(error.to_string()))
+    /// Reads a block of the log, and reports a failure as a problem of the node.
+    pub(super) fn read(&self, height: Height) -> Result<Option<BlockRecord>, StoreError> {
+        let record = self.log.read(height);
+        {
+            let mut unreadable = lock(&self.unreadable);
+            *unreadable = match record {
+                Ok(_) => unreadable.filter(|other| *other != height),
+                Err(_) => unreadable.max(Some(height)),
+            };
+        }
+        self.jobs.record_read(record)
     }
 }
