@@ -6,6 +6,7 @@ import shutil
 import subprocess
 
 from harness.program import ROOT, TIMEOUT_SECONDS, eventually, stop, text_of
+from harness.proxy import proxy
 from harness.scene import PAY, PAYEE, Network, Scene
 
 import tintype
@@ -78,6 +79,26 @@ class Newcomers(Scene):
             body = f"""const {{ transactions, complete }} = await client.history({{ account: '{bob}' }});
                 return [transactions.map((one) => one.id), complete];"""
             self.assertEqual(javascript(nodes, genesis, body), expected)
+
+    def test_a_history_is_read_again_if_a_block_is_pruned_meanwhile(self):
+        genesis, bob = self.program.folder / "testnet/genesis.json", self.program("keys show bob")["address"]
+        pruned, answers = json.dumps({"error": {"code": "pruned", "message": "gone", "help": ""}}).encode(), []
+
+        def answer(path, _):
+            return answers.pop() if answers and f"/blocks/{self.paid['height']}" in path else None
+
+        with proxy(self.program.url("testnet/node0"), answer) as url:
+            client = tintype.Client(url, trust=tintype.Genesis.load(genesis))
+            body = f"return (await client.history({{ account: '{bob}' }})).transactions[0].id;"
+            readers = {
+                "command line": lambda: self.program(f"query history bob --node {url}")["transactions"][0]["id"],
+                "python": lambda: next(iter(client.history(account=bob))).id,
+                "javascript": lambda: javascript([url], genesis, body),
+            }
+            for name, read in readers.items():
+                with self.subTest(name):
+                    answers[:] = [(410, pruned)]
+                    self.assertEqual((read(), answers), (self.paid["id"], []))
 
     def test_what_was_missing_at_a_height_is_an_answer_after_later_writes(self):
         body = f"""const known = await client.block('latest');

@@ -19,7 +19,20 @@ pub fn get_history(
     Ok((history, verified))
 }
 
+/// A node can prune a block after it has listed it. Its next page then leaves that block out.
 pub(crate) fn get_with_movements(
+    checker: &ProofChecker<'_>,
+    client: &Client,
+    subject: &Key,
+    path: &str,
+) -> Result<(History, MovementsById, bool)> {
+    match get_verified_page(checker, client, subject, path) {
+        Err(error) if error.code == "pruned" => get_verified_page(checker, client, subject, path),
+        page => page,
+    }
+}
+
+fn get_verified_page(
     checker: &ProofChecker<'_>,
     client: &Client,
     subject: &Key,

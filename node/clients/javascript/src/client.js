@@ -10,7 +10,7 @@ import { follow } from './events.js';
 import { Freshness } from './freshness.js';
 import { hasCryptography } from './hash.js';
 import { toHex } from './hex.js';
-import { joinPages } from './history.js';
+import { despitePruning, joinPages } from './history.js';
 import { escape, genesisIn, query, request } from './http.js';
 import { readIdentity } from './identity.js';
 import { asRequest, checkOptions, hasAll, isMapped, unicode } from './input.js';
@@ -382,8 +382,7 @@ export class Client {
     const { subject, read } = historyOf(of);
     // What is before the trusted block cannot be verified.
     const start = verify && this.#canVerify() ? (await this.#startLight()).start.header.height : Infinity;
-    /** @type {Parameters<typeof joinPages>[3]} */
-    const readFrom = async (node, position, signal) => {
+    const readFrom = despitePruning(async (node, position, signal) => {
       const answer = await read(node, { before: position, limit, past: past || null, failed: failed || null }, signal);
       const transactions = [];
       for (let one of await Promise.all(answer.transactions.map(readContent))) {
@@ -397,7 +396,7 @@ export class Client {
         transactions.push({ ...one, verified });
       }
       return { ...answer, transactions };
-    };
+    });
     return this.#askFresh({ minHeight }, async (node) => {
       // The index of a history can lag behind the node's blocks.
       const head = before ? 0 : (await headOf(node)).height;

@@ -39,6 +39,15 @@ function missingFrom(pages, top) {
 }
 
 /**
+ * A node can prune a block after it has listed it. Its next page then leaves that block out.
+ * @param {Parameters<typeof joinPages>[3]} read
+ * @returns {Parameters<typeof joinPages>[3]}
+ */
+export function despitePruning(read) {
+  return (...asked) => read(...asked).catch((error) => (error?.code === 'pruned' ? read(...asked) : Promise.reject(error)));
+}
+
+/**
  * Asks `others` for the blocks that the page `first` lacks, below the position `before`, or else up
  * to the height `head`.
  * @param {any} first

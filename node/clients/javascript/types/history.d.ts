@@ -26,6 +26,12 @@ export declare const TRANSACTIONS = 20;
 /** A further node may be paused, and the caller has an answer without it. */
 export declare const FURTHER_NODE_MS = 3000;
 /**
+ * A node can prune a block after it has listed it. Its next page then leaves that block out.
+ * @param {Parameters<typeof joinPages>[3]} read
+ * @returns {Parameters<typeof joinPages>[3]}
+ */
+export declare function despitePruning(read: Parameters<typeof joinPages>[3]): Parameters<typeof joinPages>[3];
+/**
  * Asks `others` for the blocks that the page `first` lacks, below the position `before`, or else up
  * to the height `head`.
  * @param {any} first

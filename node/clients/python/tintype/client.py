@@ -32,7 +32,7 @@ from .errors import Error, InputError, NotVerifiedError, RefusedError, error_fro
 from .events import follow_blocks, mark_after
 from .floor import HeightFloor
 from .genesis import Genesis
-from .history import History, join_pages
+from .history import History, join_pages, read_despite_pruning
 from .inputs import checked, checked_hash, checked_height, checked_key
 from .key_range import KeyRange, RecordRange
 from .light import Checkpoint
@@ -339,8 +339,8 @@ class Client:
             def read(node: Node, floor: int) -> HistoryPage:
                 # The index of a history can lag behind the node's blocks.
                 head = read_head(node).height if before is None else 0
-                first, others = read_from(node, before, floor), [one for one in self.nodes if one is not node]
-                return join_pages(first, before, head, others, read_from)
+                first = read_despite_pruning(partial(read_from, floor=floor), node, before)
+                return join_pages(first, before, head, [one for one in self.nodes if one is not node], read_from)
 
             return self._ask_current(read, min_height)
 

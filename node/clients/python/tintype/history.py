@@ -64,6 +64,16 @@ class JoinedPage(HistoryPage):
     missing: tuple[Heights, ...]
 
 
+def read_despite_pruning(read: Callable[[Node, str | None], HistoryPage], node: Node, before: str | None) -> HistoryPage:
+    """A node can prune a block after it has listed it. Its next page then leaves that block out."""
+    try:
+        return read(node, before)
+    except Error as error:
+        if error.code != "pruned":
+            raise
+    return read(node, before)
+
+
 def join_pages(
     first: HistoryPage,
     before: str | None,
@@ -90,7 +100,7 @@ def join_pages(
         end = missing[-1][1]
         with suppress(Error):
             node.get(api_path("status"), FURTHER_NODE_SECONDS)
-            page = read(node, f"{end + 1}-0" if end < top else before)
+            page = read_despite_pruning(read, node, f"{end + 1}-0" if end < top else before)
             _cut([page])  # A page with a false position is left out.
             pages.append(page)
             covered.append((page.from_height, min(page.to_height, end) if end < top else page.to_height))
