@@ -2,6 +2,7 @@
 
 from collections import Counter
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 from typing import Any
 
 from certified import Chain
@@ -61,7 +62,12 @@ class Order:
         return content_of(self.draft)
 
     def __str__(self) -> str:
-        return f"{self.draft.operations!s:.160} of {self.draft.sender:.8}, told {self.verdict}"
+        return f"{self._summary} of {self.draft.sender:.8}, told {self.verdict}"
+
+    @cached_property
+    def _summary(self) -> str:
+        """Each step describes all orders, and the text of their operations can have megabytes."""
+        return f"{self.draft.operations!s:.160}"
 
 
 @dataclass(frozen=True)
