@@ -3,6 +3,7 @@
 import os
 import shutil
 import subprocess
+from contextlib import contextmanager
 from dataclasses import replace
 
 from harness.faults import Device
@@ -86,25 +87,32 @@ class Validators(Scene):
         self.add = f"tx validator add {self.key['public_key']} --yes --dir {plain}"
         return net, lambda: program.spawn(line, f"{node}-signer/node.log")
 
+    @contextmanager
+    def key_hidden(self, signer):
+        """A device that is still starting can show its token without the key."""
+        objects = [file for file in self.program.folder.glob(f"{signer}/tokens/*/*.object") if file.stem != "token"]
+        with self.device.away():
+            hidden = {file.rename(self.program.folder / file.name): file for file in objects}
+        yield
+        with self.device.away():
+            for file, place in hidden.items():
+                file.rename(place)
+
     def test_a_needed_validator_is_added_and_outlasts_its_device(self):
         program, (net, start_signer) = self.program, self.begin("a", "b", 10)
-        with self.device.away():
-            signer = start_signer()
-            self.assert_fails(self.add, 3, "no_quorum")
+        with self.key_hidden("b-signer"):
+            with self.device.away():
+                signer = start_signer()
+                self.assert_fails(self.add, 3, "no_quorum")
+            eventually("it misses the key", lambda: "key pair" in (program.folder / "b-signer/node.log").read_text())
         eventually("the signer answers", lambda: program.status("b")["signer"]["state"] == "active")
         program(self.add)
         net.commit("a", *net.payments("alice", 1))
         with self.device.away():
             eventually("b names the device", lambda: 'device "tintype"' in "".join(program.status("b")["problems"]))
         net.commit("a", *net.payments("alice", 1))
-        # A device that is still starting can show its token without the key.
-        objects = [file for file in program.folder.glob("b-signer/tokens/*/*.object") if file.stem != "token"]
-        with self.device.away():
-            hidden = {file.rename(program.folder / file.name): file for file in objects}
-        eventually("b misses the key", lambda: "0 that fit" in "".join(program.status("b")["problems"]))
-        with self.device.away():
-            for file, place in hidden.items():
-                file.rename(place)
+        with self.key_hidden("b-signer"):
+            eventually("b misses the key", lambda: "key pair" in "".join(program.status("b")["problems"]))
         net.commit("a", *net.payments("alice", 1))
         self.assertEqual((signer.poll(), self.device.logins()[1]), (None, 0))
         stop(signer)

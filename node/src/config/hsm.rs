@@ -1,7 +1,7 @@
 //! An Ed25519 key in a hardware security module, named by a PKCS #11 URI (RFC 7512).
 //!
 //! A device that fails is opened anew for the next signature. It locks after a few wrong PINs, so a
-//! login that it has refused is never repeated.
+//! login is repeated only if the device was removed or has reported a fault of its own.
 
 use cryptoki::{
     context::{CInitializeArgs, CInitializeFlags, Pkcs11},
@@ -96,7 +96,7 @@ impl Device {
                 signed => return Ok(signed?),
             }
         }
-        // The URI has fitted before, so a device that lacks the key may only be starting.
+        // The URI has fitted before, so it may fit again.
         if let Err(OpenError::Away(_) | OpenError::Lasting(_)) = &*login {
             *login = with_session(&self.uri, |new| log_in(new, &self.uri, &self.pin));
         }
@@ -172,7 +172,13 @@ fn log_in(session: Session, uri: &Uri, pin: &str) -> Result<Login, OpenError> {
         ];
         template.extend(uri.get("object").cloned().map(Attribute::Label));
         template.extend(uri.get("id").cloned().map(Attribute::Id));
-        only(session.find_objects(&template)?, "Ed25519 key pair").map_err(OpenError::Lasting)
+        let found = session.find_objects(&template)?;
+        // A device that is starting can show its token before its keys.
+        let failure = match found.is_empty() {
+            true => OpenError::Away,
+            false => OpenError::Lasting,
+        };
+        only(found, "Ed25519 key pair").map_err(failure)
     };
     let (secret, public) = (
         find(ObjectClass::PRIVATE_KEY)?,
