@@ -13,7 +13,7 @@ from typing import Any
 import yaml
 from harness.hosts import network
 from harness.program import eventually
-from services import DEPLOY, Image, Pod, await_backup, await_block, compose_service, empty_bucket
+from services import DEPLOY, Image, Pod, await_backup, await_block, compose_service, empty_bucket, status
 from stateful_set import MANIFEST, Cluster, await_probe, begin_chain, stateful_set
 
 
@@ -56,7 +56,7 @@ class Docker(unittest.TestCase):
 
 
 class Kubernetes(unittest.TestCase):
-    def test_the_stateful_set_from_its_first_start_to_a_lost_volume(self) -> None:
+    def test_the_stateful_set_from_its_first_start_to_a_restore(self) -> None:
         validate("kubernetes_validate", "--strict", MANIFEST)
         with stateful_set() as (pods, backup):
             begin_chain(pods)
@@ -70,6 +70,7 @@ class Kubernetes(unittest.TestCase):
             for pod in (pods[0], backup):
                 check_scratch(pod.exec)
             self.check_lost_volume(pods[3])
+            self.check_restore(pods, backup)
 
     def test_memory_is_limited_and_holds_no_scratch_files(self) -> None:
         items = yaml.safe_load_all(MANIFEST.read_text())
@@ -86,6 +87,29 @@ class Kubernetes(unittest.TestCase):
         pod.start()
         await_probe(pod, "readinessProbe")
         self.assertIn("the write-ahead log is missing", (pod.host.folder / "node.log").read_text())
+
+    def check_restore(self, pods: list[Pod], backup: Pod) -> None:
+        """Two volumes are left."""
+        admin, old = backup.host, status(pods[0].host)
+        for pod in pods:
+            pod.host.kill()
+        sources = [pod.volume("data") for pod in pods[:2]]
+        words = ["tintype", "restore", *sources, "--genesis=genesis.json", "--label=outage-1"]
+        for one in json.loads((admin.folder / "genesis.json").read_text())["validators"]:
+            words.append(f"--validator={one['name']}={one['public_key']}")
+        for name in (pod.host.name for pod in pods):
+            admin.run([*words, f"--key={name}/key", f"--dir=new-{name}"])
+        backup.objects["tintype-genesis"]["genesis.json"] = (admin.folder / "new-tintype-0/genesis.json").read_text()
+        for pod in pods:
+            shutil.rmtree(pod.volume("data"))
+            shutil.copytree(admin.folder / f"new-{pod.host.name}", pod.volume("data"))
+            admin.run(["chown", "-R", "10001", pod.volume("data")])
+            pod.host.boot()
+            pod.start()
+        await_block([pod.host for pod in pods], old["height"])
+        new = status(pods[3].host)
+        self.assertNotEqual(new["chain_id"], old["chain_id"])
+        await_block([pod.host for pod in pods], new["height"] + 2)
 
 
 class RollingRestart(unittest.TestCase):
