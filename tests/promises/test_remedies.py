@@ -3,13 +3,15 @@
 import os
 import resource
 import socket
+import sqlite3
 import subprocess
-from contextlib import ExitStack
+from contextlib import ExitStack, closing
 from dataclasses import replace
 from urllib.parse import urlsplit
 
+from harness.faults import full_disk, with_faults
 from harness.program import eventually, request
-from harness.scene import PAYEE, Network, Scene, addresses, damage
+from harness.scene import PAYEE, Network, Scene, addresses, damage, flip_bits
 
 
 class Remedies(Scene):
@@ -197,6 +199,93 @@ class Damage(Remedies):
             self.assertEqual(self.paid(node), 3)
             net.stop(node)
             self.assertEqual([one["kind"] for one in program(f"doctor --dir {node}", 1)["remedies"]], ["start"])
+
+    def test_a_node_that_cannot_save_its_state_is_kept_running(self):
+        program = replace(self.program, env=with_faults(self.program.env))
+        net = Network(program, {"g": 1})
+        net.start("g")
+        self.addCleanup(net.stop, "g")
+        hit, later = net.payments("alice", 2)
+        height = net.commit("g", hit)
+        net.commit("g", later)
+        with full_disk(program.env, program.folder / "g/snapshots"):
+            damage(next(program.folder.glob("g/ledger/*.log")), hit.encoded)
+            request(f"{program.url('g')}/v1/blocks/{height}")
+            eventually("its snapshot fails", lambda: "write snapshots" in "".join(program.status("g")["problems"]))
+            status = program.status("g")
+            self.assertEqual([one["kind"] for one in status["remedies"]], ["keep_running"])
+            for problem in status["problems"]:
+                self.assertIn("do not stop the node", problem)
+        self.follow(net, "g", self.remedy("repair", "g")["command"])
+        self.assertEqual(self.paid("g"), 2)
+
+    def test_a_repair_survives_later_damage_that_nobody_has_read(self):
+        program, net = self.program, self.network({"j": 1})
+        read, unread, last = net.payments("alice", 3)
+        height = net.commit("j", read)
+        net.take_snapshot("j")
+        net.commit("j", unread)
+        net.commit("j", last)
+        for hit in (read, unread):
+            damage(next(program.folder.glob("j/ledger/*.log")), hit.encoded)
+        request(f"{program.url('j')}/v1/blocks/{height}")
+        self.follow(net, "j", self.remedy("repair", "j")["command"])
+        net.commit("j", *net.payments("alice", 1))
+        self.assertEqual(self.paid("j"), 4)
+
+    def test_damage_in_the_last_block_is_a_hole_and_prunes_nothing(self):
+        program, net = self.program, self.network({"k": 1, "needed": 1})
+        [payment] = net.payments("alice", 1)
+        program.reach("k", net.commit("k", payment) + 1)
+        net.stop("needed", "k")
+        self.shell("printf '[ledger]\\nkeep_blocks = 1000000\\n' >>k/tintype.toml")
+        net.start("k")
+        self.remedy("restore", "k")
+        head, file = net.height("k"), max(program.folder.glob("k/ledger/*.log"))
+        flip_bits(file, file.stat().st_size - 1, 1)
+        request(f"{program.url('k')}/v1/blocks/{head}")
+        self.follow(net, "k", self.remedy("repair", "k")["command"])
+        self.assertIn(payment.encoded, b"".join(log.read_bytes() for log in program.folder.glob("k/*.damaged-1/*.log")))
+        self.assertEqual(program.read("k/hole.json"), {"first": 1, "damaged": head})
+        net.start("needed")
+        net.commit("k", *net.payments("alice", 1))
+        self.assertEqual(self.paid("k"), 2)
+
+    def test_a_mirror_reads_a_repaired_folder_around_its_hole(self):
+        net, height = self.damaged({"m": 1}, is_below_snapshot=True)
+        net.stop("m")
+        self.shell("tintype mirror m.db --once --from m --dir m >m.out 2>&1")
+        with closing(sqlite3.connect(self.program.folder / "m.db")) as mirror:
+            heights = {row[0] for row in mirror.execute("SELECT height FROM blocks")}
+            self.assertEqual(set(range(1, max(heights))) - heights, {height})
+            self.assertEqual(mirror.execute("SELECT balance FROM accounts WHERE address = ?", [PAYEE]).fetchone(), (3,))
+
+    def test_the_advice_of_verify_ledger_loses_nothing(self):
+        program, net = self.program, self.network({"h": 1})
+        hit, later = net.payments("alice", 2)
+        net.commit("h", hit)
+        net.commit("h", later)
+        damage(next(program.folder.glob("h/ledger/*.log")), hit.encoded)
+        save, repair, _ = program("verify ledger h", 4)["error"]["help"].split("`")[1::2]
+        self.shell(f"{save} >h.out")
+        self.follow(net, "h", repair)
+        net.commit("h", *net.payments("alice", 1))
+        self.assertEqual(self.paid("h"), 3)
+        self.assertTrue(program("verify ledger h")["ok"])
+
+    def test_a_restore_finds_the_blocks_that_a_resync_could_not_fetch_again(self):
+        program, net = self.program, self.network({"i": 1})
+        net.take_snapshot("i")
+        for payment in net.payments("alice", 3):
+            last = net.commit("i", payment)
+        net.stop("i")
+        # A write-ahead log of a busy chain has only the last heights.
+        net.running["i"] = program.start_node("i", "--resync --from-backup")
+        net.stop("i")
+        report = self.restore("i", "after-resync")
+        self.assertGreaterEqual(report["continues"]["height"], last)
+        self.assert_has(report, complete=True, carried=0)
+        self.assertEqual(self.paid("after-resync"), 3)
 
     def test_the_restore_of_a_service_keeps_its_path(self):
         (self.program.folder / "volume").mkdir()

@@ -68,7 +68,7 @@ impl NodePlace {
             (Kind::Restore, Self::Folder(dir)) => {
                 if has_fixed_path(dir) {
                     remedy.action += ". Move this folder's content to a folder of the node's \
-                                      user, and set OLD to that";
+                                      user on a disk that lasts, and set OLD to that";
                 }
                 remedy.action += ". Set SOURCES to the backup and to copies of the other nodes' \
                                   folders, the same on all hosts. Leave out each --validator that \
@@ -282,7 +282,7 @@ fn sources<'a>(folders: impl IntoIterator<Item = &'a NodeDir>) -> &'static str {
     }
 }
 
-fn quoted_path(path: &Path) -> String {
+pub fn quoted_path(path: &Path) -> String {
     quoted(&path.components().collect::<PathBuf>().to_string_lossy())
 }
 

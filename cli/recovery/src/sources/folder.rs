@@ -10,6 +10,7 @@ use client::{Error, Result};
 use ledger::{
     codec,
     hash::ChainId,
+    state::legacy::decode_block,
     store::{LogRemains, disk::names, volume},
     transaction::verify_batch,
     units::Height,
@@ -22,7 +23,10 @@ use node::{
     versions,
 };
 use snapshot::store::Inspector;
-use std::{fs, io, path::Path};
+use std::{
+    fs, io,
+    path::{Path, PathBuf},
+};
 
 /// The folder itself if it is a node's, or else the nodes in it.
 pub fn nodes_in(path: &Path) -> Result<Vec<NodeDir>> {
@@ -49,6 +53,25 @@ fn read_if_there(path: &Path) -> Result<Option<Vec<u8>>> {
             .map(Some)
             .map_err(|error| io_error("cannot read", path, &error)),
     }
+}
+
+/// The logs beside `ledger`, which ends at `last`, that may have the only copy of a block.
+///
+/// A damaged log has intact blocks around the damage. A log that a resync has replaced counts only
+/// until the node has caught up with it, because it may be of an abandoned branch.
+fn logs_set_aside(ledger: &Path, last: Height, chain: &ChainId) -> Vec<(PathBuf, LogRemains)> {
+    let open = |word| {
+        let paths = volume::aside_paths(ledger, word).into_iter();
+        paths.filter_map(|path| LogRemains::open(&path).ok().map(|log| (path, log)))
+    };
+    let has_later_block = |log: &LogRemains| {
+        let first = last.next().max(log.first().unwrap_or_default());
+        (first.0..=log.last().unwrap_or_default().0)
+            .find_map(|height| decode_block(&log.read(Height(height)).ok()??).ok())
+            .is_some_and(|found| found.block.header.chain == *chain)
+    };
+    let replaced = open("set-aside").filter(|(_, log)| has_later_block(log));
+    open("damaged").chain(replaced).collect()
 }
 
 impl Sources {
@@ -195,12 +218,9 @@ impl Sources {
             }
             opened => (Height::GENESIS, opened.and_then(|opened| opened.err())),
         };
-        // What the node has set aside has intact blocks around the damaged one.
-        for aside in volume::aside_paths(&ledger, "damaged") {
-            if let Ok(log) = LogRemains::open(&aside) {
-                self.reached = self.reached.max(log.last().unwrap_or_default());
-                self.blocks.add_log(name, *chain, log);
-            }
+        for (path, log) in logs_set_aside(&ledger, last, chain) {
+            self.reached = self.reached.max(log.last().unwrap_or_default());
+            self.blocks.add_log(&path.to_string_lossy(), *chain, log);
         }
         // The write-ahead log shows how far the node was, also if its block log no longer does.
         let voted = self

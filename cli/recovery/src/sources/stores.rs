@@ -142,6 +142,23 @@ impl BlockStores {
         merged(self.ranges().cloned())
     }
 
+    /// Like [`Self::heights`], without the damaged blocks of logs. It reads each log whole.
+    pub fn intact_heights(&self) -> Heights {
+        let intact = |one: &NamedStore| {
+            let BlockStore::Log(_, log) = &one.store else {
+                return one.ranges.clone();
+            };
+            let heights = one
+                .ranges
+                .iter()
+                .flat_map(|run| run.start().0..=run.end().0);
+            let is_damaged = |height: &Height| !matches!(log.read(*height), Ok(Some(_)));
+            let damaged = heights.map(Height).filter(is_damaged).map(|at| at..=at);
+            without(&one.ranges, &merged(damaged))
+        };
+        merged(self.stores.iter().flat_map(intact))
+    }
+
     /// The gaps of backups that the other sources do not fill.
     pub fn open_gaps(&self) -> Vec<BlockGap> {
         let heights = self.heights();

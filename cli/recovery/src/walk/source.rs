@@ -106,7 +106,7 @@ impl<'a> ChainSource<'a> {
     pub fn heights(&mut self, walk: &Walk) -> Result<Heights> {
         let nodes = match &mut self.0 {
             Kind::Nodes(nodes) => nodes.clients(walk)?,
-            Kind::Files(_, sources) => return Ok(merged(sources.blocks.heights())),
+            Kind::Files(_, sources) => return Ok(sources.blocks.intact_heights()),
         };
         let (mut all, mut ask) = (Vec::new(), |node: &Client| {
             node.get::<api::PastHeights>(paths::PAST)

@@ -63,7 +63,8 @@ pub fn check(
             let advice = place.advice(&name, remedy);
             out.note(&format!(
                 "warning: the old node of {name} is still a member, so its key gets every block. \
-                 To end that, the validators also run `{}`, each with its own folder or key",
+                 To end that, the validators also run `{}`, each with the --dir, --node and \
+                 --from of its approval",
                 advice.command.as_deref().unwrap_or_default()
             ));
             remedies.push(advice);

@@ -6,11 +6,18 @@ mod roots;
 
 use crate::{
     failure::{Exit, Failure, Result},
-    nodes::context::Context,
+    nodes::{
+        context::Context,
+        remedies::{NodePlace, quoted_path},
+    },
     output::table::{fields, or_dash},
 };
-use ::node::audit::{self, verify_ledger};
+use ::node::{
+    audit::{self, verify_ledger},
+    config::NodeDir,
+};
 use clap::Subcommand;
+use client::api::RemedyKind;
 use ledger::units::Height;
 use serde::Serialize;
 
@@ -76,12 +83,32 @@ fn verify_node_ledger(context: &Context, node: Option<&str>) -> Result {
     if let Some(error) = &report.error {
         return Err(
             Failure::new(Exit::Disagreement, "ledger_fault", error.clone())
-                .help("get the blocks again with `tintype node --dir DIR --resync`, or in a testnet with `tintype testnet resync NAME`")
+                .help(repair_advice(&dir))
                 .with_details(&report),
         );
     }
     context.out.result(&report, || ledger_text(&report.report));
     Ok(())
+}
+
+/// A resync comes last, because it needs peers that have the blocks.
+fn repair_advice(dir: &NodeDir) -> String {
+    let command = |kind: RemedyKind| {
+        let advice = NodePlace::of(dir).advice("", kind.into());
+        advice.command.unwrap_or_default()
+    };
+    let first = match dir.process() {
+        Some(_) => format!(
+            "save the node's state with `tintype snapshot take --local --dir {}`. Then restart it",
+            quoted_path(dir.path())
+        ),
+        None => "start the node".into(),
+    };
+    let (repair, resync) = (command(RemedyKind::Repair), command(RemedyKind::Resync));
+    format!(
+        "{first} with `{repair}`. If the fault stays and other nodes have the blocks, fetch them \
+         again with `{resync}`"
+    )
 }
 
 fn ledger_text(report: &audit::Report) -> String {

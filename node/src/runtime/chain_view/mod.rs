@@ -277,9 +277,9 @@ impl ChainView {
         Ok(self.index.read(height)?.map(|record| record.payload))
     }
 
-    /// The highest block of the log whose last read has failed.
-    pub fn unreadable_block(&self) -> Option<Height> {
-        self.index.unreadable()
+    /// While a block cannot be read: the height of this node when it noticed that.
+    pub fn damage_noticed_at(&self) -> Option<Height> {
+        Some(self.index.damage_noticed_at()?.min(self.latest()))
     }
 
     /// A block of the log, if it is there.

@@ -122,11 +122,23 @@ impl<'a> Health<'a> {
         })
     }
 
-    /// Whether a block after the newest snapshot cannot be read, so that a restart loses the state.
+    /// Whether a restart may lose the state. A disk that has damaged one block may have damaged
+    /// later ones, which nobody has read yet.
     fn has_unsaved_state(&self) -> bool {
         let saved = || self.services.snapshots.newest().map(|newest| newest.height);
-        let unreadable = self.services.chain.unreadable_block();
-        unreadable.is_some() && unreadable > saved()
+        let noticed_at = self.services.chain.damage_noticed_at();
+        noticed_at.is_some() && noticed_at > saved()
+    }
+
+    fn job_problems(&self) -> Vec<String> {
+        let mut problems = self.services.jobs.problems();
+        // Most of them advise a restart.
+        if self.has_unsaved_state() {
+            for problem in &mut problems {
+                problem.push_str(". But do not stop the node before it has saved its state");
+            }
+        }
+        problems
     }
 
     /// Logs a new obstacle. Raises an alarm as long as this validator does not vote, its votes do not count, or no block becomes final.
@@ -281,7 +293,7 @@ impl<'a> Health<'a> {
         let problems = problems.chain(self.double_signers());
         let problems = problems.chain(self.differing_roots());
         let problems = problems.chain(self.wrong_clocks().into_iter().map(|a| a.to_string()));
-        let problems = problems.chain(self.services.jobs.problems());
+        let problems = problems.chain(self.job_problems());
         let absent = self.services.absence.alarms();
         problems
             .chain(absent.iter().map(Alarm::to_string))

@@ -74,11 +74,18 @@ pub struct TransactionIndex {
     disk: Index,
     log: LogReader,
     cached: Arc<Mutex<CachedBlocks>>,
-    /// The highest block whose last read has failed.
-    unreadable: Arc<Mutex<Option<Height>>>,
+    unreadable: Arc<Mutex<Option<UnreadableBlock>>>,
     jobs: Jobs,
     /// The thread ends when the last clone is dropped.
     _worker: Arc<Worker>,
+}
+
+/// The highest block whose last read has failed.
+#[derive(Clone, Copy, Debug)]
+struct UnreadableBlock {
+    height: Height,
+    /// The last block of the log when that was noticed.
+    noticed_at: Height,
 }
 
 impl TransactionIndex {
@@ -134,14 +141,15 @@ impl TransactionIndex {
     pub fn history_start(&self) -> Option<Height> {
         let first = self.log.first()?;
         // A search that could not read a block must not count as complete.
-        let missing = self.backlog.dropped().max(self.unreadable());
+        let unreadable = lock(&self.unreadable).map(|block| block.height);
+        let missing = self.backlog.dropped().max(unreadable);
         let indexed = self.begins_at().max(missing.map(Height::next));
         // The first blocks are in memory for a while, and not yet on disk.
         Some(indexed.map_or(first, |indexed| indexed.max(first)))
     }
 
-    pub fn unreadable(&self) -> Option<Height> {
-        *lock(&self.unreadable)
+    pub(super) fn damage_noticed_at(&self) -> Option<Height> {
+        lock(&self.unreadable).map(|block| block.noticed_at)
     }
 
     /// Whether all blocks above a height are indexed. Then a transaction that the index does not know is in none of them.
@@ -269,8 +277,12 @@ impl TransactionIndex {
         {
             let mut unreadable = lock(&self.unreadable);
             *unreadable = match record {
-                Ok(_) => unreadable.filter(|other| *other != height),
-                Err(_) => unreadable.max(Some(height)),
+                Ok(_) => unreadable.filter(|other| other.height != height),
+                Err(_) if unreadable.is_some_and(|other| other.height >= height) => *unreadable,
+                Err(_) => {
+                    let noticed_at = self.log.last().unwrap_or(height);
+                    Some(UnreadableBlock { height, noticed_at })
+                }
             };
         }
         self.jobs.record_read(record)

@@ -12,7 +12,7 @@ use crate::{
 };
 use ::snapshot::store::Inspector;
 use ledger::{
-    store::{DirLock, IntactEnd, Log, StoreError, disk},
+    store::{DirLock, IntactEnd, Log, StoreError, disk, volume},
     units::Height,
 };
 use serde::{Deserialize, Serialize};
@@ -65,8 +65,7 @@ pub fn repair_blocks(dir: &NodeDir) -> Result<(), StoreError> {
 }
 
 pub(super) fn set_aside(dir: &NodeDir) -> Result<(), StoreError> {
-    let stored = Inspector::new(&dir.snapshots()).manifests().ok();
-    let snapshot = stored.and_then(|stored| Some(stored.manifests.last()?.height_claimed()));
+    let snapshot = newest_snapshot(dir);
     let is_enough = |end: &IntactEnd| end.lost().end.previous() <= snapshot;
     let Some(end) = IntactEnd::find(&dir.ledger())?.filter(is_enough) else {
         if let Some(aside) = Log::set_aside_damage(&dir.ledger())? {
@@ -74,15 +73,39 @@ pub(super) fn set_aside(dir: &NodeDir) -> Result<(), StoreError> {
                 ?aside,
                 "everything from the damage on was set aside and will be fetched from peers"
             );
+            after_lost_end(dir, Log::open(&dir.ledger())?.0)?;
         }
         return Ok(());
     };
-    keep_old_headers(dir);
     let lost = end.lost();
-    let hole = Hole {
-        first: Hole::read(dir).map_or(lost.start, |earlier| earlier.first.min(lost.start)),
-        damaged: lost.end.previous().unwrap_or_default(),
-    };
-    disk::write_atomic(&dir.hole(), serde_json::json!(hole).to_string().as_bytes())?;
+    note_hole(dir, lost.start, lost.end.previous().unwrap_or_default())?;
     end.keep().map(drop)
+}
+
+/// Takes a log whose end was just cut off, and returns the one to go on with.
+///
+/// A snapshot is taken only of a durable block. So if the log now ends before one, it was damaged,
+/// and its blocks are a hole. They must not be pruned like those that a sync has overtaken.
+pub(super) fn after_lost_end(dir: &NodeDir, log: Log) -> Result<Log, StoreError> {
+    let snapshot = newest_snapshot(dir).filter(|height| Some(*height) > log.last());
+    let Some((first, snapshot)) = log.first().zip(snapshot) else {
+        return Ok(log);
+    };
+    drop(log);
+    note_hole(dir, first, snapshot)?;
+    volume::set_aside(&dir.ledger(), "damaged")?;
+    Ok(Log::open(&dir.ledger())?.0)
+}
+
+fn newest_snapshot(dir: &NodeDir) -> Option<Height> {
+    let stored = Inspector::new(&dir.snapshots()).manifests().ok()?;
+    Some(stored.manifests.last()?.height_claimed())
+}
+
+/// Call this while the log still has these blocks.
+fn note_hole(dir: &NodeDir, first: Height, damaged: Height) -> Result<(), StoreError> {
+    keep_old_headers(dir);
+    let first = Hole::read(dir).map_or(first, |earlier| earlier.first.min(first));
+    let hole = serde_json::json!(Hole { first, damaged });
+    disk::write_atomic(&dir.hole(), hole.to_string().as_bytes())
 }

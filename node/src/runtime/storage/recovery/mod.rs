@@ -224,8 +224,9 @@ fn open_log(dir: &NodeDir) -> Result<Log, StoreError> {
     if let Some(cut) = &report.torn_tail {
         tracing::warn!(
             ?cut,
-            "removed an incomplete record at the end of the block log: a crash leaves one, and it was never acknowledged"
+            "removed an incomplete record at the end of the block log, as a crash leaves one"
         );
+        return damage::after_lost_end(dir, log);
     }
     Ok(log)
 }
