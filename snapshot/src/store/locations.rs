@@ -18,7 +18,7 @@ use ledger::{
     store::disk::{TEMPORARY_END, names},
 };
 use std::{
-    collections::{BTreeMap, BTreeSet, HashMap, HashSet},
+    collections::{BTreeMap, BTreeSet, HashMap, HashSet, VecDeque},
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -93,21 +93,33 @@ impl ChunkLocations {
             dir: dir.to_owned(),
             ..Self::default()
         };
+        let mut by_base: HashMap<ChunkId, Vec<_>> = HashMap::new();
         for (name, path) in hashes_in(&dir.join("patches"))? {
             let (file, records) = PatchFile::open(&path, ManifestId(name), repair)?;
             let file = Arc::new(file);
             for record in records {
-                let file = Arc::clone(&file);
-                locations.put(record.id, ChunkLocation::Patch { file, record });
+                let patches = by_base.entry(record.base).or_default();
+                patches.push((Arc::clone(&file), record));
             }
             locations.files.insert(ManifestId(name), file);
         }
-        // After the patches, so that a chunk that is stored in both ways is read from its own file.
+        let mut bases = VecDeque::new();
         for (name, path) in hashes_in(&dir.join("chunks"))? {
             let bytes = disk::len(&path)?;
             locations.put(ChunkId(name), ChunkLocation::Whole { bytes });
+            bases.push_back(ChunkId(name));
         }
-        locations.remove_orphaned_patches();
+        // A chunk that has returned to an earlier content can also have a leftover patch, whose base is
+        // gone or depends on the chunk. So each one gets its shortest chain from a whole chunk.
+        while let Some(base) = bases.pop_front() {
+            // Of two equal patches in a file, the later one has replaced a damaged one.
+            for (file, record) in by_base.remove(&base).into_iter().flatten().rev() {
+                if !locations.contains(&record.id) {
+                    locations.put(record.id, ChunkLocation::Patch { file, record });
+                    bases.push_back(record.id);
+                }
+            }
+        }
         Ok(locations)
     }
 

@@ -14,8 +14,9 @@
 //!
 //! # Chains
 //! A base may itself be a patch. Such a chain ends in a whole chunk. If several patches of a chain change the same
-//! place, the newest one counts, and only the newest prefix applies. So a chain is resolved in one pass, and several
-//! patches can be merged into one ([`compose`]).
+//! place, the newest one counts. An entry stays only if it is below the prefixes of all later patches: a prefix can
+//! widen again, and that brings nothing back. A chain is resolved in one pass, and several patches can usually be
+//! merged into one ([`compose`]).
 //!
 //! # Trust
 //! As for a whole chunk, the result is hashed and compared. A patch is bounded by the size of its chunk, because a
@@ -209,32 +210,29 @@ pub(crate) fn verify_chain(
     bytes_max: u64,
 ) -> Result<VerifiedChunk, ChunkError> {
     let patches = unpack_all(newest_first)?;
-    let Some(newest) = patches.first() else {
+    if patches.is_empty() {
         return super::verify_within(whole, chunk, bytes_max);
-    };
+    }
     let whole = unpack_whole(whole, BYTES_MAX)?;
-    let old = plain::entries(&whole)?;
-    let changes = merge_changes(&patches)?;
-    let entries = apply_changes(&old, &changes);
-    let tree = Tree::build(entries.filter(|entry| newest.prefix.contains(&entry.place)))?;
+    let (old, changes) = (kept_entries(&whole, &patches)?, merge_changes(&patches)?);
+    let tree = Tree::build(apply_changes(&old, &changes))?;
     VerifiedChunk::new(tree.top().ok_or(ChunkError::Empty)?, chunk)
 }
 
 /// Encodes the chunk of a chain whole, without building and hashing its subtree.
 pub(crate) fn flatten(whole: &[u8], newest_first: &[Vec<u8>]) -> Result<Vec<u8>, ChunkError> {
     let (whole, patches) = (unpack_whole(whole, BYTES_MAX)?, unpack_all(newest_first)?);
-    let (old, changes) = (plain::entries(&whole)?, merge_changes(&patches)?);
+    let (old, changes) = (kept_entries(&whole, &patches)?, merge_changes(&patches)?);
     let mut plain = Vec::with_capacity(whole.len());
     for entry in apply_changes(&old, &changes) {
-        if (patches.first()).is_none_or(|newest| newest.prefix.contains(&entry.place)) {
-            plain::push_entry(&mut plain, entry.key, entry.value);
-        }
+        plain::push_entry(&mut plain, entry.key, entry.value);
     }
     plain::pack(vec![WHOLE], &plain)
 }
 
 /// Merges several consecutive patches into one. They are given from the newest to the oldest. Returns `None` if there
-/// are none, or if the result takes more than `uncompressed_bytes_max` bytes before compression.
+/// are none, if the prefix has widened, or if the result takes more than `uncompressed_bytes_max` bytes before
+/// compression.
 pub fn compose(
     newest_first: &[Vec<u8>],
     uncompressed_bytes_max: u64,
@@ -247,9 +245,11 @@ pub fn compose(
     let (Some(newest), Some(oldest)) = (patches.first(), patches.last()) else {
         return Ok(None);
     };
-    let changes = merge_changes(&patches)?;
-    let inside = |change: &Change<'_>| newest.prefix.contains(&change.place);
-    let changes = changes.into_iter().filter(inside);
+    let changes = merge_changes(&patches)?.into_iter();
+    // One patch would have to list what a narrower prefix has cut off, and only the base knows that.
+    if common_prefix(&patches) != Some(newest.prefix) {
+        return Ok(None);
+    }
     encode_changes(oldest.base, &newest.prefix, changes, uncompressed_bytes_max)
 }
 
@@ -258,11 +258,31 @@ fn unpack_all(newest_first: &[Vec<u8>]) -> Result<Vec<UnpackedPatch>, ChunkError
     newest_first.iter().map(unpack).collect()
 }
 
+/// The prefix of the places that none of these patches cuts off. `None` if there are no such places.
+fn common_prefix(patches: &[UnpackedPatch]) -> Option<Prefix> {
+    let mut prefixes = patches.iter().map(|patch| patch.prefix);
+    let longest = prefixes.clone().max_by_key(Prefix::bit_count);
+    let longest = longest.unwrap_or(Prefix::ROOT);
+    prefixes.all(|one| one.covers(&longest)).then_some(longest)
+}
+
+/// The entries of an unpacked whole chunk that no prefix of its patches cuts off.
+fn kept_entries<'a>(
+    whole: &'a [u8],
+    patches: &[UnpackedPatch],
+) -> Result<Vec<EntryRef<'a>>, ChunkError> {
+    let (mut entries, kept) = (plain::entries(whole)?, common_prefix(patches));
+    entries.retain(|entry| kept.is_some_and(|kept| kept.contains(&entry.place)));
+    Ok(entries)
+}
+
 /// The changes of several patches together, in the order of places. For each place only the newest change is kept.
 fn merge_changes(newest_first: &[UnpackedPatch]) -> Result<Vec<Change<'_>>, ChunkError> {
     let mut changes = Vec::new();
-    for patch in newest_first {
-        changes.extend(patch.changes()?);
+    for (at, patch) in newest_first.iter().enumerate() {
+        let kept = common_prefix(newest_first.get(..at).unwrap_or_default());
+        let stays = |change: &Change<'_>| kept.is_some_and(|kept| kept.contains(&change.place));
+        changes.extend(patch.changes()?.into_iter().filter(stays));
     }
     // The sort is stable, so the newest change of each place comes first.
     changes.sort_by_key(|change| change.place);

@@ -2,6 +2,7 @@
 
 mod crashes;
 mod deferred;
+mod histories;
 mod patches;
 
 use super::*;
