@@ -287,6 +287,20 @@ class Damage(Remedies):
         self.assert_has(report, complete=True, carried=0)
         self.assertEqual(self.paid("after-resync"), 3)
 
+    def test_a_restore_brings_back_nothing_that_was_set_aside_before_a_load(self):
+        program = self.program
+        program.start_testnet("--validators 1")
+        program("testnet save early")
+        for _ in range(10):
+            program("tx transfer alice bob 1")
+        program("testnet down")
+        for word in ("damaged", "set-aside"):
+            self.copy("testnet/node0/ledger", f"testnet/node0/ledger.{word}-1")
+        program("testnet load early")
+        program("testnet down")
+        self.restore("testnet", "after-load")
+        self.assertEqual(self.query("account bob", "after-load")["balance"], 1_000_000)
+
     def test_the_restore_of_a_service_keeps_its_path(self):
         (self.program.folder / "volume").mkdir()
         (self.program.folder / "f").symlink_to("volume")

@@ -55,23 +55,27 @@ fn read_if_there(path: &Path) -> Result<Option<Vec<u8>>> {
     }
 }
 
-/// The logs beside `ledger`, which ends at `last`, that may have the only copy of a block.
+/// The logs beside a node's own, which ends at `last`, that may have the only copy of a block.
 ///
 /// A damaged log has intact blocks around the damage. A log that a resync has replaced counts only
-/// until the node has caught up with it, because it may be of an abandoned branch.
-fn logs_set_aside(ledger: &Path, last: Height, chain: &ChainId) -> Vec<(PathBuf, LogRemains)> {
+/// until the node has caught up with it. None counts that `testnet load` may have abandoned.
+fn logs_set_aside(dir: &NodeDir, last: Height, chain: ChainId) -> Vec<(PathBuf, LogRemains)> {
+    let loaded_at = dir.load_mark(chain).ok().flatten().map(|mark| mark.time);
+    let is_of_other_branch = |log: &LogRemains| {
+        (log.first().unwrap_or_default().0..=log.last().unwrap_or_default().0)
+            .rev()
+            .find_map(|height| decode_block(&log.read(Height(height)).ok()??).ok())
+            .map(|newest| newest.block.header)
+            .is_some_and(|newest| newest.chain != chain || Some(newest.time) < loaded_at)
+    };
     let open = |word| {
-        let paths = volume::aside_paths(ledger, word).into_iter();
+        let paths = volume::aside_paths(&dir.ledger(), word).into_iter();
         paths.filter_map(|path| LogRemains::open(&path).ok().map(|log| (path, log)))
     };
-    let has_later_block = |log: &LogRemains| {
-        let first = last.next().max(log.first().unwrap_or_default());
-        (first.0..=log.last().unwrap_or_default().0)
-            .find_map(|height| decode_block(&log.read(Height(height)).ok()??).ok())
-            .is_some_and(|found| found.block.header.chain == *chain)
-    };
+    let has_later_block = |log: &LogRemains| log.last() >= log.first().max(Some(last.next()));
     let replaced = open("set-aside").filter(|(_, log)| has_later_block(log));
-    open("damaged").chain(replaced).collect()
+    let all = open("damaged").chain(replaced);
+    all.filter(|(_, log)| !is_of_other_branch(log)).collect()
 }
 
 impl Sources {
@@ -218,7 +222,7 @@ impl Sources {
             }
             opened => (Height::GENESIS, opened.and_then(|opened| opened.err())),
         };
-        for (path, log) in logs_set_aside(&ledger, last, chain) {
+        for (path, log) in logs_set_aside(dir, last, *chain) {
             self.reached = self.reached.max(log.last().unwrap_or_default());
             self.blocks.add_log(&path.to_string_lossy(), *chain, log);
         }
