@@ -60,9 +60,13 @@ class Operator:
             return sorted(usable, key=lambda pair: pair[1]["kind"] not in HARMLESS) or not printed
 
         while True:
+            first_blocks = {node: self.world.first_block_of(node) for node in self.world.net.nodes}
             try:
                 chosen = wait(Promise.REMEDY, "", choose)
             except Broken:
+                # A hole is filled at the lowest priority, so on busy cores only its progress counts.
+                if any(self.world.first_block_of(node) < first_blocks.get(node, 0) for node, _ in printed):
+                    continue
                 left = [(node.name, remedy["kind"], remedy.get("height")) for node, remedy in printed]
                 problems = {
                     text[:150] for node, _ in printed for text in (node.get("status") or {}).get("problems", ())
