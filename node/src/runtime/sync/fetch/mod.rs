@@ -39,7 +39,8 @@ const TICK_EVERY: Duration = Duration::from_millis(100);
 /// The same while it searches, and so waits for offers.
 const SEARCH_TICK_EVERY: Duration = Duration::from_millis(10);
 /// Verifying chunks yields to blocks, be they this node's or those of others on its machine.
-const NICENESS: i32 = 10;
+/// It gets half of a normal thread's time. With much less, a busy chain outruns the sync.
+const NICENESS: i32 = 3;
 
 pub struct FetchRequest {
     pub trust: Trust,
