@@ -166,7 +166,7 @@ class Damage(Remedies):
         self.assertEqual(self.paid("a"), 3)
         net.commit("a", *net.payments("alice", 1))
         command = self.remedy("accept_hole", "a")["command"]
-        self.assertIn(f"block {height} is damaged", self.program.status("a")["problems"][0])
+        self.assertIn(f"blocks 1 to {height} were moved", self.program.status("a")["problems"][0])
         self.shell(command)
         self.program("status --wait 60 --dir a")
         net.stop("a")
@@ -233,23 +233,54 @@ class Damage(Remedies):
         net.commit("j", *net.payments("alice", 1))
         self.assertEqual(self.paid("j"), 4)
 
-    def test_damage_in_the_last_block_is_a_hole_and_prunes_nothing(self):
-        program, net = self.program, self.network({"k": 1, "needed": 1})
+    def damaged_at_its_end(self, node):
+        """A node that prunes, on a chain that stands. It has a snapshot of its damaged last block."""
+        program, net = self.program, self.network({node: 1, f"{node}-needed": 1})
         [payment] = net.payments("alice", 1)
-        program.reach("k", net.commit("k", payment) + 1)
-        net.stop("needed", "k")
-        self.shell("printf '[ledger]\\nkeep_blocks = 1000000\\n' >>k/tintype.toml")
-        net.start("k")
-        self.remedy("restore", "k")
-        head, file = net.height("k"), max(program.folder.glob("k/ledger/*.log"))
+        program.reach(node, net.commit(node, payment) + 1)
+        net.stop(f"{node}-needed", node)
+        self.shell(f"printf '[ledger]\\nkeep_blocks = 1000000\\n' >>{node}/tintype.toml")
+        net.start(node)
+        self.remedy("restore", node)
+        head, file = net.height(node), max(program.folder.glob(f"{node}/ledger/*.log"))
         flip_bits(file, file.stat().st_size - 1, 1)
-        request(f"{program.url('k')}/v1/blocks/{head}")
-        self.follow(net, "k", self.remedy("repair", "k")["command"])
-        self.assertIn(payment.encoded, b"".join(log.read_bytes() for log in program.folder.glob("k/*.damaged-1/*.log")))
-        self.assertEqual(program.read("k/hole.json"), {"first": 1, "damaged": head})
-        net.start("needed")
+        request(f"{program.url(node)}/v1/blocks/{head}")
+        return net, payment, head, self.remedy("repair", node)["command"]
+
+    def logged(self, folders):
+        return b"".join(log.read_bytes() for log in self.program.folder.glob(f"{folders}/*.log"))
+
+    def test_damage_in_the_last_block_is_a_hole_and_prunes_nothing(self):
+        net, payment, head, repair = self.damaged_at_its_end("k")
+        self.follow(net, "k", repair)
+        self.assertIn(payment.encoded, self.logged("k/*.damaged-1"))
+        self.assertEqual(self.program.read("k/hole.json"), {"first": 1, "damaged": head})
+        net.start("k-needed")
         net.commit("k", *net.payments("alice", 1))
         self.assertEqual(self.paid("k"), 2)
+
+    def test_the_log_stays_if_the_snapshot_of_its_damaged_end_is_damaged_too(self):
+        net, payment, head, _ = self.damaged_at_its_end("l")
+        net.stop("l")
+        for chunk in (self.program.folder / "l/snapshots/chunks").iterdir():
+            flip_bits(chunk, chunk.stat().st_size // 2, 1)
+        net.start("l")
+        self.assertIn(payment.encoded, self.logged("l/ledger"))
+        self.assertGreaterEqual(net.height("l"), head - 1)
+
+    def test_a_log_that_has_lost_its_end_without_a_trace_is_not_pruned(self):
+        net = self.network({"n": 1})
+        [payment] = net.payments("alice", 1)
+        net.commit("n", payment)
+        net.stop("n")
+        self.shell("cp -r n/ledger n-earlier && printf '[ledger]\\nkeep_blocks = 1000000\\n' >>n/tintype.toml")
+        net.start("n")
+        net.commit("n", *net.payments("alice", 1))
+        net.take_snapshot("n")
+        net.stop("n")
+        self.shell("rm -r n/ledger && mv n-earlier n/ledger")
+        net.start("n")
+        self.assertIn(payment.encoded, self.logged("n/ledger.set-aside-*"))
 
     def test_a_mirror_reads_a_repaired_folder_around_its_hole(self):
         net, height = self.damaged({"m": 1}, is_below_snapshot=True)

@@ -201,9 +201,12 @@ class LeftBehind(Scene):
         eventually("blocks are pruned", lambda: net.get("a", "status")["earliest_block"] > left)
         net.stop("a")
         self.program.configure("a", "idle_block_interval_ms = 30", "idle_block_interval_ms = 1000")
+        prune(self.program, "b")
         net.start("b", "c")
         eventually("they have met", lambda: net.get("b", "status")["peers"])
         net.start("a")
         for node in "bc":
             self.program.reach(node, left)
             self.assertEqual(net.get(node, "status")["origin"]["from"], "snapshot")
+        keepers = {log.parent.name for log in self.program.folder.glob("[bc]/ledger.set-aside-*")}
+        self.assertEqual(keepers, {"c"}, "a node that prunes deletes the log that its sync has overtaken")

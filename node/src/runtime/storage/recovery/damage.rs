@@ -12,13 +12,13 @@ use crate::{
 };
 use ::snapshot::store::Inspector;
 use ledger::{
-    store::{DirLock, IntactEnd, Log, StoreError, disk, volume},
+    store::{DirLock, IntactEnd, Log, StoreError, disk},
     units::Height,
 };
 use serde::{Deserialize, Serialize};
 use std::{fmt, fs};
 
-/// The blocks that a node had, and has set aside because the last of them is damaged.
+/// The blocks that a node had, and has set aside because of damage among them.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct Hole {
     pub first: Height,
@@ -47,8 +47,8 @@ impl fmt::Display for Hole {
         let Self { first, damaged } = self;
         write!(
             f,
-            "block {damaged} is damaged, so blocks {first} to {damaged} were moved to \
-             `ledger.damaged-*`. The state and all later blocks are intact"
+            "the block log was damaged, so blocks {first} to {damaged} were moved to \
+             `ledger.damaged-*`. The node goes on from a snapshot after them"
         )
     }
 }
@@ -73,7 +73,7 @@ pub(super) fn set_aside(dir: &NodeDir) -> Result<(), StoreError> {
                 ?aside,
                 "everything from the damage on was set aside and will be fetched from peers"
             );
-            after_lost_end(dir, Log::open(&dir.ledger())?.0)?;
+            note_lost_end(dir, &Log::open(&dir.ledger())?.0)?;
         }
         return Ok(());
     };
@@ -82,19 +82,16 @@ pub(super) fn set_aside(dir: &NodeDir) -> Result<(), StoreError> {
     end.keep().map(drop)
 }
 
-/// Takes a log whose end was just cut off, and returns the one to go on with.
+/// Call this when the end of the log was just cut off.
 ///
 /// A snapshot is taken only of a durable block. So if the log now ends before one, it was damaged,
-/// and its blocks are a hole. They must not be pruned like those that a sync has overtaken.
-pub(super) fn after_lost_end(dir: &NodeDir, log: Log) -> Result<Log, StoreError> {
+/// and its blocks are a hole. They stay until that snapshot has loaded, which may be damaged, too.
+pub(super) fn note_lost_end(dir: &NodeDir, log: &Log) -> Result<(), StoreError> {
     let snapshot = newest_snapshot(dir).filter(|height| Some(*height) > log.last());
-    let Some((first, snapshot)) = log.first().zip(snapshot) else {
-        return Ok(log);
-    };
-    drop(log);
-    note_hole(dir, first, snapshot)?;
-    volume::set_aside(&dir.ledger(), "damaged")?;
-    Ok(Log::open(&dir.ledger())?.0)
+    match log.first().zip(snapshot) {
+        Some((first, snapshot)) => note_hole(dir, first, snapshot),
+        None => Ok(()),
+    }
 }
 
 fn newest_snapshot(dir: &NodeDir) -> Option<Height> {

@@ -48,7 +48,7 @@ use ledger::{
     keys::SecretKey,
     scratch_folder::ScratchFolder,
     state::{ExecutedBlock, Execution, State},
-    store::{DirLock, IndexFolder, Log, LogReader, StoreError, disk},
+    store::{DirLock, IndexFolder, Log, LogReader, StoreError, disk, volume},
     units::Height,
 };
 use std::{thread::JoinHandle, time::Instant};
@@ -191,14 +191,20 @@ fn replay_log(
 ) -> Result<(Log, MovementLog, Rebuilt, TransactionIndex), NodeError> {
     let attempt = |index: IndexFolder| {
         let mut log = open_log(dir)?;
-        let keep_headers = |log: &LogReader| keep_headers_of(log, dir, genesis, jobs);
+        let continue_after = |log: &mut Log, height: Height| {
+            if log.last().is_some_and(|last| last < height) {
+                keep_headers_of(&log.reader(), dir, genesis, jobs)?;
+            }
+            // Without a sync, a log that ends before the snapshot may have lost its end.
+            let prunes = !retention.keeps_all() && snapshots.sync_target_height() >= Some(height);
+            Ok(continue_log_after(dir, log, height, prunes)?)
+        };
         let movements = MovementLog::open(&dir.movements(), log.reader(), jobs)?;
         let rebuilt = rebuild(
             (&mut log, &movements),
             (snapshots, scratch::folder_of(dir)),
             genesis,
-            retention,
-            &keep_headers,
+            &continue_after,
         )?;
         // Indexes all blocks that the index lacks, also those below the snapshot.
         let index = TransactionIndex::open(index, log.reader(), jobs)?;
@@ -226,7 +232,7 @@ fn open_log(dir: &NodeDir) -> Result<Log, StoreError> {
             ?cut,
             "removed an incomplete record at the end of the block log, as a crash leaves one"
         );
-        return damage::after_lost_end(dir, log);
+        damage::note_lost_end(dir, &log)?;
     }
     Ok(log)
 }
@@ -294,18 +300,14 @@ fn rebuild(
     (log, movements): (&mut Log, &MovementLog),
     stored: (&Store, Option<&ScratchFolder>),
     genesis: &Genesis,
-    retention: Retention,
-    keep_headers: &dyn Fn(&LogReader) -> Result<(), NodeError>,
+    continue_after: &dyn Fn(&mut Log, Height) -> Result<(), NodeError>,
 ) -> Result<Rebuilt, NodeError> {
     check_chain(log, genesis.chain_id())?;
     let begun = Instant::now();
     let mut rebuilt = load_newest_snapshot(log, stored, genesis)?;
     let from = rebuilt.height();
     let next = from.next();
-    if log.last().is_some_and(|last| last < from) {
-        keep_headers(&log.reader())?;
-    }
-    continue_log_after(log, from, retention)?;
+    continue_after(log, from)?;
     let has_blocks = log.next().is_some_and(|end| end > next);
     let mut state = match rebuilt.state {
         Some(state) => state,
@@ -393,9 +395,10 @@ fn keep_headers_of(
 
 /// Begins the log anew unless it continues from the state at `height`.
 fn continue_log_after(
+    dir: &NodeDir,
     log: &mut Log,
     height: Height,
-    retention: Retention,
+    prunes: bool,
 ) -> Result<(), StoreError> {
     let next = height.next();
     let first = log.first().or(log.next());
@@ -405,9 +408,13 @@ fn continue_log_after(
     if !(ends_before || begins_after || never_begun) {
         return Ok(());
     }
+    let is_cut = damage::Hole::read(dir).is_some_and(|hole| Some(hole.damaged) > log.last());
     match log.reset_to(next)? {
+        Some(aside) if is_cut => {
+            disk::rename(&aside, &volume::aside_path(&dir.ledger(), "damaged")?)?;
+        }
         // Each absence of the node would otherwise leave up to its limit behind.
-        Some(aside) if ends_before && !retention.keeps_all() => {
+        Some(aside) if ends_before && prunes => {
             tracing::info!(%height, "pruned the blocks from before the snapshot");
             disk::remove_dir(&aside)?;
         }
