@@ -228,6 +228,11 @@ pub trait StateReader {
 /// What only a node has that executes every block.
 pub trait ChainReader: Sync {
     fn block(&self, name: &BlockName) -> Result<CommittedBlock, ReadError>;
+    /// The first height that a search by id or hash covers. Read it before the search, too: a
+    /// backfill lowers it.
+    fn searches_from(&self) -> Height {
+        Height::GENESIS
+    }
     /// The certified header of the last block before this node's history, if the node has it. It came with a snapshot.
     fn snapshot_header(&self) -> Option<CertifiedHeader>;
     /// The first header from `height` on that this node keeps without its block.

@@ -22,8 +22,9 @@ use ledger::{
     ))]
 pub(super) fn block(node: &dyn Backend, call: &Call) -> ApiResult<ExtendedBlock> {
     let (name, DetailsQuery { details }) = call.named()?;
+    let from = searches_from(node);
     let committed = named(name, |name| past::block(node, name));
-    let committed = committed.map_err(|error| with_searched_blocks(node, name, error))?;
+    let committed = committed.map_err(|error| with_searched_blocks(node, name, from, error))?;
     let all = &committed.block.transactions;
     let mut facts = BlockFacts::default();
     let sent = all.iter().filter(|one| !one.transaction.is_made_by_node());
@@ -57,13 +58,24 @@ pub(super) fn block(node: &dyn Backend, call: &Call) -> ApiResult<ExtendedBlock>
     Ok(Json(ExtendedBlock::new(block, facts)))
 }
 
+pub(super) fn searches_from(node: &dyn Backend) -> Height {
+    let from = node.chain().map(|chain| chain.searches_from());
+    from.unwrap_or_default()
+}
+
+/// The first height that a search has surely covered, given [`searches_from`] before it. Pruning
+/// may have raised that since.
+pub(super) fn first_searched(node: &dyn Backend, from: Height) -> Height {
+    let status = node.status();
+    from.max(status.earliest_block.unwrap_or(status.height.next()))
+}
+
 /// A node that does not know a hash may lack its block.
-fn with_searched_blocks(node: &dyn Backend, name: &str, error: ApiError) -> ApiError {
+fn with_searched_blocks(node: &dyn Backend, name: &str, from: Height, error: ApiError) -> ApiError {
     if !error.is_not_found() || extract::hex_prefix(name).is_err() {
         return error;
     }
-    let status = node.status();
-    let own = status.earliest_block.unwrap_or(status.height.next());
+    let own = first_searched(node, from);
     let past = node.past().and_then(|past| past.ranges().last());
     let past = past.filter(|past| own <= past.end().next());
     match past.map_or(own, |past| *past.start()) {

@@ -11,7 +11,7 @@ use super::{
 };
 use crate::handle::{Backend, BlockName, Inclusion, ReadError, Refusal, TransactionStatus};
 use axum::extract::State;
-use ledger::{block::CommittedBlock, hash::TxId, state::FailedOperation};
+use ledger::{block::CommittedBlock, hash::TxId, state::FailedOperation, units::Height};
 use tokio::time::Instant;
 
 /// Longest time that a client can wait for a transaction.
@@ -40,7 +40,8 @@ pub(super) async fn lookup(
     if let Some(answer) = in_past(&api, &name).await? {
         return Ok(Json(answer));
     }
-    let id = whole_id(&api, name).await?;
+    let from = blocks::searches_from(&*api.node);
+    let id = whole_id(&api, name, from).await?;
     let status = match wait {
         None => api.read(move |node| Ok(node.transaction(&id))).await?,
         Some(seconds) => {
@@ -71,7 +72,7 @@ pub(super) async fn lookup(
         }
         TransactionStatus::Unknown => {
             let message = format!("no transaction {id} is known here");
-            return Err(unknown(&api, &message).await);
+            return Err(unknown(&api, from, &message).await);
         }
         TransactionStatus::Pending => still_pending(&api, &client, id).await,
         TransactionStatus::Committed(committed) => {
@@ -79,7 +80,7 @@ pub(super) async fn lookup(
         }
         // The transaction may be committed. An answer that it failed would invite the client to send a second one.
         TransactionStatus::Dropped(uncertain @ Refusal::NonceUsedElsewhere { .. }) => {
-            return Err(unknown(&api, &uncertain.to_string()).await);
+            return Err(unknown(&api, from, &uncertain.to_string()).await);
         }
         TransactionStatus::Dropped(why) => refused(&api, Some(id), &why, None),
         TransactionStatus::Undecided { why, last_valid } => {
@@ -104,7 +105,7 @@ async fn still_pending(api: &Api, client: &Client, id: TxId) -> ExtendedAnswer {
 }
 
 /// The id that begins with these digits.
-async fn whole_id(api: &Api, digits: String) -> Result<TxId, ApiError> {
+async fn whole_id(api: &Api, digits: String, from: Height) -> Result<TxId, ApiError> {
     if digits.len() == HASH_DIGITS {
         let wrong = |_| ApiError::bad_request("invalid transaction id", "give 64 hex digits");
         return digits.parse().map_err(wrong);
@@ -113,7 +114,7 @@ async fn whole_id(api: &Api, digits: String) -> Result<TxId, ApiError> {
         .read(move |node| Ok(node.chain()?.transaction_id(&digits)))
         .await?
     {
-        Err(why @ ReadError::Unknown(_)) => Err(unknown(api, &why.to_string()).await),
+        Err(why @ ReadError::Unknown(_)) => Err(unknown(api, from, &why.to_string()).await),
         found => Ok(found?),
     }
 }
@@ -159,14 +160,13 @@ fn with_content(
     found
 }
 
-/// The error for an unknown transaction, which names the first height searched. Call this after the
-/// search: pruning only raises that height, so the answer never claims too much.
-async fn unknown(api: &Api, message: &str) -> ApiError {
-    let status = match api.read(|node| Ok(node.status())).await {
-        Ok(status) => status,
+/// The error for an unknown transaction, which names the first height searched.
+async fn unknown(api: &Api, from: Height, message: &str) -> ApiError {
+    let first = api.read(move |node| Ok(blocks::first_searched(node, from)));
+    let first = match first.await {
+        Ok(first) => first,
         Err(error) => return error,
     };
-    let first = status.earliest_block.unwrap_or(status.height.next());
     let before = api.node.genesis().continues.as_ref();
     // Such a chain begins with a snapshot of the next height. The nodes have the blocks after it.
     let (first, why, help) = match before.filter(|before| first <= before.height.after(2)) {

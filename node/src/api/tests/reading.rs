@@ -134,6 +134,22 @@ async fn an_account_is_read_at_any_kept_height_and_proven() {
     assert!(first.state_proof.verified && first.state_proof.header.is_none());
 }
 
+#[tokio::test]
+async fn blocks_that_come_or_go_during_a_search_do_not_count_as_searched() {
+    let (api, hash) = (test_api(), "ab".repeat(32));
+    for (before, after) in [(50, 1), (1, 50)] {
+        api.node.inner().earliest_before_search = Some(Height(before));
+        api.node.inner().earliest = Height(after);
+        for route in ["transactions", "blocks"] {
+            for name in [&hash, &hash[..8]] {
+                let (_, body) = api.get(&format!("/v1/{route}/{name}")).await;
+                let answer: serde_json::Value = serde_json::from_slice(&body).unwrap();
+                assert_eq!(answer["error"]["first_height_searched"], 50, "{answer}");
+            }
+        }
+    }
+}
+
 /// A node that started from a snapshot has no block of the snapshot's height, but the header that came with the snapshot.
 #[tokio::test]
 async fn the_height_before_a_nodes_first_block_can_be_proven() {

@@ -46,7 +46,7 @@ use ledger::{
     validators::ValidatorSet,
 };
 use p2p::Peer;
-use recent_states::RecentStates;
+use recent_states::{RecentStates, Tip};
 use state_dropper::StateDropper;
 use std::{
     collections::HashSet,
@@ -219,8 +219,8 @@ impl ChainView {
         Some((recent.newest()?.clone(), recent.head.clone()?))
     }
 
-    pub fn last_block_transactions(&self) -> u64 {
-        lock(&self.recent).last_block_transactions
+    pub fn tip(&self) -> Tip {
+        lock(&self.recent).tip()
     }
 
     /// How many transactions of a recent block users have sent.

@@ -35,7 +35,7 @@ pub struct RecentStates {
     pub head: Option<CertifiedHeader>,
     /// The certified header that this node started from. After a snapshot, the block log does not have this block.
     pub snapshot_header: Option<CertifiedHeader>,
-    pub last_block_transactions: u64,
+    last_block_transactions: u64,
     /// When a block last became final here, or the node was started.
     pub committed_at: Instant,
     blocks: VecDeque<Arc<Block>>,
@@ -43,6 +43,17 @@ pub struct RecentStates {
     roots: BTreeMap<Height, StateRoot>,
     disputed: Option<Disputed>,
     paged_reads: PagedReads<ReadState>,
+}
+
+/// The newest block, read at one moment. A height beside the next block's hash would tell a client
+/// that the chain went back.
+pub struct Tip {
+    pub height: Height,
+    /// `None` if this node has to get a state first.
+    pub root: Option<StateRoot>,
+    /// `None` at the genesis.
+    pub head: Option<CertifiedHeader>,
+    pub transactions: u64,
 }
 
 /// An old state that a client still reads.
@@ -64,6 +75,15 @@ impl RecentStates {
             blocks: VecDeque::new(),
             disputed: None,
             paged_reads: PagedReads::default(),
+        }
+    }
+
+    pub fn tip(&self) -> Tip {
+        Tip {
+            height: self.newest().map(State::height).unwrap_or_default(),
+            root: self.newest().map(State::root),
+            head: self.head.clone(),
+            transactions: self.last_block_transactions,
         }
     }
 

@@ -128,13 +128,13 @@ async fn proposal(
 /// What this node tells peers about itself.
 pub fn status(services: &Services) -> p2p::Status {
     let chain = &services.chain;
-    let latest = chain.latest();
+    let tip = chain.tip();
     p2p::Status {
         chain: services.id.chain_id,
         version: p2p::PROTOCOL_VERSION,
-        height: latest,
-        earliest_block: chain.first_block().unwrap_or(latest.next()),
-        head: chain.head().map(|head| codec::encode(&head).into()),
+        height: tip.height,
+        earliest_block: chain.first_block().unwrap_or(tip.height.next()),
+        head: tip.head.map(|head| codec::encode(&head).into()),
         snapshots: services.snapshots.offers(),
         evidence: services.evidence.newest().map(Into::into),
     }
@@ -164,8 +164,9 @@ fn bodies(services: &Services, ids: &[TxId], waiting: Vec<VerifiedTransaction>) 
 }
 
 fn blocks(services: &Services, from: Height, max: u32) -> Result<Response, StoreError> {
-    let first = services.chain.first_block();
-    let earliest = first.unwrap_or_else(|| services.chain.latest().next());
+    // In the other order, a first block that comes meanwhile would count as pruned.
+    let next = services.chain.latest().next();
+    let earliest = services.chain.first_block().unwrap_or(next);
     if from < earliest {
         return Ok(Response::Pruned { earliest });
     }

@@ -177,19 +177,22 @@ impl TransactionTracker {
     }
 
     pub fn status(&self, id: &TxId) -> TransactionStatus {
-        let uncommitted_status = self.uncommitted_status(id);
-        // Ask the index second: a transaction enters the index before it ceases to be pending.
-        match (self.index.committed(id), uncommitted_status) {
-            (Some(committed), _) => TransactionStatus::Committed(committed),
-            // A restored transaction may have used its nonce itself, in a block that is pruned by now.
-            (None, TransactionStatus::Dropped(why)) => {
+        // A restored transaction may have used its nonce itself, in a block that is pruned by now.
+        let explained = |status| match status {
+            TransactionStatus::Dropped(why) => {
                 let since = lock(&self.tracked).restored_since;
                 TransactionStatus::Dropped(match since {
                     Some(since) => self.explain(why, since),
                     None => why,
                 })
             }
-            (None, status) => status,
+            status => status,
+        };
+        let uncommitted_status = explained(self.uncommitted_status(id));
+        // Ask the index second: a transaction enters the index before it ceases to be pending.
+        match self.index.committed(id) {
+            Some(committed) => TransactionStatus::Committed(committed),
+            None => explained(uncommitted_status),
         }
     }
 
@@ -257,6 +260,7 @@ impl TransactionTracker {
                 | Refusal::NonceUsed { .. }
                 | Refusal::Inadmissible(Inadmissible::StaleNonce { .. })
         );
+        let explained = self.explain(why.clone(), Height::GENESIS);
         match self.status(id) {
             status @ TransactionStatus::Committed(_) => status,
             TransactionStatus::Pending if is_nonce_used => TransactionStatus::Pending,
@@ -266,12 +270,14 @@ impl TransactionTracker {
             _ if is_restoring && matches!(why, Refusal::NotReady(_)) => {
                 TransactionStatus::Undecided { why, last_valid }
             }
-            _ => TransactionStatus::Dropped(self.explain(why, Height::GENESIS)),
+            _ => TransactionStatus::Dropped(self.explain(explained, Height::GENESIS)),
         }
     }
 
     /// Adapts a refusal for clients. A used nonce proves that the transaction has failed only if this node has all blocks above the height
     /// `since`. Otherwise the transaction itself may be in a missing block.
+    ///
+    /// Call this before and after a search: meanwhile a backfill adds blocks, or pruning takes some.
     fn explain(&self, why: Refusal, since: Height) -> Refusal {
         match why {
             Refusal::Inadmissible(Inadmissible::StaleNonce { found: nonce, .. })

@@ -245,6 +245,11 @@ impl ChainReader for FakeNode {
             .ok_or_else(|| ReadError::Unknown(format!("the block {name:?}")))
     }
 
+    fn searches_from(&self) -> Height {
+        let inner = self.inner();
+        inner.earliest_before_search.unwrap_or(inner.earliest)
+    }
+
     fn snapshot_header(&self) -> Option<CertifiedHeader> {
         self.inner().snapshot_header.clone()
     }

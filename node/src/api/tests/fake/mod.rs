@@ -51,6 +51,8 @@ pub struct Inner {
     pub members: Vec<ledger::keys::PublicKey>,
     /// The first block that the node has.
     pub earliest: Height,
+    /// The first block at the start of each search, if that is another one.
+    pub earliest_before_search: Option<Height>,
     /// The certified header before that block.
     pub snapshot_header: Option<CertifiedHeader>,
     pub dropped: BTreeMap<TxId, Refusal>,
@@ -81,6 +83,7 @@ impl FakeNode {
             sync: None,
             members: Vec::new(),
             earliest: Height(1),
+            earliest_before_search: None,
             snapshot_header: None,
             dropped: BTreeMap::new(),
             submissions: 0,

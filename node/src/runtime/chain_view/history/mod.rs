@@ -159,6 +159,9 @@ impl History {
         }
         let failed = |error: StoreError| ReadError::Failed(error.to_string());
         let before = before.unwrap_or(Position::LAST);
+        // Read first and last: a backfill lowers it, and pruning and damage raise it.
+        let from = || self.disk.from().max(self.blocks.log.first());
+        let from_at_first = from();
         let last = self.blocks.log.last().unwrap_or_default();
         let indexed = self.disk.up_to();
         let first = self.blocks.log.first().unwrap_or_default();
@@ -191,12 +194,7 @@ impl History {
         Ok(HistoryPage {
             next: found.last().copied().filter(|_| has_more),
             positions: found,
-            // Read last: pruning and damage raise it.
-            from: self
-                .disk
-                .from()
-                .max(self.blocks.log.first())
-                .unwrap_or_default(),
+            from: from().max(from_at_first).unwrap_or_default(),
             to,
         })
     }

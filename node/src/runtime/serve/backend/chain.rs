@@ -22,12 +22,12 @@ use ledger::{
 
 impl ChainReader for Services {
     fn block(&self, name: &BlockName) -> Result<CommittedBlock, ReadError> {
-        let latest = self.chain.latest();
         let height = match name {
-            BlockName::Latest => latest,
+            BlockName::Latest => self.chain.latest(),
             BlockName::Height(height) => *height,
             BlockName::Hash(prefix) => self.chain.block_height(prefix)?,
         };
+        let latest = self.chain.latest();
         if height > latest {
             return Err(self.ahead(height, latest));
         }
@@ -40,10 +40,17 @@ impl ChainReader for Services {
             Ok(Some(block)) => Ok(block),
             Ok(None) => {
                 let earliest = self.chain.first_block().unwrap_or(latest.next());
+                // A backfill may have added the block meanwhile.
+                let earliest = earliest.max(height.next());
                 Err(ReadError::Pruned { earliest })
             }
             Err(why) => Err(ReadError::Failed(why)),
         }
+    }
+
+    fn searches_from(&self) -> Height {
+        let next = self.chain.latest().next();
+        self.chain.history_start().unwrap_or(next)
     }
 
     fn snapshot_header(&self) -> Option<CertifiedHeader> {
@@ -66,12 +73,12 @@ impl ChainReader for Services {
         self.past.as_ref()
     }
 
-    fn transaction_id(&self, prefix: &str) -> Result<TxId, ReadError> {
-        if let Ok(id) = prefix.parse() {
+    fn transaction_id(&self, digits: &str) -> Result<TxId, ReadError> {
+        if let Ok(id) = digits.parse() {
             return Ok(id);
         }
-        let committed = self.chain.transaction_id(prefix);
-        let (Err(ReadError::Unknown(_)), Ok(prefix)) = (&committed, prefix.parse::<HashPrefix>())
+        let committed = self.chain.transaction_id(digits);
+        let (Err(ReadError::Unknown(_)), Ok(prefix)) = (&committed, digits.parse::<HashPrefix>())
         else {
             return committed;
         };
@@ -79,7 +86,8 @@ impl ChainReader for Services {
         let mut pending = pending.filter(|id| prefix.matches(&(*id).into()));
         match (pending.next(), pending.next()) {
             (Some(id), None) => Ok(id),
-            _ => committed,
+            // A block may have taken it from the mempool meanwhile.
+            _ => self.chain.transaction_id(digits),
         }
     }
 

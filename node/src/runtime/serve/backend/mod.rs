@@ -134,8 +134,8 @@ impl Services {
         let sync = self.progress();
         let stalled = chain.stalled();
         let validators = chain.next_validators();
-        let newest = chain.newest_state();
-        let head = chain.head().map(|head| head.header);
+        let tip = chain.tip();
+        let head = tip.head.map(|head| head.header);
         let alarm = Health::of(self).diverged();
         let earliest_block = chain.history_start();
         // Without peers, a node of a chain with several validators cannot know whether the chain has gone on.
@@ -155,7 +155,7 @@ impl Services {
             chain_name: self.id.genesis.chain_name.clone(),
             validator: validators.get(&self.id.public_key.address()).is_some() && !self.is_spare(),
             voting: self.replica.is_voting(),
-            height: newest.as_ref().map(State::height).unwrap_or_default(),
+            height: tip.height,
             earliest_block,
             backfill: self.backfills.then(|| Backfill {
                 earliest: earliest_block,
@@ -163,8 +163,8 @@ impl Services {
             }),
             block_hash: head.as_ref().map(Header::hash),
             block_time: head.as_ref().map(|header| header.time),
-            state_root: newest.as_ref().map(State::root),
-            last_block_transactions: chain.last_block_transactions(),
+            state_root: tip.root,
+            last_block_transactions: tip.transactions,
             peers: peers as u64,
             p2p: listening.iter().map(ToString::to_string).collect(),
             mempool: self.replica.mempool_count() as u64,

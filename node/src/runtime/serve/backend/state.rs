@@ -70,16 +70,18 @@ impl StateReader for Services {
         if let Some(spaces) = &self.spaces {
             return Ok(spaces.view(Some(height))?.root());
         }
+        // In the other order, a block that comes meanwhile would count as pruned.
+        let latest = self.chain.latest();
         if let Some(root) = self.chain.root(height) {
             return Ok(root);
         }
-        let latest = self.chain.latest();
         if height > latest || !self.replica.is_running() {
             return Err(self.ahead(height, latest));
         }
-        Err(ReadError::Pruned {
-            earliest: self.chain.first_block().unwrap_or(latest),
-        })
+        let earliest = self.chain.first_block().unwrap_or(latest);
+        // A backfill may have added the block meanwhile.
+        let earliest = earliest.max(height.next());
+        Err(ReadError::Pruned { earliest })
     }
 
     fn next_nonce(&self, address: &Address) -> Nonce {
