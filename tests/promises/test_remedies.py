@@ -264,9 +264,10 @@ class Damage(Remedies):
         net.stop("l")
         for chunk in (self.program.folder / "l/snapshots/chunks").iterdir():
             flip_bits(chunk, chunk.stat().st_size // 2, 1)
-        net.start("l")
+        net.running["l"] = self.program.start_node("l")
+        status = eventually("it answers", lambda: self.program.status("l"))
+        self.assertGreaterEqual(status["height"], head - 1)
         self.assertIn(payment.encoded, self.logged("l/ledger"))
-        self.assertGreaterEqual(net.height("l"), head - 1)
 
     def test_a_log_that_has_lost_its_end_without_a_trace_is_not_pruned(self):
         net = self.network({"n": 1})
