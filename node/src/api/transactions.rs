@@ -88,8 +88,7 @@ pub(super) async fn lookup(
         }
     };
     if wait.is_some() {
-        let waited = started.elapsed().as_millis();
-        found.base.elapsed_ms = Some(u64::try_from(waited).unwrap_or(u64::MAX));
+        found.base.elapsed_ms = Some(started.elapsed().as_millis().try_into().unwrap_or(u64::MAX));
         (found.base.content, found.facts.role, found.facts.actions) = (None, None, None);
     }
     Ok(Json(found))
