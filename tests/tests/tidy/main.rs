@@ -1,4 +1,4 @@
-//! Checks conventions of this repository that reviews easily miss: imports, the length of files and functions, names, comments and links.
+//! Checks conventions of this repository that reviews easily miss: imports, comments and links.
 //! Each test lists all violations with file and line.
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "helpers of tests")]

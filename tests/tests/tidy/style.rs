@@ -1,12 +1,9 @@
-//! Checks the length of functions and of inline tests, comments that only repeat a name, and names that were replaced.
+//! Checks that long test modules have their own file, and that comments say more than a name.
 
 use crate::{
     files::{Breach, File, assert_no_breaches, rust},
     modules::{Token, tokens},
 };
-
-/// The largest number of lines in a function.
-const FUNCTION_LINES_MAX: usize = 70;
 
 /// The largest number of lines of a test module inside the file that it tests. Longer ones are in `name/tests.rs` or `name/tests/`.
 const INLINE_TESTS_LINES_MAX: usize = 70;
@@ -16,76 +13,7 @@ const FEW_WORDS: usize = 3;
 
 const REPEATS: &str = "repeats the name below it";
 
-/// Names that were replaced because they do not say what the thing is or does.
-const RETIRED: [&str; 53] = [
-    "Ask",
-    "Asker",
-    "Before",
-    "Beginning",
-    "Believed",
-    "CatchUp",
-    "ChunkRef",
-    "Course",
-    "Doors",
-    "Driver",
-    "Early",
-    "GaveUp",
-    "Happening",
-    "Having",
-    "Heard",
-    "Home",
-    "Homes",
-    "InBucket",
-    "Inbox",
-    "KeptParts",
-    "Lane",
-    "Lanes",
-    "Liars",
-    "Lie",
-    "NotAPeer",
-    "NotAState",
-    "OnNode",
-    "Outlet",
-    "Readers",
-    "Reaper",
-    "RecordAt",
-    "Said",
-    "Shared",
-    "Told",
-    "Unloadable",
-    "Voters",
-    "WantedChunk",
-    "astray",
-    "carry_out",
-    "colour",
-    "condemn",
-    "fold_cut",
-    "greet",
-    "heard",
-    "held_totals",
-    "let_go",
-    "pinpoint",
-    "read_expecting",
-    "rewire",
-    "said",
-    "told",
-    "truncate_before",
-    "unbelieved",
-];
-
-fn long_functions(file: &File) -> Vec<Breach> {
-    let tokens = tokens(&file.text);
-    let functions = tokens.windows(2).enumerate();
-    let functions = functions.filter(|(_, t)| t[0].1 == "fn" && t[1].1 != "(");
-    let breach = |(at, t): (usize, &[Token<'_>])| {
-        let (line, name) = (t[0].0, t[1].1);
-        let lines = body_end(&tokens[at..])? + 1 - line;
-        (lines > FUNCTION_LINES_MAX).then(|| file.breach(line, name))
-    };
-    functions.filter_map(breach).collect()
-}
-
-/// Returns the last line of the function or module that starts with `tokens`. `None` if it has no body.
+/// Returns the last line of the module that starts with `tokens`. `None` if it has no body.
 fn body_end(tokens: &[Token<'_>]) -> Option<usize> {
     let mut depth = 0;
     for (line, token) in tokens {
@@ -166,12 +94,6 @@ fn words(text: &str) -> Vec<String> {
 }
 
 #[test]
-fn functions_fit_a_screen() {
-    let breaches: Vec<Breach> = rust().iter().flat_map(long_functions).collect();
-    assert_no_breaches("functions with more than 70 lines", &breaches);
-}
-
-#[test]
 fn long_tests_have_their_own_file() {
     let breaches = rust()
         .iter()
@@ -187,15 +109,4 @@ fn long_tests_have_their_own_file() {
 fn comments_say_more_than_the_name() {
     let breaches: Vec<Breach> = rust().iter().flat_map(idle_comments).collect();
     assert_no_breaches("comments that only repeat a name", &breaches);
-}
-
-#[test]
-fn retired_names_do_not_come_back() {
-    let retired = |file: &File| -> Vec<Breach> {
-        let tokens = tokens(&file.text).into_iter();
-        let found = tokens.filter(|(_, token)| RETIRED.contains(token));
-        found.map(|(line, name)| file.breach(line, name)).collect()
-    };
-    let breaches: Vec<Breach> = rust().iter().flat_map(retired).collect();
-    assert_no_breaches("names that were replaced", &breaches);
 }

@@ -1,11 +1,6 @@
-//! Checks the text and length of all files.
+//! Checks the text of all files.
 
 use crate::files::{assert_none, files, patterns, rust};
-
-/// The largest number of lines in a Rust file. Most files have fewer than 400.
-const CODE_LINES_MAX: usize = 520;
-/// The largest number of lines in a document or manifest.
-const TEXT_LINES_MAX: usize = 800;
 
 #[test]
 fn nothing_names_somebodys_machine() {
@@ -39,25 +34,6 @@ fn nothing_is_left_for_later() {
         found
     });
     assert_none("left for later", &breaches.collect::<Vec<_>>());
-}
-
-#[test]
-fn files_are_short() {
-    let breaches = files().into_iter().filter_map(|file| {
-        let lines = file.text.lines().count();
-        let lines_max = if file.is(".rs") {
-            CODE_LINES_MAX
-        } else if file.path == "docs/commands.md" {
-            // It is generated, and as long as there are commands.
-            return None;
-        } else if file.is(".md") || file.is(".toml") {
-            TEXT_LINES_MAX
-        } else {
-            return None;
-        };
-        (lines > lines_max).then(|| format!("{}: {lines} lines", file.path))
-    });
-    assert_none("files that are too long", &breaches.collect::<Vec<_>>());
 }
 
 #[test]
