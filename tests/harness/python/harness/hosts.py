@@ -11,6 +11,10 @@ A host has its own addresses, processes, mounts, /run and /etc/hosts. All other 
 the machine, unless `own_system` is set. The namespaces have no names, and each lives only as long
 as a pipe from this process. So nothing stays behind, even if the test is killed.
 
+Links are unlimited until a test limits them, as with `paris.uplink.limit(10)`. `second_site` puts
+some hosts behind a shared link. With `client_links`, each host has a second cable to a second
+bridge, so that the requests of clients neither wait on a limited link nor count as its traffic.
+
 Without root, the hosts are in a user namespace. Then there is only one user, and no `own_system`.
 """
 
@@ -78,6 +82,28 @@ def release(holder: "subprocess.Popen[str]") -> None:
     holder.communicate(timeout=TIMEOUT_SECONDS)
 
 
+@dataclass(frozen=True)
+class Link:
+    """One direction of a cable: the queue of the device that sends into it."""
+
+    # The command line that enters the device's namespace.
+    _enter: list[str]
+    _device: str
+
+    def limit(self, mbit_per_second: float | None) -> None:
+        """Sets the rate, and drops packets that would wait over 50 ms. `None` only counts bytes."""
+        queue = f"tbf rate {mbit_per_second}mbit burst 32k latency 50ms" if mbit_per_second else "pfifo"
+        checked([*self._enter, "tc", "qdisc", "replace", "dev", self._device, "root", *queue.split()])
+
+    def sent_bytes(self) -> int:
+        """The bytes that have passed since the first `limit`, with the headers of all packets."""
+        # The device's own counter sees up to 64 KB of TCP segments as one packet with one header.
+        show = ["tc", "-json", "-statistics", "qdisc", "show", "dev", self._device]
+        [queue] = json.loads(checked([*self._enter, *show]))
+        assert queue["kind"] != "noqueue", f"{self._device} counts no bytes: call `limit` first"
+        return int(queue["bytes"])
+
+
 @dataclass
 class Host:
     """Commands run in `folder`, as root of the host, with only `ENV` and the given variables."""
@@ -86,6 +112,7 @@ class Host:
     number: int
     folder: Path
     own_system: bool
+    has_client_link: bool
     _switch: list[str]
     _holder: "subprocess.Popen[str] | None" = None
     _first_process: int = 0
@@ -99,8 +126,27 @@ class Host:
     def address6(self) -> str:
         return f"2001:db8::{self.number}"
 
+    @property
+    def client_address(self) -> str:
+        assert self.has_client_link, "the network has no `client_links`"
+        return f"198.51.100.{self.number}"
+
+    @property
+    def uplink(self) -> Link:
+        """What this host sends from `address`."""
+        return Link(self.command([]), "eth0")
+
+    @property
+    def downlink(self) -> Link:
+        """What this host receives at `address`."""
+        return Link(self._switch, f"host{self.number}")
+
+    def use_congestion_control(self, name: str) -> None:
+        """Chooses TCP's algorithm for `address`. A host otherwise inherits that of the machine."""
+        self.run(["ip", "route", "change", "192.0.2.0/24", "dev", "eth0", "congctl", name])
+
     def boot(self) -> None:
-        """Starts a host that is off. It has its files and its address, and no process."""
+        """Starts a host that is off, at the first site. It has its files and addresses, and no process or limit."""
         assert self._holder is None, f"{self.name} is running"
         script = [f"cd {shlex.quote(str(self.folder))}", "mount -t tmpfs -o mode=755 run /run"]
         for top in SYSTEM_FOLDERS if self.own_system else ():
@@ -125,6 +171,15 @@ class Host:
             link set eth0 up
             link set lo up"""
         checked(self.command(["ip", "-batch", "-"]), addresses)
+        if self.has_client_link:
+            self._connect_clients()
+
+    def _connect_clients(self) -> None:
+        cable = f"""link add client{self.number} type veth peer name eth1 address 02:00:00:00:01:{self.number:02x} \
+                netns {self._first_process}
+            link set client{self.number} master clients up"""
+        checked([*self._switch, "ip", "-batch", "-"], cable)
+        self.run(["ip", "-batch", "-"], stdin=f"address add {self.client_address}/24 dev eth1\nlink set eth1 up")
 
     def kill(self) -> None:
         """Cuts the cable, and then kills all processes: peers get no word of it. The files stay."""
@@ -132,6 +187,8 @@ class Host:
             return
         try:
             checked([*self._switch, "ip", "link", "delete", f"host{self.number}"])
+            if self.has_client_link:
+                checked([*self._switch, "ip", "link", "delete", f"client{self.number}"])
         finally:
             release(self._holder)
             self._holder = None
@@ -197,9 +254,26 @@ class Host:
         return dict(json.loads(process.stdout.readline()))
 
 
+def second_site(hosts: Sequence[Host]) -> tuple[Link, Link]:
+    """Moves running hosts to a bridge of their own. Returns the links to that site and from it."""
+    switch = hosts[0]._switch
+    lines = [
+        "link add bridge1 up type bridge",
+        "link add to-site type veth peer name from-site",
+        "link set to-site master bridge0 up",
+        "link set from-site master bridge1 up",
+        *(f"link set host{host.number} master bridge1" for host in hosts),
+    ]
+    checked([*switch, "ip", "-batch", "-"], "\n".join(lines))
+    return Link(switch, "to-site"), Link(switch, "from-site")
+
+
 @contextmanager
 def network(
-    names: Sequence[str], aliases: Mapping[str, Sequence[str]] | None = None, own_system: bool = False
+    names: Sequence[str],
+    aliases: Mapping[str, Sequence[str]] | None = None,
+    own_system: bool = False,
+    client_links: bool = False,
 ) -> Iterator[list[Host]]:
     """Boots a host for each name. All know each other by these names, and by their `aliases`.
 
@@ -211,10 +285,13 @@ def network(
         folder = Path(cleanup.enter_context(tempfile.TemporaryDirectory(prefix="tintype-hosts-")))
         # Services run as other users.
         folder.chmod(0o755)
-        holder = hold(["unshare", *NEW_USER, "--net"], "ip link add bridge0 up type bridge")
+        bridges = "ip link add bridge0 up type bridge\nip link add clients up type bridge"
+        holder = hold(["unshare", *NEW_USER, "--net"], bridges)
         cleanup.callback(release, holder)
         switch = ["nsenter", f"--target={holder.pid}", *SAME_USER, "--net"]
-        hosts = [Host(name, number, folder / name, own_system, switch) for number, name in enumerate(names, 1)]
+        hosts = [
+            Host(name, number, folder / name, own_system, client_links, switch) for number, name in enumerate(names, 1)
+        ]
         lines = [" ".join([host.address, host.name, *(aliases or {}).get(host.name, ())]) for host in hosts]
         (folder / "hosts").write_text("\n".join(["127.0.0.1 localhost", *lines, ""]))
         (folder / "resolv.conf").write_text("nameserver 127.0.0.1\n")
