@@ -23,21 +23,24 @@ import cometbft
 import distance
 import flame
 import joins
+import links
 import programs
 import release
 import speed
 import states
+from harness.cluster import CONGESTION_CONTROL
 from harness.program import LAST_RELEASE, ROOT
 from results import Result, machine, with_section
 from settings import RUNS, SECONDS, Settings
 
 PAGE = ROOT / "docs/benchmarks.md"
+ROWS = [*release.ROWS, *links.ROWS]
 DEFAULT = (
     *(speed.transfers, speed.one_validator, speed.latency),
     *(speed.validators_13, speed.validators_25, speed.idle),
 )
 OTHERS = (
-    *(release.release, release.accounts, joins.joins),
+    *(release.release, release.accounts, links.links, joins.joins),
     *(builds.build, builds.build_profile, builds.first_test),
     *(distance.distance, distance.distant_join, cometbft.cometbft),
     *(speed.history, speed.snapshots, speed.large_snapshots, states.pauses, states.starts, states.replay),
@@ -68,8 +71,8 @@ def counts(text: str) -> list[int]:
 
 
 def rows(text: str) -> list[str]:
-    if unknown := [name for name in text.split(",") if name not in release.ROWS]:
-        raise argparse.ArgumentTypeError(f"there is no row `{unknown[0]}`; choose from {', '.join(release.ROWS)}")
+    if unknown := [name for name in text.split(",") if name not in ROWS]:
+        raise argparse.ArgumentTypeError(f"there is no row `{unknown[0]}`; choose from {', '.join(ROWS)}")
     return list(dict.fromkeys(text.split(",")))
 
 
@@ -94,9 +97,12 @@ def parser() -> argparse.ArgumentParser:
     add("--json", action="store_true", help="print a line of JSON for each scenario, with the figures of all runs")
     add("--write", action="store_true", help="also write tables and plots into docs/benchmarks.md")
     add = made.add_argument_group("options of `release`, whose chains have at most --sizes accounts").add_argument
-    add("--rows", type=rows, metavar="ROW,ROW", help=f"some of {', '.join(release.ROWS)} [default: all]")
+    add("--rows", type=rows, metavar="ROW,ROW", help=f"some of {', '.join(ROWS)} [default: all]")
     add("--alone", action="store_true", help=f"do not compare with {LAST_RELEASE}")
     add("--chains", type=Path, metavar="DIR", help="keep the prepared chains here, and use them again")
+    add = made.add_argument_group(f"options of `links`, whose --rows are {', '.join(links.ROWS)}").add_argument
+    add("--logs", type=Path, metavar="DIR", help="keep each run's logs and list of blocks in a new folder below DIR")
+    add("--tcp", default=CONGESTION_CONTROL, metavar="NAME", help="congestion control [default: %(default)s]")
     return made
 
 
@@ -136,7 +142,9 @@ def main() -> int:
         command.error("--write takes no baseline: the page describes one program")
     if given.alone and (given.baseline or given.baseline_commit):
         command.error("--alone takes no baseline")
-    of_release = given.rows, given.alone, given.chains
+    if "links" in names and (others := [name for name in given.rows or () if name not in links.ROWS]):
+        command.error(f"`links` has no row `{others[0]}`; choose from {', '.join(links.ROWS)}")
+    of_release = given.rows, given.alone, given.chains, given.logs, given.tcp
     programs = given.program, given.baseline, given.baseline_commit, given.cometbft
     settings = Settings(*programs, given.runs, given.seconds, given.accounts, given.sizes, given.write, *of_release)
     failed = []

@@ -29,7 +29,7 @@ VALIDATORS = ("paris", "rome", "oslo", "bern")
 P2P_PORT, HTTP_PORT = 26000, 26001
 
 
-def delay(host: Host) -> int:
+def delay(host: Host, congestion_control: str = "cubic") -> int:
     """Puts a slow wire between a host's address and its cable. Returns the wire's process."""
     # With ARP, the bridge would answer for the address, and packets would go around the wire.
     # CUBIC is the default of Linux; the machine's own choice would change the figures.
@@ -41,7 +41,7 @@ def delay(host: Host) -> int:
         link set far master outer up
         link set near up
         address add {host.address}/24 dev near noprefixroute
-        route add {ip_interface(f"{host.address}/24").network} dev near congctl cubic"""
+        route add {ip_interface(f"{host.address}/24").network} dev near congctl {congestion_control}"""
     host.run(["ip", "-batch", "-"], stdin=taps)
     # A round trip passes the wires of two hosts, each in both directions.
     wire = [sys.executable, "-B", str(Path(__file__).with_name("wire.py")), "far", "near", str(ROUND_TRIP_MS / 4)]

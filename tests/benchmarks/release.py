@@ -14,17 +14,17 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+import links
 from chains import LOW_RATE, Chain, stopped_testnet, testnet
 from distance import distant, url
 from harness.program import LAST_RELEASE, build
 from joins import LOADED, P99, loaded_join
 from meter import peak_and_resident_bytes
 from results import Figures, Plot, Result, compared, comparison_table, in_turns, markdown, with_spread
-from settings import LARGE_ENTRIES_MIN, Settings
+from settings import LARGE_ENTRIES_MIN, OURS, Settings
 from speed import P50, RATE
 from states import by_size
 
-OURS = "this program"
 RUNS = 2
 TOLERANCE = 0.15
 # The memory of an account in a state that is not cut into pieces. Both sides get the same budget.
@@ -141,13 +141,7 @@ def own_table(rows: Mapping[str, Sequence[Mapping[str, Any]]]) -> str:
     return markdown(["row", *figures], map(cells, rows))
 
 
-def release(settings: Settings) -> Result:
-    """small and large chains, near and distant, in memory and on disk, a join: beside the last release (two runs)"""
-    names, runs, programs = settings.rows or list(ROWS), settings.runs or RUNS, {OURS: settings.program}
-    if settings.baseline:
-        programs[settings.baseline_commit or "the baseline"] = settings.baseline
-    elif not settings.is_alone:
-        programs[LAST_RELEASE] = build(LAST_RELEASE)
+def on_unlimited_links(settings: Settings, names: Sequence[str], programs: Mapping[str, Path], runs: int) -> Result:
     by_name, failures = {}, []
     with tempfile.TemporaryDirectory(prefix="tintype-chains-") as temporary:
         folders = {side: (settings.chains or Path(temporary)) / side.replace(" ", "-") for side in programs}
@@ -166,8 +160,26 @@ def release(settings: Settings) -> Result:
         for row in by_name[name]
     ]
     assert rows, "every run has failed"
-    options = f"--runs {runs} --seconds {settings.seconds}" + (f" --rows {','.join(names)}" if settings.rows else "")
-    return Result(rows, comparison_table(rows), options, page_table=own_table(by_name), failures=failures)
+    return Result(rows, comparison_table(rows), "", page_table=own_table(by_name), failures=failures)
+
+
+def release(settings: Settings) -> Result:
+    """small and large chains, near and distant, on disk, a join, limited links: beside the last release (two runs)"""
+    runs = settings.runs or RUNS
+    programs = settings.programs()
+    if not settings.baseline and not settings.is_alone:
+        programs[LAST_RELEASE] = build(LAST_RELEASE)
+    parts = []
+    for known, compare in ((ROWS, on_unlimited_links), (links.ROWS, links.on_limited_links)):
+        if names := [name for name in settings.rows or known if name in known]:
+            parts.append(compare(settings, names, programs, runs))
+    return Result(
+        [row for part in parts for row in part.rows],
+        "\n\n".join(part.table for part in parts),
+        settings.row_options(runs),
+        page_table="\n\n".join(part.page_table for part in parts),
+        failures=[failure for part in parts for failure in part.failures],
+    )
 
 
 def accounts(settings: Settings) -> Result:

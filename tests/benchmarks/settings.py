@@ -7,9 +7,11 @@ from dataclasses import dataclass
 from functools import cached_property, partial
 from pathlib import Path
 
+from harness.cluster import CONGESTION_CONTROL
 from harness.program import ROOT, TARGET, build
 from results import Figures, Result, compared, comparison_table, in_turns
 
+OURS = "this program"
 RUNS = 5
 SECONDS = 10
 # Of a state with this many entries, nodes take a snapshot at their first block.
@@ -30,6 +32,8 @@ class Settings:
     rows: list[str] | None
     is_alone: bool
     chains: Path | None
+    logs: Path | None
+    congestion_control: str
 
     @property
     def seconds(self) -> int:
@@ -56,6 +60,21 @@ class Settings:
         rows = compared(in_turns(sides, runs))
         return Result(rows, comparison_table(rows), f"--runs {runs} --seconds {self.seconds}")
 
+    def row_options(self, runs: int) -> str:
+        """The options that repeat a scenario whose rows have loads of different lengths."""
+        options = [f"--runs {runs}"]
+        if self.given_seconds:
+            options.append(f"--seconds {self.given_seconds}")
+        if self.rows:
+            options.append(f"--rows {','.join(self.rows)}")
+        if self.congestion_control != CONGESTION_CONTROL:
+            options.append(f"--tcp {self.congestion_control}")
+        return " ".join(options)
+
+    def programs(self) -> dict[str, Path]:
+        """This program, and the baseline if there is one, by their names in tables."""
+        programs = {OURS: self.program, self.baseline_commit or "the baseline": self.baseline}
+        return {side: program for side, program in programs.items() if program}
+
     def against_baseline(self, measure: Callable[[Path], Figures]) -> Result:
-        programs = {"this program": self.program, self.baseline_commit or "the baseline": self.baseline}
-        return self.compare({side: partial(measure, program) for side, program in programs.items() if program})
+        return self.compare({side: partial(measure, program) for side, program in self.programs().items()})

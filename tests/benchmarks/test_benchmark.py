@@ -12,6 +12,7 @@ from pathlib import Path
 from unittest.mock import Mock, patch
 
 import benchmark
+import links
 import release
 from builds import by_group
 from cometbft import configured
@@ -19,6 +20,7 @@ from flame import folded, shares, shares_across
 from harness.program import binary
 from meter import Counters, under_load
 from results import Result, compared, comparison_table, in_turns, machine, number, sizes_table, with_section
+from trial import FAILED, PICTURE, SECONDS, STALLED, SeenBlock, longest_gap
 
 
 def tool(*words):
@@ -123,6 +125,28 @@ class Measuring(unittest.TestCase):
             configured(text, {"rpc.laddr": "x"})
 
 
+class LimitedLinks(unittest.TestCase):
+    def test_a_gap_ends_only_with_a_block_that_has_transactions(self):
+        seen = [(0, 5), (11, 5), (13, 0), (15, 5), (40, 5)]
+        blocks = [SeenBlock(time, height, 0, count, []) for height, (time, count) in enumerate(seen)]
+        self.assertEqual(longest_gap(blocks, 10, 16), 4)
+        self.assertEqual(longest_gap(blocks, 5, 16), 6)
+        self.assertEqual(longest_gap(blocks, 10, 30), 15)
+        self.assertEqual(longest_gap([], 10, 30), 20)
+
+    def test_a_bad_run_keeps_its_figures_and_is_named(self):
+        good = {STALLED: 0, FAILED: 0, PICTURE: 1, SECONDS: 5}
+        stalled = good | {STALLED: 1, PICTURE: 0, SECONDS: 45}
+        runs = {"sites": {"new": [good, good], "old": [stalled, stalled | {PICTURE: 1}]}}
+        new, old = links.table(runs, ["new", "old"]).splitlines()[2:]
+        self.assertIn("| `sites` | new | ok | - | 5 |", new)
+        self.assertIn("| `sites` | old | **stalled**, **no complete picture** in 1 of 2 | - | 45 |", old)
+        self.assertEqual(links.verdict([{}, good]), "**did not start** in 1 of 2")
+
+    def test_rows_of_the_release_have_distinct_names(self):
+        self.assertFalse(release.ROWS.keys() & links.ROWS.keys())
+
+
 class Tool(unittest.TestCase):
     def test_each_scenario_replaces_only_its_own_section_of_the_page(self):
         page = benchmark.PAGE.read_text()
@@ -147,6 +171,7 @@ class Tool(unittest.TestCase):
         for words, message in [
             (["idel"], "no scenario `idel`"),
             (["release", "--rows", "small,huge"], "no row `huge`"),
+            (["links", "--rows", "import,small"], "`links` has no row `small`"),
             (["--runs", "0"], "`0` is no positive number"),
             (["--baseline", "missing"], "missing is no program"),
             (["--write", "--baseline-commit", "main"], "takes no baseline"),
