@@ -2,9 +2,11 @@
 
 import json
 import os
+import re
 import signal
 import subprocess
 import time
+from dataclasses import dataclass
 from functools import partial
 
 from chains import NEVER, Chain
@@ -28,8 +30,8 @@ IMPORT_ROWS = 5000
 LARGE_VALUES, LARGE_VALUE_BYTES = 4, 60_000
 LARGE_BYTES = LARGE_VALUES * LARGE_VALUE_BYTES
 LARGE_PER_BLOCK = 8
-# `bench` signs in advance. No row reaches this rate, and signing for a higher one only takes time.
-RATE_MAX = 20_000
+# How many more transfers `bench` may have sent than the links have carried.
+IN_FLIGHT_MAX = 16_384
 # `bench` funds its accounts with fewer transactions than this, and begins its load with more.
 FUNDING_TRANSACTIONS_MAX = 16
 
@@ -65,10 +67,15 @@ def imported(nodes: Cluster, _seconds: int) -> Figures:
     return run.figures
 
 
-def begin_bench(run: Trial, seconds: int) -> "subprocess.Popen[str]":
+def begin_bench(run: Trial, seconds: int, uplink_mbit: float | None) -> "subprocess.Popen[str]":
     """Starts `bench` through all validators, and begins the run when the first of them has its load."""
     nodes = run.nodes
-    line = f"bench --seconds {seconds} --rate-max {RATE_MAX} {nodes.options(nodes.validators)}"
+    line = f"bench --seconds {seconds} {nodes.options(nodes.validators)}"
+    if uplink_mbit:
+        # `bench` signs in advance, and more transfers than the links can carry only take time.
+        count = len(nodes.validators)
+        links_rate = count * uplink_mbit * 1e6 / 8 / ((count - 1) * transfer_bytes(nodes))
+        line += f" --rate-max {round(links_rate + IN_FLIGHT_MAX / seconds)}"
     bench = nodes.client.program(nodes.client_binary).spawn(line, "bench.log")
 
     def is_loaded() -> bool:
@@ -104,23 +111,23 @@ def end_bench(run: Trial, bench: "subprocess.Popen[str]") -> int:
     return committed
 
 
-def full_load(nodes: Cluster, seconds: int) -> Figures:
+def full_load(nodes: Cluster, seconds: int, uplink_mbit: float | None) -> Figures:
     size = transfer_bytes(nodes)
     with trial(nodes, seconds + DRAIN_SECONDS) as run:
-        committed = end_bench(run, begin_bench(run, seconds))
+        committed = end_bench(run, begin_bench(run, seconds, uplink_mbit))
         run.record_traffic(run.sent_bytes(), committed * size * (len(nodes.validators) - 1))
     return run.figures
 
 
 def equal_uplinks(mbit: float, nodes: Cluster, seconds: int) -> Figures:
     nodes.start_validators(uplink_mbit=mbit)
-    return full_load(nodes, seconds)
+    return full_load(nodes, seconds, mbit)
 
 
 def one_slow_uplink(nodes: Cluster, seconds: int) -> Figures:
     nodes.start_validators(uplink_mbit=None)
     nodes.validators[-1].uplink.limit(2)
-    return full_load(nodes, seconds)
+    return full_load(nodes, seconds, uplink_mbit=None)
 
 
 def delayed(nodes: Cluster, seconds: int) -> Figures:
@@ -199,32 +206,42 @@ def catch_up(nodes: Cluster, _seconds: int) -> Figures:
     return run.figures
 
 
-def await_join(run: Trial, host: Host) -> tuple[float, int]:
-    """Returns when the node was ready, and the height of the snapshot that it began with."""
+@dataclass(frozen=True)
+class Join:
+    ready_time: float
+    snapshot_height: int
+    # Chunks travel compressed, so this is less than the size that `snapshot take` shows.
+    snapshot_bytes: int
+
+
+def await_join(run: Trial, host: Host) -> Join:
     run.until(f"{host.name} is ready", lambda: run.nodes.status(host)["ready"], pause_seconds=0.5)
     ready, origin = time.monotonic(), run.nodes.status(host)["origin"]
     assert origin["from"] == "snapshot", f"{host.name} fetched no snapshot: {origin}"
-    return ready, origin["height"]
+    fetched = re.findall(r"fetched_bytes=(\d+)", (host.folder / "node.log").read_text())
+    assert fetched, f"the log of {host.name} lacks `fetched_bytes`"
+    return Join(ready, origin["height"], int(fetched[0]))
 
 
 def joining(nodes: Cluster, seconds: int) -> Figures:
     """All newcomers start when the load does. Each needs the snapshot and the later transactions once."""
     nodes.start_validators(uplink_mbit=10)
-    snapshot_bytes, size = nodes("snapshot take --from carol")["bytes"], transfer_bytes(nodes)
+    nodes("snapshot take --from carol")
+    size = transfer_bytes(nodes)
     for host in nodes.newcomers:
         host.uplink.limit(10)
         host.downlink.limit(10)
     with trial(nodes, seconds + DRAIN_SECONDS) as run:
-        bench = begin_bench(run, seconds)
+        bench = begin_bench(run, seconds, uplink_mbit=10)
         for host in nodes.newcomers:
             nodes.start(host)
         waiting = [run.pool.submit(run.attempt, partial(await_join, run, host)) for host in nodes.newcomers]
         minimum = end_bench(run, bench) * size * (len(nodes.validators) - 1)
         joins = [join for one in waiting if (join := one.result())]
-        for _, height in joins:
-            later = sum(block.transactions for block in run.loaded_blocks() if block.height > height)
-            minimum += snapshot_bytes + later * size
+        for join in joins:
+            later = sum(block.transactions for block in run.loaded_blocks() if block.height > join.snapshot_height)
+            minimum += join.snapshot_bytes + later * size
         if len(joins) == len(nodes.newcomers):
-            run.figures[SECONDS] = max(ready for ready, _ in joins) - run.begun
+            run.figures[SECONDS] = max(join.ready_time for join in joins) - run.begun
         run.record_traffic(run.sent_bytes(), minimum)
     return run.figures

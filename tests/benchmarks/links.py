@@ -21,6 +21,7 @@ from speed import RATE
 from trial import FAILED, GAP, OVERHEAD, P50, PAYMENT_MAX, PICTURE, PICTURE_SECONDS, SECONDS, SENT, STALLED
 
 LOAD_SECONDS = 15
+GAP_SECONDS_MAX = 3
 COLUMNS = (RATE, SECONDS, P50, PAYMENT_MAX, GAP, OVERHEAD, SENT, PICTURE_SECONDS)
 # The runs of each side, by the name of the row.
 Runs = Mapping[str, Mapping[str, Sequence[Figures]]]
@@ -77,6 +78,7 @@ def verdict(runs: Sequence[Figures]) -> str:
         "did not start": sum(not run for run in runs),
         "stalled": sum(run[STALLED] for run in runs if run),
         "failed": sum(run[FAILED] for run in runs if run),
+        f"gap over {GAP_SECONDS_MAX} s": sum(run.get(GAP, 0) > GAP_SECONDS_MAX for run in runs),
         "no complete picture": sum(not run[PICTURE] for run in runs if run),
     }
     problems = [

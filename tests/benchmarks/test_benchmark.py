@@ -20,7 +20,7 @@ from flame import folded, shares, shares_across
 from harness.program import binary
 from meter import Counters, under_load
 from results import Result, compared, comparison_table, in_turns, machine, number, sizes_table, with_section
-from trial import FAILED, PICTURE, SECONDS, STALLED, SeenBlock, longest_gap
+from trial import FAILED, GAP, PICTURE, SECONDS, STALLED, SeenBlock, longest_gap
 
 
 def tool(*words):
@@ -142,6 +142,7 @@ class LimitedLinks(unittest.TestCase):
         self.assertIn("| `sites` | new | ok | - | 5 |", new)
         self.assertIn("| `sites` | old | **stalled**, **no complete picture** in 1 of 2 | - | 45 |", old)
         self.assertEqual(links.verdict([{}, good]), "**did not start** in 1 of 2")
+        self.assertEqual(links.verdict([good | {GAP: 3.1}]), "**gap over 3 s**")
 
     def test_rows_of_the_release_have_distinct_names(self):
         self.assertFalse(release.ROWS.keys() & links.ROWS.keys())
