@@ -77,14 +77,20 @@ def begin_bench(run: Trial, seconds: int, uplink_mbit: float | None) -> "subproc
         links_rate = count * uplink_mbit * 1e6 / 8 / ((count - 1) * transfer_bytes(nodes))
         line += f" --rate-max {round(links_rate + IN_FLIGHT_MAX / seconds)}"
     bench = nodes.client.program(nodes.client_binary).spawn(line, "bench.log")
+    last_idle = time.monotonic()
 
     def is_loaded() -> bool:
-        status = nodes.status()
-        return bool(max(status["mempool"], status["last_block_transactions"]) > FUNDING_TRANSACTIONS_MAX)
+        nonlocal last_idle
+        asked, status = time.monotonic(), nodes.status()
+        if max(status["mempool"], status["last_block_transactions"]) > FUNDING_TRANSACTIONS_MAX:
+            return True
+        last_idle = asked
+        return False
 
     eventually("`bench` sends its load", lambda: bench.poll() is not None or is_loaded())
     assert bench.poll() is None, f"`bench` has sent no load: {bench.communicate()[0]}"
-    run.begin()
+    # A loaded node answers late, and a late start would flatter the rate.
+    run.begin(since=last_idle)
     return bench
 
 

@@ -84,15 +84,14 @@ class Trial:
     blocks: list[SeenBlock]
     pool: ThreadPoolExecutor
     limit_seconds: float
+    _bytes_before: int
     figures: Figures = field(default_factory=lambda: {STALLED: 0, FAILED: 0, PICTURE: 0})
-    begun: float = 0
-    _bytes_before: int = 0
+    begun: float = field(default_factory=time.monotonic)
     _picture: "Future[None] | None" = None
 
-    def begin(self, picture_delay_seconds: float = PICTURE_DELAY_SECONDS) -> None:
-        """Starts the clock and the count of bytes, and requests a picture after the delay."""
-        self._bytes_before = self.nodes.sent_bytes()
-        self.begun = time.monotonic()
+    def begin(self, since: float | None = None, picture_delay_seconds: float = PICTURE_DELAY_SECONDS) -> None:
+        """Starts the clock, now or at an earlier time, and requests a picture after the delay."""
+        self.begun = since or time.monotonic()
         self.nodes.deadline = self.begun + self.limit_seconds
         self._picture = self.pool.submit(self._take_picture, picture_delay_seconds)
 
@@ -184,9 +183,9 @@ class Trial:
 
 @contextmanager
 def trial(nodes: Cluster, limit_seconds: float) -> Iterator[Trial]:
-    """The figures are complete after the `with` block, which waits for the picture."""
+    """Bytes count from here on. The figures are complete after the `with` block, which waits for the picture."""
     with seen_blocks(nodes) as blocks, ThreadPoolExecutor() as pool:
-        run = Trial(nodes, blocks, pool, limit_seconds, begun=time.monotonic())
+        run = Trial(nodes, blocks, pool, limit_seconds, nodes.sent_bytes())
         try:
             yield run
             run.await_picture()
