@@ -1,0 +1,67 @@
+"""Validators on links of 10 Mbit/s take an import, serve other accounts meanwhile, and let a node join.
+
+The test compares heights and bytes, and no times. `just benchmark links` measures those.
+"""
+
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+
+from harness.cluster import ROW_BYTES, cluster, random_rows
+from harness.program import binary, eventually
+
+MBIT = 10
+# The first validator's uplink needs 7 s for them.
+ROWS = 3000
+# The traffic divided by the minimum, in which each byte reaches each node once. The bound leaves room
+# for headers, votes and reports, but not for a second copy.
+OVERHEAD_MAX = 2
+
+
+class LimitedLinks(unittest.TestCase):
+    def test_an_import_leaves_room_for_payments_a_picture_and_a_new_node(self):
+        with cluster(binary(), newcomers=1) as nodes:
+            nodes.start_validators(uplink_mbit=MBIT)
+            self.import_beside_payments(nodes)
+            self.join(nodes)
+
+    def import_beside_payments(self, nodes):
+        rows = random_rows(ROWS)
+        minimum = ROWS * ROW_BYTES * (len(nodes.validators) - 1)
+        before = nodes.sent_bytes()
+        with ThreadPoolExecutor() as pool:
+            importing = pool.submit(nodes.import_rows, rows)
+            eventually("the import has begun", lambda: importing.done() or nodes.sent_bytes() - before > minimum / 20)
+            snapshot = pool.submit(nodes, "snapshot take --from carol")
+            payments = [nodes("tx transfer bob alice 1") for _ in range(2)]
+            report = importing.result()
+            sent = nodes.sent_bytes() - before
+        self.assertEqual(report["done"], ROWS)
+        self.assertTrue(nodes.records() == rows, "the chain lacks rows, or has other values")
+        self.assertLess(sent / minimum, OVERHEAD_MAX, f"the validators sent {sent:,} bytes")
+        last_height = max(row["height"] for row in report["results"])
+        self.assertLess(payments[0]["height"], last_height, "a payment waited for the import")
+        height = snapshot.result()["height"]
+        eventually("the picture has the reports of all validators", lambda: nodes.has_all_reports(height))
+
+    def join(self, nodes):
+        [newcomer] = nodes.newcomers
+        snapshot = nodes("snapshot take --from carol")
+        self.assertGreater(snapshot["bytes"], ROWS * ROW_BYTES)
+        # The newcomer could otherwise choose the older snapshot, which lacks most rows.
+        for host in nodes.validators:
+            eventually(
+                f"{host.name} has the snapshot",
+                lambda host=host: (nodes.status(host)["snapshot"] or {}).get("height", 0) >= snapshot["height"],
+            )
+        newcomer.uplink.limit(MBIT)
+        newcomer.downlink.limit(MBIT)
+        nodes.start(newcomer)
+        eventually("the newcomer follows the chain", lambda: nodes.status(newcomer)["ready"])
+        received = newcomer.downlink.sent_bytes()
+        self.assertEqual(nodes.status(newcomer)["origin"]["from"], "snapshot")
+        # Chunks travel compressed, and base64 has six bits in a byte.
+        minimum = ROWS * ROW_BYTES * 6 / 8
+        self.assertLess(received / minimum, OVERHEAD_MAX, f"the newcomer received {received:,} bytes")
+        roots = nodes("verify roots", [*nodes.validators, newcomer])
+        self.assertTrue(roots["agree"], roots)
+        self.assertEqual([node["root"] for node in roots["nodes"]], 5 * [roots["root"]])
