@@ -4,7 +4,7 @@ import unittest
 
 from harness import bucket
 from harness.program import binary, sandbox
-from test_data import Recorded, for_each_release
+from test_data import Recorded, aged, for_each_release
 
 
 class NextDay(Recorded):
@@ -20,7 +20,9 @@ class NextDay(Recorded):
 
 class NextYear(NextDay):
     DAYS = 366
-    RELEASES_MAX = 1
+
+    def choose(self, found):
+        return [aged(found)]
 
 
 class Exports(unittest.TestCase):

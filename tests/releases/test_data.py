@@ -6,19 +6,20 @@ import unittest
 
 import protocol2
 from harness import fixtures
-from harness.program import binary, eventually, fetch, releases, request, sandbox, stop
+from harness.program import LAST_RELEASE, binary, eventually, fetch, releases, request, sandbox, stop
 
 DAY_SECONDS = 86_400
 ALICE = "--key testnet/keys/alice"
 
 
-def for_each_release(test, without=(), file=fixtures.FILE):
+def for_each_release(test, without=(), only=None, file=fixtures.FILE):
     @functools.wraps(test)
     def run(self):
         # The data of protocol 2 needs a migration: see test_migrate.py.
         found = [r for r in releases(file) if r != protocol2.RELEASE and r.name not in without]
+        found = [r for r in found if only in (None, r.name)]
         self.assertTrue(found)
-        for release in found[: self.RELEASES_MAX]:
+        for release in self.choose(found):
             with self.subTest(release.name), sandbox(binary()) as self.program:
                 self.expected = fixtures.unpack(self.program, release, file)
                 fixtures.set_clock(self.program, self.expected["time"] + self.DAYS * DAY_SECONDS)
@@ -33,12 +34,19 @@ def for_each_release(test, without=(), file=fixtures.FILE):
 since_d95cb58 = functools.partial(for_each_release, without=("1807688",))
 
 
+def aged(found):
+    """The release whose data a test opens after a year. Age acts alike on all, so one is enough."""
+    return next(release for release in found if release.name != LAST_RELEASE)
+
+
 class Recorded(unittest.TestCase):
     """The clock counts from the recording, so that these tests do not change as the data ages."""
 
     DAYS = 1
-    RELEASES_MAX = None
     maxDiff = None
+
+    def choose(self, found):
+        return found
 
     def assert_same(self, old, new, what=""):
         self.assertEqual(list(fixtures.differences(old, new, what)), [])
@@ -111,6 +119,12 @@ class Recorded(unittest.TestCase):
 
 
 class NextDay(Recorded):
+    def choose(self, found):
+        # A year later, each test makes the same checks, except that of the follower.
+        if self._testMethodName == "test_node_that_follows_one_space":
+            return found
+        return [release for release in found if release != aged(found)]
+
     @for_each_release
     def test_killed_testnet(self, program, expected):
         # A node without peers can answer only from its own files.
@@ -220,10 +234,10 @@ class NextDay(Recorded):
 
 
 class NextYear(NextDay):
-    """Age acts alike on the data of all releases, so one release for each test is enough."""
-
     DAYS = 366
-    RELEASES_MAX = 1
+
+    def choose(self, found):
+        return [aged(found)]
 
 
 class Comparison(unittest.TestCase):

@@ -6,15 +6,57 @@ import re
 import sqlite3
 import urllib.error
 import urllib.request
+import zlib
 from contextlib import closing
+from pathlib import Path
 
-from further_chains import BOOKS, LARGE, MAIN, PASSPHRASE, PAY, PLAIN, PRIVATE, VAULT, has_step, shelf, start_private
+from further_chains import (
+    BOOKS,
+    INVOICES,
+    JOINED,
+    LARGE,
+    MAIN,
+    MEMBER,
+    PASSPHRASE,
+    PAY,
+    PLAIN,
+    PRIVATE,
+    SYNCING,
+    UNPAID,
+    VAULT,
+    WAITING,
+    chunks_of,
+    has_step,
+    knock,
+    memo_of,
+    shelf,
+    start_private,
+)
+from harness.fixtures import PORT
 from harness.program import HTTP, TIMEOUT_SECONDS, eventually, fetch, request
-from test_data import Recorded, for_each_release
+from test_data import ALICE, Recorded, for_each_release
+
+INVITATION_PREFIX = "ttjoin1"
+BASE_58 = "123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz"
 
 
-def for_each(file):
-    return functools.partial(for_each_release, file=file)
+def for_each(file, **choice):
+    return functools.partial(for_each_release, file=file, **choice)
+
+
+def with_port(invitation, port):
+    """Points a recorded invitation at the port to which `unpack` has moved its node."""
+    digits = invitation.removeprefix(INVITATION_PREFIX)
+    # Each leading 1 stands for a zero byte.
+    zeros = len(digits) - len(digits.lstrip("1"))
+    number = functools.reduce(lambda number, digit: 58 * number + BASE_58.index(digit), digits, 0)
+    decoded = bytes(zeros) + number.to_bytes((number.bit_length() + 7) // 8, "big")
+    content = re.sub(rb"(?<=/tcp/)\d{5}", port.encode(), decoded[:-4])
+    number, digits = int.from_bytes(content + zlib.crc32(content).to_bytes(4, "big"), "big"), ""
+    while number:
+        number, digit = divmod(number, 58)
+        digits = BASE_58[digit] + digits
+    return INVITATION_PREFIX + "1" * zeros + digits
 
 
 def status_code(url, token=None, body=None):
@@ -82,7 +124,8 @@ class Large(FurtherChain):
         self.upgrade()
         self.assert_verifies()
 
-    @for_each(LARGE)
+    # The test above reads each release's files. The switch acts alike on all of them.
+    @for_each(LARGE, only="c937a96")
     def test_the_chain_upgrades_in_the_middle_of_the_long_transaction(self, program, expected):
         self.start_without_a_quorum()
         newest = program.newest_protocol()
@@ -124,26 +167,101 @@ class Large(FurtherChain):
 
 
 class Books(FurtherChain):
-    @for_each(BOOKS)
-    def test_the_list_is_paid_once_and_the_mirror_goes_on(self, program, expected):
-        rows, paid = expected["rows"], expected["paid"]
-        program("testnet --detach")
-        self.assert_mirror_verifies()
-        self.assertEqual(program(f"{PAY} --dry-run")["already_done"], paid)
-        self.upgrade()
+    @for_each(BOOKS, only="c937a96")
+    def test_a_list_from_before_the_unit_is_paid_once_and_the_mirror_goes_on(self, program, expected):
+        self.start()
         program("tx unit EUR --decimals 2")
         self.assertIn("as it was then", program(f"{PAY} --dry-run --unit EUR")["summary"]["warnings"][0])
+        self.assert_list_finishes()
+        self.assertEqual(self.mirrored("recipient, amount", "kind = 'transfer'"), sorted(expected["rows"].items()))
+
+    @for_each(BOOKS, without=("c937a96",))
+    def test_references_and_a_list_with_memos_are_paid_once_and_the_mirror_goes_on(self, program, expected):
+        self.start()
+        self.assert_same(expected["statement"], program("query statement carol")["lines"])
+        before = program("query account carol")["balance"]
+        for reference, line in INVOICES.items():
+            first = {field: expected["invoices"][reference][field] for field in ("id", "height")}
+            self.assert_same(first | {"verified": True}, program(f"query reference bob {reference}"))
+            self.assert_same(first | {"repeated": True}, program(line))
+            # The last word is the memo.
+            self.assert_same({"error": {"code": "reference_used"}, "first": first}, program(f"{line}!", 3))
+        self.assertFalse(program(UNPAID.format("1.05EUR"))["repeated"])
+        self.assertEqual(program("query account carol")["balance"], before + 105)
+
+        rows = (program.folder / "list.csv").read_text()
+        (program.folder / "other.csv").write_text(rows.replace("Wage", "Bonus"))
+        program(PAY.replace("list.csv", "other.csv"), 3)
+        self.assert_list_finishes()
+        wages = [(to, cents, memo_of(to)) for to, cents in expected["rows"].items()]
+        self.assertEqual(self.mirrored("recipient, amount, memo", "kind = 'transfer' AND reference IS NULL"), wages)
+        self.assertEqual(
+            self.mirrored("reference, amount, memo", "kind = 'transfer' AND reference IS NOT NULL"),
+            [("INV-7", 1250, "Miete für März"), ("INV-8", 99, "Porto"), ("INV-9", 105, None)],
+        )
+        self.assertEqual(self.select("SELECT symbol, decimals FROM tintype_unit"), [("EUR", 2)])
+
+    def start(self):
+        self.program("testnet --detach")
+        self.assert_mirror_verifies()
+        self.assertEqual(self.program(f"{PAY} --dry-run")["already_done"], self.expected["paid"])
+        self.upgrade()
+
+    def assert_list_finishes(self):
+        program, rows, paid = self.program, self.expected["rows"], self.expected["paid"]
         self.assert_same({"already_done": paid, "done": len(rows) - paid, "failed": 0}, program(PAY))
         self.assert_same({"already_done": len(rows), "done": 0}, program(PAY))
         balances = {one["address"]: one["balance"] for one in program("query accounts")["accounts"]}
         self.assertEqual({to: balances.get(to) for to in rows}, rows)
         program("mirror ledger.sqlite --once")
         self.assert_mirror_verifies()
-        with closing(sqlite3.connect(program.folder / "ledger.sqlite")) as sql:
-            transfers = sql.execute("SELECT recipient, amount FROM movements WHERE kind = 'transfer'").fetchall()
-            (note,) = sql.execute("SELECT json FROM records WHERE space = 'notes'").fetchone()
-        self.assertEqual(sorted(transfers), sorted(rows.items()))
+        ((note,),) = self.select("SELECT json FROM records WHERE space = 'notes'")
         self.assertEqual(json.loads(note), {"floor": 3})
 
     def assert_mirror_verifies(self):
         self.assert_same({"ok": True, "complete": True}, self.program("mirror verify ledger.sqlite"))
+
+    def mirrored(self, columns, condition):
+        return self.select(f"SELECT {columns} FROM movements WHERE {condition} ORDER BY {columns}")
+
+    def select(self, query):
+        with closing(sqlite3.connect(self.program.folder / "ledger.sqlite")) as sql:
+            return sql.execute(query).fetchall()
+
+
+class Joined(FurtherChain):
+    @for_each(JOINED)
+    def test_the_member_runs_and_both_joins_finish(self, program, expected):
+        keys = expected["keys"]
+        # Without peers, the member can know the validator's name only from its own files.
+        program.start_node(MEMBER)
+        program.reach(MEMBER, expected["height"])
+        self.assertIn("node0", [node["name"] for node in fetch(f"{program.url(MEMBER)}/v1/nodes")["nodes"]])
+        for node in (SYNCING, WAITING):
+            self.assertEqual(program(f"node --dir {node}", 1)["error"]["code"], "not_joined")
+        program("testnet --detach")
+        self.assert_same({"private": True, "members": expected["members"]}, program("query members"))
+
+        (port,) = PORT.findall(program.status("testnet/node0")["p2p"][0])
+        join = f"join {with_port(expected['invitation'], port)} --dir"
+        stored = {(chunk, chunk.stat().st_mtime) for chunk in chunks_of(program, SYNCING)}
+        self.assertEqual(program(f"{join} {SYNCING}")["public_key"], keys[SYNCING])
+        kept = stored & {(chunk, chunk.stat().st_mtime) for chunk in chunks_of(program, SYNCING)}
+        # A newer snapshot may have replaced a few of them.
+        self.assertGreater(len(kept), len(stored) // 2, "the stored chunks were fetched again")
+        waiting, key = knock(program, WAITING, f"{join} {WAITING}")
+        program(f"tx member add {keys[WAITING]} --yes")
+        self.assertEqual((key, waiting.wait(TIMEOUT_SECONDS)), (keys[WAITING], 0))
+
+        for node in (SYNCING, WAITING):
+            program.start_node(node)
+        self.upgrade()
+        height = program(f"tx put shelf further block --dir {MEMBER} --node lima {ALICE}")["height"]
+        root = program(f"query block {height}")["state_root"]
+        for node in keys:
+            program.reach(node, height)
+            options = f"--dir {node} --node {Path(node).name}"
+            self.assertEqual(program(f"query block {height} {options}")["state_root"], root)
+            self.assertEqual(program(f"query record shelf old7 {options}")["value"], shelf()["old7"])
+        names = {key: Path(node).name for node, key in keys.items()}
+        eventually("all have names", lambda: names.items() <= program("query members")["names"].items())

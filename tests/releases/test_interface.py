@@ -8,7 +8,7 @@ from pathlib import Path
 
 import interface
 from harness.program import ROOT, binary, releases
-from tour import ACCESS, BOOKS, PROGRAMS, fields
+from tour import ACCESS, BOOKS, PROGRAMS, REFERENCES, fields
 
 
 class Interface(unittest.TestCase):
@@ -25,7 +25,8 @@ class Interface(unittest.TestCase):
 
     def test_the_next_recording_has_the_later_steps(self):
         seen = {re.sub(r"exit (0: )?|:", "", subject) for subject in self.today}
-        steps = {step.partition(" > ")[0].replace(":", "") for step in (PROGRAMS + BOOKS + ACCESS).splitlines() if step}
+        later = (PROGRAMS + BOOKS + REFERENCES + ACCESS).splitlines()
+        steps = {step.partition(" > ")[0].replace(":", "") for step in later if step}
         self.assertEqual(steps - seen, set())
 
     def test_each_kind_of_loss_is_noticed_in_each_release(self):
