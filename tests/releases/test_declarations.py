@@ -54,7 +54,7 @@ class Declarations(unittest.TestCase):
 
     def test_options_without_a_type_and_other_changes_are_noticed(self):
         for before, after, member in [
-            ("?: PageOptions", "?: {}", "records"),
+            ("string, page?: PageOptions", "string, page?: {}", "records"),
             ("?: PageOptions", ": PageOptions", "accounts"),
             ("?: PageOptions", "?: any", "accounts"),
             ("balance: bigint", "balance: any", "balance"),

@@ -3,6 +3,7 @@
 import argparse
 import shutil
 import subprocess
+from collections.abc import Callable
 from dataclasses import replace
 from itertools import pairwise
 from pathlib import Path
@@ -14,10 +15,10 @@ from load import Load
 from tintype import SecretKey
 
 # The protocol with which each release begins a chain.
-PROTOCOLS = {"1807688": 5, "d95cb58": 9, "c937a96": 10}
+PROTOCOLS = {"1807688": 5, "d95cb58": 9, "c937a96": 10, "672a7a2": 11}
 VALIDATORS = ("paris", "rome", "oslo", "bern")
 # Commands in the sandbox's folder ask all nodes that are directly in it.
-STRANGER = "outside/quito"
+STRANGER, VISITOR = "outside/quito", "outside/accra"
 
 
 def step(text: str) -> None:
@@ -30,7 +31,7 @@ class Network:
     def __init__(self, new: Program, release: str, old_binary: Path) -> None:
         self.new, self.old = new, replace(new, binary=old_binary)
         self.old_protocol, self.new_protocol = PROTOCOLS[release], new.newest_protocol()
-        assert self.old_protocol < self.new_protocol, f"{new.binary} has no newer protocol than {release}"
+        assert self.old_protocol <= self.new_protocol, f"{new.binary} has an older protocol than {release}"
         self.first_port = new.reserve_ports()
         self.processes: dict[str, subprocess.Popen[str]] = {}
         old = self.old
@@ -68,9 +69,12 @@ class Network:
         self.new.reach(name, self.height() + 1)
         eventually(f"{name} votes", lambda: (status := self.new.status(name))["ready"] and status["voting"])
 
+    def age_of(self, program: Program) -> str:
+        return "new" if program is self.new else "old"
+
     def restart(self, name: str, program: Program) -> None:
         """The chain must go on meanwhile, which needs the votes of all three other validators."""
-        step(f"restart {name} with the {'new' if program is self.new else 'old'} binary")
+        step(f"restart {name} with the {self.age_of(program)} binary")
         stop(self.processes.pop(name))
         self.load.advance()
         self.processes[name] = program.start_node(name)
@@ -102,17 +106,17 @@ class Network:
         answer = self.new(f"tx upgrade {self.new_protocol} --dir {name}", 3)
         assert answer["error"]["code"] == code, answer
 
-    def join(self, name: str, switch: int) -> None:
-        step(f"join {name} from a snapshot")
-        new = self.new
+    def join(self, name: str, switch: int, program: Program | None = None) -> None:
+        new, program = self.new, program or self.new
+        step(f"join {name} from a snapshot, with the {self.age_of(program)} binary")
         eventually(
             "all validators have a snapshot of the new protocol",
             lambda: all((new.status(node)["snapshot"] or {"height": 0})["height"] >= switch for node in VALIDATORS),
         )
-        self.init(new, name, len(self.processes))
+        self.init(program, name, len(self.processes))
         new.write(f"{name}/genesis.json", new.read("genesis.json"))
         new.configure(name, 'mode = "auto"', 'mode = "snapshot"')
-        self.processes[name] = new.start_node(name)
+        self.processes[name] = program.start_node(name)
         new.reach(name, self.height() + 1)
         origin = new.status(name)["origin"]
         assert origin["from"] != "genesis" and origin["height"] >= switch, origin
@@ -234,6 +238,22 @@ def switch_last(network: Network) -> None:
     close_network(network, network.approve("oslo", "committed"))
 
 
+def without_a_switch(network: Network) -> None:
+    """Replace the validators one by one, take one back, join nodes of both binaries, and close the mixed network"""
+    # Only old nodes serve this snapshot.
+    network.join("lima", network.height())
+    for name in VALIDATORS:
+        network.restart(name, network.new)
+    network.assert_refused("paris", "nothing_to_change")
+    # Only new nodes serve this one.
+    network.join(VISITOR, network.height(), network.old)
+    stop(network.processes.pop(VISITOR))
+    network.restart("rome", network.old)
+    # While bern is down, the old binary must vote from a folder that the new one has written.
+    network.restart("bern", network.new)
+    close_network(network, network.height())
+
+
 def close_network(network: Network, switch: int) -> None:
     """`lima` becomes a member. Another node that has followed the chain does not."""
     network.join(STRANGER, switch)
@@ -258,6 +278,12 @@ def close_network(network: Network, switch: int) -> None:
     network.assert_shut_out(STRANGER, 0)
 
 
+def scenarios(release: str, newest_protocol: int) -> list[Callable[[Network], None]]:
+    if PROTOCOLS[release] == newest_protocol:
+        return [without_a_switch]
+    return [one_by_one if release == "1807688" else switch_last, left_behind]
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--release", choices=PROTOCOLS, help="[default: each]")
@@ -265,9 +291,12 @@ def main() -> None:
     args = parser.parse_args()
     if args.old and not args.release:
         parser.error("--old needs --release")
+    new = binary()
+    with sandbox(new) as program:
+        newest_protocol = program.newest_protocol()
     for release in [args.release] if args.release else PROTOCOLS:
-        new, old = binary(), args.old.resolve() if args.old else build(release)
-        for scenario in (one_by_one if release == "1807688" else switch_last, left_behind):
+        old = args.old.resolve() if args.old else build(release)
+        for scenario in scenarios(release, newest_protocol):
             print(scenario.__doc__, flush=True)
             with sandbox(new) as program:
                 network = Network(program, release, old)

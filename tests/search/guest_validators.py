@@ -19,7 +19,7 @@ from world import World, step
 
 from tintype import SecretKey
 
-LAST_RELEASE_PROTOCOL = 10
+LAST_RELEASE_PROTOCOL = 11
 
 
 class Signer:
