@@ -53,6 +53,10 @@ impl Accepted {
         self.duties.retain(|duty| is_open(&duty.transaction));
     }
 
+    pub(super) fn next_nonce(&self, sender: &Address) -> Nonce {
+        self.nonces.get(sender).copied().unwrap_or_default()
+    }
+
     pub(super) fn record_changes(&mut self, node: usize, changes: &[MempoolChange]) {
         for change in changes {
             if let MempoolChange::Dropped { id, .. } = change {
@@ -78,10 +82,10 @@ impl Accepted {
     /// Whether an awaited transaction could be in the next block. One after a gap could not, nor
     /// one whose sender lacks the fee.
     pub(super) fn has_due(&self, state: &State) -> bool {
-        let next = |sender| self.nonces.get(&sender).copied().unwrap_or_default();
         let mut awaited = self.duties.iter().filter(|duty| duty.is_awaited);
         awaited.any(|Duty { transaction, .. }| {
-            transaction.nonce == next(transaction.sender()) && is_affordable(transaction, state)
+            transaction.nonce == self.next_nonce(&transaction.sender())
+                && is_affordable(transaction, state)
         })
     }
 }

@@ -63,6 +63,7 @@ impl Simulation {
         }
         self.count_receipts(block);
         self.accepted.record_block(block);
+        self.record_load(block);
         self.chain.insert(header.height, committed);
     }
 

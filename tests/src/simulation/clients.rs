@@ -40,7 +40,7 @@ impl Simulation {
         let to = Address([u8::try_from(next.0 % 251).unwrap_or(0); 32]);
         let amount = Amount(1);
         let operation = instead.unwrap_or(Operation::Transfer { to, amount });
-        let transaction = self.signed(&sender, next, last_valid, operation);
+        let transaction = self.signed(&sender, next, last_valid, vec![operation]);
         self.submit(node, transaction)
     }
 
@@ -84,7 +84,7 @@ impl Simulation {
             if !is_needed(state) || is_pending || sets.next.get(address).is_none() {
                 continue;
             }
-            let transaction = self.signed(key, nonce, Height(u64::MAX), operation.clone());
+            let transaction = self.signed(key, nonce, Height(u64::MAX), vec![operation.clone()]);
             self.submit(node, transaction)?;
         }
         Ok(())
@@ -95,21 +95,28 @@ impl Simulation {
         node: usize,
         transaction: VerifiedTransaction,
     ) -> Result<(), Violation> {
-        let mut accepted_at = None;
+        self.submit_all(node, vec![transaction])
+    }
+
+    pub(super) fn submit_all(
+        &mut self,
+        node: usize,
+        transactions: Vec<VerifiedTransaction>,
+    ) -> Result<(), Violation> {
+        let (mut accepted, mut height) = (Vec::new(), Height::GENESIS);
         self.let_act(node, |replica, now, disk| {
-            let height = replica.state().height();
-            let (answers, effects) = replica.submit(vec![transaction.clone()], now, disk)?;
-            if answers.iter().all(Result::is_ok) {
-                accepted_at = Some(height);
-            }
+            height = replica.state().height();
+            let (answers, effects) = replica.submit(transactions.clone(), now, disk)?;
+            let answered = transactions.into_iter().zip(answers);
+            accepted.extend(answered.filter_map(|(one, answer)| answer.is_ok().then_some(one)));
             Ok(effects)
         })?;
-        if let Some(height) = accepted_at {
+        for transaction in accepted {
             self.submissions.admit(transaction.id(), height);
-        }
-        // A node that crashed meanwhile gave no answer.
-        let node_runs = self.nodes[node].replica.is_some();
-        if let Some(height) = accepted_at.filter(|_| node_runs) {
+            // A node that crashed meanwhile gave no answer.
+            if self.nodes[node].replica.is_none() {
+                continue;
+            }
             self.submissions.accept(node, &transaction, height);
             self.report.accepted += 1;
             if self.is_honest(node) {
@@ -125,12 +132,12 @@ impl Simulation {
         clippy::expect_used,
         reason = "the simulation's own transactions are valid"
     )]
-    fn signed(
+    pub(super) fn signed(
         &self,
         key: &SecretKey,
         nonce: Nonce,
         last_valid: Height,
-        operation: Operation,
+        operations: Vec<Operation>,
     ) -> VerifiedTransaction {
         let chain = self.origin.chain;
         let signed: SignedTransaction = Transaction {
@@ -138,7 +145,7 @@ impl Simulation {
             sender: key.public_key(),
             nonce,
             last_valid,
-            operations: vec![operation],
+            operations,
         }
         .sign(key);
         Untrusted::new(signed)

@@ -78,6 +78,10 @@ impl Simulation {
         self.occupy(node);
         self.check_written(node)?;
         match result {
+            // The checks read every pending transaction, of which a load has thousands.
+            Ok(effects) if self.has_load() && !self.report.steps.is_multiple_of(256) => {
+                self.apply_effects(node, effects)
+            }
             Ok(effects) => {
                 self.check_replica(node)?;
                 self.apply_effects(node, effects)?;

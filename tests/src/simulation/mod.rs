@@ -5,11 +5,13 @@
 //!
 //! - The world: `world` has the settings, `swarm` chooses them from a seed, `findings` runs many.
 //! - A node: `effects` drives its replica, beside `disk`, `clocks`, `machines`, `fetching` and
-//!   `pruning`. All that it sends goes through `network`, and its votes through `routing` before.
-//! - What happens to it: `clients`, `programs`, `upgrades`, `partitions`, `crashes`, `malicious`.
+//!   `pruning`. All that it sends goes through `network` and `bandwidth`, and its votes through
+//!   `routing` before.
+//! - What happens to it: `clients`, `load`, `programs`, `upgrades`, `partitions`, `crashes`, `malicious`.
 //! - The checks: `chain`, `accepted`, `pictures` and `recovery`.
 
 mod accepted;
+mod bandwidth;
 mod chain;
 mod clients;
 mod clocks;
@@ -18,6 +20,7 @@ mod disk;
 mod effects;
 mod fetching;
 mod findings;
+mod load;
 mod machines;
 mod malicious;
 mod network;
@@ -33,13 +36,16 @@ mod swarm;
 mod upgrades;
 mod world;
 
+pub use bandwidth::Bandwidth;
 pub use findings::{Failure, Findings, run_seed};
+pub use load::{Load, LoadReport};
 pub use machines::Hardware;
 pub use origin::{Origin, waiting_with};
 pub use random::Random;
 pub use world::{Malice, Report, Violation, World};
 
 use accepted::Accepted;
+use bandwidth::Bottleneck;
 use chain::{Choice, Position};
 use clocks::Clock;
 use disk::Disk;
@@ -51,6 +57,7 @@ use ledger::{
     transaction::VerifiedTransaction,
     units::Height,
 };
+use load::LoadProgress;
 use machines::Machine;
 use network::{Link, Packet};
 use node::replica::{
@@ -80,6 +87,8 @@ enum Event {
         packet: Packet,
     },
     FromStranger(usize, Input),
+    /// A bottleneck is free again.
+    SendSegment(usize),
     Timer {
         node: usize,
         started: u64,
@@ -169,6 +178,9 @@ pub struct Simulation {
     nodes: Vec<Node>,
     /// By sender and receiver.
     links: Vec<Vec<Link>>,
+    bottlenecks: BTreeMap<usize, Bottleneck>,
+    /// `None` unless [`Simulation::run_load`] runs.
+    load: Option<LoadProgress>,
     /// The first block that any node has written at each height.
     chain: BTreeMap<Height, Arc<CommittedBlock>>,
     /// Everything that honest validators have signed.
@@ -230,6 +242,8 @@ impl Simulation {
             events: BTreeMap::new(),
             nodes: keys.zip(world.hardware()).map(node).collect(),
             links: Vec::new(),
+            bottlenecks: BTreeMap::new(),
+            load: None,
             chain: BTreeMap::new(),
             signed: BTreeMap::new(),
             seen_blocks: Vec::new(),
@@ -316,6 +330,7 @@ impl Simulation {
         match *event {
             Event::Arrive { from, to, packet } => self.receive(from, to, packet)?,
             Event::FromStranger(node, input) => self.step_filtered(node, input)?,
+            Event::SendSegment(bottleneck) => self.send_segment(bottleneck),
             Event::Timer { node, started, .. } if self.nodes[node].started != started => {}
             Event::Timer { node, timer, .. } => self.step(node, Input::Timer(timer))?,
             Event::RouterTick { node, started } => self.tick_router(node, started),

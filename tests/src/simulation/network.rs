@@ -4,8 +4,12 @@
 //! can lose, repeat and delay it. Only a node's router relays.
 
 use super::{Event, Simulation, Violation, fetching::Fetch, pruning::Snapshot};
-use ledger::transaction::VerifiedTransaction;
+use ledger::{codec, hash::BlockHash, transaction::VerifiedTransaction};
 use node::replica::{Input, message::Message, router};
+
+/// A request names its protocol and chain. A header comes with a certificate.
+const REQUEST_BYTES: usize = 150;
+const HEAD_BYTES: usize = 1000;
 
 /// The way from one node to another. The way back is another link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -13,13 +17,6 @@ pub(super) struct Link {
     pub(super) is_up: bool,
     /// The least time that a packet takes. The world adds a random delay to each.
     pub(super) delay_us: u64,
-}
-
-impl Link {
-    pub(super) const GOOD: Self = Self {
-        is_up: true,
-        delay_us: 500,
-    };
 }
 
 /// What a node sends to another.
@@ -35,6 +32,41 @@ pub(super) enum Packet {
     /// A request, with a number that its answer repeats.
     Request(u64, Fetch),
     Answer(u64, Answer),
+    /// So many more bytes of the answer to a request have arrived, for this block if it has its data.
+    AnswerPart(u64, Option<BlockHash>, u64),
+}
+
+impl Packet {
+    /// About the size that it has between real nodes.
+    pub(super) fn bytes(&self) -> u64 {
+        let bytes = match self {
+            Self::Consensus(message) => codec::encode(message).len(),
+            Self::Stuck(packet) => codec::encode(packet).len(),
+            Self::Greeting(_, needs) => codec::encode(needs).len(),
+            Self::UpgradeApproval(approval) => codec::encode(approval.signed()).len(),
+            Self::Request(_, Fetch::Bodies(_, ids)) => REQUEST_BYTES + size_of_val(&ids[..]),
+            Self::Request(..) => REQUEST_BYTES,
+            Self::Gossip(input) | Self::Answer(_, Answer::Other(input)) => return bytes_of(input),
+            Self::Answer(..) => HEAD_BYTES,
+            Self::AnswerPart(..) => 0,
+        };
+        bytes as u64
+    }
+}
+
+fn bytes_of(input: &Input) -> u64 {
+    let sum = |all: &[VerifiedTransaction]| all.iter().map(|one| one.encoded_bytes()).sum::<u64>();
+    match input {
+        Input::Message { message, .. } => codec::encode(message).len() as u64,
+        Input::GossipedTransactions { transactions, .. } | Input::Bodies { transactions, .. } => {
+            sum(transactions)
+        }
+        Input::Blocks { blocks, .. } => {
+            let each = blocks.iter().map(|(block, _)| sum(&block.transactions));
+            each.map(|bytes| bytes + HEAD_BYTES as u64).sum()
+        }
+        _ => 0,
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -43,6 +75,16 @@ pub(super) enum Answer {
     Head(Input, bool),
     Snapshot(Box<Snapshot>),
     Other(Input),
+}
+
+impl Answer {
+    /// The proposed block whose transactions this has.
+    pub(super) const fn block(&self) -> Option<BlockHash> {
+        match self {
+            Self::Other(Input::Bodies { block, .. }) => Some(*block),
+            _ => None,
+        }
+    }
 }
 
 impl Simulation {
@@ -62,7 +104,7 @@ impl Simulation {
         let is_repeated = self.random.chance(self.world.duplicate_percent);
         for packet in std::iter::repeat_n(packet, 1 + usize::from(is_repeated)) {
             let after_us = held_us + delay_us + self.random.below(self.world.delay_us_max);
-            self.schedule(after_us, Event::Arrive { from, to, packet });
+            self.transmit(from, to, packet, after_us);
         }
     }
 
@@ -104,6 +146,7 @@ impl Simulation {
                 }
                 Ok(())
             }
+            Packet::AnswerPart(..) => Ok(()),
             Packet::Answer(number, answer) => self.receive_answer(from, to, number, answer),
         }
     }

@@ -3,10 +3,11 @@
 use super::{EPOCH_MS, SNAPSHOT_INTERVAL, key};
 use ledger::{
     block::{CertifiedHeader, Header},
-    genesis::{Genesis, Parameters},
+    genesis::{Genesis, GenesisAccount, Parameters},
     hash::{Address, ChainId, TxId},
     keys::SecretKey,
     light::VerifiedPicture,
+    protocol::NEWEST,
     state::State,
     test_chain::{self, certify, validator_set},
     transaction::VerifiedTransaction,
@@ -16,6 +17,9 @@ use std::collections::BTreeMap;
 
 /// What the simulation's client can spend.
 const CLIENT_BALANCE: Amount = Amount(1 << 40);
+
+/// The number of the key of the first bulk sender.
+pub(super) const BULK_ACCOUNTS_FROM: usize = 2_000;
 
 /// A genesis with this many validators and one rich client.
 fn genesis(validators: usize, client: &SecretKey, protocol_version: u32) -> Genesis {
@@ -49,6 +53,29 @@ impl Origin {
     #[allow(clippy::expect_used, reason = "the simulation's own genesis is valid")]
     pub fn genesis(validators: usize, client: &SecretKey, protocol_version: u32) -> Self {
         let genesis = genesis(validators, client, protocol_version);
+        Self {
+            chain: genesis.chain_id(),
+            state: State::genesis(&genesis).expect("a valid genesis"),
+            head: None,
+            waiting: Vec::new(),
+        }
+    }
+
+    /// A new network with an account for a bulk sender at each validator, and the usual parameters.
+    ///
+    /// # Panics
+    /// Never: the genesis is valid.
+    #[allow(clippy::expect_used, reason = "the simulation's own genesis is valid")]
+    pub fn for_load(validators: usize, client: &SecretKey) -> Self {
+        let mut genesis = genesis(validators, client, NEWEST);
+        genesis.parameters = Parameters::default();
+        genesis
+            .accounts
+            .extend((0..validators).map(|number| GenesisAccount {
+                name: format!("bulk{number}"),
+                address: key(BULK_ACCOUNTS_FROM + number).address(),
+                balance: CLIENT_BALANCE,
+            }));
         Self {
             chain: genesis.chain_id(),
             state: State::genesis(&genesis).expect("a valid genesis"),

@@ -85,7 +85,11 @@ impl Simulation {
     }
 
     pub(super) fn good_links(&self) -> Vec<Vec<Link>> {
-        vec![vec![Link::GOOD; self.nodes.len()]; self.nodes.len()]
+        let good = Link {
+            is_up: true,
+            delay_us: self.world.delay_us_min,
+        };
+        vec![vec![good; self.nodes.len()]; self.nodes.len()]
     }
 
     /// Replaces all links. Two nodes may notice that neither reaches the other any more.

@@ -20,6 +20,7 @@ impl Simulation {
         if !state.is_at_snapshot_height() {
             return;
         }
+        self.report.snapshot_heights += u64::from(node == 0);
         let head = Some(CertifiedHeader {
             header: committed.block.header.clone(),
             certificate: committed.certificate.clone(),

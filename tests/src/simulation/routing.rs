@@ -88,7 +88,7 @@ impl Simulation {
         let Link { is_up, delay_us } = self.links[from][to];
         if is_up {
             let packet = Packet::Greeting(self.next_number(), needs);
-            self.schedule(delay_us, Event::Arrive { from, to, packet });
+            self.transmit(from, to, packet, delay_us);
         }
     }
 

@@ -1,6 +1,6 @@
 //! The settings of a simulation, its result, and the errors it can find.
 
-use super::Hardware;
+use super::{Bandwidth, Hardware};
 use ledger::{
     hash::{Address, BlockHash, Hash, StateRoot, TxId},
     units::{Height, Round},
@@ -23,7 +23,10 @@ pub struct World {
     pub loss_percent: u64,
     /// Percentage of messages that arrive twice.
     pub duplicate_percent: u64,
+    /// Each packet takes the first time, and a random one up to the second.
+    pub delay_us_min: u64,
     pub delay_us_max: u64,
+    pub bandwidth: Bandwidth,
     /// Whether groups of nodes are cut off from each other for a while.
     pub partitions: bool,
     /// Whether a group does not hear another one for a while, but is heard by it.
@@ -103,7 +106,9 @@ impl World {
             faulty_ms: 0,
             loss_percent: 0,
             duplicate_percent: 0,
+            delay_us_min: 500,
             delay_us_max: 20_000,
+            bandwidth: Bandwidth::Unlimited,
             partitions: false,
             one_way_partitions: false,
             slow_links: false,
@@ -214,6 +219,10 @@ pub struct Report {
     pub set_changes: u64,
     /// Number of delivered messages.
     pub messages: u64,
+    /// The bytes on all links with their headers, while a load runs.
+    pub bytes_sent: u64,
+    /// The number of snapshot heights in the chain.
+    pub snapshot_heights: u64,
     /// How often honest nodes found evidence against the key that signs twice.
     pub equivocations: u64,
     /// Number of complete reports of waiting transactions that were checked, and the transactions in their own lists.
