@@ -13,13 +13,14 @@ from pathlib import Path
 
 from harness.openapi import routes
 from harness.program import RELEASES, Program, fetch, request, sandbox
-from tour import Interface, Tour
+from tour import VOLATILE, Interface, Tour
 
 FILE = "interface.json"
 DECLARATIONS_FILE = "declarations.tar.xz"
 TYPES = "node/clients/javascript/types"
 # In a1a4e2f, only unit tests called the function that returned this code.
 UNREACHABLE_CODES = {"other_block"}
+INSIDE_VOLATILE = re.compile(rf"\.({'|'.join(VOLATILE)})[.:=\[]")
 
 
 def observe(binary: Path, source: Path) -> Interface:
@@ -93,7 +94,12 @@ def save(interface: Interface, file: Path) -> None:
 
 
 def load(release: Path) -> Interface:
-    return {subject: set(names) for subject, names in json.loads((release / FILE).read_text()).items()}
+    """Leaves out the contents of answers' fields that were found to depend on timing after the recording."""
+    recorded = {subject: set(names) for subject, names in json.loads((release / FILE).read_text()).items()}
+    for subject, names in recorded.items():
+        if subject.startswith(("exit ", "GET ")):
+            names -= {name for name in names if INSIDE_VOLATILE.search(name)}
+    return recorded
 
 
 def save_declarations(binary: Path, source: Path, file: Path) -> None:

@@ -20,7 +20,7 @@ Interface = dict[str, set[str]]
 
 # What these fields hold depends on timing.
 VOLATILE = {"sync", "problems", "alarm", "stands_still_seconds", "votes_included", "in_flight", "missing", "samples"}
-VOLATILE |= {"absent_validators", "fault_tolerance"}
+VOLATILE |= {"absent_validators", "fault_tolerance", "remedies", "reported_by"}
 TYPES = {dict: "object", list: "array", str: "string", bool: "boolean", int: "number", float: "number"}
 HISTORY_PAGE = 20
 
