@@ -6,7 +6,7 @@ use crate::{
     config::{Config, Limits},
     direct::Direct,
     error::Error,
-    frames::FrameCodec,
+    frames::{FrameCodec, TIMEOUTS_MAX},
     gossip::{Channel, EDITION_BYTES, FIRST_EDITION, message_id},
     handshake_limiter::{HandshakeLimiter, LimitedTransport},
     incoming_limiter::IncomingLimiter,
@@ -28,7 +28,7 @@ use libp2p::{
     ping, request_response,
     swarm::{NetworkBehaviour, behaviour::toggle::Toggle},
 };
-use std::{collections::HashMap, io, time::Duration};
+use std::{collections::HashMap, io, sync::Arc, time::Duration};
 
 /// The heartbeat interval of gossip. A heartbeat repairs the mesh and announces messages that peers may have missed.
 /// Messages themselves are sent immediately.
@@ -230,10 +230,13 @@ fn behaviour(
         FrameCodec {
             response_bytes_max: limits.response_bytes_max,
             memory: RequestMemory::default(),
+            timeout: limits.request_timeout,
+            progress: Arc::default(),
         },
         protocols,
         request_response::Config::default()
-            .with_request_timeout(limits.request_timeout)
+            // The codec ends a request that is too slow.
+            .with_request_timeout(limits.request_timeout * TIMEOUTS_MAX)
             .with_max_concurrent_streams(REQUEST_STREAMS_MAX),
     );
     let direct = config.has_direct_streams.then(|| Direct::new(chain));

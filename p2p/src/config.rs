@@ -69,7 +69,7 @@ pub struct Limits {
     /// [`Limits::peers_target`] are reserved for peers that this node dials, so that incoming connections cannot cut it
     /// off from them.
     pub connections_max: u32,
-    /// The maximum duration of a request, up to the last byte of the answer.
+    /// The time that a peer has for the beginning of an answer, and then for each 32 KiB of it.
     pub request_timeout: Duration,
     /// The maximum size of an answer that this node accepts, in bytes.
     pub response_bytes_max: u32,

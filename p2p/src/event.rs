@@ -17,6 +17,8 @@ pub enum Event {
     Disconnected { peer: Peer },
     /// A gossip message that needs a verdict ([`crate::Network::verdict`]).
     Gossip(Gossip),
+    /// All that was sent to a peer before this [`crate::Bulk::Probe`] has arrived, says the peer.
+    Acknowledged { peer: Peer, probe: u64 },
     /// A peer has sent a request.
     Request {
         from: Peer,
@@ -35,6 +37,7 @@ pub enum Event {
 #[derive(Debug)]
 pub struct Reply {
     pub(crate) request: Request,
+    pub(crate) bytes_wanted: Option<u32>,
     pub(crate) answer: oneshot::Sender<Vec<u8>>,
 }
 
@@ -55,6 +58,11 @@ impl Reply {
         }
         // The requester may have disconnected.
         let _ = self.answer.send(bytes);
+    }
+
+    /// The size from which an answer should get no further block, if the requester has named one.
+    pub fn bytes_wanted(&self) -> Option<usize> {
+        self.bytes_wanted.map(|bytes| bytes as usize)
     }
 
     /// Whether the requester still waits for the answer.

@@ -3,11 +3,12 @@
 use crate::{
     Event, Fault, Metrics, Multiaddr, Peer, PeerInfo, PublishOutcome, Request, Response, Verdict,
     admission::Notice,
+    batch_size::BatchSize,
     commands::{Command, CommandQueues, SharedState},
     config::Config,
-    direct::{DirectLink, GREETING_BYTES_MAX, Link},
+    direct::{Bulk, DirectLink, GREETING_BYTES_MAX, Link},
     error::{Error, PublishError, RequestError},
-    frames::EncodedRequest,
+    frames::{AnswerProgress, EncodedRequest},
     gossip::{Channel, EDITION_BYTES, FIRST_EDITION, GossipId},
     lock,
     messages::{WireRequest, WireResponse},
@@ -20,9 +21,9 @@ use std::{
     hash::{BuildHasher, Hasher},
     net::IpAddr,
     pin::Pin,
-    sync::{Arc, Mutex},
+    sync::{Arc, Mutex, atomic::Ordering},
     task::{Context, Poll},
-    time::Duration,
+    time::{Duration, Instant},
 };
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 
@@ -37,8 +38,8 @@ const REQUESTS_OUT_MAX: usize = 256;
 /// unresponsive peers must not use up the limit for all. This is enough for the requests that a node makes to one peer:
 /// its status, blocks, some transactions, and many chunks.
 const REQUESTS_OUT_PER_PEER_MAX: usize = 32;
-/// Extra time after the request timeout before this side stops waiting for its own network task.
-const GRACE: Duration = Duration::from_secs(5);
+/// How often the requester of an answer hears how much of it has arrived.
+const PROGRESS_EVERY: Duration = Duration::from_millis(40);
 
 /// A handle of a running network. Clones share it. The network ends with [`Network::stop`], or when the last clone is
 /// dropped.
@@ -50,7 +51,7 @@ struct Inner {
     bulk: mpsc::Sender<Command>,
     requests: Semaphore,
     requests_to: Mutex<HashMap<Peer, usize>>,
-    request_timeout: Duration,
+    batch_size: BatchSize,
     shared: Arc<SharedState>,
     local: Peer,
 }
@@ -69,7 +70,6 @@ impl Network {
         shared.admission.set(config.admitted.as_deref());
         let (commands, commands_receiver) = mpsc::channel(COMMANDS_MAX);
         let (bulk, bulk_receiver) = mpsc::channel(BULK_MAX);
-        let request_timeout = config.limits.request_timeout;
         let queues = CommandQueues {
             commands: commands_receiver,
             bulk: bulk_receiver,
@@ -80,7 +80,7 @@ impl Network {
             bulk,
             requests: Semaphore::new(REQUESTS_OUT_MAX),
             requests_to: Mutex::default(),
-            request_timeout,
+            batch_size: BatchSize::default(),
             shared,
             local,
         }));
@@ -143,7 +143,7 @@ impl Network {
     /// Whether peers get no addresses of others, because this node cannot know yet who may have them.
     pub fn withhold_addresses(&self, withholds: bool) {
         let flag = &self.0.shared.withholds_addresses;
-        flag.store(withholds, std::sync::atomic::Ordering::Relaxed);
+        flag.store(withholds, Ordering::Relaxed);
     }
 
     /// Whether a peer has lately refused this node because its network is private.
@@ -246,6 +246,15 @@ impl Network {
         }
     }
 
+    /// Like [`Self::send`], but consensus messages overtake this data. The caller must limit what the
+    /// peer has not acknowledged, because the buffers further down keep their order.
+    pub fn send_bulk(&self, to: &DirectLink, bulk: &[Bulk]) {
+        let counters = &self.0.shared.counters;
+        for outbox in &to.outboxes {
+            add_bytes(&counters.gossip_slow_peer, outbox.push_bulk(bulk));
+        }
+    }
+
     /// Replaces this node's greeting to one peer.
     pub fn set_greeting(&self, to: &DirectLink, greeting: &[u8]) -> Result<(), PublishError> {
         let (found, max) = (greeting.len(), GREETING_BYTES_MAX);
@@ -260,7 +269,7 @@ impl Network {
 
     /// Reports the node's verdict on a message. Call this once for each [`crate::Gossip`].
     pub fn verdict(&self, id: GossipId, from: Peer, verdict: Verdict) {
-        if id.is_direct() && verdict == Verdict::Ignore {
+        if id.is_direct() && id.channel == Channel::Consensus && verdict == Verdict::Ignore {
             return;
         }
         let sent = self
@@ -285,11 +294,28 @@ impl Network {
         }
     }
 
-    /// Sends a request to a connected peer, and waits for the answer.
+    /// The size that the next request for blocks asks for. An answer has at least one block.
+    pub fn batch_bytes(&self) -> usize {
+        self.0.batch_size.bytes() as usize
+    }
+
+    /// Sends a request to a connected peer, and waits for the answer. Dropping the future stops the
+    /// transfer.
     ///
     /// # Errors
     /// [`RequestError`] if there is no valid answer. Only `Malformed` is a fault of the peer.
     pub async fn request(&self, peer: Peer, request: Request) -> Result<Response, RequestError> {
+        self.download(peer, request, |_| ()).await
+    }
+
+    /// Like [`Self::request`]. While a long answer arrives, it calls `on_progress` several times a
+    /// second with the number of new bytes.
+    pub async fn download(
+        &self,
+        peer: Peer,
+        request: Request,
+        mut on_progress: impl FnMut(usize),
+    ) -> Result<Response, RequestError> {
         if !request.is_bounded() {
             return Err(RequestError::TooLarge);
         }
@@ -307,9 +333,20 @@ impl Network {
         {
             return Err(RequestError::Refused);
         }
+        let is_batch = matches!(request, Request::Blocks { .. });
+        let sent = if is_batch && self.speaks(peer, crate::PACING_VERSION) {
+            WireRequest::Sized {
+                request: request.clone(),
+                bytes: self.0.batch_size.bytes(),
+            }
+        } else {
+            WireRequest::Node(request.clone())
+        };
+        let progress = CancelOnDrop::default();
         let encoded = EncodedRequest {
             answer_bytes_max: request.answer_bytes_max(),
-            bytes: codec::encode(&WireRequest::Node(request.clone())),
+            bytes: codec::encode(&sent),
+            progress: Arc::clone(&progress.0),
         };
         if encoded.bytes.len() > crate::REQUEST_BYTES_MAX as usize {
             return Err(RequestError::TooLarge);
@@ -317,17 +354,25 @@ impl Network {
         let stopped = RequestError::Disconnected;
         let _peer_permit = PeerRequestCount::begin(&self.0.requests_to, peer)?;
         let _permit = self.0.requests.acquire().await.map_err(|_| stopped)?;
-        let (done, answer) = oneshot::channel();
+        let (done, mut answer) = oneshot::channel();
         let command = Command::Request {
             peer,
             request: encoded,
             done,
         };
         self.0.commands.send(command).await.map_err(|_| stopped)?;
-        let bytes = tokio::time::timeout(self.0.request_timeout + GRACE, answer)
-            .await
-            .map_err(|_| RequestError::Timeout)?
-            .map_err(|_| stopped)??;
+        let asked_at = Instant::now();
+        let bytes = loop {
+            if let Ok(answer) = tokio::time::timeout(PROGRESS_EVERY, &mut answer).await {
+                break answer.map_err(|_| stopped)??;
+            }
+            if let new @ 1.. = progress.0.received.swap(0, Ordering::Relaxed) {
+                on_progress(new);
+            }
+        };
+        if is_batch {
+            self.0.batch_size.record(bytes.len(), asked_at.elapsed());
+        }
         match codec::decode(&bytes, bytes.len()) {
             Ok(WireResponse::Node(response)) if request.is_answered_by(&response) => Ok(response),
             Ok(_) | Err(_) => Err(RequestError::Malformed),
@@ -341,6 +386,16 @@ impl Network {
             // An error means that the task has already ended.
             let _ = stopped.await;
         }
+    }
+}
+
+/// Stops the transfer of an answer when its requester has gone.
+#[derive(Default)]
+struct CancelOnDrop(Arc<AnswerProgress>);
+
+impl Drop for CancelOnDrop {
+    fn drop(&mut self) {
+        self.0.is_cancelled.store(true, Ordering::Relaxed);
     }
 }
 

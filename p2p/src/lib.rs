@@ -21,7 +21,9 @@
 //!   What a crowd of strangers gets of it is bounded, and sent in batches.
 //! - **Direct streams** carry consensus messages to one peer, in order ([`Network::send`]). They arrive as
 //!   [`Event::Gossip`], under the same limits, and are never forwarded. [`Network::links`] lists who has one.
-//! - **Requests** end exactly once, with an answer or a [`RequestError`], within the request timeout. An answer of the
+//!   They also carry envelopes in pieces, and probes that the peer acknowledges ([`Network::send_bulk`]).
+//! - **Requests** end exactly once, with an answer or a [`RequestError`]. They time out if the peer is silent or sends
+//!   below a minimum rate ([`Limits::request_timeout`]), however long the whole answer takes. An answer of the
 //!   wrong kind, or with more items than requested, is `Malformed`. If a [`Reply`] is dropped, the requester gets
 //!   `Refused`.
 //! - **Discovery.** Configured peers are redialled indefinitely. Every peer is asked for the addresses of other peers,
@@ -49,6 +51,7 @@
 mod address_book;
 mod admission;
 mod backlog;
+mod batch_size;
 mod batching;
 mod behaviour;
 mod commands;
@@ -70,6 +73,7 @@ mod origin;
 mod peer;
 mod request_memory;
 mod secure_stream;
+mod short_queue;
 mod stale_connections;
 mod task;
 mod throttle;
@@ -79,7 +83,7 @@ mod versions;
 pub use address_book::ADDRESSES_MAX;
 pub use behaviour::{DUPLICATE_CACHE_TIME, VERDICT_TIMEOUT};
 pub use config::{Config, Limits};
-pub use direct::{DirectLink, GREETING_BYTES_MAX, Link};
+pub use direct::{Bulk, DirectLink, GREETING_BYTES_MAX, Link};
 pub use error::{Error, PublishError, RequestError};
 pub use event::{Event, Reply};
 pub use faults::Fault;
@@ -95,7 +99,9 @@ pub use messages::{
 pub use metrics::Metrics;
 pub use peer::{Peer, PeerInfo, can_advertise, ip, with_ip, without_identity};
 pub use secure_stream::SecureStream;
-pub use versions::{JOINING_VERSION, PROTOCOL_VERSION, PROTOCOL_VERSIONS, Software};
+pub use versions::{
+    JOINING_VERSION, PACING_VERSION, PROTOCOL_VERSION, PROTOCOL_VERSIONS, Software,
+};
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 

@@ -8,6 +8,7 @@ use crate::{
     backlog::Backlogs,
     batching::Crowd,
     layer::Layer,
+    short_queue::{WithShortQueue, limit_unsent},
     throttle::Throttle,
 };
 use libp2p::{
@@ -53,7 +54,7 @@ pub(crate) fn new(
     Ok(tcp_transport()
         .upgrade(Version::V1Lazy)
         .authenticate(noise::Config::new(keypair)?)
-        .multiplex(multiplexer)
+        .multiplex(WithShortQueue(multiplexer))
         .and_then(move |(peer, muxer), endpoint| async move {
             let muxer = StreamMuxerBox::new(muxer);
             match endpoint.is_dialer() || admission.admits(&peer) {
@@ -78,6 +79,7 @@ fn tcp_transport()
 + Unpin {
     tcp::tokio::Transport::new(tcp::Config::default()).map(|stream, _| {
         limit_unacknowledged(&stream.0);
+        limit_unsent(&stream.0);
         stream
     })
 }

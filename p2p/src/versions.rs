@@ -13,11 +13,15 @@ use std::ops::RangeInclusive;
 pub const PROTOCOL_VERSION: u32 = 4;
 /// All versions that this program speaks. Version 5 adds [`crate::Request::Approvals`],
 /// version 6 [`crate::Request::Absence`], version 7 [`crate::Request::Clock`] and
-/// [`crate::Request::Certificates`], and version 8 [what joining needs](JOINING_VERSION).
-pub const PROTOCOL_VERSIONS: RangeInclusive<u32> = PROTOCOL_VERSION..=JOINING_VERSION;
+/// [`crate::Request::Certificates`], version 8 [what joining needs](JOINING_VERSION), and version 9
+/// [flow control](PACING_VERSION).
+pub const PROTOCOL_VERSIONS: RangeInclusive<u32> = PROTOCOL_VERSION..=PACING_VERSION;
 /// From this version on, a chunk may come as a patch with its base, and nodes send the genesis,
 /// the past and their records.
 pub const JOINING_VERSION: u32 = 8;
+/// From this version on, direct streams carry envelopes and probes ([`crate::Bulk`]), and a request
+/// for blocks says how many bytes it wants.
+pub const PACING_VERSION: u32 = 9;
 
 /// The only chain protocol of the programs that do not announce one.
 const UNANNOUNCED_CHAIN_PROTOCOL: u32 = 5;

@@ -1,6 +1,9 @@
 //! Reads and writes the two direct streams of one connection, in the task of that connection.
 
-use super::outbox::{DirectFrame, MalformedFrame, Outbox, WRITE_BYTES};
+use super::{
+    frame::{DirectFrame, MalformedFrame},
+    outbox::{Outbox, WRITE_BYTES},
+};
 use libp2p::{
     Stream, StreamProtocol,
     core::upgrade::ReadyUpgrade,
@@ -16,7 +19,7 @@ use std::{
     task::{Context, Poll, ready},
 };
 
-const READ_BYTES: usize = 4 << 10;
+const READ_BYTES: usize = 8 << 10;
 
 #[derive(Debug)]
 pub(crate) enum StreamEvent {

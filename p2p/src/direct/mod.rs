@@ -4,15 +4,23 @@
 //! *greetings*, of which only the last one counts and is never dropped. A peer without these streams
 //! is reached by gossip alone. `docs/formats.md` has the frames.
 //!
+//! A stream also carries [`Bulk`] data. This module joins the pieces of an envelope, and answers
+//! probes. The node decides how much to send.
+//!
 //! Two nodes that dial each other have two connections, and use one. Two processes with one key
 //! both get everything, so that their double signing comes to light.
 
+mod frame;
 mod handler;
 mod outbox;
+#[cfg(test)]
+mod tests;
 
-pub use outbox::GREETING_BYTES_MAX;
+pub use frame::GREETING_BYTES_MAX;
+pub use outbox::Bulk;
 
 use crate::peer::Peer;
+use frame::{DirectFrame, Instance, PartialEnvelope};
 use handler::{DirectHandler, StreamEvent};
 use ledger::hash::ChainId;
 use libp2p::{
@@ -20,7 +28,7 @@ use libp2p::{
     core::{Endpoint, transport::PortUse},
     swarm::{ConnectionDenied, ConnectionId, FromSwarm, NetworkBehaviour, ToSwarm},
 };
-use outbox::{DirectFrame, Instance, Outbox};
+use outbox::Outbox;
 use std::{
     collections::{HashMap, VecDeque, hash_map::RandomState},
     convert::Infallible,
@@ -36,6 +44,8 @@ pub struct Link {
     pub is_configured: bool,
     /// It is a stranger that sends far more useless transactions than the node reads.
     pub is_flooding: bool,
+    /// The version of the peer protocol. `None` until the peer has said which ones it speaks.
+    pub protocol: Option<u32>,
     /// `None` if only gossip reaches the peer.
     pub direct: Option<DirectLink>,
 }
@@ -52,6 +62,10 @@ pub struct DirectLink {
 #[derive(Debug)]
 pub(crate) enum DirectEvent {
     Message(PeerId, Vec<u8>),
+    Envelope(PeerId, Vec<u8>),
+    Acknowledged(PeerId, u64),
+    /// A probe, or a piece that completes no envelope. It only counts against the peer's rate.
+    Handled(PeerId),
     Malformed(PeerId),
     /// [`Direct::link`] gives another result.
     Changed(PeerId),
@@ -62,6 +76,7 @@ struct DirectConnection {
     outbox: Arc<Outbox>,
     /// The process at the other end and the serial number, once it has greeted.
     greeted: Option<(Instance, u64)>,
+    partial: PartialEnvelope,
 }
 
 #[derive(Default)]
@@ -112,11 +127,11 @@ impl Direct {
     fn open(&mut self, id: ConnectionId) -> DirectHandler {
         let outbox = Arc::new(Outbox::new(self.instance));
         let handler = DirectHandler::new(self.protocol.clone(), Arc::clone(&outbox));
-        let greeted = None;
         self.opening = Some(DirectConnection {
             id,
             outbox,
-            greeted,
+            greeted: None,
+            partial: PartialEnvelope::default(),
         });
         handler
     }
@@ -129,6 +144,11 @@ impl Direct {
             }
             self.events.push_back(DirectEvent::Changed(peer));
         }
+    }
+
+    fn connection(&mut self, peer: &PeerId, id: ConnectionId) -> Option<&mut DirectConnection> {
+        let mut connections = self.peers.get_mut(peer)?.connections.iter_mut();
+        connections.find(|connection| connection.id == id)
     }
 
     fn on_greeting(&mut self, from: (PeerId, ConnectionId), instance: Instance, greeting: &[u8]) {
@@ -196,6 +216,24 @@ impl NetworkBehaviour for Direct {
                         DirectFrame::Greeting(instance, greeting) => {
                             self.on_greeting((peer, id), instance, &greeting);
                             is_changed = true;
+                        }
+                        DirectFrame::Piece(header, bytes) => {
+                            let connection = self.connection(&peer, id);
+                            let whole = connection.and_then(|c| c.partial.add(header, bytes));
+                            self.events.push_back(match whole {
+                                Some(envelope) => DirectEvent::Envelope(peer, envelope),
+                                None => DirectEvent::Handled(peer),
+                            });
+                        }
+                        DirectFrame::Probe(number) => {
+                            if let Some(connection) = self.connection(&peer, id) {
+                                connection.outbox.acknowledge(number);
+                            }
+                            self.events.push_back(DirectEvent::Handled(peer));
+                        }
+                        DirectFrame::Acknowledgement(number) => {
+                            self.events
+                                .push_back(DirectEvent::Acknowledged(peer, number));
                         }
                     }
                 }

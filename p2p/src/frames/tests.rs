@@ -7,10 +7,77 @@ use std::{
     task::{Context, Poll},
 };
 
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+async fn read<T: AsyncRead + Unpin + Send>(io: &mut T, max: u32) -> io::Result<Vec<u8>> {
+    read_answer(io, max, TIMEOUT, &AnswerProgress::default()).await
+}
+
+/// Sends an answer of a megabyte, in parts of a kilobyte with a pause before each.
+struct Paced {
+    answer: Cursor<Vec<u8>>,
+    pause: tokio::time::Interval,
+}
+
+impl Paced {
+    fn new(pause: Duration) -> Self {
+        let mut answer = (1_u32 << 20).to_be_bytes().to_vec();
+        answer.resize(4 + (1 << 20), 7);
+        Self {
+            answer: Cursor::new(answer),
+            pause: tokio::time::interval(pause),
+        }
+    }
+}
+
+impl AsyncRead for Paced {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut [u8],
+    ) -> Poll<io::Result<usize>> {
+        std::task::ready!(self.pause.poll_tick(context));
+        let part = buffer.len().min(1 << 10);
+        Pin::new(&mut self.answer).poll_read(context, &mut buffer[..part])
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_answer_may_take_many_timeouts_and_a_trickle_may_not() {
+    let slow = read(&mut Paced::new(TIMEOUT / 40), 1 << 20).await;
+    assert_eq!(slow.expect("arrives").len(), 1 << 20);
+    let trickle = read(&mut Paced::new(TIMEOUT / 20), 1 << 20).await;
+    assert_eq!(
+        trickle.expect_err("is given up").kind(),
+        io::ErrorKind::TimedOut
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_answer_that_nobody_waits_for_is_not_read_further() {
+    let progress = AnswerProgress::default();
+    let mut source = Paced::new(TIMEOUT / 100);
+    let cancel = async {
+        while progress.received.load(Ordering::Relaxed) == 0 {
+            tokio::time::advance(TIMEOUT / 100).await;
+        }
+        progress.is_cancelled.store(true, Ordering::Relaxed);
+    };
+    let (read, ()) = tokio::join!(
+        read_answer(&mut source, 1 << 20, TIMEOUT, &progress),
+        cancel
+    );
+    assert_eq!(
+        read.expect_err("is cancelled").kind(),
+        io::ErrorKind::ConnectionAborted
+    );
+    assert!(source.answer.position() < 8 << 10);
+}
+
 #[tokio::test]
 async fn a_frame_is_read_as_written() {
     let mut io = Cursor::new(Vec::new());
-    write(&mut io, b"hello").await.expect("writes");
+    write(&mut io, b"hello", TIMEOUT).await.expect("writes");
     assert_eq!(io.get_ref(), b"\0\0\0\x05hello");
     io.set_position(0);
     assert_eq!(read(&mut io, 5).await.expect("reads"), b"hello");
@@ -77,7 +144,7 @@ async fn a_declared_length_allocates_little() {
     let error = read(&mut source, 8 << 20).await.expect_err("cut short");
     assert_eq!(error.kind(), io::ErrorKind::UnexpectedEof);
     assert!(
-        source.offered_max <= ALLOCATION_STEP_BYTES,
+        source.offered_max <= STEP_BYTES,
         "{} bytes allocated in advance",
         source.offered_max
     );
@@ -89,10 +156,13 @@ async fn the_size_of_an_answer_is_limited_by_its_request() {
     let mut frames = FrameCodec {
         response_bytes_max: RESPONSE_BYTES_MAX,
         memory: RequestMemory::default(),
+        timeout: TIMEOUT,
+        progress: Arc::default(),
     };
     let request = EncodedRequest {
         bytes: vec![1],
         answer_bytes_max: 4,
+        progress: Arc::default(),
     };
     request_response::Codec::write_request(
         &mut frames,
@@ -127,14 +197,14 @@ impl AsyncRead for Stalled {
 }
 
 /// Regression test: 80 peers took 1.8 GB of memory by starting 96 requests each without sending the last byte.
-#[test]
-fn incomplete_requests_take_limited_memory_and_do_not_block_others() {
+#[tokio::test]
+async fn incomplete_requests_take_limited_memory_and_do_not_block_others() {
     use crate::request_memory::INCOMPLETE_BYTES_MAX;
     const BEGUN: usize = 300;
     let memory = RequestMemory::default();
     let read = |sent: Vec<u8>| {
         let memory = memory.clone();
-        async move { read_request(&mut Stalled(Cursor::new(sent)), &memory).await }
+        async move { read_request(&mut Stalled(Cursor::new(sent)), &memory, TIMEOUT).await }
     };
     let mut cut_short = REQUEST_BYTES_MAX.to_be_bytes().to_vec();
     cut_short.resize(3 + REQUEST_BYTES_MAX as usize, 7);

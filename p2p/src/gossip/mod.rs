@@ -103,11 +103,13 @@ impl GossipId {
         })
     }
 
-    pub(crate) const DIRECT: Self = Self {
-        hash: None,
-        channel: Channel::Consensus,
-        bytes: 0,
-    };
+    pub(crate) const fn direct(channel: Channel) -> Self {
+        Self {
+            hash: None,
+            channel,
+            bytes: 0,
+        }
+    }
 
     /// Whether the message has come on a direct stream.
     pub const fn is_direct(&self) -> bool {

@@ -24,7 +24,7 @@ pub const CERTIFICATES_SENT_MAX: usize = ledger::validators::VALIDATORS_MAX;
 /// The maximum number of records in one answer: those of the members, and of two validator sets with stand-ins.
 pub const RECORDS_SENT_MAX: usize =
     ledger::members::MEMBERS_MAX + 4 * ledger::validators::VALIDATORS_MAX;
-/// A part of this size arrives within the request timeout at 128 KiB/s.
+/// Older binaries give up on an answer after 10 s. A part of this size arrives in time at 128 KiB/s.
 pub const FILE_PART_BYTES: usize = 512 << 10;
 /// The maximum number of snapshots in a status. A node keeps only a few.
 pub const SNAPSHOTS_OFFERED_MAX: usize = 64;
@@ -255,6 +255,11 @@ pub(crate) enum WireRequest {
     Node(Request),
     /// The addresses of the peers that the receiver is connected to.
     Peers,
+    /// A request of the node, with the size that its link carries in about a second.
+    Sized {
+        request: Request,
+        bytes: u32,
+    },
 }
 
 /// The answer to a [`WireRequest`].

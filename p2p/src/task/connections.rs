@@ -204,6 +204,7 @@ impl Task {
                 peer: connected.peer,
                 is_configured: self.dialing.is_configured(id),
                 is_flooding: self.audience.is_flooding(id),
+                protocol: connected.software.is_some().then_some(connected.protocol),
                 direct,
             })
         });
@@ -233,6 +234,7 @@ impl Task {
             .take(crate::address_book::ADDRESSES_MAX)
             .collect();
         self.update_peers();
+        self.update_links();
         self.announce_if_ready(peer_id);
     }
 

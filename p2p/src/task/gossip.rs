@@ -193,31 +193,52 @@ impl Task {
     pub(super) fn on_direct(&mut self, event: DirectEvent) {
         match event {
             DirectEvent::Message(source, data) => {
-                if !self.deliver(source, GossipId::DIRECT, data) {
-                    add(&self.shared.counters.gossip_dropped, 1);
+                self.deliver_direct(source, Channel::Consensus, data);
+            }
+            DirectEvent::Envelope(source, data) => {
+                self.deliver_direct(source, Channel::Transactions, data);
+            }
+            DirectEvent::Acknowledged(source, probe) => {
+                // The queue of events must keep room for the others. A lost one is probed again.
+                let has_room = self.events.capacity() > self.events.max_capacity() / 2;
+                if self.count_frame(source) == Pace::Fine
+                    && has_room
+                    && let Some(peer) = self.announce(source)
+                {
+                    self.send_event(Event::Acknowledged { peer, probe });
                 }
+            }
+            DirectEvent::Handled(source) => {
+                self.count_frame(source);
             }
             DirectEvent::Malformed(source) => self.penalize(source, Fault::Malformed),
             DirectEvent::Changed(source) => {
-                if self.rates.count(source, Instant::now()) == Pace::Flood {
-                    self.penalize(source, Fault::Flood);
-                }
+                self.count_frame(source);
                 self.update_links();
             }
+        }
+    }
+
+    /// Counts something that a peer has sent against its rate, and penalizes a flood.
+    fn count_frame(&mut self, source: PeerId) -> Pace {
+        let pace = self.rates.count(source, Instant::now());
+        if pace == Pace::Flood {
+            self.penalize(source, Fault::Flood);
+        }
+        pace
+    }
+
+    fn deliver_direct(&mut self, source: PeerId, channel: Channel, data: Vec<u8>) {
+        if !self.deliver(source, GossipId::direct(channel), data) {
+            add(&self.shared.counters.gossip_dropped, 1);
         }
     }
 
     /// Passes a message to the node. Returns false if the message must be dropped.
     fn deliver(&mut self, source: PeerId, id: GossipId, mut data: Vec<u8>) -> bool {
         add(&self.shared.counters.gossip_in_messages, 1);
-
-        match self.rates.count(source, Instant::now()) {
-            Pace::Fine => {}
-            Pace::TooFast => return false,
-            Pace::Flood => {
-                self.penalize(source, Fault::Flood);
-                return false;
-            }
+        if self.count_frame(source) != Pace::Fine {
+            return false;
         }
         let Some(from) = self.announce(source) else {
             return false;

@@ -23,6 +23,7 @@ use libp2p::{
 use std::{
     collections::HashMap,
     io,
+    sync::Arc,
     time::{Duration, Instant},
 };
 use tokio::sync::oneshot;
@@ -139,6 +140,7 @@ fn request_error(failure: &OutboundFailure) -> RequestError {
         OutboundFailure::UnsupportedProtocols => RequestError::Refused,
         OutboundFailure::Io(error) => match (FrameError::of(error), error.kind()) {
             (Some(FrameError::TooLarge { .. }), _) => RequestError::TooLarge,
+            (None, io::ErrorKind::TimedOut) => RequestError::Timeout,
             // The answer is incomplete.
             (None, io::ErrorKind::UnexpectedEof) => RequestError::Disconnected,
             // No answer came, or the peer has closed the stream.
@@ -167,6 +169,7 @@ impl Task {
             let request = EncodedRequest {
                 bytes: codec::encode(&WireRequest::Peers),
                 answer_bytes_max: PEERS_BYTES_MAX,
+                progress: Arc::default(),
             };
             self.send_request(peer, request, Requester::Discovery);
         }
@@ -254,8 +257,11 @@ impl Task {
         if !self.requests.has_room_for(&id) || !self.shared.admission.admits(&id) {
             return refused(self);
         }
-        let request = match codec::decode(bytes, bytes.len()) {
-            Ok(WireRequest::Node(request)) if request.is_bounded() => request,
+        let (request, bytes_wanted) = match codec::decode(bytes, bytes.len()) {
+            Ok(WireRequest::Node(request)) if request.is_bounded() => (request, None),
+            Ok(WireRequest::Sized { request, bytes }) if request.is_bounded() => {
+                (request, Some(bytes))
+            }
             Ok(WireRequest::Peers) => {
                 let answer = codec::encode(&WireResponse::Peers(self.peers_for(&id)));
                 self.register(id, request_id, channel);
@@ -272,6 +278,7 @@ impl Task {
             from,
             reply: Reply {
                 request: request.clone(),
+                bytes_wanted,
                 answer,
             },
             request,

@@ -91,6 +91,7 @@ async fn invalid_requests_lead_to_a_block() {
         let request = EncodedRequest {
             bytes,
             answer_bytes_max: 100,
+            progress: Default::default(),
         };
         hostile
             .behaviour_mut()
@@ -132,7 +133,7 @@ async fn invalid_answers_are_malformed() {
     let count = invalid.len();
     let hostile = tokio::spawn(drive(hostile, move |question| match question {
         WireRequest::Peers => codec::encode(&WireResponse::Peers(Vec::new())),
-        WireRequest::Node(_) => {
+        WireRequest::Node(_) | WireRequest::Sized { .. } => {
             let turn = turn.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
             invalid[turn % count].clone()
         }
