@@ -112,6 +112,8 @@ pub struct Execution<'a> {
     records_added: BTreeMap<Place, i64>,
     /// Whether a transaction has asked for a snapshot.
     requests_snapshot: bool,
+    /// Whether a transaction that fails is left out. See [`Self::apply_unless_it_fails`].
+    skips_failures: bool,
     bytes: u64,
     outcomes: Vec<(TxId, Outcome)>,
     failed_operations: Vec<(usize, FailedOperation)>,
@@ -176,6 +178,7 @@ impl<'a> Execution<'a> {
             replaces_keys: Cell::new(false),
             records_added: BTreeMap::new(),
             requests_snapshot: false,
+            skips_failures: false,
             bytes: 0,
             outcomes: Vec::new(),
             failed_operations: Vec::new(),
@@ -235,7 +238,19 @@ impl<'a> Execution<'a> {
         Ok(outcome.unwrap_or_else(|| unreachable!("there was no step to end")))
     }
 
-    /// Returns `None`, and changes nothing, if the step ends first.
+    /// Applies a transaction only if all its operations succeed, and returns whether it did. Otherwise
+    /// nothing changes. While protocol 10 limits the pieces of a block, it applies none.
+    pub fn apply_unless_it_fails(&mut self, transaction: &VerifiedTransaction) -> bool {
+        if self.limit.is_in_force() {
+            return false;
+        }
+        self.skips_failures = true;
+        let outcome = self.apply_within(transaction, None);
+        self.skips_failures = false;
+        matches!(outcome, Ok(Some(_)))
+    }
+
+    /// Returns `None`, and changes nothing, if the step ends first or a failure is skipped.
     fn apply_within(
         &mut self,
         transaction: &VerifiedTransaction,
@@ -327,6 +342,7 @@ impl<'a> Execution<'a> {
             return Ok(Some(done));
         };
         (done.outcome, done.error) = match why {
+            Abort::Failed(_) | Abort::Program(_) if self.skips_failures => return Ok(None),
             Abort::Failed(outcome) => (outcome, None),
             Abort::Program(error) => (Reason::Program.code().into(), Some(error)),
             Abort::Unreadable(entry) => return Err(entry),

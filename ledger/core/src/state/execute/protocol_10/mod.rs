@@ -74,6 +74,10 @@ impl PieceLimit {
         }
     }
 
+    pub const fn is_in_force(&self) -> bool {
+        self.long.is_some() || self.counts.get()
+    }
+
     pub fn count(&self, tree: &Tree, place: &Place) {
         if self.counts.get() {
             self.pieces.borrow_mut().count(tree, place);
@@ -85,8 +89,7 @@ impl Execution<'_> {
     /// Like [`Self::apply`], but within protocol 10's limits on the pieces that are read. If the
     /// transaction is neither applied nor stepped, nothing changes.
     pub fn offer(&mut self, transaction: &VerifiedTransaction) -> Result<Progress, Inadmissible> {
-        let is_limited = self.limit.long.is_some() || self.limit.counts.get();
-        if !is_limited || transaction.report().is_some() {
+        if !self.limit.is_in_force() || transaction.report().is_some() {
             return self.apply(transaction).map(|_| Progress::Applied);
         }
         let first = LongTransaction {
