@@ -302,14 +302,14 @@ impl<P: Clone + Ord> Joiner<P> {
             return;
         }
         let target = fetch.manifest.id();
-        let mut slow: Vec<(u64, ObjectId)> = self
+        let mut slow: Vec<(u64, ObjectId, bool)> = self
             .peers
             .active_requests()
             .filter(|r| now_ms.saturating_sub(r.since_ms) >= self.config.hedge_ms)
-            .map(|r| (r.since_ms, r.wanted))
+            .map(|r| (r.since_ms, r.wanted, r.received_ms.is_some()))
             .collect();
         slow.sort();
-        for (_, asked) in slow {
+        for (_, asked, is_arriving) in slow {
             let ObjectId::Chunk(id) = asked else { continue };
             let Some((_, chunk)) = fetch.chunk(&id) else {
                 continue;
@@ -328,7 +328,11 @@ impl<P: Clone + Ord> Joiner<P> {
                 continue;
             }
             let free = self.peers.free_providers(&target, now_ms);
-            let Some(peer) = free.into_iter().find(|p| self.peers.may_have_chunk(p, id)) else {
+            let has_room = |peer: &P| !is_arriving || self.peers.is_idle(peer);
+            let Some(peer) = free
+                .into_iter()
+                .find(|p| self.peers.may_have_chunk(p, id) && has_room(p))
+            else {
                 continue;
             };
             let chunk = chunk_request(fetch, self.previous.as_ref(), chunk);

@@ -118,6 +118,15 @@ impl<P: Clone + Ord> Joiner<P> {
                     ObjectId::Chunk(id) => self.on_chunk_not_found(&peer, id),
                 }
             }
+            Input::Receiving { peer, wanted } => {
+                if self
+                    .peers
+                    .record_progress(&peer, wanted, now_ms, &self.config)
+                    && let Phase::Fetch(fetch) = &mut self.phase
+                {
+                    fetch.last_chunk_ms = now_ms;
+                }
+            }
             Input::Failed { peer, wanted } => {
                 if self.peers.finish_request(&peer, wanted) {
                     self.peers.record_failure(&peer, now_ms);

@@ -18,9 +18,10 @@
 //!   [`Config::newer_wait_ms`].
 //! - **Fetch.** The target no longer changes. Chunks that an older local snapshot shares with the target are taken from
 //!   there. Chunks in the store are read back and verified. All others are requested from the peers that offer the
-//!   target, as patches where the older snapshot has a previous version. When a request takes longer than
+//!   target, as patches where the older snapshot has a previous version. When nothing of an answer arrives for
 //!   [`Config::request_timeout_ms`], another peer is asked too; near the end of the sync this happens after
-//!   [`Config::hedge_ms`]. A late answer is still accepted. Each peer has a few request slots, and unanswered requests
+//!   [`Config::hedge_ms`]. An answer that is arriving is requested again only from an idle peer, or after
+//!   [`Config::receiving_ms_max`], because a slow link has no room for it twice. A late answer is still accepted. Each peer has a few request slots, and unanswered requests
 //!   occupy them. An answer within [`Config::hedge_ms`] earns two slots, and a later one loses one. So a distant peer
 //!   gets many requests, a slow one few, and an unresponsive one none.
 //! - **Abandon.** The joiner abandons the target and searches again when no peer offers it any more, when no chunk has
@@ -139,8 +140,10 @@ pub struct Config {
     pub no_snapshot_ms: u64,
     /// The search gives up after this time if no manifest has verified, regardless of offers.
     pub search_ms_max: u64,
-    /// After this time another peer is asked as well.
+    /// After this time without progress another peer is asked as well.
     pub request_timeout_ms: u64,
+    /// After this time a request's progress no longer counts, so that a peer cannot trickle a chunk for long.
+    pub receiving_ms_max: u64,
     /// The same, once all chunks are requested and some peers are idle.
     pub hedge_ms: u64,
     /// After this time an unanswered request is dropped, and no longer occupies a slot of its peer.
@@ -172,6 +175,7 @@ impl Config {
             no_snapshot_ms: 5_000,
             search_ms_max: 30_000,
             request_timeout_ms: 5_000,
+            receiving_ms_max: 45_000,
             hedge_ms: 1_000,
             forget_ms: 20_000,
             stall_ms: 30_000,
@@ -238,6 +242,11 @@ pub enum Input<P> {
         bytes: Vec<u8>,
         /// The result of [`ChunkRequest::verify`] for these bytes.
         verified: Result<VerifiedChunk, ChunkError>,
+    },
+    /// More of an answer has arrived.
+    Receiving {
+        peer: P,
+        wanted: ObjectId,
     },
     /// A peer does not have what was requested.
     NotFound {

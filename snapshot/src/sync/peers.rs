@@ -23,6 +23,8 @@ const PAUSE_MS_FIRST: u64 = 250;
 pub(super) struct PendingRequest {
     pub wanted: ObjectId,
     pub since_ms: u64,
+    /// When a part of the answer last arrived.
+    pub received_ms: Option<u64>,
     /// It has timed out. The answer is still accepted, and the request occupies a slot of its peer.
     pub has_timed_out: bool,
 }
@@ -213,9 +215,28 @@ impl<P: Clone + Ord> Peers<P> {
             peer.requests.push(PendingRequest {
                 wanted,
                 since_ms: now_ms,
+                received_ms: None,
                 has_timed_out: false,
             });
         }
+    }
+
+    /// Records that a part of an answer has arrived. Returns whether that counts as progress.
+    pub(super) fn record_progress(
+        &mut self,
+        peer: &P,
+        wanted: ObjectId,
+        now_ms: u64,
+        config: &Config,
+    ) -> bool {
+        let requests = self.peers.get_mut(peer).map(|peer| &mut peer.requests);
+        let request = requests.and_then(|all| all.iter_mut().find(|r| r.wanted == wanted));
+        let request = request.filter(|r| now_ms < r.since_ms + config.receiving_ms_max);
+        request.map(|r| r.received_ms = Some(now_ms)).is_some()
+    }
+
+    pub(super) fn is_idle(&self, peer: &P) -> bool {
+        self.peers.get(peer).is_some_and(|p| p.requests.is_empty())
     }
 
     /// Adjusts a peer's slots by how long its answer took. Call this before [`Self::finish_request`].
@@ -296,7 +317,8 @@ impl<P: Clone + Ord> Peers<P> {
     pub(super) fn expire_requests(&mut self, now_ms: u64, config: &Config) -> Vec<ObjectId> {
         let mut timed_out = Vec::new();
         for peer in self.peers.values_mut() {
-            let age_ms = |r: &PendingRequest| now_ms.saturating_sub(r.since_ms);
+            let age_ms =
+                |r: &PendingRequest| now_ms.saturating_sub(r.received_ms.unwrap_or(r.since_ms));
             for request in &mut peer.requests {
                 if !request.has_timed_out && age_ms(request) >= config.request_timeout_ms {
                     request.has_timed_out = true;

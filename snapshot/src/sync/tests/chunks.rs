@@ -166,3 +166,43 @@ fn the_chunks_of_an_abandoned_target_are_bases_for_the_next_one() {
     );
     assert!(second.iter().all(|(_, chunk)| !was_fetched(chunk.id())));
 }
+
+/// The time at which a chunk is requested again, if those of one peer arrive slowly or not at all.
+/// A second peer is busy with its own, which arrive slowly.
+fn first_repeat_ms(is_arriving: bool) -> u64 {
+    let tree = tree(400, 1);
+    let snapshot = manifest(&tree, 5);
+    let mut joiner = joiner();
+    for peer in [1, 2] {
+        offer(&mut joiner, 0, peer, &[(5, snapshot.id())]);
+    }
+    joiner.handle(2_000, Input::Tick);
+    let mut open = wanted_chunks(&answer(&mut joiner, 2_100, 1, &snapshot));
+    let subtrees = tree.split_by_size(CUT);
+    for now_ms in (3_000..60_000).step_by(1_000) {
+        let mut out = joiner.handle(now_ms, Input::Tick);
+        for (peer, chunk) in open.iter().filter(|(peer, _)| is_arriving || *peer == 2) {
+            let (peer, wanted) = (*peer, ObjectId::Chunk(chunk.id()));
+            out.extend(joiner.handle(now_ms, Input::Receiving { peer, wanted }));
+        }
+        if now_ms == 12_000 {
+            // This frees a slot of the second peer.
+            let done = open.remove(open.iter().position(|(peer, _)| *peer == 2).unwrap());
+            let subtree = subtrees.iter().find(|s| s.hash() == done.1.id().0);
+            out.extend(send_at(&mut joiner, &done, subtree.unwrap(), now_ms));
+        }
+        for request in wanted_chunks(&out) {
+            if open.iter().any(|(_, chunk)| chunk.id() == request.1.id()) {
+                return now_ms;
+            }
+            open.push(request);
+        }
+    }
+    u64::MAX
+}
+
+#[test]
+fn a_chunk_that_is_arriving_is_not_requested_again() {
+    assert_eq!(first_repeat_ms(false), 12_000);
+    assert!(first_repeat_ms(true) > 45_000);
+}
