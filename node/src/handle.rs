@@ -174,6 +174,7 @@ pub trait Backend: StateReader + Send + Sync + 'static {
     /// `None` if this node has its key itself.
     fn signer(&self) -> Option<api_types::SignerStatus>;
     fn remedies(&self) -> Vec<api_types::Remedy>;
+    fn notices(&self) -> Vec<String>;
     /// Why nothing that this node has of the chain may be served: the chain has left its branch, or
     /// the node has lost blocks that it has confirmed.
     fn why_abandoned(&self) -> Option<String>;

@@ -12,6 +12,7 @@ class Promise(Enum):
     REFERENCE = "A reference is applied once, and a repeat gets the first result"
     WAITED = "What waited fares as it would have"
     REFUSAL = "One refusal holds nothing else up"
+    BACKLOG = "No payment fails because it passed a backlog"
     READ = "A read finds a node that has the data, reads one height, and says what it lacks"
     NUMBER = "A number stays that number"
     COMMAND = "No legal value ends a command"

@@ -214,6 +214,33 @@ def burst(world: World) -> None:
     send_a_burst(world, world.random.random() < 0.5)
 
 
+@step(1, lambda world: world.is_calm() and world.has_caught_up())
+def backlog(world: World) -> None:
+    """More than the links take at once, with a payment at its end that another account spends."""
+    node, spender = world.random.choice(world.running()), somebody(world)
+    state = world.chain.upcoming()
+
+    def drafts(sender: str, operations: list[Operation]) -> list[Transaction]:
+        first = (node.get(f"accounts/{world.address(sender)}") or {}).get("next_nonce", 0)
+        world.names += 1
+        last = LAST_VALID + world.names
+        return [world.draft(sender, [one], nonce, last) for nonce, one in enumerate(operations, first)]
+
+    writes: list[Operation] = [Put("nowhere", b"a", world.random.randbytes(30_000)) for _ in range(20)]
+    bulk = drafts("faucet", [*writes, Transfer(world.address(spender), 10**5)])
+    (payment,) = drafts(spender, [Transfer(world.address("faucet"), state.balances.get(world.address(spender), 0) + 1)])
+    world.note(f"the faucet posts a backlog to {node.name}, and {spender} spends its last payment")
+    world.post(node, [*bulk, payment])
+    world.settle()
+    executed = world.chain.executed
+    if spent := executed.get(payment.id):
+        funded = executed.get(bulk[-1].id)
+        is_waiting = (node.get(f"transactions/{bulk[-1].id}") or {}).get("status") == "pending"
+        has_overtaken = (spent.height, spent.index) < (funded.height, funded.index) if funded else is_waiting
+        holds = spent.effect.outcome == "applied" or not has_overtaken
+        expect(holds, Promise.BACKLOG, f"{spender}'s payment failed before the one that funds it")
+
+
 @step(2, can_send)
 def sign_and_send(world: World) -> None:
     """The same bytes are one payment, however often and wherever they are sent."""

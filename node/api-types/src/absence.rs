@@ -44,6 +44,9 @@ pub struct StatusDocument {
     /// What an operator can do about `problems` and `alarm`, the least harmful first.
     #[serde(default)]
     pub remedies: Vec<crate::Remedy>,
+    /// What an operator may want to know although nothing is wrong, such as a saturated link.
+    #[serde(default)]
+    pub notices: Vec<String>,
 }
 
 impl StatusDocument {
@@ -62,6 +65,7 @@ impl StatusDocument {
             private: false,
             signer: None,
             remedies: Vec::new(),
+            notices: Vec::new(),
         }
     }
 }

@@ -42,7 +42,7 @@ export function headline(summary) {
   const another = { text: ` ${listed(names).join('')} ${names.length === 1 ? 'has' : 'have'} another state.`, isWrong: true };
   const chain = describeChain(summary);
   if (names.length > 0) return [...chain, another];
-  return chain[0].text === RUNNING ? [...chain, ...describeProblems(nodes)] : chain;
+  return chain[0].text === RUNNING ? [...chain, ...describeProblems(nodes), ...describeNotices(nodes)] : chain;
 }
 
 /** What needs an operator although blocks come. Absent and outdated nodes are named already. @type {(nodes: NetworkNode[]) => Part[]} */
@@ -50,6 +50,12 @@ function describeProblems(nodes) {
   const isNew = (/** @type {string} */ problem) => !/^validator .* is absent since |needs protocol/.test(problem);
   const node = nodes.find(({ problems }) => problems.some(isNew));
   return node ? [{ text: ` ${node.name} reports a problem: ${node.problems.find(isNew)}.`, isWrong: true }] : [];
+}
+
+/** What explains a slow chain although nothing is wrong. @type {(nodes: NetworkNode[]) => Part[]} */
+function describeNotices(nodes) {
+  const node = nodes.find(({ notices }) => notices.length > 0);
+  return node ? [{ text: ` Notice from ${node.name}: ${node.notices[0]}.` }] : [];
 }
 
 /** @type {(summary: Summary) => Part[]} */

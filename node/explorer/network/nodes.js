@@ -24,7 +24,7 @@ import { short } from '../lib/text.js';
  *   isValidator: boolean, isVoting: boolean | null, absence: any, standsStill: boolean, condition: Condition, since: number | null,
  *   isSeen: boolean, barrier: Endpoint['barrier'], height: number, behind: number, waiting: number, peers: number, sync: any,
  *   remedy: { action: string, condition: string | null } | null,
- *   fetched: any, problems: string[], version: string | null, round: number | null, signer: string | null, refusal: string }} NetworkNode
+ *   fetched: any, problems: string[], notices: string[], version: string | null, round: number | null, signer: string | null, refusal: string }} NetworkNode
  */
 /**
  * The `fault_tolerance` that the node at `url` serves.
@@ -87,6 +87,7 @@ export function describeNodes(network, absent, blocksPerSecond, now) {
       sync: status?.sync ?? null,
       fetched: status?.fetched ?? null,
       problems: answers ? status.problems : [],
+      notices: (answers && status.notices) || [],
       remedy: (answers && status.remedies?.[0]) || null,
       version: status?.version ?? null,
       round: status?.round ?? null,

@@ -347,6 +347,12 @@ test('the first line has a problem that does not stop the chain', () => {
   assert.match(sentence(network, 100), /^The chain is running\..* node2 reports a problem: this node's clock is about 5 min behind/);
 });
 
+test('the first line has the notice of a saturated link', () => {
+  const network = testnet(4);
+  network.answered(urlOf('node2'), statusOf('node2', { notices: ['saturated link to node0'] }), START);
+  assert.match(sentence(network, 100), /^The chain is running\..* Notice from node2: saturated link to node0\.$/);
+});
+
 test('before the first block, the first line says what the nodes wait for', () => {
   const network = new Network();
   network.add([listed('node0')]);

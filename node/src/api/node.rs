@@ -108,6 +108,7 @@ pub(super) fn status(node: &dyn Backend, call: &Call) -> ApiResult<types::Status
     document.last_block_sent_transactions = node.sent_transactions(document.status.height);
     (document.private, document.signer) = (node.is_private(), node.signer());
     document.remedies = node.remedies();
+    document.notices = node.notices();
     Ok(Json(document))
 }
 

@@ -3,7 +3,10 @@
 //! A block is stored under the hash of its header. The header contains the hashes of its transactions and of the parent's certificate,
 //! and everything stored here was checked against it. So all copies of a block are the same.
 
-use super::message::{CompactBlock, SignedProposal};
+use super::{
+    arrival::Arrival,
+    message::{CompactBlock, SignedProposal},
+};
 use crate::digest_map::DigestMap;
 use ledger::{
     block::Block,
@@ -36,8 +39,8 @@ pub(super) struct Candidates {
     incomplete: BTreeMap<BlockHash, IncompleteBlock>,
     /// What this node has proposed in each round. It never proposes two blocks in one round.
     own: BTreeMap<Round, BlockHash>,
-    /// Incomplete blocks for which a timer runs, after which the missing data is requested again.
-    fetch_timers: BTreeSet<BlockHash>,
+    /// The blocks whose transactions or proposal this node has waited for.
+    arrivals: BTreeMap<BlockHash, Arrival>,
 }
 
 /// All proposals of one block, by round.
@@ -309,14 +312,46 @@ impl Candidates {
         proposals.any(|proposals| proposals.contains_key(&round))
     }
 
-    /// Records that a timer runs, after which missing data is requested again. Returns false if there was one.
-    pub(super) fn start_fetch_timer(&mut self, hash: BlockHash) -> bool {
-        self.fetch_timers.insert(hash)
+    /// How far the missing data of a block has come.
+    pub(super) fn arrival(&mut self, hash: BlockHash) -> &mut Arrival {
+        self.arrivals.entry(hash).or_default()
     }
 
-    /// Records that such a timer has expired.
-    pub(super) fn fetch_timer_ended(&mut self, hash: &BlockHash) {
-        self.fetch_timers.remove(hash);
+    /// Expects the missing transactions of a block to come by gossip.
+    pub(super) fn await_gossip(&mut self, hash: BlockHash) {
+        if let Some(block) = self.incomplete.get(&hash) {
+            let arrival = Arrival::awaiting_gossip(block.missing.len());
+            self.arrivals.entry(hash).or_insert(arrival);
+        }
+    }
+
+    pub(super) fn record_download(&mut self, hash: &BlockHash, bytes: u64) {
+        if let Some(arrival) = self.arrivals.get_mut(hash) {
+            arrival.record_download(bytes);
+        }
+    }
+
+    /// Records that the timer for the missing data of a block has expired.
+    pub(super) fn check_arrival(&mut self, hash: &BlockHash, has_quorum_support: bool) {
+        let missing = self.incomplete.get(hash).map_or(0, |b| b.missing.len());
+        if let Some(arrival) = self.arrivals.get_mut(hash) {
+            arrival.check(missing, has_quorum_support);
+        }
+    }
+
+    /// Whether the missing transactions of some block are on their way.
+    pub(super) fn has_block_under_way(&self) -> bool {
+        let mut arrivals = self.incomplete.keys().filter_map(|h| self.arrivals.get(h));
+        arrivals.any(Arrival::is_under_way)
+    }
+
+    /// The number of earlier rounds in which a block was proposed.
+    pub(super) fn proposed_rounds_before(&self, round: Round) -> u32 {
+        let complete = self.complete.values().filter_map(|complete| complete.round);
+        let incomplete = self.incomplete.values().map(|i| i.round);
+        let rounds = complete.chain(incomplete).chain(self.own.keys().copied());
+        let earlier: BTreeSet<Round> = rounds.filter(|earlier| *earlier < round).collect();
+        u32::try_from(earlier.len()).unwrap_or(u32::MAX)
     }
 
     /// The transactions that a block lacks, and its latest proposer.
@@ -412,7 +447,8 @@ impl Candidates {
     /// Whether a timer runs for each block whose transactions are still wanted.
     pub(super) fn is_fetching_all(&self) -> bool {
         let mut incomplete = self.incomplete.iter();
-        incomplete.all(|(hash, block)| block.too_large || self.fetch_timers.contains(hash))
+        let has_timer = |hash| self.arrivals.get(hash).is_some_and(|a| a.has_timer);
+        incomplete.all(|(hash, block)| block.too_large || has_timer(hash))
     }
 
     /// Whether each block's round is within reach, and at most `extra_max` blocks are beyond the

@@ -58,14 +58,15 @@ impl Replica {
         let has_just_finished = self.phase == HeightPhase::Finished;
         if has_just_finished {
             self.phase = HeightPhase::Pausing;
-            self.emit(Effect::SetTimer(
-                Timer::Idle(self.next_height()),
-                self.config.idle,
-            ));
+            let for_report = self.pause_for_delayed_report();
+            self.awaits_report = for_report.is_some();
+            let pause = for_report.map_or(self.config.idle, |pause| pause.min(self.config.idle));
+            self.emit(Effect::SetTimer(Timer::Idle(self.next_height()), pause));
         }
         if self.phase == HeightPhase::Pausing {
-            let has_transactions =
-                !self.mempool.has_nothing_ready() && !self.waits_for_fuel(step.now);
+            let has_transactions = !self.awaits_report
+                && !self.mempool.has_nothing_ready()
+                && !self.waits_for_fuel(step.now);
             let (height, set) = (self.next_height(), self.state.next_validators());
             let early = self.early.get(&height);
             let work = has_transactions && !self.is_before_genesis(step.now)
@@ -83,6 +84,18 @@ impl Replica {
             return Ok(self.phase != HeightPhase::Pausing);
         }
         self.feed_synced(step)
+    }
+
+    /// A picture closes after a number of blocks, and a long report needs seconds on a slow link.
+    /// So while one is on its way, each block waits longer than the last, about 11 s in all.
+    fn pause_for_delayed_report(&self) -> Option<Duration> {
+        let delayed = &self.pacing.pace.delayed_senders;
+        let picture = delayed.first().and_then(|_| self.state.pictures())?.newest;
+        let mut missing = picture.reports.iter().filter(|report| !report.is_complete);
+        let is_awaited = self.state.height() < picture.closes_after()
+            && missing.any(|report| delayed.contains(&report.node));
+        let blocks = self.state.height().0 - picture.height.0;
+        is_awaited.then(|| Duration::from_millis(blocks * blocks))
     }
 
     fn is_quorum_alone(&self) -> bool {

@@ -12,7 +12,7 @@ use crate::replica::{Alarm, Journal};
 use ledger::{
     block::{Block, CertifiedHeader},
     certificate::Certificate,
-    hash::{BlockHash, ChainId, TxId},
+    hash::{Address, BlockHash, ChainId, TxId},
     keys::{PublicKey, SecretKey},
     state::{ExecutedBlock, State},
     transaction::VerifiedTransaction,
@@ -86,17 +86,65 @@ pub enum Timer {
     },
     /// The time in this block's header has come.
     BlockTimeReached(BlockHash),
-    /// Gossips transactions again that clients gave this node and that are in no block yet, since the gossip may have been lost.
-    Regossip,
+    /// Announces transactions that clients gave this node and that are in no block yet, since the gossip may have been lost.
+    Announce,
     /// Counts how long a starting validator has waited for its peers.
     Startup,
     /// An account whose calls wait gets fuel again.
     Fuel,
 }
 
+/// What the links allow, as the [sender of envelopes](super::envelope_sender) has measured it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Pace {
+    /// How many bytes of transactions the replica may have released for gossip since its start.
+    pub credit: u64,
+    /// The most ids that reach a quorum in time.
+    pub proposal_transactions_max: usize,
+    /// The validators that have transactions for this node that wait for the link.
+    pub delayed_senders: Vec<Address>,
+    /// Rises when a peer may have missed what was sent before.
+    pub streams_opened: u64,
+}
+
+impl Pace {
+    /// The pace of a replica that has not been told one.
+    pub const UNLIMITED: Self = Self {
+        credit: u64::MAX,
+        proposal_transactions_max: usize::MAX,
+        delayed_senders: Vec::new(),
+        streams_opened: 0,
+    };
+
+    pub const fn is_gossip_delayed(&self) -> bool {
+        !self.delayed_senders.is_empty()
+    }
+}
+
 #[derive(Clone, Debug)]
 pub enum Input {
     Timer(Timer),
+    Pace(Pace),
+    /// A peer has these transactions of its clients.
+    Announced {
+        peer: PublicKey,
+        ids: Vec<TxId>,
+    },
+    /// A peer lacks these of the transactions that this node has announced.
+    Wanted {
+        peer: PublicKey,
+        ids: Vec<TxId>,
+    },
+    /// More of the answer to [`Effect::FetchBodies`] or [`Effect::FetchProposal`] has arrived.
+    ReceivingBlockData {
+        block: BlockHash,
+        bytes: u64,
+    },
+    /// More of the answer to [`Effect::FetchBlocks`] has arrived.
+    ReceivingBlocks {
+        peer: PublicKey,
+        bytes: u64,
+    },
     Message {
         /// The peer that forwarded the message.
         from: PublicKey,
@@ -180,6 +228,18 @@ pub enum Effect {
     Gossip {
         transactions: Vec<VerifiedTransaction>,
         epoch: Height,
+    },
+    /// Tell peers that this node has these transactions of its clients. Each has its epoch.
+    Announce(Vec<(Height, VerifiedTransaction)>),
+    /// Ask a peer for transactions that it has announced.
+    Ask {
+        peer: PublicKey,
+        ids: Vec<TxId>,
+    },
+    /// Send a peer the announced transactions that it lacks.
+    Resend {
+        peer: PublicKey,
+        transactions: Vec<(Height, VerifiedTransaction)>,
     },
     /// A block is final and durable.
     Committed(Arc<Committed>),

@@ -22,9 +22,11 @@
 //! certified block whose rules it lacks, and then names the version that it needs.
 
 pub mod alarm;
+mod arrival;
 mod candidates;
 pub mod consensus;
 mod early;
+pub mod envelope_sender;
 pub mod evidence;
 pub mod filter;
 mod heights;
@@ -35,6 +37,7 @@ pub mod journal;
 pub mod library_types;
 pub mod mempool;
 pub mod message;
+mod pacing;
 mod proposal;
 mod proposers;
 mod recent_votes;
@@ -54,7 +57,7 @@ mod waiting;
 
 pub use alarm::Alarm;
 pub use consensus::{ConsensusError, Timeouts, TimerId};
-pub use io::{Committed, Config, Effect, FetchTargets, Input, Now, Start, Timer};
+pub use io::{Committed, Config, Effect, FetchTargets, Input, Now, Pace, Start, Timer};
 pub use journal::{Journal, JournalError};
 pub use refusal::{Answers, DropCause, Refusal};
 pub use timing::Stopwatch;
@@ -64,7 +67,7 @@ pub use waiting::{ConsensusStep, WaitingFor};
 use candidates::Candidates;
 use consensus::Consensus;
 use early::EarlyMessages;
-use inputs::{peer_blocks::BlockSync, timer::REGOSSIP_EVERY};
+use inputs::peer_blocks::BlockSync;
 use io::StepContext;
 use ledger::{
     block::CertifiedHeader,
@@ -74,8 +77,9 @@ use ledger::{
     units::{Height, Nonce, Round},
     upgrade::ApprovalPool,
 };
-use mempool::{Mark, Mempool, Source};
+use mempool::{Mempool, Source};
 use message::SignedProposal;
+use pacing::{ANNOUNCE_EVERY, Pacing};
 use proposers::Proposers;
 use recent_votes::RecentVotes;
 use startup::Startup;
@@ -94,8 +98,7 @@ pub struct Replica {
     mempool: Mempool,
     /// The pages of the last report, until the signer has signed them.
     unsigned_report: Option<ledger::picture::WaitingReport>,
-    /// Own transactions that arrived before this mark were already pending when they were last gossiped.
-    gossiped_before: Mark,
+    pacing: Pacing,
     block_sync: BlockSync,
     voting: VotingStart,
     /// `None` once this node has begun a height that was not known to be decided.
@@ -106,6 +109,8 @@ pub struct Replica {
     was_removed: bool,
     /// Whether a block since the last snapshot height has requested a snapshot.
     awaits_snapshot: bool,
+    /// Whether the present pause is for a report, so that transactions do not end it.
+    awaits_report: bool,
     /// Whether [`Timer::Fuel`] is set.
     has_fuel_timer: bool,
     phase: HeightPhase,
@@ -170,15 +175,17 @@ impl Replica {
             head,
             candidates: Candidates::default(),
             mempool: Mempool::new(config.mempool, state.last_snapshot_height())
-                .reported_by(address),
+                .reported_by(address)
+                .holding_for_gossip(),
             unsigned_report: None,
-            gossiped_before: Mark::default(),
+            pacing: Pacing::default(),
             block_sync: BlockSync::default(),
             voting,
             startup: None,
             decided: Height::GENESIS,
             was_removed: false,
             awaits_snapshot: false,
+            awaits_report: false,
             has_fuel_timer: false,
             phase: HeightPhase::UnderWay,
             halted: false,
@@ -195,7 +202,7 @@ impl Replica {
         };
         let step = &mut StepContext { now, journal };
         replica.voting.begin(replica.state.height());
-        replica.emit(Effect::SetTimer(Timer::Regossip, REGOSSIP_EVERY));
+        replica.emit(Effect::SetTimer(Timer::Announce, ANNOUNCE_EVERY));
         replica.set_signer_timer();
         // Before any block: a report of waiting transactions must contain them.
         replica.restore_transactions(restored);
@@ -277,8 +284,9 @@ impl Replica {
         journal: &mut dyn Journal,
     ) -> Result<Vec<Effect>, ConsensusError> {
         let step = &mut StepContext { now, journal };
-        // A node that disagrees with the chain neither follows it nor signs anything.
-        if !self.halted {
+        // A node that disagrees with the chain neither follows it nor signs anything. But it passes on
+        // the transactions of its clients.
+        if !self.halted || matches!(input, Input::Pace(_)) {
             self.handle(input, step)?;
         }
         self.finish(step)
@@ -287,6 +295,13 @@ impl Replica {
     fn handle(&mut self, input: Input, step: &mut StepContext<'_>) -> Result<(), ConsensusError> {
         match input {
             Input::Timer(timer) => self.handle_timer(timer, step)?,
+            Input::Pace(pace) => self.set_pace(pace, step.now),
+            Input::Announced { peer, ids } => self.ask_for_announced(peer, ids),
+            Input::Wanted { peer, ids } => self.resend(peer, &ids),
+            Input::ReceivingBlockData { block, bytes } => {
+                self.candidates.record_download(&block, bytes);
+            }
+            Input::ReceivingBlocks { peer, bytes } => self.block_sync.record_progress(&peer, bytes),
             Input::Message { from, message } => self.receive(from, message, step)?,
             Input::GossipedTransactions {
                 transactions,
@@ -333,6 +348,7 @@ impl Replica {
         journal: &mut dyn Journal,
     ) -> Result<(Answers, Vec<Effect>), ConsensusError> {
         let answers = self.add_client_transactions(transactions);
+        self.release_transactions(now);
         Ok((answers, self.finish(&mut StepContext { now, journal })?))
     }
 

@@ -20,6 +20,11 @@ use ledger::{
 };
 use std::sync::Arc;
 
+/// Each round whose block has failed divides the size of later ones by this, down to the minimum.
+/// The voters may have lacked its transactions, and the oldest are the most likely to have arrived.
+const SHRINK_DIVISOR: u64 = 8;
+const SHRUNK_BYTES_MIN: u64 = 32 << 10;
+
 impl Replica {
     /// Restores this height's blocks and this node's own proposals from the write-ahead log.
     pub(crate) fn recover_candidates(&mut self, wal: &[WalRecord]) {
@@ -100,6 +105,16 @@ impl Replica {
         (block.header.time <= time).then(|| (block, ExecutedBlock::clone(executed)))
     }
 
+    /// The bytes of transactions after which this node ends its block in a round.
+    fn bytes_max(&self, round: Round) -> u64 {
+        let failed = self.candidates.proposed_rounds_before(round);
+        if failed == 0 {
+            return u64::MAX;
+        }
+        let full = self.state.parameters().block_bytes_max;
+        (full / SHRINK_DIVISOR.saturating_pow(failed)).max(SHRUNK_BYTES_MIN)
+    }
+
     fn make_block(&mut self, round: Round, time: TimestampMs) -> (Block, ExecutedBlock) {
         let mut transactions = self.upgrade_quorum().unwrap_or_default();
         #[expect(clippy::expect_used, reason = "the pool applies the same check")]
@@ -107,11 +122,14 @@ impl Replica {
             Execution::with_approvals(&self.state, &transactions).expect("a quorum or none");
         let mut execution = execution.at(time);
         let room = PROPOSAL_TRANSACTIONS_MAX - PAGES_MAX - transactions.len();
+        let room = room.min(self.pacing.pace.proposal_transactions_max);
+        let mut bytes_left = self.bytes_max(round);
         let timer = &mut self.execution_timer;
         timer.begin_block();
         transactions.extend(self.mempool.fill_until(&mut execution, room, |offered| {
             timer.record(offered);
-            timer.is_budget_spent()
+            bytes_left = bytes_left.saturating_sub(offered.encoded_bytes());
+            timer.is_budget_spent() || bytes_left == 0
         }));
         let executed = execution.finish();
         let is_late = timer.end_proposal();

@@ -2,7 +2,6 @@
 
 use super::{
     Replica,
-    mempool::Source,
     remote::{Signable, hashed_report_of, report_of},
 };
 use ledger::{
@@ -68,10 +67,8 @@ impl Replica {
             return;
         };
         self.unsigned_report = None;
-        for page in &pages {
-            let _ = self.mempool.add(page.clone(), Source::Client, &self.state);
-        }
-        self.gossip_now(pages);
+        self.pacing.pages = pages.into();
+        self.release_report();
     }
 
     fn sign_pages(

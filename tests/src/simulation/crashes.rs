@@ -41,8 +41,10 @@ impl Simulation {
             this.replica = Some(replica);
             effects
         });
+        self.start_sender(node);
         self.start_router(node);
         self.end_step(node, result)?;
+        self.update_pace(node)?;
         self.schedule(0, Event::AskHeads { node, started });
         let approvals = self.nodes[node].disk.approvals.clone();
         self.step(node, Input::UpgradeApprovals(approvals))

@@ -1,9 +1,10 @@
 //! Gives a replica an input, checks its invariants, and applies its effects.
 
-use super::{Event, Node, Simulation, Violation, disk::Disk, fetching::Fetch, network::Packet};
+use super::{Event, Node, Simulation, Violation, disk::Disk, fetching::Fetch};
 use ledger::{keys::PublicKey, transaction::VerifiedTransaction, units::Height};
 use node::replica::{
-    Alarm, ConsensusError, Effect, Input, Now, Replica, message::Message, signer::is_signed_for,
+    Alarm, ConsensusError, Effect, Input, Now, Replica, envelope_sender::EnvelopeSender,
+    message::Message, signer::is_signed_for,
 };
 use std::fmt;
 
@@ -143,7 +144,14 @@ impl Simulation {
                 self.note(format_args!("node {node} sends {}", Summary(&message)));
                 self.add_to_trace(&ledger::codec::encode(&message));
                 self.check_signed_once(&message)?;
+                if matches!(message, Message::Proposal(..)) {
+                    self.update_sender(node, EnvelopeSender::flush);
+                }
                 self.route(node, |router, now| router.broadcast(message.clone(), now));
+                if let Message::Proposal(_, block) = &message {
+                    let transactions = block.transactions.len();
+                    self.update_sender(node, |sender, _| sender.record_proposal(transactions));
+                }
                 self.overhear(node, &message);
             }
             Effect::SetTimer(timer, after) => {
@@ -162,13 +170,13 @@ impl Simulation {
                 block,
             } => {
                 let wanted = Fetch::Proposal(height, round, block);
-                self.fetch_from_some(node, &targets.validators, &wanted);
+                self.fetch_from_some(node, &targets, &wanted);
             }
             Effect::FetchBodies {
                 targets,
                 block,
                 missing,
-            } => self.fetch_from_some(node, &targets.validators, &Fetch::Bodies(block, missing)),
+            } => self.fetch_from_some(node, &targets, &Fetch::Bodies(block, missing)),
             Effect::FetchBlocks { from, height, max } => {
                 self.fetch_blocks(node, from, Fetch::Blocks(height, max));
             }
@@ -176,7 +184,17 @@ impl Simulation {
                 transactions,
                 epoch,
             } => self.gossip(node, transactions, epoch),
+            Effect::Announce(pending) => {
+                self.remember_gossiped(pending.iter().map(|(_, one)| one));
+                self.update_sender(node, |sender, _| sender.announce(pending));
+            }
+            Effect::Ask { peer, ids } => self.update_sender(node, |s, _| s.ask(&peer, ids)),
+            Effect::Resend { peer, transactions } => {
+                self.remember_gossiped(transactions.iter().map(|(_, one)| one));
+                self.update_sender(node, |sender, _| sender.resend(&peer, transactions));
+            }
             Effect::Committed(committed) => {
+                self.follow_chain(node);
                 self.check_commit(node, &committed)?;
                 self.route_commit(node, &committed);
                 self.take_snapshot(node, &committed);
@@ -206,14 +224,8 @@ impl Simulation {
             true => self.falsify(from, transactions, epoch),
             false => (transactions, epoch),
         };
-        let input = Input::GossipedTransactions {
-            transactions,
-            epoch,
-            from_validator: true,
-        };
-        for to in self.others(from) {
-            self.send(from, to, Packet::Gossip(input.clone()));
-        }
+        self.remember_gossiped(&transactions);
+        self.update_sender(from, |sender, now| sender.add(transactions, epoch, now));
     }
 }
 

@@ -10,7 +10,7 @@ use ledger::{
     keys::PublicKey,
     units::{Height, Round},
 };
-use node::replica::Input;
+use node::replica::{FetchTargets, Input};
 use std::{collections::BTreeSet, sync::Arc};
 
 /// Most blocks in one answer.
@@ -35,9 +35,12 @@ pub(super) enum Fetch {
 }
 
 impl Simulation {
-    /// Asks the first source and a random one. The replica repeats the effect while something is missing.
-    pub(super) fn fetch_from_some(&mut self, asker: usize, targets: &[PublicKey], wanted: &Fetch) {
-        let other = targets.get(self.random.index(targets.len()));
+    /// Asks the first source, and a random one if the replica allows more. It repeats the effect while something is missing.
+    pub(super) fn fetch_from_some(&mut self, asker: usize, targets: &FetchTargets, wanted: &Fetch) {
+        let (targets, asks_more) = (&targets.validators, targets.requests_max > 1);
+        let other = targets
+            .get(self.random.index(targets.len()))
+            .filter(|_| asks_more);
         let peers: BTreeSet<&PublicKey> = targets.first().into_iter().chain(other).collect();
         for peer in peers {
             if let Some(peer) = self.index_of(peer) {
@@ -49,7 +52,7 @@ impl Simulation {
     /// Requests blocks. The replica gets exactly one answer, which is empty after a timeout.
     pub(super) fn fetch_blocks(&mut self, asker: usize, peer: PublicKey, wanted: Fetch) {
         let number = self.next_number();
-        self.nodes[asker].awaits_blocks.insert(number);
+        self.nodes[asker].awaits_blocks.insert(number, self.now_us);
         let timeout = Event::GiveUp {
             asker,
             peer,
@@ -67,9 +70,19 @@ impl Simulation {
         peer: PublicKey,
         number: u64,
     ) -> Result<(), Violation> {
-        if !self.nodes[asker].awaits_blocks.remove(&number) {
+        let Some(progress_us) = self.nodes[asker].awaits_blocks.get(&number) else {
+            return Ok(());
+        };
+        if let after_us @ 1.. = (progress_us + REQUEST_TIMEOUT_US).saturating_sub(self.now_us) {
+            let timeout = Event::GiveUp {
+                asker,
+                peer,
+                number,
+            };
+            self.schedule(after_us, timeout);
             return Ok(());
         }
+        self.nodes[asker].awaits_blocks.remove(&number);
         let blocks = Vec::new();
         self.step(asker, Input::Blocks { peer, blocks })
     }
@@ -80,17 +93,19 @@ impl Simulation {
     }
 
     /// Asks all peers for their heads, now and again until the node stops.
-    pub(super) fn ask_heads(&mut self, node: usize, started: u64) {
+    pub(super) fn ask_heads(&mut self, node: usize, started: u64) -> Result<(), Violation> {
         if self.nodes[node].started != started || self.nodes[node].replica.is_none() {
-            return;
+            return Ok(());
         }
+        self.ask_for_pause_if_behind(node);
+        self.update_pace(node)?;
         self.schedule(ASK_HEADS_EVERY_US, Event::AskHeads { node, started });
         for peer in self.others(node) {
             self.request(node, peer, Fetch::Head(self.nodes[node].disk.height()));
         }
         // Peers that never answer other requests announce the newest head, which does exist.
         let Some((&height, newest)) = self.chain.last_key_value() else {
-            return;
+            return Ok(());
         };
         let block = newest.certificate.block;
         for peer in 0..self.world.silent_peers {
@@ -102,6 +117,7 @@ impl Simulation {
             };
             self.send_as_stranger(node, input);
         }
+        Ok(())
     }
 
     pub(super) fn answer(&self, node: usize, wanted: Fetch) -> Option<Answer> {
@@ -143,6 +159,25 @@ impl Simulation {
         })
     }
 
+    pub(super) fn receive_answer_part(
+        &mut self,
+        peer: usize,
+        asker: usize,
+        number: u64,
+        block: Option<BlockHash>,
+        bytes: u64,
+    ) -> Result<(), Violation> {
+        let peer = self.nodes[peer].public_key;
+        match (self.nodes[asker].awaits_blocks.get_mut(&number), block) {
+            (Some(progress_us), _) => {
+                *progress_us = self.now_us;
+                self.step(asker, Input::ReceivingBlocks { peer, bytes })
+            }
+            (None, Some(block)) => self.step(asker, Input::ReceivingBlockData { block, bytes }),
+            (None, None) => Ok(()),
+        }
+    }
+
     pub(super) fn receive_answer(
         &mut self,
         peer: usize,
@@ -164,7 +199,7 @@ impl Simulation {
             }
             Answer::Snapshot(snapshot) => self.start_over_from(asker, *snapshot),
             Answer::Other(Input::Blocks { .. })
-                if !self.nodes[asker].awaits_blocks.remove(&number) =>
+                if self.nodes[asker].awaits_blocks.remove(&number).is_none() =>
             {
                 Ok(())
             }

@@ -146,6 +146,7 @@ impl Simulation {
             | Event::FromStranger(node, _)
             | Event::Timer { node, .. }
             | Event::RouterTick { node, .. }
+            | Event::SenderTick { node, .. }
             | Event::AskHeads { node, .. }
             | Event::GiveUp { asker: node, .. } => self.busy_us(node),
             _ => 0,

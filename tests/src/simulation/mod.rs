@@ -5,8 +5,8 @@
 //!
 //! - The world: `world` has the settings, `swarm` chooses them from a seed, `findings` runs many.
 //! - A node: `effects` drives its replica, beside `disk`, `clocks`, `machines`, `fetching` and
-//!   `pruning`. All that it sends goes through `network` and `bandwidth`, and its votes through
-//!   `routing` before.
+//!   `pruning`. All that it sends goes through `network` and `bandwidth`, its votes through
+//!   `routing` before, and its transactions through `envelopes`.
 //! - What happens to it: `clients`, `load`, `programs`, `upgrades`, `partitions`, `crashes`, `malicious`.
 //! - The checks: `chain`, `accepted`, `pictures` and `recovery`.
 
@@ -18,6 +18,7 @@ mod clocks;
 mod crashes;
 mod disk;
 mod effects;
+mod envelopes;
 mod fetching;
 mod findings;
 mod load;
@@ -49,6 +50,7 @@ use bandwidth::Bottleneck;
 use chain::{Choice, Position};
 use clocks::Clock;
 use disk::Disk;
+use envelopes::{Gossiped, Sending};
 use ledger::{
     block::CommittedBlock,
     hash::{Address, Domain, Hasher},
@@ -67,11 +69,7 @@ use node::replica::{
 use pictures::Submissions;
 use recovery::Progress;
 use routing::Routing;
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fmt,
-    sync::Arc,
-};
+use std::{collections::BTreeMap, fmt, sync::Arc};
 
 /// Blocks from one picture to the next.
 const SNAPSHOT_INTERVAL: u64 = 4;
@@ -95,6 +93,10 @@ enum Event {
         timer: Timer,
     },
     RouterTick {
+        node: usize,
+        started: u64,
+    },
+    SenderTick {
         node: usize,
         started: u64,
     },
@@ -129,10 +131,11 @@ struct Node {
     replica: Option<Replica>,
     filter: MessageFilter,
     routing: Routing,
+    sending: Sending,
     /// The number of its last start. Timers and requests from before it are void.
     started: u64,
-    /// The numbers of its open requests for blocks.
-    awaits_blocks: BTreeSet<u64>,
+    /// The numbers of its open requests for blocks, and when each last made progress.
+    awaits_blocks: BTreeMap<u64, u64>,
     /// The last height that the node reported as committed.
     acknowledged: Height,
     /// The highest protocol version of its program.
@@ -148,6 +151,7 @@ impl Node {
             public_key: key.public_key(),
             address: key.address(),
             routing: Routing::new(&key.public_key()),
+            sending: Sending::new(&key, origin.chain),
             key,
             disk: Disk::new(origin, &machine),
             machine,
@@ -155,7 +159,7 @@ impl Node {
             replica: None,
             filter: MessageFilter::default(),
             started: 0,
-            awaits_blocks: BTreeSet::new(),
+            awaits_blocks: BTreeMap::new(),
             acknowledged: Height::GENESIS,
             protocol_max,
             approval: None,
@@ -189,6 +193,7 @@ pub struct Simulation {
     seen_blocks: Vec<CompactBlock>,
     /// All replicas share it, so that no vote is verified twice.
     signatures: SignatureCache,
+    gossiped: Gossiped,
     client: SecretKey,
     submissions: Submissions,
     accepted: Accepted,
@@ -248,6 +253,7 @@ impl Simulation {
             signed: BTreeMap::new(),
             seen_blocks: Vec::new(),
             signatures: SignatureCache::new(origin.chain),
+            gossiped: Gossiped::new(),
             client: client(),
             submissions: Submissions::default(),
             accepted: Accepted::default(),
@@ -334,7 +340,8 @@ impl Simulation {
             Event::Timer { node, started, .. } if self.nodes[node].started != started => {}
             Event::Timer { node, timer, .. } => self.step(node, Input::Timer(timer))?,
             Event::RouterTick { node, started } => self.tick_router(node, started),
-            Event::AskHeads { node, started } => self.ask_heads(node, started),
+            Event::AskHeads { node, started } => self.ask_heads(node, started)?,
+            Event::SenderTick { node, started } => self.tick_sender(node, started)?,
             Event::GiveUp {
                 asker,
                 peer,

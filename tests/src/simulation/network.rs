@@ -5,11 +5,12 @@
 
 use super::{Event, Simulation, Violation, fetching::Fetch, pruning::Snapshot};
 use ledger::{codec, hash::BlockHash, transaction::VerifiedTransaction};
-use node::replica::{Input, message::Message, router};
+use node::replica::{Input, envelope_sender::Transmission, message::Message, router};
 
 /// A request names its protocol and chain. A header comes with a certificate.
 const REQUEST_BYTES: usize = 150;
 const HEAD_BYTES: usize = 1000;
+const PIECE_HEADER_BYTES: usize = 16;
 
 /// The way from one node to another. The way back is another link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,8 +27,8 @@ pub(super) enum Packet {
     Stuck(router::Packet),
     /// Of two greetings the one with the higher number counts.
     Greeting(u64, router::Needs),
-    /// Transactions that the sender has accepted, as an input of the receiver's replica.
-    Gossip(Input),
+    Envelopes(Transmission),
+    Acknowledgement(u64),
     UpgradeApproval(VerifiedTransaction),
     /// A request, with a number that its answer repeats.
     Request(u64, Fetch),
@@ -46,7 +47,10 @@ impl Packet {
             Self::UpgradeApproval(approval) => codec::encode(approval.signed()).len(),
             Self::Request(_, Fetch::Bodies(_, ids)) => REQUEST_BYTES + size_of_val(&ids[..]),
             Self::Request(..) => REQUEST_BYTES,
-            Self::Gossip(input) | Self::Answer(_, Answer::Other(input)) => return bytes_of(input),
+            Self::Envelopes(Transmission::Piece { range, .. }) => range.len() + PIECE_HEADER_BYTES,
+            Self::Envelopes(Transmission::Notice(notice)) => codec::encode(notice).len(),
+            Self::Envelopes(Transmission::Probe(_)) | Self::Acknowledgement(_) => size_of::<u64>(),
+            Self::Answer(_, Answer::Other(input)) => return bytes_of(input),
             Self::Answer(..) => HEAD_BYTES,
             Self::AnswerPart(..) => 0,
         };
@@ -58,9 +62,7 @@ fn bytes_of(input: &Input) -> u64 {
     let sum = |all: &[VerifiedTransaction]| all.iter().map(|one| one.encoded_bytes()).sum::<u64>();
     match input {
         Input::Message { message, .. } => codec::encode(message).len() as u64,
-        Input::GossipedTransactions { transactions, .. } | Input::Bodies { transactions, .. } => {
-            sum(transactions)
-        }
+        Input::Bodies { transactions, .. } => sum(transactions),
         Input::Blocks { blocks, .. } => {
             let each = blocks.iter().map(|(block, _)| sum(&block.transactions));
             each.map(|bytes| bytes + HEAD_BYTES as u64).sum()
@@ -108,6 +110,14 @@ impl Simulation {
         }
     }
 
+    /// Sends a packet that is not lost, repeated or reordered while its link is up.
+    pub(super) fn send_reliably(&mut self, from: usize, to: usize, packet: Packet) {
+        let Link { is_up, delay_us } = self.links[from][to];
+        if is_up {
+            self.transmit(from, to, packet, delay_us);
+        }
+    }
+
     /// Sends from a peer that is not simulated, and that no fault of the network affects.
     pub(super) fn send_as_stranger(&mut self, to: usize, input: Input) {
         self.schedule(1, Event::FromStranger(to, input));
@@ -138,7 +148,12 @@ impl Simulation {
                 self.receive_greeting(from, to, number, needs);
                 Ok(())
             }
-            Packet::Gossip(input) => self.step(to, input),
+            Packet::Envelopes(transmission) => self.receive_transmission(from, to, transmission),
+            Packet::Acknowledgement(probe) => {
+                let peer = self.nodes[from].public_key;
+                self.update_sender(to, |sender, now| sender.acknowledge(&peer, probe, now));
+                self.update_pace(to)
+            }
             Packet::UpgradeApproval(approval) => self.receive_approval(to, approval),
             Packet::Request(number, wanted) => {
                 if let Some(answer) = self.answer(to, wanted) {
@@ -146,7 +161,9 @@ impl Simulation {
                 }
                 Ok(())
             }
-            Packet::AnswerPart(..) => Ok(()),
+            Packet::AnswerPart(number, block, bytes) => {
+                self.receive_answer_part(from, to, number, block, bytes)
+            }
             Packet::Answer(number, answer) => self.receive_answer(from, to, number, answer),
         }
     }

@@ -10,6 +10,7 @@ use super::{
 use ledger::keys::PublicKey;
 use node::replica::{
     Committed, Input,
+    envelope_sender::{EnvelopePeer, EnvelopeRoute},
     message::Message,
     router::{self, Needs, PeerLink, Route, Router},
     signer::signer,
@@ -66,7 +67,7 @@ impl Simulation {
         }
     }
 
-    fn nodes_of(&self, keys: &[PublicKey]) -> Vec<usize> {
+    pub(super) fn nodes_of(&self, keys: &[PublicKey]) -> Vec<usize> {
         let has_key = |node: &usize| keys.contains(&self.nodes[*node].public_key);
         (0..self.nodes.len()).filter(has_key).collect()
     }
@@ -78,18 +79,15 @@ impl Simulation {
                 self.send_forged_copy(to, message);
                 self.send(from, to, Packet::Consensus(message.clone()));
             }
-            stuck @ router::Packet::Stuck { .. } => {
+            stuck @ (router::Packet::Stuck { .. } | router::Packet::Notice(_)) => {
                 self.send(from, to, Packet::Stuck(stuck.clone()))
             }
         }
     }
 
     fn send_greeting(&mut self, from: usize, to: usize, needs: Needs) {
-        let Link { is_up, delay_us } = self.links[from][to];
-        if is_up {
-            let packet = Packet::Greeting(self.next_number(), needs);
-            self.transmit(from, to, packet, delay_us);
-        }
+        let packet = Packet::Greeting(self.next_number(), needs);
+        self.send_reliably(from, to, packet);
     }
 
     pub(super) fn receive_greeting(&mut self, from: usize, to: usize, number: u64, needs: Needs) {
@@ -103,7 +101,15 @@ impl Simulation {
 
     fn report_peers(&mut self, node: usize) {
         let peers = self.nodes[node].routing.peers.values();
-        let links = peers.map(|(link, _)| link.clone()).collect();
+        let links: Vec<PeerLink> = peers.map(|(link, _)| link.clone()).collect();
+        let peer = |link: &PeerLink| EnvelopePeer {
+            key: link.key,
+            is_configured: link.is_configured,
+            route: link
+                .stream
+                .map_or(EnvelopeRoute::Gossipsub, EnvelopeRoute::Direct),
+        };
+        self.set_envelope_peers(node, links.iter().map(peer).collect());
         self.route(node, |router, now| router.set_links(links, now));
     }
 

@@ -34,6 +34,7 @@ fn run(world: World, load: Load) -> LoadReport {
     let origin = Origin::for_load(world.nodes, &client());
     let simulation = Simulation::start(world, origin).unwrap();
     let report = simulation.run_load(load).unwrap();
+    eprintln!("{report:?}"); // TMP
     assert!(report.is_complete, "{report:?}");
     assert!(report.gap_ms_max <= 3_000, "{report:?}");
     assert!(report.payment_ms_max <= 3_000, "{report:?}");
@@ -84,31 +85,33 @@ fn large_transactions_cross_the_link_between_two_sites() {
 }
 
 #[test]
-fn a_slow_validator_does_not_slow_the_fast_ones() {
+fn a_slow_validator_does_not_hold_up_the_fast_ones() {
     let load = Load {
         senders: 3,
-        transactions: 40,
-        in_flight: 1,
+        transactions: 150,
+        in_flight: 10,
         extra_bytes: 20_000,
     };
-    let fast = run(
-        World {
-            delay_us_min: 20_000,
-            ..world(Bandwidth::Unlimited)
-        },
-        load,
-    );
-    for bandwidth in [Bandwidth::LastUplink, Bandwidth::LastDownlink] {
-        let world = World {
-            delay_us_min: 20_000,
-            ..world(bandwidth(2 * MBIT))
-        };
-        let report = run(world, load);
-        assert!(
-            report.elapsed_ms <= fast.elapsed_ms * 5 / 2,
-            "{report:?} {fast:?}"
-        );
-    }
+    let world = World {
+        delay_us_min: 20_000,
+        ..world(Bandwidth::LastDownlink(2 * MBIT))
+    };
+    let origin = Origin::for_load(world.nodes, &client());
+    let simulation = Simulation::start(world, origin).unwrap();
+    let report = simulation.run_load(load).unwrap();
+    // Its link needs 36 s for this load. Meanwhile it can neither vote nor report.
+    assert!(report.elapsed_ms <= 9_000, "{report:?}");
+    assert!(report.overhead_percent <= 100, "{report:?}");
+}
+
+#[test]
+fn a_slow_uplink_carries_its_own_load() {
+    let load = Load {
+        transactions: 1_500,
+        ..TRANSFERS
+    };
+    let report = run(world(Bandwidth::LastUplink(2 * MBIT)), load);
+    assert!(report.elapsed_ms <= 6_000, "{report:?}");
 }
 
 #[test]
@@ -119,11 +122,21 @@ fn ten_validators_share_their_links() {
     };
     let load = Load {
         senders: 10,
-        transactions: 200,
+        transactions: 100,
         in_flight: 100,
-        extra_bytes: 2_000,
+        extra_bytes: 5_000,
     };
     let report = run(world, load);
     assert!(report.elapsed_ms <= 6_000, "{report:?}");
-    assert!(report.overhead_percent <= 135, "{report:?}");
+    assert!(report.overhead_percent <= 125, "{report:?}");
+}
+
+#[test]
+fn fast_blocks_do_not_close_a_picture_before_a_long_report_has_passed_a_slow_link() {
+    let load = Load {
+        transactions: 2_000,
+        in_flight: 2_000,
+        ..TRANSFERS
+    };
+    run(world(Bandwidth::LastUplink(MBIT)), load);
 }

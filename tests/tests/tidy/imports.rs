@@ -32,7 +32,7 @@ const ORDERS: [(&str, &str); 7] = [
     ),
     (
         "node/src/replica",
-        "heights > inputs > {filter, router, proposal, reporting, validation} > io > {mempool, proposers} > {consensus, recent_votes} > \
+        "heights > inputs > {envelope_sender, filter, router, pacing, proposal, reporting, validation} > io > {mempool, proposers} > {consensus, recent_votes} > \
          {candidates, early, evidence, remote, signer, startup, timing} > message",
     ),
     (

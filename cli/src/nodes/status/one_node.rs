@@ -97,6 +97,8 @@ pub struct NodeStatus {
     pub problems: Vec<String>,
     /// What to do about them, or about a node that does not answer.
     pub remedies: Vec<Advice>,
+    /// What is worth knowing although nothing is wrong, such as a saturated link.
+    pub notices: Vec<String>,
     /// The spaces that it syncs. Empty if it follows the whole chain.
     pub spaces: Vec<String>,
     pub version: Option<String>,
@@ -196,6 +198,7 @@ impl NodeStatus {
                 let offset = answer.clock.and_then(measure).filter(|o| o.is_too_large());
                 self.sent_transactions = answer.last_block_sent_transactions;
                 self.signer = answer.signer.map(|signer| signer.state);
+                self.notices = answer.notices;
                 self.fill(answer.status, answer.absence);
                 let own = "that of the machine that runs this command";
                 self.problems

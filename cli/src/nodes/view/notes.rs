@@ -1,4 +1,4 @@
-//! The sentences below the status table: alarms, problems, fault tolerance, versions and remedies.
+//! The sentences below the status table: alarms, problems, notices, fault tolerance, versions and remedies.
 //! A small window shows the first ones.
 
 use crate::{
@@ -26,6 +26,7 @@ pub(super) fn below_table(status: &NetworkStatus) -> Vec<String> {
             .chain(node.problems.iter().cloned())
             .collect()
     });
+    add("NOTICE", &|node| node.notices.clone());
     if status.nodes.iter().any(|node| node.state == State::Running) {
         lines.push(format!("fault tolerance: {}", tolerance_text(status)));
         lines.extend(

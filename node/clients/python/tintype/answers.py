@@ -56,6 +56,8 @@ class Status:
     problems: tuple[str, ...]
     remedies: tuple[Remedy, ...] | None = field(default=None, compare=False)
     """The least harmful first. `None` from a node of an earlier release."""
+    notices: tuple[str, ...] | None = field(default=None, compare=False)
+    """What is worth knowing although nothing is wrong, such as a saturated link."""
 
 
 @dataclass(frozen=True)

@@ -4,7 +4,7 @@
 //! complete block is executed by [`Replica::validate_next`] when its validity can change a vote.
 
 use crate::replica::{
-    Replica,
+    Replica, arrival,
     candidates::IncompleteBlock,
     consensus::ConsensusError,
     io::{Effect, FetchTargets, StepContext, Timer},
@@ -25,6 +25,8 @@ const ASK_SECOND_AFTER: Duration = Duration::from_millis(50);
 /// How long to wait before more peers are asked each time after that. Requests for a large block take time, so more of them would only slow
 /// each other down.
 const REFETCH_AFTER: Duration = Duration::from_millis(250);
+/// How long to wait before one more peer is asked, while the links have a queue.
+const REFETCH_ON_BUSY_LINK_AFTER: Duration = Duration::from_millis(500);
 /// The number of open requests for one block: at first, when somebody votes for it, added each time, and at most.
 const REQUESTS_AT_FIRST: usize = 1;
 const REQUESTS_AFTER_VOTE: usize = 2;
@@ -56,6 +58,9 @@ impl Replica {
         let incomplete = IncompleteBlock::new(compact, proposal, body);
         self.candidates.insert_incomplete(block, incomplete);
         self.complete(block, step)?;
+        if self.pacing.pace.is_gossip_delayed() {
+            self.candidates.await_gossip(block);
+        }
         self.fetch(block, REQUESTS_AT_FIRST);
         Ok(())
     }
@@ -69,13 +74,17 @@ impl Replica {
         let unknown = unknown.map(|(_, block)| block);
         let blocks: BTreeSet<BlockHash> = incomplete.into_iter().chain(unknown).collect();
         for block in blocks {
-            self.fetch(block, REQUESTS_AFTER_VOTE);
+            // On a busy link no answer has begun when the next vote comes.
+            if !self.pacing.pace.is_gossip_delayed() || !self.candidates.arrival(block).has_timer {
+                self.fetch(block, REQUESTS_AFTER_VOTE);
+            }
         }
     }
 
     /// Requests the missing data of a block again, now with this many open requests.
     pub(crate) fn refetch(&mut self, block: BlockHash, requests_max: usize) {
-        self.candidates.fetch_timer_ended(&block);
+        let has_quorum_support = self.consensus.has_quorum_support(block);
+        self.candidates.check_arrival(&block, has_quorum_support);
         self.fetch(block, requests_max);
     }
 
@@ -86,47 +95,57 @@ impl Replica {
         !is_here
     }
 
-    /// Requests the missing data of a block, and sets a timer to request it again.
+    /// Requests the missing data of a block unless it is on its way, and sets a timer to check again.
     fn fetch(&mut self, block: BlockHash, requests_max: usize) {
-        let mut polkas = self.consensus.polkas();
-        let unknown =
-            polkas.find(|(round, wanted)| *wanted == block && self.lacks_proposal(*round, wanted));
-        drop(polkas);
+        let Some(request) = self.request_for(block, requests_max) else {
+            return;
+        };
+        let arrival = self.candidates.arrival(block);
+        let is_under_way = arrival.is_under_way();
+        let had_timer = std::mem::replace(&mut arrival.has_timer, true);
+        if !is_under_way {
+            self.emit(request);
+        }
+        if had_timer {
+            return;
+        }
+        let (requests_max, after) = if is_under_way {
+            (requests_max, arrival::CHECK_EVERY)
+        } else if self.pacing.pace.is_gossip_delayed() {
+            (requests_max + 1, REFETCH_ON_BUSY_LINK_AFTER)
+        } else if requests_max == REQUESTS_AT_FIRST {
+            (REQUESTS_AFTER_VOTE, ASK_SECOND_AFTER)
+        } else {
+            (requests_max + REQUESTS_ADDED, REFETCH_AFTER)
+        };
+        let timer = Timer::Refetch {
+            block,
+            requests_max: requests_max.min(REQUESTS_MAX),
+        };
+        self.emit(Effect::SetTimer(timer, after));
+    }
+
+    /// The request for the missing data of a block, if any is missing.
+    fn request_for(&self, block: BlockHash, requests_max: usize) -> Option<Effect> {
         if let Some((proposer, missing)) = self.candidates.missing(&block) {
-            let targets = self.targets(block, proposer, requests_max);
-            self.emit(Effect::FetchBodies {
-                targets,
+            return Some(Effect::FetchBodies {
+                targets: self.targets(block, proposer, requests_max),
                 block,
                 missing,
             });
-        } else if let Some((round, _)) = unknown {
-            // Ask for the proposal. Its proposer would repeat it only after five seconds.
-            let height = self.next_height();
-            let proposer = self.state.next_validators().proposer(height, round).address;
-            let targets = self.targets(block, proposer, requests_max);
-            self.emit(Effect::FetchProposal {
-                targets,
-                height,
-                round,
-                block,
-            });
-        } else {
-            return;
         }
-        if self.candidates.start_fetch_timer(block) {
-            let (requests_max, after) = match requests_max {
-                REQUESTS_AT_FIRST => (REQUESTS_AFTER_VOTE, ASK_SECOND_AFTER),
-                _ => (
-                    REQUESTS_MAX.min(requests_max + REQUESTS_ADDED),
-                    REFETCH_AFTER,
-                ),
-            };
-            let timer = Timer::Refetch {
-                block,
-                requests_max,
-            };
-            self.emit(Effect::SetTimer(timer, after));
-        }
+        // Ask for the proposal. Its proposer would repeat it only after five seconds.
+        let mut polkas = self.consensus.polkas();
+        let (round, _) = polkas
+            .find(|(round, wanted)| *wanted == block && self.lacks_proposal(*round, wanted))?;
+        let height = self.next_height();
+        let proposer = self.state.next_validators().proposer(height, round).address;
+        Some(Effect::FetchProposal {
+            targets: self.targets(block, proposer, requests_max),
+            height,
+            round,
+            block,
+        })
     }
 
     /// Which validators to ask for the missing data of a block: first those that voted for it, then its proposer, who had it before

@@ -2,8 +2,11 @@
 //!
 //! Most peers may be silent or lie, and creating identities costs nothing. So a claim to be ahead causes only requests, and a block
 //! counts only if its certificate is valid. The peer that delivered the last missing block is asked first, then validators, then peers
-//! that have proven their height, then others. Until a peer has delivered a block, several are asked at once for a few blocks each. Peers
-//! that do not answer come last, for longer each time. Only blocks that were requested from a peer are accepted from it.
+//! that have proven their height, then others. The first two kinds are asked one at a time, because a slow link has no room for the
+//! same blocks twice. Of the others several are asked at once, for a few blocks each. Peers that do not answer come last, for longer
+//! each time. Only blocks that were requested from a peer are accepted from it.
+//!
+//! An answer that arrives at a minimum rate may take many turns. A slower one is still accepted, but another peer is asked, too.
 //!
 //! A fast chain moves on while a batch is executed, and its messages are dropped meanwhile. So a peer that has sent
 //! several blocks is asked once more without a claim, until it has at most one. From then on the messages are kept.
@@ -42,7 +45,12 @@ const ASKED_TOGETHER: usize = 4;
 const BLOCKS_MAX: u32 = 64;
 /// Blocks that are requested from other peers. Several may send the same ones.
 const BLOCKS_TO_TRY: u32 = 8;
-/// After this many turns a request is forgotten. The network has given up on it before.
+/// What an answer must bring for each turn after the first: 23 kB/s. It can save up for three.
+const BYTES_PER_TURN: u64 = 16 << 10;
+const SAVED_BYTES_MAX: u64 = 3 * BYTES_PER_TURN;
+/// After this many turns another peer is asked, at any rate. A full block takes half as long at 2 Mbit/s.
+const TURNS_MAX: u32 = 24;
+/// After this many turns without progress a request is forgotten. The network has given up on it before.
 const FORGET_AFTER_TURNS: u64 = 16;
 /// The longest rest of a silent peer is 2 to the power of this, in turns.
 const REST_MAX_LOG2: u32 = 6;
@@ -83,7 +91,11 @@ struct Peer {
 struct Request {
     height: Height,
     max: u32,
+    /// The turn in which the answer is due.
     turn: u64,
+    /// How often it was given another turn, and the bytes that have arrived for further ones.
+    extensions: u32,
+    received: u64,
 }
 
 /// A fetched block that waits to be executed.
@@ -190,14 +202,26 @@ impl BlockSync {
         self.queue.len() * part >= QUEUE_MAX || bytes * part as u64 >= QUEUE_BYTES_MAX
     }
 
-    /// Ends a turn: a peer that has not answered a request of this turn is now considered silent.
+    /// Records that more of a peer's answer has arrived.
+    pub(crate) fn record_progress(&mut self, peer: &PublicKey, bytes: u64) {
+        if let Some(request) = self.peers.get_mut(peer).and_then(|p| p.request.as_mut()) {
+            request.received = SAVED_BYTES_MAX.min(request.received + bytes);
+            // An overdue answer is not forgotten while it arrives.
+            request.turn = request.turn.max(self.turn.saturating_sub(1));
+        }
+    }
+
+    /// Ends a turn: a peer whose answer was due and is not arriving is now considered silent.
     fn end_turn(&mut self) {
         for peer in self.peers.values_mut() {
-            if peer
-                .request
-                .is_some_and(|request| request.turn == self.turn)
-            {
-                peer.fail(self.turn + 1);
+            if let Some(request) = peer.request.as_mut().filter(|r| r.turn == self.turn) {
+                if request.received >= BYTES_PER_TURN && request.extensions < TURNS_MAX {
+                    request.received -= BYTES_PER_TURN;
+                    request.extensions += 1;
+                    request.turn += 1;
+                } else {
+                    peer.fail(self.turn + 1);
+                }
             }
             let is_awaited = |request: &Request| request.turn + FORGET_AFTER_TURNS > self.turn;
             peer.request = peer.request.filter(is_awaited);
@@ -229,14 +253,26 @@ impl BlockSync {
             let worth = (is_best, is_validator, peer.is_proven);
             (rests_until, Reverse(worth), peer.failures)
         });
-        let count = if wanted > height { 1 } else { ASKED_TOGETHER };
+        let is_reliable = free.first().is_some_and(|(key, peer)| {
+            best == Some(**key) || validators.get(&peer.address).is_some()
+        });
+        let count = if wanted > height || is_reliable {
+            1
+        } else {
+            ASKED_TOGETHER
+        };
         let ask = |(key, peer): (&PublicKey, &mut Peer)| {
             let max = match best == Some(*key) {
                 true => BLOCKS_MAX,
                 false => BLOCKS_TO_TRY,
             };
-            let height = wanted;
-            let request = Request { height, max, turn };
+            let request = Request {
+                height: wanted,
+                max,
+                turn,
+                extensions: 0,
+                received: 0,
+            };
             peer.request = Some(request);
             (*key, request)
         };
@@ -371,6 +407,10 @@ impl Replica {
                 Timer::BlockSync(height),
                 CHECK_PEERS_AFTER,
             ));
+        }
+        // The block would bring all its transactions a second time.
+        if self.candidates.has_block_under_way() && self.decided <= height.next() {
+            return;
         }
         let validators = self.state.next_validators();
         for (from, request) in self.block_sync.next_requests(height, validators) {

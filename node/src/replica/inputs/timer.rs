@@ -9,12 +9,7 @@ use crate::replica::{
 };
 use std::time::Duration;
 
-/// How often pending transactions are gossiped again. Unlike requests for missing envelopes, this
-/// also reaches peers that were not connected the first time.
-pub const REGOSSIP_EVERY: Duration = Duration::from_secs(2);
 const ASK_SIGNER_EVERY: Duration = Duration::from_millis(200);
-/// Transactions that are gossiped again at once.
-const REGOSSIP_TRANSACTIONS_MAX: usize = 1024;
 
 impl Replica {
     pub(crate) fn handle_timer(
@@ -57,7 +52,7 @@ impl Replica {
                 self.set_signer_timer();
             }
             Timer::Fuel => self.has_fuel_timer = false,
-            Timer::Regossip => self.regossip(),
+            Timer::Announce => self.announce(),
             Timer::BlockTimeReached(block) => self.candidates.stop_withholding(&block),
             Timer::Consensus(_) | Timer::Idle(_) | Timer::BlockSync(_) => {}
         }
@@ -68,17 +63,5 @@ impl Replica {
         if self.config.signer.is_some() {
             self.emit(Effect::SetTimer(Timer::Signer, ASK_SIGNER_EVERY));
         }
-    }
-
-    /// Gossips transactions again that were pending for a whole period.
-    fn regossip(&mut self) {
-        let stale = self
-            .mempool
-            .own_before(self.gossiped_before, REGOSSIP_TRANSACTIONS_MAX);
-        self.gossiped_before = self.mempool.mark();
-        self.gossip(stale);
-        let report = self.mempool.report_pages(&self.address);
-        self.gossip_now(report);
-        self.emit(Effect::SetTimer(Timer::Regossip, REGOSSIP_EVERY));
     }
 }

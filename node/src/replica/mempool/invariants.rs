@@ -29,6 +29,10 @@ impl Mempool {
             "every change of the mempool was reported",
         )?;
         ensure(
+            self.backlog.has_exactly(&self.own),
+            "each transaction of a client is held or announced",
+        )?;
+        ensure(
             self.nonces.is_bounded(),
             "the records of nonces are within their bounds",
         )?;

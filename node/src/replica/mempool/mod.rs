@@ -7,11 +7,14 @@
 //!
 //! The cost of each call depends on what it adds, removes or returns, and not on the number of pending transactions.
 //!
+//! The transactions of this node's clients are held until the links have room for them, and are in no block before.
+//!
 //! Validators' reports of waiting transactions have a place of their own.
 //!
 //! Every transaction that enters or leaves the pool other than by a block is reported ([`Mempool::take_changes`]). So is every
 //! refused one: its client may ask later.
 
+mod backlog;
 mod filling;
 mod fuel;
 mod invariants;
@@ -36,6 +39,7 @@ use ledger::{
 };
 pub use source::Source;
 
+use backlog::Backlog;
 use fuel::FuelShares;
 use nonces::Nonces;
 use queue::{PendingTransaction, Queue};
@@ -109,6 +113,7 @@ pub struct Mempool {
     ahead: BTreeSet<u64>,
     /// Transactions of this node's own clients, by arrival.
     own: BTreeSet<u64>,
+    backlog: Backlog,
     reports: Reports,
     /// The node whose report must have room for all transactions.
     reporter: Option<Address>,
@@ -117,6 +122,8 @@ pub struct Mempool {
     /// The last snapshot height.
     epoch: Height,
     arrivals: u64,
+    /// The value of `arrivals` at the last two blocks, the older one first.
+    arrivals_at_blocks: [u64; 2],
     evictions: u64,
     bytes: u64,
     /// The parameters and fees that all transactions were last checked against.
@@ -126,10 +133,6 @@ pub struct Mempool {
     /// Changes that [`Mempool::take_changes`] has not returned yet. The replica calls it after each input.
     changes: Vec<MempoolChange>,
 }
-
-/// A position in the order of arrival.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Mark(u64);
 
 impl Mempool {
     /// An empty pool. `epoch` is the last snapshot height.
@@ -152,7 +155,17 @@ impl Mempool {
 
     /// Whether no transaction is ready for a block.
     pub fn has_nothing_ready(&self) -> bool {
-        self.by_arrival.len() == self.ahead.len()
+        self.ready_count() == 0
+    }
+
+    fn ready_count(&self) -> usize {
+        self.by_arrival.len() - self.ahead.len() - self.backlog.count_unsent(&self.ahead)
+    }
+
+    /// Whether there may be no room for a further transaction.
+    pub fn is_full(&self) -> bool {
+        self.count() - self.ahead.len() >= self.limits.transactions_max
+            || self.bytes >= self.limits.bytes_max - self.limits.bytes_max / 64
     }
 
     pub fn get(&self, id: &TxId) -> Option<&VerifiedTransaction> {
@@ -335,12 +348,16 @@ impl Mempool {
             next,
             pending: BTreeMap::new(),
         });
-        let pending = PendingTransaction {
+        let mut pending = PendingTransaction {
             transaction,
             arrival,
             epoch,
             from_validator,
+            announcement: None,
         };
+        if source.is_own() {
+            self.backlog.add(&mut pending, source);
+        }
         queue.pending.insert(nonce, pending);
         if nonce > next {
             self.ahead.insert(arrival);
@@ -359,25 +376,6 @@ impl Mempool {
         self.epoch
     }
 
-    /// The current position in the order of arrival.
-    pub fn mark(&self) -> Mark {
-        Mark(self.arrivals)
-    }
-
-    /// The oldest transactions of this node's own clients that arrived before a mark, with their epochs.
-    pub fn own_before(&self, mark: Mark, max: usize) -> Vec<(Height, VerifiedTransaction)> {
-        let pending = |arrival: &u64| {
-            let (sender, nonce) = self.by_arrival.get(arrival)?;
-            self.senders.get(sender)?.pending.get(nonce)
-        };
-        self.own
-            .range(..mark.0)
-            .filter_map(pending)
-            .take(max)
-            .map(|pending| (pending.epoch, pending.transaction.clone()))
-            .collect()
-    }
-
     /// Removes a transaction. Those that follow it are after a gap then.
     fn remove(&mut self, arrival: u64) -> Option<VerifiedTransaction> {
         let transaction = self.remove_entry(arrival)?;
@@ -393,6 +391,9 @@ impl Mempool {
         let queue = self.senders.get_mut(&sender)?;
         let removed = queue.pending.remove(&nonce)?;
         self.listed_in_full -= u64::from(!removed.from_validator);
+        if self.own.remove(&arrival) {
+            self.backlog.remove(&removed);
+        }
         let transaction = removed.transaction;
         if queue.pending.is_empty() {
             self.senders.remove(&sender);
@@ -400,7 +401,6 @@ impl Mempool {
         self.by_id.remove(&transaction.id());
         self.by_expiry.remove(&(transaction.last_valid, arrival));
         self.ahead.remove(&arrival);
-        self.own.remove(&arrival);
         self.bytes = self.bytes.saturating_sub(transaction.encoded_bytes());
         Some(transaction)
     }

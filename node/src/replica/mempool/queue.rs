@@ -1,5 +1,6 @@
 //! The pending transactions of one account, in the order of their nonces.
 
+use super::backlog::Announcement;
 use ledger::{
     transaction::VerifiedTransaction,
     units::{Height, Nonce},
@@ -22,6 +23,8 @@ pub(super) struct PendingTransaction {
     pub(super) epoch: Height,
     /// Whether it came from another validator, which reports it.
     pub(super) from_validator: bool,
+    /// `None` unless it is of this node's clients, and no longer held.
+    pub(super) announcement: Option<Announcement>,
 }
 
 impl Queue {

@@ -19,6 +19,7 @@ impl Mempool {
         head: &State,
     ) {
         self.epoch = head.last_snapshot_height();
+        self.arrivals_at_blocks = [self.arrivals_at_blocks[1], self.arrivals];
         self.reports.remove_settled(head);
         let (mut senders, mut next_nonces) = (Vec::new(), DigestMap::default());
         let committed = committed.into_iter().filter(|t| t.uses_nonce());

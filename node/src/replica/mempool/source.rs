@@ -50,8 +50,14 @@ impl Mempool {
         pending.epoch = pending.epoch.min(epoch);
         self.listed_in_full += u64::from(pending.from_validator && !from_validator);
         pending.from_validator &= from_validator;
-        if source.is_own() {
-            self.own.insert(pending.arrival);
+        // Another node has gossiped it, so it need not be held.
+        let is_also_gossiped = if source.is_own() {
+            self.own.insert(pending.arrival)
+        } else {
+            self.own.contains(&pending.arrival)
+        };
+        if is_also_gossiped {
+            self.backlog.mark_sent(pending);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Checks which transactions a mempool accepts, in which order it returns them, and which ones it gossips again.
+//! Checks which transactions a mempool accepts, and in which order it returns them.
 
 use super::*;
 use ledger::{
@@ -157,22 +157,6 @@ fn the_total_size_is_limited() {
     add(&mut pool, 2, 0, GOSSIP).unwrap();
     let full = add(&mut pool, 3, 0, GOSSIP);
     assert_eq!(full, Err(Refusal::PoolFull { pending: 2 }));
-}
-
-#[test]
-fn only_old_transactions_of_own_clients_are_gossiped_again() {
-    let mut pool = mempool(Limits::default());
-    add(&mut pool, 1, 0, Source::Client).unwrap();
-    add(&mut pool, 2, 0, GOSSIP).unwrap();
-    let mark = pool.mark();
-    add(&mut pool, 3, 0, Source::Client).unwrap();
-    let senders: Vec<Address> = pool
-        .own_before(mark, 10)
-        .iter()
-        .map(|(_, t)| t.sender())
-        .collect();
-    assert_eq!(senders, [key(1).address()]);
-    assert_eq!(pool.own_before(pool.mark(), 1).len(), 1, "limited");
 }
 
 #[test]

@@ -118,6 +118,31 @@ impl Message {
     }
 }
 
+/// The most ids in a [`GossipNotice`].
+pub const NOTICE_IDS_MAX: usize = 1024;
+
+/// What a node tells one peer about the gossip of transactions between them.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum GossipNotice {
+    /// The sender has sent these transactions a while ago, and they are still pending.
+    Have(Vec<TxId>),
+    /// The sender lacks these of them.
+    Want(Vec<TxId>),
+    /// Whether the sender is catching up, and wants no envelopes.
+    Pause(bool),
+    /// Whether envelopes for the receiver wait for the link.
+    Backlog(bool),
+}
+
+impl GossipNotice {
+    pub fn ids(&self) -> &[TxId] {
+        match self {
+            Self::Have(ids) | Self::Want(ids) => ids,
+            Self::Pause(_) | Self::Backlog(_) => &[],
+        }
+    }
+}
+
 /// A record in the write-ahead log: something that the node must know again after a crash.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum WalRecord {

@@ -188,6 +188,22 @@ impl Router {
         needs.any(|needs| needs.is_none_or(|needs| needs.unreached.contains(validator)))
     }
 
+    /// Whether some peer may lead to a validator that lacks what a node without a vote has sent to
+    /// all of its own peers.
+    pub fn has_peer_beyond(&self, origin: &Address) -> bool {
+        let needs = self.links.0.get(origin).and_then(|p| p.link.needs.as_ref());
+        let Some(Needs { unreached, .. }) = needs else {
+            return true;
+        };
+        let others = self.links.0.iter().filter(|(a, _)| *a != origin);
+        let mut others = others.map(|(_, peer)| peer.link.needs.as_ref());
+        let reaches_more = |needs: Option<&Needs>| match needs {
+            Some(needs) => !unreached.is_subset(&needs.unreached),
+            None => !unreached.is_empty(),
+        };
+        self.validators.is_subset(unreached) || others.any(reaches_more)
+    }
+
     /// Sends a message of this node.
     pub fn broadcast(&mut self, message: Message, now: Duration) {
         let (own, held) = (self.own, self.hold(message, None, now));

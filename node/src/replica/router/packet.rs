@@ -1,6 +1,6 @@
 //! What travels on a direct stream: packets, and the greeting that says what a node needs.
 
-use crate::replica::message::{MESSAGE_BYTES_MAX, Message};
+use crate::replica::message::{GossipNotice, MESSAGE_BYTES_MAX, Message, NOTICE_IDS_MAX};
 use ledger::{
     codec::{self, CodecError},
     hash::{Address, BlockHash},
@@ -24,6 +24,8 @@ pub enum Packet {
         /// The blocks whose proposals it has.
         blocks: Vec<BlockHash>,
     },
+    /// Only for peers of protocol 9. The router does not see it.
+    Notice(GossipNotice),
 }
 
 impl Packet {
@@ -36,7 +38,8 @@ impl Packet {
         match &packet {
             Self::Message(message) => message.check_bounds()?,
             Self::Stuck { blocks, .. } if blocks.len() > PROPOSALS_MAX => return Err(too_long()),
-            Self::Stuck { .. } => {}
+            Self::Notice(notice) if notice.ids().len() > NOTICE_IDS_MAX => return Err(too_long()),
+            Self::Stuck { .. } | Self::Notice(_) => {}
         }
         Ok(packet)
     }

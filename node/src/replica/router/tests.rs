@@ -198,7 +198,7 @@ impl Routers {
                 }
                 self.arrived.push((to, message));
             }
-            stuck @ Packet::Stuck { .. } => router.help(&public(from), &stuck, self.now),
+            stuck => router.help(&public(from), &stuck, self.now),
         }
     }
 

@@ -182,8 +182,12 @@ fn validators_are_asked_for_blocks_before_silent_other_peers() {
         node.claim(key.public_key(), 40);
     }
     asked_for_blocks(&mut node);
-    end_turn(&mut node);
-    let asked: Vec<PublicKey> = asked_for_blocks(&mut node).iter().map(|a| a.0).collect();
+    let mut asked = Vec::new();
+    for _ in &others {
+        end_turn(&mut node);
+        asked.extend(asked_for_blocks(&mut node).iter().map(|a| a.0));
+    }
+    assert_eq!(asked.len(), others.len(), "one at a time");
     let is_asked = |key: &SecretKey| asked.contains(&key.public_key());
     assert!(others.iter().all(is_asked), "{asked:?}");
 }
@@ -215,6 +219,59 @@ fn one_honest_peer_among_silent_ones_is_found_soon_and_then_asked_first() {
     end_turn(&mut node);
     let asked = asked_for_blocks(&mut node);
     assert_eq!(asked[0], (honest, 2, 64), "{asked:?}");
+}
+
+/// The turns after which a second peer is asked, if the first one sends so many bytes in each.
+fn turns_until_another_is_asked(bytes: u64) -> usize {
+    let [own, others @ ..] = keys();
+    let mut node = Node::start(&own);
+    for key in &others {
+        node.claim(key.public_key(), 40);
+    }
+    let [(peer, ..)] = asked_for_blocks(&mut node)[..] else {
+        panic!("one peer is asked at first");
+    };
+    let mut turns = 0;
+    while asked_for_blocks(&mut node).is_empty() {
+        node.step(Input::ReceivingBlocks { peer, bytes }, NOW);
+        end_turn(&mut node);
+        turns += 1;
+    }
+    turns
+}
+
+#[test]
+fn blocks_that_are_arriving_are_not_requested_again_unless_they_trickle() {
+    assert_eq!(turns_until_another_is_asked(2_000), 1);
+    assert_eq!(turns_until_another_is_asked(100_000), 25);
+}
+
+/// The timers after which a block's transactions are requested, if so many bytes arrive before each.
+fn checks_until_requested(node: &mut Node, block: BlockHash, bytes: u64) -> usize {
+    let is_request = |effect: &Effect| matches!(effect, Effect::FetchBodies { .. });
+    let mut checks = 0;
+    while !std::mem::take(&mut node.effects).iter().any(is_request) {
+        node.step(Input::ReceivingBlockData { block, bytes }, NOW);
+        node.step(Input::Timer(refetch(block)), NOW);
+        checks += 1;
+    }
+    checks
+}
+
+#[test]
+fn transactions_that_are_on_their_way_are_not_requested() {
+    let [proposer, .., own] = keys();
+    let (message, block) = proposal_of_unknown(&proposer);
+    let mut node = Node::start(&own);
+    let pace = Pace {
+        delayed_senders: vec![proposer.address()],
+        ..Pace::UNLIMITED
+    };
+    node.step(Input::Pace(pace), NOW);
+    node.receive(&message, NOW);
+    assert_eq!(checks_until_requested(&mut node, block, 0), 2);
+    assert_eq!(checks_until_requested(&mut node, block, 100), 1);
+    assert_eq!(checks_until_requested(&mut node, block, 20_000), 29);
 }
 
 #[test]

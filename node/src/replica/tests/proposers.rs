@@ -15,7 +15,7 @@ fn play(nodes: &mut [Node], turns: usize, now: Now) {
             for effect in std::mem::take(&mut node.effects) {
                 match effect {
                     Effect::Broadcast(message) => messages.push(message),
-                    Effect::SetTimer(Timer::Regossip, _) => {}
+                    Effect::SetTimer(Timer::Announce, _) => {}
                     Effect::SetTimer(timer, _) => timers.push(timer),
                     _ => {}
                 }

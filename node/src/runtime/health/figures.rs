@@ -65,6 +65,8 @@ impl Health<'_> {
             clocks_wrong: self.wrong_clocks().len(),
             double_signers: self.double_signers().len(),
             roots_differing: self.differing_roots().len(),
+            links_saturated: services.envelopes.saturated_links().len(),
+            gossip_backlog: services.replica.held_count(),
             snapshots: services.snapshots.figures(),
             network: services.network.metrics(),
             disk: &services.disk.usage(),

@@ -164,7 +164,7 @@ impl<'a> Health<'a> {
             }
             logged.clone_from(&obstacle);
         }
-        let Some(waiting) = self.services.replica.waiting_for() else {
+        let Some(waiting) = self.waiting_for() else {
             return;
         };
         let height = waiting.height;
@@ -175,6 +175,41 @@ impl<'a> Health<'a> {
                 waiting_for: self.text_of(&waiting),
             },
         });
+    }
+
+    /// What a stalled height waits for. `None` if it is decided, and its block is arriving.
+    fn waiting_for(&self) -> Option<WaitingFor> {
+        let waiting = self.services.replica.waiting_for()?;
+        let is_decided = self.services.chain.highest_certified() >= waiting.height;
+        (!is_decided || !self.services.replica.is_downloading()).then_some(waiting)
+    }
+
+    /// What an operator may want to know although nothing is wrong, each as a sentence.
+    pub fn notices(&self) -> Vec<String> {
+        let Services {
+            alarms,
+            envelopes,
+            replica,
+            ..
+        } = self.services;
+        let saturated = envelopes.saturated_links();
+        let names = saturated
+            .iter()
+            .map(|peer| alarms.label_of(&peer.address()));
+        let mut names: Vec<String> = names.collect();
+        names.sort();
+        let mut notices = Vec::new();
+        if !names.is_empty() {
+            let links = if names.len() == 1 { "link" } else { "links" };
+            notices.push(format!(
+                "saturated {links} to {}: clients submit more than the bandwidth carries, so their transactions wait",
+                names.join(", ")
+            ));
+        }
+        if replica.is_downloading() && self.services.chain.stalled().is_some() {
+            notices.push("this node is downloading blocks over a slow link".into());
+        }
+        notices
     }
 
     /// Says how long this node still waits for the time of the genesis, if it does.
@@ -243,6 +278,7 @@ impl<'a> Health<'a> {
         let executes_blocks = replica.is_running();
         let waits_for_blocks = executes_blocks
             && sync_status.snapshot_progress().is_none()
+            && !replica.is_downloading()
             && chain.stalled().is_some();
         obstacle(&Observations {
             waited: diagnostics.elapsed(),
@@ -269,8 +305,8 @@ impl<'a> Health<'a> {
         }
         let obstacle = self.obstacle();
         // A node that gets no blocks cannot tell what the chain waits for, and would blame healthy validators.
-        let waiting = self.services.replica.waiting_for();
-        let waiting = waiting
+        let waiting = self
+            .waiting_for()
             .filter(|waiting| obstacle.is_none() && waiting.height > self.services.chain.latest());
         let stalled = waiting.map(|waiting| {
             let (height, text) = (waiting.height, self.text_of(&waiting));

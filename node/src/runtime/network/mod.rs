@@ -51,6 +51,7 @@ pub async fn serve(
     let mut spreading = std::pin::pin!(approvals::spread(&services));
     let mut keeping = std::pin::pin!(pictured::keep(&services));
     let mut linking = std::pin::pin!(services.relay.follow_links());
+    let mut pacing = std::pin::pin!(services.envelopes.follow_links());
     let mut heartbeats = std::pin::pin!(stand_ins::send_heartbeats(&services));
     let mut certifying = std::pin::pin!(stand_ins::spread(&services));
     let mut listing = std::pin::pin!(records::exchange(&services));
@@ -60,6 +61,7 @@ pub async fn serve(
             never = &mut heartbeats => match never {},
             never = &mut certifying => match never {},
             never = &mut linking => match never {},
+            never = &mut pacing => match never {},
             never = &mut keeping => match never {},
             never = &mut spreading => match never {},
             event = events.recv() => match event {
@@ -169,6 +171,7 @@ fn handle(
                 .replica
                 .input(Input::PeerDisconnected(services.network.key_of(peer)));
         }
+        Event::Acknowledged { peer, probe } => services.envelopes.acknowledge(peer, probe),
         Event::WrongChain { peer, theirs } => {
             tracing::warn!(%peer, theirs, "a peer belongs to another chain");
             services.diagnostics.set_met_other_chain();

@@ -1,9 +1,11 @@
 //! Fetches the transactions that other nodes have reported for a picture and that this one lacks,
 //! so that any single node can export the whole picture. Also saves them.
+//!
+//! A report lists its node's whole backlog. While gossip is bringing that, nothing is fetched.
 
 use crate::{
     handle::TransactionStatus,
-    runtime::{services::Services, transactions::pictured::CommittedReport},
+    runtime::{lock, services::Services, transactions::pictured::CommittedReport},
     tasks::spawn_blocking,
 };
 use futures_util::{StreamExt, stream};
@@ -14,13 +16,25 @@ use ledger::{
     units::Height,
 };
 use p2p::{BODIES_ASKED_MAX, Peer, Request, Response};
-use std::{collections::BTreeSet, convert::Infallible, sync::Arc, time::Duration};
-use tokio::time::{sleep, timeout};
+use std::{
+    collections::BTreeSet,
+    convert::Infallible,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+use tokio::time::{Instant, sleep, timeout_at};
 
 /// By then most transactions are in a block, and are neither fetched nor written.
 const CHECK_EVERY: Duration = Duration::from_millis(200);
-/// How long slow peers may delay the next reports.
+/// How long slow peers may delay the next reports, and what a kilobyte of their answers adds to that.
 const PAGE_TIMEOUT: Duration = Duration::from_secs(20);
+const TIME_PER_KIB: Duration = Duration::from_millis(32);
+/// How often a page's transactions are looked for while gossip has a backlog, and how often in a
+/// row none of them may have come.
+const AWAIT_GOSSIP_EVERY: Duration = Duration::from_secs(1);
+const IDLE_CHECKS_MAX: u32 = 4;
+/// A peer that trickles its backlog delays the next reports for no more checks than these.
+const CHECKS_MAX: u32 = 300;
 const PAGES_AT_ONCE: usize = 4;
 /// The most peers that are asked besides the node that has reported.
 const OTHER_PEERS_MAX: usize = 3;
@@ -52,7 +66,7 @@ async fn fetch_all(services: &Arc<Services>) -> Infallible {
         let reports = services.pictured.take_reports();
         if services.chain.highest_certified() <= services.chain.latest().after(BLOCKS_BEHIND_MAX) {
             let fetch = |report| async {
-                let _ = timeout(PAGE_TIMEOUT, fetch_page(services, report)).await;
+                fetch_page(services, Arc::new(report)).await;
             };
             stream::iter(reports)
                 .for_each_concurrent(PAGES_AT_ONCE, fetch)
@@ -79,28 +93,61 @@ fn lacking(services: &Services, (page, own): &CommittedReport) -> Option<BTreeSe
     Some(ids.copied().chain(padded).collect())
 }
 
-async fn fetch_page(services: &Arc<Services>, report: CommittedReport) -> Option<()> {
-    let (height, reporter) = (
-        report.0.report()?.height,
-        services
-            .network
-            .peer_of(&report.0.signed().transaction.sender)?,
-    );
-    let shared = Arc::clone(services);
+/// The ids on a page whose transactions this node has nowhere. It keeps those that it has got since.
+async fn wanted(services: &Arc<Services>, report: &Arc<CommittedReport>) -> Option<BTreeSet<TxId>> {
+    let height = report.0.report()?.height;
+    let (shared, report) = (Arc::clone(services), Arc::clone(report));
     let mut wanted = spawn_blocking(move || lacking(&shared, &report))
         .await
         .ok()??;
-    let kept = services
-        .pictured
-        .get(&Vec::from_iter(wanted.iter().copied()));
-    keep_wanted(services, height, &mut wanted, kept);
+    let ids = Vec::from_iter(wanted.iter().copied());
+    keep_wanted(services, height, &mut wanted, services.pictured.get(&ids));
+    if !wanted.is_empty() {
+        let pending = services.replica.transactions(ids, false).await;
+        keep_wanted(services, height, &mut wanted, pending);
+    }
+    Some(wanted)
+}
+
+/// Like [`wanted`], once gossip brings no more of them.
+async fn wanted_after_gossip(
+    services: &Arc<Services>,
+    report: &Arc<CommittedReport>,
+) -> Option<BTreeSet<TxId>> {
+    let mut missing = wanted(services, report).await?;
+    let mut idle_checks = 0;
+    for _ in 0..CHECKS_MAX {
+        let has_backlog = services
+            .envelopes
+            .read(|sender, _| sender.expects_backlog());
+        if missing.is_empty() || !has_backlog || idle_checks == IDLE_CHECKS_MAX {
+            break;
+        }
+        sleep(AWAIT_GOSSIP_EVERY).await;
+        let before = std::mem::replace(&mut missing, wanted(services, report).await?);
+        idle_checks = if missing.len() < before.len() {
+            0
+        } else {
+            idle_checks + 1
+        };
+    }
+    Some(missing)
+}
+
+async fn fetch_page(services: &Arc<Services>, report: Arc<CommittedReport>) -> Option<()> {
+    let height = report.0.report()?.height;
+    let reporter = services
+        .network
+        .peer_of(&report.0.signed().transaction.sender)?;
+    let mut wanted = wanted_after_gossip(services, &report).await?;
+    let deadline = Mutex::new(Instant::now() + PAGE_TIMEOUT);
     let others = services.network.peers().into_iter().map(|info| info.peer);
     let others = others
         .filter(|peer| *peer != reporter)
         .take(OTHER_PEERS_MAX);
     for peer in Vec::from_iter([reporter].into_iter().chain(others)) {
         while !wanted.is_empty()
-            && let Some(found) = request(services, peer, &wanted).await
+            && let Some(found) = request(services, peer, &wanted, &deadline).await
             && keep_wanted(services, height, &mut wanted, found)
         {}
     }
@@ -114,13 +161,22 @@ async fn request(
     services: &Services,
     peer: Peer,
     wanted: &BTreeSet<TxId>,
+    deadline: &Mutex<Instant>,
 ) -> Option<Vec<VerifiedTransaction>> {
     let ids = wanted.iter().copied().take(BODIES_ASKED_MAX).collect();
-    let Ok(Response::Bodies(bodies)) = services
+    let download = services
         .network
-        .request(peer, Request::Bodies { ids })
-        .await
-    else {
+        .download(peer, Request::Bodies { ids }, |bytes| {
+            *lock(deadline) += TIME_PER_KIB * u32::try_from(bytes >> 10).unwrap_or(0);
+        });
+    let mut download = std::pin::pin!(download);
+    let answer = loop {
+        let until = Some(*lock(deadline)).filter(|until| *until > Instant::now())?;
+        if let Ok(answer) = timeout_at(until, &mut download).await {
+            break answer;
+        }
+    };
+    let Ok(Response::Bodies(bodies)) = answer else {
         return None;
     };
     let chain = services.id.chain_id;

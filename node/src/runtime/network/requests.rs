@@ -50,7 +50,10 @@ pub async fn answer(
     };
     let services = Arc::clone(services);
     // The answer is sent on the blocking thread too, since encoding megabytes takes time.
-    let send = move || read(&services, peer, request, waiting).map(|response| reply.send(response));
+    let send = move || {
+        let response = read(&services, peer, request, waiting, reply.bytes_wanted());
+        response.map(|response| reply.send(response))
+    };
     let _ = tasks::spawn_blocking(send).await;
 }
 
@@ -60,11 +63,12 @@ fn read(
     peer: Peer,
     request: Request,
     waiting: Vec<VerifiedTransaction>,
+    bytes_wanted: Option<usize>,
 ) -> Option<Response> {
     let snapshots = &services.snapshots;
     Some(match request {
         Request::Status => Response::Status(Box::new(status(services))),
-        Request::Blocks { from, max } => blocks(services, from, max).ok()?,
+        Request::Blocks { from, max } => blocks(services, from, max, bytes_wanted).ok()?,
         Request::Bodies { ids } => Response::Bodies(bodies(services, &ids, waiting)),
         Request::Root { height } => Response::Root(services.root(height).ok()),
         Request::Manifest { id } => {
@@ -163,7 +167,12 @@ fn bodies(services: &Services, ids: &[TxId], waiting: Vec<VerifiedTransaction>) 
     found.values().map_while(encode).collect()
 }
 
-fn blocks(services: &Services, from: Height, max: u32) -> Result<Response, StoreError> {
+fn blocks(
+    services: &Services,
+    from: Height,
+    max: u32,
+    bytes_wanted: Option<usize>,
+) -> Result<Response, StoreError> {
     // In the other order, a first block that comes meanwhile would count as pruned.
     let next = services.chain.latest().next();
     let earliest = services.chain.first_block().unwrap_or(next);
@@ -179,7 +188,7 @@ fn blocks(services: &Services, from: Height, max: u32) -> Result<Response, Store
         };
         bytes += payload.len();
         payloads.push(payload.into());
-        if bytes >= BLOCKS_BYTES_MAX {
+        if bytes >= bytes_wanted.unwrap_or(usize::MAX).min(BLOCKS_BYTES_MAX) {
             break;
         }
     }

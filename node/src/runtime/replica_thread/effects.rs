@@ -1,10 +1,11 @@
 //! Applies the replica's effects: passes each one to the owner of the state that it changes, to peers, or to subscribers.
 
-use super::{envelopes::EnvelopeSender, fetch::BlockFetches};
+use super::fetch::BlockFetches;
 use crate::{
     handle::Event,
     replica::{
         Alarm, Committed, Effect, Timer,
+        envelope_sender::EnvelopeSender,
         message::Message,
         remote::{RemoteSigner, Signable},
     },
@@ -17,6 +18,7 @@ use ledger::{
     envelope::{Attestation, AttestedRoot},
     hash::{StateRoot, TxId},
     keys::SecretKey,
+    state::State,
     units::Height,
 };
 use p2p::{Channel, Fault};
@@ -51,7 +53,8 @@ impl Timers {
 pub struct EffectHandler {
     pub services: Arc<Services>,
     pub timers: Timers,
-    pub envelopes: EnvelopeSender,
+    /// The number of transactions in a proposal that waits for [`Self::send_messages`].
+    proposed: Option<usize>,
     fetches: BlockFetches,
     key: SecretKey,
 }
@@ -61,6 +64,9 @@ impl EffectHandler {
     pub fn new(services: Arc<Services>, key: SecretKey, incarnation: u64) -> Self {
         let chain_id = services.id.chain_id;
         services.absence.start(&services.chain.next_validators());
+        services
+            .envelopes
+            .read(|sender, _| sender.begin(incarnation));
         let network = services.network.clone();
         let replica = services.replica.clone();
         // A fetch that is still running must not keep a stopped node's files open.
@@ -68,7 +74,7 @@ impl EffectHandler {
         let newest_state = Arc::new(move || weak.upgrade()?.chain.newest_state());
         Self {
             timers: Timers::default(),
-            envelopes: EnvelopeSender::new(network.clone(), key.clone(), chain_id, incarnation),
+            proposed: None,
             fetches: BlockFetches::new(Tokio::current(), network, replica, chain_id, newest_state),
             services,
             key,
@@ -77,6 +83,7 @@ impl EffectHandler {
 
     pub fn apply(&mut self, effect: Effect) {
         let services = &self.services;
+        let envelopes = &services.envelopes;
         match effect {
             Effect::Broadcast(message) => self.broadcast(message),
             Effect::SetTimer(timer, after) => {
@@ -85,7 +92,12 @@ impl EffectHandler {
             Effect::Gossip {
                 transactions,
                 epoch,
-            } => self.envelopes.add(transactions, epoch),
+            } => envelopes.update(|sender, now| sender.add(transactions, epoch, now)),
+            Effect::Announce(pending) => envelopes.update(|sender, _| sender.announce(pending)),
+            Effect::Ask { peer, ids } => envelopes.update(|sender, _| sender.ask(&peer, ids)),
+            Effect::Resend { peer, transactions } => {
+                envelopes.update(|sender, _| sender.resend(&peer, transactions));
+            }
             Effect::FetchProposal {
                 targets,
                 height,
@@ -118,9 +130,30 @@ impl EffectHandler {
         }
     }
 
+    /// Tells the sender of envelopes who the validators are.
+    pub fn follow_chain(&self, state: &State) {
+        let network = &self.services.network;
+        let own = network.key_of(network.local()).address();
+        let validators = state.next_validators();
+        self.services
+            .envelopes
+            .read(|sender, now| sender.follow_chain(own, validators, now));
+    }
+
+    /// Sends the consensus messages of a step, in one write to each peer.
+    pub fn send_messages(&mut self) {
+        self.services.relay.route(|_, _| ());
+        if let Some(transactions) = self.proposed.take() {
+            self.services
+                .envelopes
+                .update(|sender, _| sender.record_proposal(transactions));
+        }
+    }
+
     /// A block became final.
     fn committed(&mut self, committed: &Arc<Committed>) {
         self.fetches.clear();
+        self.follow_chain(&committed.executed.state);
         let Services {
             chain,
             transactions,
@@ -255,11 +288,12 @@ impl EffectHandler {
         }
     }
 
-    /// The message leaves with the next `Relay::route`, in one write with the others of its step.
+    /// The message leaves with [`Self::send_messages`].
     fn broadcast(&mut self, message: Message) {
-        if matches!(message, Message::Proposal(..)) {
+        if let Message::Proposal(_, block) = &message {
             // Send the waiting transactions first: the proposal may contain them, and peers should not have to ask for them.
-            self.envelopes.send();
+            self.services.envelopes.update(EnvelopeSender::flush);
+            self.proposed = Some(block.transactions.len());
         }
         if let Message::Vote(signed) = &message {
             self.services.absence.record_own_vote(&signed.vote);

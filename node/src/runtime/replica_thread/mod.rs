@@ -3,14 +3,13 @@
 //! This is a thread and not an async task because it waits for the disk: a vote must not be sent before the log is durable.
 
 mod effects;
-mod envelopes;
 mod fetch;
 mod queue;
 
 pub use effects::EffectHandler;
 
 use crate::{
-    replica::{ConsensusError, Effect, Input, Replica},
+    replica::{ConsensusError, Effect, Input, Replica, envelope_sender::EnvelopeSender},
     runtime::{
         services::replica_handle::{ReplicaRequest, WAITING_MAX},
         storage::journal::DiskJournal,
@@ -69,19 +68,22 @@ impl ReplicaThread {
     /// # Errors
     /// [`ConsensusError`] if the disk has failed.
     pub fn run(mut self, first: Vec<Effect>) -> Result<(), ConsensusError> {
+        self.effects.follow_chain(self.replica.state());
         self.apply(first)?;
+        self.update_pace()?;
         while !self.stop.load(Ordering::Acquire) {
             // A timer that these steps set waits for the next turn, so that requests get theirs.
             let turn = Instant::now();
             while let Some(timer) = self.effects.timers.next_due(turn) {
                 self.step(Input::Timer(timer))?;
             }
+            self.effects.services.envelopes.update(|_, _| ());
+            self.update_pace()?;
             let now = Instant::now();
-            self.effects.envelopes.send_due(now);
             self.publish_obstacles(now);
             let due = self.effects.timers.first().into_iter();
             let due = due.chain(self.effects.services.relay.tick());
-            let due = due.chain(self.effects.envelopes.next_due()).min();
+            let due = due.chain(self.effects.services.envelopes.next_tick()).min();
             let wait = due.map_or(POLL_INTERVAL, |at| {
                 at.saturating_duration_since(now).min(POLL_INTERVAL)
             });
@@ -94,12 +96,26 @@ impl ReplicaThread {
         Ok(())
     }
 
+    /// Tells the replica what the links allow, if that has changed.
+    fn update_pace(&mut self) -> Result<(), ConsensusError> {
+        match self
+            .effects
+            .services
+            .envelopes
+            .read(EnvelopeSender::take_pace)
+        {
+            Some(pace) => self.step(Input::Pace(pace)),
+            None => Ok(()),
+        }
+    }
+
     /// Publishes why this node does not vote, and what the current height waits for if no block has become final for a long time.
     fn publish_obstacles(&mut self, now: Instant) {
         if now < self.next_check {
             return;
         }
         self.next_check = now + POLL_INTERVAL;
+        self.effects.services.ask_for_pause_if_behind();
         let stalled = self.effects.services.chain.stalled().is_some();
         let waiting = stalled.then(|| self.replica.waiting_for()).flatten();
         let handle = &self.effects.services.replica;
@@ -194,8 +210,8 @@ impl ReplicaThread {
         for effect in effects {
             self.effects.apply(effect);
         }
-        self.effects.services.relay.route(|_, _| ());
-        handle.set_mempool_count(self.replica.mempool().count());
+        self.effects.send_messages();
+        handle.set_mempool_counts(self.replica.mempool());
         handle.set_voting(self.replica.is_voting());
         Ok(())
     }

@@ -35,9 +35,10 @@ pub struct RequestQueue {
 
 fn is_consensus(request: &ReplicaRequest) -> bool {
     match request {
-        ReplicaRequest::Gossip { input, .. } | ReplicaRequest::Input(input) => {
-            !matches!(input, Input::GossipedTransactions { .. })
-        }
+        ReplicaRequest::Gossip { input, .. } | ReplicaRequest::Input(input) => !matches!(
+            input,
+            Input::GossipedTransactions { .. } | Input::Announced { .. } | Input::Wanted { .. }
+        ),
         ReplicaRequest::Bodies { urgent, .. } => *urgent,
         ReplicaRequest::Submit { .. } | ReplicaRequest::NextNonce { .. } => false,
         ReplicaRequest::Proposal { .. } | ReplicaRequest::Wake => true,
@@ -142,7 +143,7 @@ mod tests {
     use std::sync::mpsc::sync_channel;
 
     fn vote() -> ReplicaRequest {
-        ReplicaRequest::Input(Input::Timer(Timer::Regossip))
+        ReplicaRequest::Input(Input::Timer(Timer::Announce))
     }
 
     fn envelope() -> ReplicaRequest {

@@ -23,6 +23,7 @@ use crate::{
             Services,
             banned_peers::BannedPeers,
             directory::Directory,
+            envelopes::Envelopes,
             identity::Identity,
             membership::Membership,
             peer_branches::PeerBranches,
@@ -126,6 +127,8 @@ impl OpenNode {
         };
         let accepted = TransactionTracker::open(&dir.accepted(), init.index.clone(), &jobs)?;
         let chain = ChainView::new(&id.genesis, &dir.validators(), init, &jobs)?;
+        let key = recovered.key.clone();
+        let envelopes = Envelopes::new(network.clone(), replica.clone(), key, id.chain_id);
         let services = Arc::new(Services {
             spaces,
             backfills: config.sync.backfill,
@@ -136,6 +139,7 @@ impl OpenNode {
             signer: link_signer(&config, &recovered.key, &id),
             stand_ins: StandIns::new(network.clone()),
             relay: Relay::new(network.clone()),
+            envelopes,
             heads: PeerHeads::default(),
             branches: PeerBranches::open(&dir, id.chain_id)?,
             banned_peers,

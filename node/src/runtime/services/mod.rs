@@ -3,6 +3,7 @@
 
 pub mod banned_peers;
 pub mod directory;
+pub mod envelopes;
 pub mod identity;
 pub mod membership;
 pub mod peer_branches;
@@ -30,6 +31,7 @@ use crate::{
     replica::signature_cache::SignatureCache,
 };
 use banned_peers::BannedPeers;
+use envelopes::Envelopes;
 use identity::Identity;
 use p2p::Network;
 use peer_branches::PeerBranches;
@@ -63,6 +65,7 @@ pub struct Services {
     pub signer: Option<Arc<crate::signer::SignerLink>>,
     pub stand_ins: stand_ins::StandIns,
     pub relay: Relay,
+    pub envelopes: Envelopes,
     pub heads: PeerHeads,
     pub branches: PeerBranches,
     pub banned_peers: BannedPeers,
@@ -93,6 +96,13 @@ impl Services {
     /// Whether the chain may have shut out some of this node's peers in blocks that it still lacks.
     pub fn is_far_behind(&self) -> bool {
         self.spaces.is_none() && self.membership.is_outdated() && self.progress().is_some()
+    }
+
+    /// Tells peers whether to send transactions. A node that catches up gets them in blocks.
+    pub fn ask_for_pause_if_behind(&self) {
+        let is_behind = self.progress().is_some();
+        self.envelopes
+            .update(|sender, _| sender.set_behind(is_behind));
     }
 
     /// The progress of this node while it fetches a snapshot, or is behind and executes blocks.

@@ -2,7 +2,7 @@
 
 use crate::{
     handle::Refusal,
-    replica::{Answers, Input, NotVoting, WaitingFor, message::Message},
+    replica::{Answers, Input, NotVoting, WaitingFor, mempool::Mempool, message::Message},
     runtime::lock,
 };
 use ledger::{
@@ -16,7 +16,7 @@ use std::{
         atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering},
         mpsc::{Receiver, SyncSender, sync_channel},
     },
-    time::Duration,
+    time::{Duration, Instant},
 };
 use tokio::sync::oneshot;
 
@@ -24,6 +24,8 @@ use tokio::sync::oneshot;
 pub const WAITING_MAX: usize = 1 << 14;
 /// How long a client waits for its account's next nonce before it gets the nonce in the last state.
 const NONCE_TIMEOUT: Duration = Duration::from_secs(5);
+/// A download counts as running for this long after its last bytes.
+const DOWNLOAD_PAUSE_MAX: Duration = Duration::from_secs(3);
 
 pub enum ReplicaRequest {
     Input(Input),
@@ -59,7 +61,7 @@ pub enum ReplicaRequest {
         address: Address,
         answer: SyncSender<Nonce>,
     },
-    /// Wakes the thread, so that it checks whether to stop.
+    /// Wakes the thread, so that it checks whether to stop, and how much it may gossip.
     Wake,
 }
 
@@ -104,6 +106,9 @@ impl EnvelopeCounts {
 pub struct ReplicaFigures {
     is_running: AtomicBool,
     mempool: AtomicUsize,
+    held: AtomicUsize,
+    /// When a part of a block's data last arrived from a peer that was asked for it.
+    downloaded_at: Mutex<Option<Instant>>,
     is_voting: AtomicBool,
     round: AtomicU32,
     waiting_for: Mutex<Option<WaitingFor>>,
@@ -152,6 +157,20 @@ impl ReplicaHandle {
         self.figures.mempool.load(Ordering::Relaxed)
     }
 
+    /// How many transactions of this node's clients wait for the links.
+    pub fn held_count(&self) -> usize {
+        self.figures.held.load(Ordering::Relaxed)
+    }
+
+    /// Whether the data of a block that the replica needs is arriving.
+    pub fn is_downloading(&self) -> bool {
+        lock(&self.figures.downloaded_at).is_some_and(|at| at.elapsed() < DOWNLOAD_PAUSE_MAX)
+    }
+
+    pub fn record_download(&self) {
+        *lock(&self.figures.downloaded_at) = Some(Instant::now());
+    }
+
     pub fn is_voting(&self) -> bool {
         self.figures.is_voting.load(Ordering::Relaxed)
     }
@@ -170,8 +189,13 @@ impl ReplicaHandle {
         lock(&self.figures.not_voting).clone()
     }
 
-    pub fn set_mempool_count(&self, pending: usize) {
-        self.figures.mempool.store(pending, Ordering::Relaxed);
+    pub fn set_mempool_counts(&self, mempool: &Mempool) {
+        self.figures
+            .mempool
+            .store(mempool.count(), Ordering::Relaxed);
+        self.figures
+            .held
+            .store(mempool.held_count(), Ordering::Relaxed);
     }
 
     pub fn set_voting(&self, is_voting: bool) {

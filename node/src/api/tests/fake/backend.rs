@@ -105,6 +105,10 @@ impl Backend for FakeNode {
         Vec::new()
     }
 
+    fn notices(&self) -> Vec<String> {
+        Vec::new()
+    }
+
     fn why_abandoned(&self) -> Option<String> {
         None
     }

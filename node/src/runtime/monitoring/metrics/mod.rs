@@ -27,6 +27,9 @@ pub struct NodeFigures<'a> {
     pub clocks_wrong: usize,
     pub double_signers: usize,
     pub roots_differing: usize,
+    pub links_saturated: usize,
+    /// The transactions of this node's clients that wait for the links.
+    pub gossip_backlog: usize,
     pub snapshots: SnapshotFigures,
     pub network: p2p::Metrics,
     pub disk: &'a DiskUsage,
@@ -202,6 +205,11 @@ impl NodeFigures<'_> {
         page.counter("peer_dials_failed", help, network.dials_failed);
         let help = "Peers that were blocked for their faults";
         page.counter("peers_blocked", help, network.peers_blocked);
+        let help =
+            "Peers for which transactions have been waiting for seconds, because the link is full";
+        page.gauge("links_saturated", help, self.links_saturated);
+        let help = "Transactions of this node's clients that wait for room on the links";
+        page.gauge("gossip_backlog_transactions", help, self.gossip_backlog);
         let help = "Gossip messages dropped";
         page.counter("gossip_dropped", help, network.gossip_dropped);
         let dropped = self.instruments.dropped().chain([

@@ -3,8 +3,8 @@
 //! Valid envelopes cost their sender nothing, so this module decides which ones are worth checking before it verifies any signature:
 //!
 //! - An envelope is ignored if none of its transactions can be in a block, as far as this node knows. This includes the transactions of
-//!   an account that this node does not know yet: the node that accepted them sends them again every few seconds until they are in a
-//!   block.
+//!   an account that this node does not know yet: the node that accepted them announces them until they are in a block, and this node
+//!   then asks for them.
 //! - Validators pay for transactions that the mempool does not accept. Each validator has its own share of that budget. Other nodes that
 //!   repeat a validator's envelopes cannot use it up, since each envelope counts once.
 //! - All other nodes share one budget for everything they send. Each address whose peers forward their envelopes has its own
@@ -215,6 +215,18 @@ fn open(
         return None;
     };
     let claimed = envelope.claim();
+    if gossip.id.is_direct() {
+        // Relays use gossipsub, which recognises the copies that several of them send.
+        if claimed.id.origin != gossip.from.public_key() {
+            dropped(DropReason::Malformed);
+            return None;
+        }
+    } else if services.envelopes.is_copy_of_direct(&claimed.signature) {
+        services
+            .network
+            .verdict(gossip.id, gossip.from, Verdict::Keep);
+        return None;
+    }
     // A false claim to be a validator is detected below, and no node forwards it.
     let origin = services.network.validator_of(&claimed.id.origin);
     let from_validator = state.next_validators().get(&origin.address()).is_some();
@@ -224,6 +236,9 @@ fn open(
     admitted.map_err(dropped).ok()?;
     let envelope = envelope.verify_origin(&services.id.chain_id);
     let envelope = envelope.map_err(|_| dropped(DropReason::Forged)).ok()?;
+    if gossip.id.is_direct() {
+        services.envelopes.remember_direct(envelope.signature);
+    }
     let filter = Arc::clone(filter);
     let settle: ReportAccepted = match forwarder {
         Some(from) => Box::new(move |accepted| filter.settle_other(from, accepted, Instant::now())),
@@ -249,6 +264,30 @@ fn open(
     Some((opened, transactions.collect()))
 }
 
+/// Whether some node may get an envelope only if this one forwards it. Its origin has sent it to all
+/// its peers but a crowd, which fetches what it lacks.
+fn may_be_lacking(
+    services: &Services,
+    gossip: &Gossip,
+    origin: &PublicKey,
+    from_validator: bool,
+) -> bool {
+    if services.is_far_behind() {
+        return false;
+    }
+    if services.network.key_of(gossip.from) != *origin {
+        return true;
+    }
+    let origin = origin.address();
+    services.relay.route(|router, _| {
+        if from_validator {
+            router.has_peer_without(&origin)
+        } else {
+            !gossip.id.is_direct() || router.has_peer_beyond(&origin)
+        }
+    })
+}
+
 fn pass_on(services: &Services, envelope: OpenedEnvelope, verdicts: Verdicts) {
     let OpenedEnvelope {
         gossip,
@@ -268,16 +307,14 @@ fn pass_on(services: &Services, envelope: OpenedEnvelope, verdicts: Verdicts) {
         }
         return;
     };
-    // The origin sends to all its peers but a crowd, which fetches what it lacks.
-    let all_have_it = from_validator
-        && services.network.key_of(gossip.from) == origin
-        && !services
-            .relay
-            .route(|router, _| router.has_peer_without(&origin.address()));
-    verdict(if all_have_it || services.is_far_behind() {
-        Verdict::Keep
-    } else {
+    let is_forwarded = may_be_lacking(services, &gossip, &origin, from_validator);
+    if is_forwarded && gossip.id.is_direct() {
+        services.envelopes.publish(gossip.data.clone());
+    }
+    verdict(if is_forwarded {
         Verdict::Accept
+    } else {
+        Verdict::Keep
     });
     if let Some(state) = services.chain.newest_state() {
         state.prefetch(transactions.iter().map(|verified| &**verified));

@@ -29,10 +29,15 @@ use std::{
     sync::{Arc, Mutex, MutexGuard},
     time::Duration,
 };
-use tokio::{runtime::Handle as Tokio, task::JoinSet, time::Instant};
+use tokio::{
+    runtime::Handle as Tokio,
+    sync::Notify,
+    task::JoinSet,
+    time::{Instant, timeout},
+};
 
-/// How long a peer may take for each answer.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long a peer may be silent before its request is given to the next one.
+const SILENCE_MAX: Duration = Duration::from_secs(2);
 /// How much later than a proposal an envelope arrives that was sent before it.
 const GOSSIP_LAG: Duration = Duration::from_millis(2);
 /// The longest wait for envelopes that are being verified: a quarter of the wait for a proposal.
@@ -85,6 +90,23 @@ struct Missing(Mutex<BTreeSet<TxId>>);
 impl Fetcher {
     fn pass_on(&self, input: Input) {
         self.replica.send(ReplicaRequest::Input(input));
+    }
+
+    /// Requests data of a proposed block, and tells the replica while it arrives.
+    async fn request(&self, peer: Peer, block: BlockHash, request: Request) -> Option<Response> {
+        let has_progress = Notify::new();
+        let download = self.network.download(peer, request, |bytes| {
+            has_progress.notify_one();
+            self.replica.record_download();
+            let bytes = bytes as u64;
+            self.pass_on(Input::ReceivingBlockData { block, bytes });
+        });
+        let silence =
+            async { while timeout(SILENCE_MAX, has_progress.notified()).await.is_ok() {} };
+        tokio::select! {
+            answer = download => answer.ok(),
+            () = silence => None,
+        }
     }
 
     /// Reads what the first transactions name from disk, so that the replica need not wait for it.
@@ -267,8 +289,8 @@ async fn fetch_proposal_from(
         round,
         block,
     };
-    let answer = tokio::time::timeout(ANSWER_TIMEOUT, fetcher.network.request(peer, request)).await;
-    let Ok(Ok(Response::Proposal(Some(payload)))) = answer else {
+    let answer = fetcher.request(peer, block, request).await;
+    let Some(Response::Proposal(Some(payload))) = answer else {
         return false;
     };
     let message = Message::decode(&payload.0).ok();
@@ -332,9 +354,8 @@ async fn fetch_bodies_from(fetcher: &Fetcher, peer: Peer, block: BlockHash, miss
         let Some(last_asked) = ids.last().copied() else {
             return;
         };
-        let request = fetcher.network.request(peer, Request::Bodies { ids });
-        let answer = tokio::time::timeout(ANSWER_TIMEOUT, request).await;
-        let Ok(Ok(Response::Bodies(bodies))) = answer else {
+        let answer = fetcher.request(peer, block, Request::Bodies { ids }).await;
+        let Some(Response::Bodies(bodies)) = answer else {
             return;
         };
         let bytes: usize = bodies.iter().map(|b| b.0.len()).sum();
@@ -392,7 +413,13 @@ async fn request_blocks(
     max: u32,
 ) -> Vec<(Arc<Block>, Certificate)> {
     let request = Request::Blocks { from, max };
-    let Ok(Response::Blocks(mut blocks)) = fetcher.network.request(peer, request).await else {
+    let key = fetcher.network.key_of(peer);
+    let download = fetcher.network.download(peer, request, |bytes| {
+        fetcher.replica.record_download();
+        let bytes = bytes as u64;
+        fetcher.pass_on(Input::ReceivingBlocks { peer: key, bytes });
+    });
+    let Ok(Response::Blocks(mut blocks)) = download.await else {
         return vec![];
     };
     blocks.truncate(usize::try_from(max).unwrap_or(usize::MAX));

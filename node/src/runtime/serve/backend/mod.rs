@@ -87,6 +87,10 @@ impl Backend for Services {
         Health::of(self).remedies()
     }
 
+    fn notices(&self) -> Vec<String> {
+        Health::of(self).notices()
+    }
+
     fn why_abandoned(&self) -> Option<String> {
         let proof = self.diagnostics.went_back();
         let proof = proof.map(|proof| proof.to_string());

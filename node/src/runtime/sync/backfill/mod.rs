@@ -34,8 +34,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(300);
 /// The shortest and the longest pause between two requests.
 const PAUSE_MIN: Duration = Duration::from_millis(2);
 const PAUSE_MAX: Duration = Duration::from_secs(2);
-/// How long a peer may take to answer.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
+/// How long a peer may take to answer. The largest usual answer needs as long at 32 kB/s, and the
+/// network gives up a silent peer much sooner.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(200);
 /// The lowest priority: threads that vote, execute or answer clients go first.
 const NICENESS: i32 = 19;
 
@@ -147,6 +148,7 @@ impl Backfill {
             }
         });
         let now = Instant::now();
+        plan.set_batch_bytes(network.batch_bytes());
         match answer {
             Some(Ok(Response::Blocks(blocks))) => {
                 let blocks: Vec<&[u8]> = blocks.iter().map(|b| b.0.as_slice()).collect();

@@ -136,6 +136,8 @@ pub struct BackfillPlan<P> {
     collected: VecDeque<BlockRecord>,
     collected_bytes: u64,
     blocks_per_request: u64,
+    /// The size at which peers end an answer.
+    batch_bytes: usize,
     /// The number of the last request to each peer, so that they take turns.
     asked: HashMap<P, u64>,
     requests: u64,
@@ -151,6 +153,7 @@ impl<P: Copy + Ord + Hash> BackfillPlan<P> {
             collected: VecDeque::new(),
             collected_bytes: 0,
             blocks_per_request: BLOCKS_PER_REQUEST_MAX,
+            batch_bytes: usize::MAX,
             asked: HashMap::new(),
             requests: 0,
             paused: HashMap::new(),
@@ -250,13 +253,18 @@ impl<P: Copy + Ord + Hash> BackfillPlan<P> {
             self.collected.push_front(record);
             self.wanted = NextBlock::below(&block, self.base);
         }
-        if bytes < ANSWER_BYTES {
+        if bytes < ANSWER_BYTES.min(self.batch_bytes / 3) {
             self.blocks_per_request = self
                 .blocks_per_request
                 .saturating_mul(2)
                 .min(BLOCKS_PER_REQUEST_MAX);
         }
         Ok(())
+    }
+
+    /// Sets the size at which peers end an answer. Requests stay below it, since a part is of no use.
+    pub const fn set_batch_bytes(&mut self, bytes: usize) {
+        self.batch_bytes = bytes;
     }
 
     /// Does not ask a peer for a while, since it could not help or did not answer.

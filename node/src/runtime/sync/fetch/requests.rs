@@ -14,7 +14,9 @@ impl SnapshotFetcher {
         let (input_sender, network) = (self.input_sender.clone(), self.services.network.clone());
         let wanted = ObjectId::Manifest(id);
         self.tokio.spawn(tasks::boxed(async move {
-            let input = match network.request(peer, Request::Manifest { id: id.0 }).await {
+            let on_progress = |_| drop(input_sender.send(Input::Receiving { peer, wanted }));
+            let request = Request::Manifest { id: id.0 };
+            let input = match network.download(peer, request, on_progress).await {
                 Ok(Response::Manifest(Some(payload))) => Input::Manifest {
                     peer,
                     id,
@@ -37,7 +39,8 @@ impl SnapshotFetcher {
             base: chunk.base().map(|base| base.0),
         };
         self.tokio.spawn(tasks::boxed(async move {
-            let input = match network.request(peer, request).await {
+            let on_progress = |_| drop(input_sender.send(Input::Receiving { peer, wanted }));
+            let input = match network.download(peer, request, on_progress).await {
                 Ok(Response::Chunk(Some(payload))) => {
                     // `verify` must not panic: in a task of rayon, that ends the process.
                     return verifiers.spawn(move || {

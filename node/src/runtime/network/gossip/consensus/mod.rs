@@ -45,7 +45,7 @@ pub(super) fn check(
     }
 }
 
-/// Also answers a peer that is stuck.
+/// Also handles the packets that are no consensus messages.
 fn decode(services: &Services, gossip: Gossip) -> Option<(Gossip, Message)> {
     let packet = match gossip.id.is_direct() {
         true => Packet::decode(&gossip.data),
@@ -53,6 +53,7 @@ fn decode(services: &Services, gossip: Gossip) -> Option<(Gossip, Message)> {
     };
     match packet {
         Ok(Packet::Message(message)) => return Some((gossip, message)),
+        Ok(Packet::Notice(notice)) => services.envelopes.receive(gossip.from, notice),
         Ok(stuck) => {
             let from = services.network.key_of(gossip.from);
             services

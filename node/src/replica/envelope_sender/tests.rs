@@ -1,0 +1,226 @@
+//! What a sender does with peers that are fast, slow, silent, paused or old. The simulator has the
+//! tests with bandwidth.
+
+use super::*;
+use ledger::{
+    test_chain::{self, key},
+    transaction::Operation,
+    untrusted::Untrusted,
+};
+
+const CHAIN: ChainId = ChainId([3; 32]);
+const MS: Duration = Duration::from_millis(1);
+
+struct Scene {
+    sender: EnvelopeSender,
+    now: Duration,
+    nonce: u64,
+    /// What was sent and has not been looked at.
+    sent: Vec<(PublicKey, Transmission)>,
+    published: usize,
+}
+
+fn peer(number: u8) -> PublicKey {
+    key(number).public_key()
+}
+
+fn validators() -> ValidatorSet {
+    test_chain::validator_set(&[1, 2, 3, 4].map(key))
+}
+
+impl Scene {
+    /// Validator 1, connected to the others in these ways.
+    fn new(routes: [EnvelopeRoute; 3]) -> Self {
+        let mut sender = EnvelopeSender::new(key(1), CHAIN);
+        sender.begin(1);
+        sender.follow_chain(key(1).address(), &validators(), Duration::ZERO);
+        let peers = (2..).zip(routes).map(|(number, route)| EnvelopePeer {
+            key: peer(number),
+            is_configured: true,
+            route,
+        });
+        sender.set_peers(peers.collect(), Duration::ZERO);
+        let mut scene = Self {
+            sender,
+            now: Duration::ZERO,
+            nonce: 0,
+            sent: Vec::new(),
+            published: 0,
+        };
+        scene.advance(MS);
+        scene
+    }
+
+    fn direct() -> Self {
+        Self::new([1, 2, 3].map(EnvelopeRoute::Direct))
+    }
+
+    fn advance(&mut self, time: Duration) {
+        self.now += time;
+        let outgoing = self.sender.poll(self.now);
+        self.sent.extend(outgoing.direct);
+        self.published += outgoing.published.len();
+    }
+
+    fn transaction(&mut self, kilobytes: usize) -> VerifiedTransaction {
+        let put = |_| Operation::Put {
+            space: "s".into(),
+            key: vec![1],
+            value: vec![0; 1000],
+            expected: None,
+        };
+        self.nonce += 1;
+        let operations = (0..kilobytes).map(put).collect();
+        let signed = test_chain::signed(CHAIN, &key(9), self.nonce, 100, operations);
+        Untrusted::new(signed).verify(&CHAIN).unwrap()
+    }
+
+    fn add(&mut self, kilobytes: usize) {
+        let transaction = self.transaction(kilobytes);
+        self.sender.add(vec![transaction], Height(0), self.now);
+        self.advance(COLLECT);
+    }
+
+    /// These peers acknowledge at once for a while. Returns those that have got a whole envelope.
+    fn acknowledge(&mut self, numbers: &[u8]) -> Vec<u8> {
+        let mut completed = Vec::new();
+        for _ in 0..40 {
+            for (to, transmission) in std::mem::take(&mut self.sent) {
+                match (numbers.iter().find(|n| peer(**n) == to), transmission) {
+                    (None, unread) => self.sent.push((to, unread)),
+                    (_, Transmission::Probe(probe)) => {
+                        self.sender.acknowledge(&to, probe, self.now)
+                    }
+                    (
+                        Some(number),
+                        Transmission::Piece {
+                            envelope, range, ..
+                        },
+                    ) => {
+                        completed.extend((range.end == envelope.len()).then_some(*number));
+                    }
+                    _ => {}
+                }
+            }
+            self.advance(MS);
+        }
+        completed.sort_unstable();
+        completed
+    }
+
+    fn unread_bytes(&self, number: u8) -> usize {
+        let bytes = |(to, transmission): &(PublicKey, Transmission)| match transmission {
+            Transmission::Piece { range, .. } if *to == peer(number) => range.len(),
+            _ => 0,
+        };
+        self.sent.iter().map(bytes).sum()
+    }
+}
+
+#[test]
+fn a_quiet_node_sends_a_transaction_without_waiting_for_an_acknowledgement() {
+    let mut scene = Scene::direct();
+    assert!(scene.sender.take_pace(scene.now).unwrap().credit > 2_000);
+    scene.add(1);
+    assert!([2, 3, 4].iter().all(|n| scene.unread_bytes(*n) > 1_000));
+    assert_eq!(scene.published, 0);
+}
+
+#[test]
+fn no_peer_gets_a_whole_large_envelope_before_a_quorum_has_most_of_it() {
+    let mut scene = Scene::direct();
+    scene.add(200);
+    assert!(scene.acknowledge(&[2]).is_empty());
+    assert!(scene.unread_bytes(3) < 24_000, "one window");
+    assert_eq!(scene.acknowledge(&[2, 3]), [2, 3]);
+    assert!(scene.unread_bytes(4) < 24_000, "one window");
+    assert_eq!(scene.acknowledge(&[4]), [4]);
+}
+
+#[test]
+fn silent_peers_hold_nothing_back_for_long() {
+    let mut scene = Scene::direct();
+    scene.add(200);
+    assert!(scene.acknowledge(&[2]).is_empty());
+    scene.advance(Duration::from_secs(3));
+    assert_eq!(scene.acknowledge(&[2]), [2]);
+
+    let mut scene = Scene::direct();
+    scene.add(200);
+    scene.advance(Duration::from_secs(4));
+    let mut credits = Vec::new();
+    for _ in 0..4 {
+        scene
+            .sender
+            .follow_chain(key(1).address(), &validators(), scene.now);
+        scene.advance(MS);
+        credits.push(scene.sender.take_pace(scene.now).unwrap().credit);
+    }
+    assert!(credits[0] < 200_000 && credits[3] > 220_000, "{credits:?}");
+}
+
+#[test]
+fn a_peer_that_catches_up_gets_nothing_and_does_not_set_the_pace() {
+    let mut scene = Scene::direct();
+    for number in [3, 4] {
+        scene
+            .sender
+            .receive(peer(number), GossipNotice::Pause(true), scene.now);
+    }
+    scene.add(200);
+    assert_eq!(scene.acknowledge(&[2]), [2]);
+    assert_eq!(scene.unread_bytes(3), 0);
+    scene
+        .sender
+        .receive(peer(3), GossipNotice::Pause(false), scene.now);
+    scene.add(1);
+    assert_eq!(scene.acknowledge(&[2, 3]), [2, 3]);
+}
+
+#[test]
+fn gossipsub_carries_the_only_copy_if_an_older_peer_needs_it() {
+    let direct = EnvelopeRoute::Direct;
+    let mut scene = Scene::new([direct(1), direct(2), EnvelopeRoute::Older]);
+    scene.add(100);
+    assert_eq!((scene.published, scene.unread_bytes(2)), (1, 0));
+    assert!(scene.sender.take_pace(scene.now).unwrap().credit < 100_000);
+    scene.acknowledge(&[2]);
+    assert!(scene.sender.take_pace(scene.now).unwrap().credit > 100_000);
+}
+
+#[test]
+fn a_peer_gets_what_it_asks_for_once_for_each_announcement() {
+    let mut scene = Scene::direct();
+    let pending = vec![(Height(0), scene.transaction(1))];
+    let want = GossipNotice::Want(vec![pending[0].1.id()]);
+    let asks = |scene: &mut Scene| scene.sender.receive(peer(2), want.clone(), scene.now);
+    assert!(asks(&mut scene).is_none());
+    scene.sender.announce(pending.clone());
+    assert!(matches!(asks(&mut scene), Some(Input::Wanted { .. })));
+    assert!(asks(&mut scene).is_none());
+    scene.sender.resend(&peer(2), pending);
+    scene.advance(MS);
+    assert_eq!(scene.acknowledge(&[2, 3, 4]), [2]);
+    assert_eq!(scene.published, 0);
+}
+
+#[test]
+fn a_link_is_saturated_while_transactions_wait_for_it() {
+    let mut scene = Scene::direct();
+    scene.acknowledge(&[2, 3, 4]);
+    scene.add(200);
+    for _ in 0..12 {
+        scene.advance(300 * MS);
+        for (to, transmission) in std::mem::take(&mut scene.sent) {
+            if let Transmission::Probe(probe) = transmission {
+                scene.sender.acknowledge(&to, probe, scene.now);
+            }
+        }
+    }
+    assert_eq!(scene.sender.saturated_links(scene.now).len(), 3);
+    let pace = scene.sender.take_pace(scene.now).unwrap();
+    assert_eq!(pace.proposal_transactions_max, PROPOSAL_TRANSACTIONS_MIN);
+    assert_eq!(scene.acknowledge(&[2, 3, 4]), [2, 3, 4]);
+    scene.advance(1000 * MS);
+    assert_eq!(scene.sender.saturated_links(scene.now), []);
+}

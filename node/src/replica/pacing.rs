@@ -1,0 +1,135 @@
+//! Releases the transactions of this node's clients for gossip, as far as the credit of the
+//! [sender of envelopes](super::envelope_sender) allows, and repairs gossip that was lost.
+//!
+//! A transaction is not proposed before the credit covers it, because a quorum would have to fetch it.
+
+use super::{
+    Replica,
+    io::{Effect, Now, Pace, Timer},
+    mempool::Source,
+    message::NOTICE_IDS_MAX,
+};
+use ledger::{hash::TxId, keys::PublicKey, transaction::VerifiedTransaction, units::Height};
+use std::{collections::VecDeque, time::Duration};
+
+/// The shortest time between two announcements of a pending transaction.
+pub(super) const ANNOUNCE_EVERY: Duration = Duration::from_secs(2);
+
+#[derive(Debug)]
+pub(super) struct Pacing {
+    pub pace: Pace,
+    /// The bytes of all transactions that were released since the start.
+    released: u64,
+    /// The pages of this node's last report that are not released yet. They go first.
+    pub pages: VecDeque<VerifiedTransaction>,
+    /// The last released transaction, if it ends beyond the credit.
+    in_transit: Option<VerifiedTransaction>,
+    /// Whether a peer may have missed everything, so that no announcement should wait longer.
+    has_new_peer: bool,
+}
+
+impl Default for Pacing {
+    fn default() -> Self {
+        Self {
+            pace: Pace::UNLIMITED,
+            released: 0,
+            pages: VecDeque::new(),
+            in_transit: None,
+            has_new_peer: false,
+        }
+    }
+}
+
+impl Pacing {
+    const fn room(&self) -> u64 {
+        self.pace.credit.saturating_sub(self.released)
+    }
+}
+
+impl Replica {
+    pub(crate) fn set_pace(&mut self, pace: Pace, now: Now) {
+        self.pacing.has_new_peer |= pace.streams_opened != self.pacing.pace.streams_opened;
+        self.pacing.pace = pace;
+        self.release_transactions(now);
+    }
+
+    pub(crate) fn release_transactions(&mut self, now: Now) {
+        self.release_report();
+        if self.pacing.room() == 0 {
+            return;
+        }
+        let released = self
+            .mempool
+            .release(self.pacing.room(), &self.state, now.unix);
+        for same_epoch in released.chunk_by(|a, b| a.0 == b.0) {
+            let transactions = same_epoch.iter().map(|(_, one)| one.clone());
+            self.gossip(transactions.collect(), same_epoch[0].0);
+        }
+    }
+
+    pub(crate) fn release_report(&mut self) {
+        if self.pacing.released <= self.pacing.pace.credit
+            && let Some(covered) = self.pacing.in_transit.take()
+        {
+            self.allow_proposing(covered);
+        }
+        while self.pacing.room() > 0
+            && let Some(page) = self.pacing.pages.pop_front()
+        {
+            self.gossip(vec![page], self.mempool.epoch());
+        }
+    }
+
+    /// Only the last of the transactions may end beyond the credit.
+    fn gossip(&mut self, transactions: Vec<VerifiedTransaction>, epoch: Height) {
+        for transaction in &transactions {
+            self.pacing.released += transaction.encoded_bytes();
+            if self.pacing.released > self.pacing.pace.credit {
+                self.mempool.withhold(transaction);
+                self.pacing.in_transit = Some(transaction.clone());
+            } else if transaction.report().is_some() {
+                self.allow_proposing(transaction.clone());
+            }
+        }
+        self.emit(Effect::Gossip {
+            transactions,
+            epoch,
+        });
+    }
+
+    fn allow_proposing(&mut self, transaction: VerifiedTransaction) {
+        if transaction.report().is_some() {
+            // It is refused if its picture has closed meanwhile.
+            let _ = self.mempool.add(transaction, Source::Client, &self.state);
+        } else {
+            self.mempool.stop_withholding();
+        }
+    }
+
+    /// Announces this node's report, and the released transactions that have been pending for long.
+    pub(crate) fn announce(&mut self) {
+        let epoch = self.mempool.epoch();
+        let pages = self.mempool.report_pages(&self.address).into_iter();
+        let mut due: Vec<_> = pages.map(|page| (epoch, page)).collect();
+        let has_new_peer = std::mem::take(&mut self.pacing.has_new_peer);
+        let room = NOTICE_IDS_MAX - due.len();
+        due.extend(self.mempool.take_due_announcements(room, has_new_peer));
+        if !due.is_empty() {
+            self.emit(Effect::Announce(due));
+        }
+        self.emit(Effect::SetTimer(Timer::Announce, ANNOUNCE_EVERY));
+    }
+
+    pub(crate) fn ask_for_announced(&mut self, peer: PublicKey, mut ids: Vec<TxId>) {
+        ids.retain(|id| self.mempool.get(id).is_none());
+        if !ids.is_empty() && !self.mempool.is_full() {
+            self.emit(Effect::Ask { peer, ids });
+        }
+    }
+
+    pub(crate) fn resend(&mut self, peer: PublicKey, ids: &[TxId]) {
+        let found = ids.iter().filter_map(|id| self.mempool.with_epoch(id));
+        let transactions = found.collect();
+        self.emit(Effect::Resend { peer, transactions });
+    }
+}
