@@ -7,7 +7,6 @@ import json
 import os
 import re
 import ssl
-import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import lru_cache
@@ -16,6 +15,7 @@ from urllib.parse import SplitResult, quote, urlencode, urlsplit
 
 from .credentials import headers_for
 from .errors import InputError, RefusedError, UnreachableError, bad_answer, error_from
+from .pace import Pace
 
 CONNECT_SECONDS = 2.0
 REQUEST_SECONDS = 10.0
@@ -112,9 +112,10 @@ class Node:
     def request(self, path: str, body: bytes | None = None, seconds: float = REQUEST_SECONDS) -> tuple[int, Any]:
         """Returns the HTTP status and the decoded answer. Posts the `body`, if there is one.
 
+        The node may be silent for `seconds`. A large request or answer takes as long as it needs at 8 kB/s or more.
+
         Raises `UnreachableError` if there is no answer. The node may have received the request all the same.
         """
-        deadline = time.monotonic() + seconds
         connection = self._idle_connection()
         is_reused = connection.sock is not None
         try:
@@ -130,8 +131,8 @@ class Node:
             with response:
                 while part := response.read1(1 << 16):
                     content += part
-                    if len(content) > ANSWER_BYTES_MAX or time.monotonic() > deadline:
-                        raise TimeoutError("the answer is too long or too slow")
+                    if len(content) > ANSWER_BYTES_MAX:
+                        raise OSError("the answer is too long")
         except (OSError, http.client.HTTPException) as error:
             connection.close()
             raise self._unreachable(error) from error
@@ -146,7 +147,7 @@ class Node:
         line."""
         connection = self._new_connection()
         try:
-            response = self._send(connection, path, None, seconds)
+            response = self._send(connection, path, None, seconds, is_stream=True)
             if response.status != 200:
                 raise error_from(self._decoded(response.read(ANSWER_BYTES_MAX), response), response.status)
             for line in response:
@@ -170,14 +171,25 @@ class Node:
         return http.client.HTTPConnection(host, port, timeout=CONNECT_SECONDS)
 
     def _send(
-        self, connection: http.client.HTTPConnection, path: str, body: bytes | None, seconds: float
+        self,
+        connection: http.client.HTTPConnection,
+        path: str,
+        body: bytes | None,
+        seconds: float,
+        is_stream: bool = False,
     ) -> http.client.HTTPResponse:
         if connection.sock is None:
             connection.connect()
         connection.sock.settimeout(seconds)
-        headers = {"Content-Type": "application/octet-stream"} if body is not None else {}
-        method = "GET" if body is None else "POST"
-        connection.request(method, self._parts.path.rstrip("/") + path, body, headers | self._secrets)
+        pace = Pace(connection.sock, seconds)
+        if not is_stream:
+            connection.response_class = pace.response  # type: ignore[assignment]
+        target = self._parts.path.rstrip("/") + path
+        if body is None:
+            connection.request("GET", target, headers=self._secrets)
+        else:
+            headers = {"Content-Type": "application/octet-stream", "Content-Length": str(len(body))}
+            connection.request("POST", target, pace.parts(body), headers | self._secrets)
         return connection.getresponse()
 
     def _decoded(self, content: bytes | bytearray, response: http.client.HTTPResponse) -> Any:

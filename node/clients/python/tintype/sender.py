@@ -4,10 +4,10 @@
 A chain executes the transactions of an account in the order of their nonces, and only one with each nonce. The sender
 hands out the nonces, and a thread repeats these steps until every transaction is decided:
 
-1. Sign the new transactions with the next nonces.
-2. Send all undecided transactions to one node, in the order of their nonces. For each, the node says whether it waits,
-   is in a block, or was refused. The node recognises those that it already has, so this request both sends and asks.
-3. Wait until the last of them is in a block. Then all before it are decided, too.
+1. Sign new transactions with the next nonces, as far as the window has room: a few seconds of work.
+2. Send the undecided transactions to one node, in the order of their nonces, except those that wait there already. For
+   each, the node says whether it waits, is in a block, or was refused. So this request both sends and asks.
+3. Wait until the first of them is in a block. The account's nonce then shows which others are decided, too.
 
 If the node does not answer or makes no progress, the next node gets the same bytes. Only a node's
 well-formed verdict on this very transaction counts as an answer: after a proxy's error page, for
@@ -69,6 +69,7 @@ from .salts import add_salts, can_salt
 from .submission import BARRED, WRONG_KEY, Future, Submission, given_up_error
 from .transactions import Operation, Transaction, Transfer, checked_operations
 from .verdicts import INVALID, SUBMIT_SECONDS, read_verdict, submit
+from .window import Window
 
 # A transaction stays valid for this many blocks, enough for the longest, and for a random number of further
 # ones. Before protocol 11, only that number tells two equal payments of a device apart.
@@ -76,8 +77,14 @@ VALID_BLOCKS_MIN = 300
 VALID_BLOCKS_SPREAD = 16_384
 UNDECIDED_MAX = 2000
 TRANSACTION_BYTES_MAX = 1 << 20
-# How long a node may hold the request that waits for a block. Without progress, the next node is asked.
+# The bytes of a signed transaction without operations.
+FRAME_BYTES = 152
+# How long a node may hold the request that waits for a block.
 WAIT_SECONDS = 2
+# After so many of these requests in vain, the next node is asked. A large transaction needs time
+# on slow links, so it gets one more request for each `BYTES_PER_WAIT`.
+WAITS_MAX = 3
+BYTES_PER_WAIT = 32_000
 PAUSE_SECONDS = 0.05
 # The most transactions of an account that a node keeps.
 WAITING_MAX = 4096
@@ -88,6 +95,13 @@ BARRED_SECONDS = 30.0
 
 # The sender gives up a transaction when all nodes in turn say this. It can be resumed once there is the money.
 UNPAID = "insufficient_for_fee"
+
+
+class _Patience(float):
+    """A timeout that starts over whenever a transaction of the sender gets into a block."""
+
+
+DEFAULT_TIMEOUT: float = _Patience(60)
 
 
 class Sender:
@@ -107,7 +121,11 @@ class Sender:
         self._new: deque[Submission] = deque()
         self._thread: threading.Thread | None = None
         self._is_stopping = False
+        # Only the thread writes this: when a transaction was last found in a block.
+        self._advanced_at = -math.inf
         # Only the thread uses these.
+        self._window = Window()
+        self._vain_waits = 0
         self._undecided: list[Submission] = []
         self._mix_ups = MixUps(client)
         self._first = FirstResults(client, key.address)
@@ -122,14 +140,17 @@ class Sender:
         # Why the last node did not help. Shown as the cause of a timeout.
         self._problem: Error | None = None
 
-    def send(self, *operations: Operation, reference: str | None = None, timeout: float = 60.0) -> TransactionStatus:
+    def send(
+        self, *operations: Operation, reference: str | None = None, timeout: float = DEFAULT_TIMEOUT
+    ) -> TransactionStatus:
         """Sends a transaction and waits until it is in a block. Applies either all operations or none.
 
         The chain applies a `reference` once for the account. After any error or crash, call this again: a repeat
         returns the first result, with `repeated`. With other operations, the error is `reference_used`.
 
         Raises `InputError` before it signs a wrong value, and `RefusedError` if the transaction
-        failed. Raises `UndecidedError` with the code `timeout` after `timeout` seconds.
+        failed. Raises `UndecidedError` with the code `timeout` after `timeout` seconds. By default, it does so
+        when no transaction of this sender has got into a block for 60 seconds.
         """
         if timeout is not None and (isinstance(timeout, bool) or not isinstance(timeout, numbers.Real)):
             raise wrong_type("`timeout`", "a number of seconds", timeout)
@@ -137,14 +158,28 @@ class Sender:
             raise InputError("malformed", "`timeout` is not a number")
         submission = self._enqueue(self._checked(operations, reference))
         try:
-            return submission.future.result(None if timeout is None else min(float(timeout), threading.TIMEOUT_MAX))
+            return self._result(submission.future, timeout)
         except concurrent.futures.TimeoutError:
             help = "do not send a new one: the sender goes on until this one is decided"
             reason = f"it is undecided after {float(timeout):g} s"
             raise submission.undecided("timeout", reason, help) from self._problem
 
+    def _result(self, future: Future, timeout: float | None) -> TransactionStatus:
+        if not isinstance(timeout, _Patience):
+            return future.result(None if timeout is None else min(float(timeout), threading.TIMEOUT_MAX))
+        started = time.monotonic()
+        while not future.done() and (left := max(started, self._advanced_at) + timeout - time.monotonic()) > 0:
+            concurrent.futures.wait([future], left)
+        return future.result(0)
+
     def transfer(
-        self, to: str, amount: int, *, memo: str | None = None, reference: str | None = None, timeout: float = 60.0
+        self,
+        to: str,
+        amount: int,
+        *,
+        memo: str | None = None,
+        reference: str | None = None,
+        timeout: float = DEFAULT_TIMEOUT,
     ) -> TransactionStatus:
         """Sends one transfer, like `send`. `memo` says what it is for."""
         notes = () if memo is None else (memo_operation(memo),)
@@ -158,7 +193,7 @@ class Sender:
         *,
         amount: int = 0,
         reference: str | None = None,
-        timeout: float = 60.0,
+        timeout: float = DEFAULT_TIMEOUT,
     ) -> Receipt:
         """Calls a method of a program, like `send`, and returns its receipt.
 
@@ -213,7 +248,9 @@ class Sender:
         return Submission(naming_account(self._key, copies), bare=bare_in(operations, role_of))
 
     def _enqueue(self, submission: Submission) -> Submission:
-        if len(encode_as(tuple[Operation, ...], submission.operations)) > TRANSACTION_BYTES_MAX:
+        size = len(encode_as(tuple[Operation, ...], submission.operations))
+        submission.size = FRAME_BYTES + size
+        if size > TRANSACTION_BYTES_MAX:
             # Nodes would refuse the whole request, with all other transactions in it.
             raise RefusedError("too_large", "a transaction has at most 1 MiB", "split it into smaller transactions")
         with self._lock:
@@ -227,7 +264,8 @@ class Sender:
         """Works until everything is decided."""
         is_started = False
         # Nothing is undecided, and the chain may have gone back since the last transaction.
-        self._next_nonce = self._height = 0
+        self._next_nonce = self._height = self._vain_waits = 0
+        self._window = Window()
         self._barred.clear()
         try:
             while self._has_work():
@@ -245,6 +283,7 @@ class Sender:
                         raise
                     self._problem = error
                     self._turn += 1
+                    self._vain_waits = 0
                     time.sleep(PAUSE_SECONDS)
                 self._undecided = [
                     submission for submission in self._undecided if submission.versions and not submission.future.done()
@@ -288,9 +327,21 @@ class Sender:
         self._next_nonce = max(self._next_nonce, account.nonce, next_nonce)
         self._height = max(self._height, account.height)
 
-    def _sign_new(self) -> None:
+    def _next_batch(self) -> list[Submission]:
+        """The new submissions for which the window has room."""
+        room = self._window.limit - sum(submission.size for submission in self._undecided)
+        batch = []
         with self._lock:
-            batch = list(islice(self._new, max(0, UNDECIDED_MAX - len(self._undecided))))
+            for submission in islice(self._new, max(0, UNDECIDED_MAX - len(self._undecided))):
+                # One that is signed already could expire here, or have a nonce for which others wait.
+                if room <= 0 and not submission.versions:
+                    break
+                room -= submission.size
+                batch.append(submission)
+        return batch
+
+    def _sign_new(self) -> None:
+        batch = self._next_batch()
         wrong = self._mix_ups.find(bare for submission in batch for bare in submission.bare)
         add_salts(self._client, self._key, batch)
         for submission in batch:
@@ -326,10 +377,11 @@ class Sender:
         if self._on_signed is not None:
             self._on_signed(transaction)
         submission.versions.append(transaction)
+        submission.pending_at.clear()
 
     def _send_undecided(self) -> None:
-        """Sends everything that is undecided to one node, and waits there for the next block with some of it. Raises
-        `Error` if another node should be asked."""
+        """Sends a node what it lacks, and waits there for the next block with some of it. Raises `Error` if another
+        node should be asked."""
         self._sign_new()
         if not self._undecided:
             return  # All were cancelled.
@@ -344,36 +396,76 @@ class Sender:
         if self._unpaid_turns:
             raise RefusedError(UNPAID, statuses[0].message, statuses[0].help or "")
         self._fill_gap(statuses[0])
-        last_waiting: Submission | None = None
-        for submission, status in zip(self._undecided, statuses):
-            if self._apply(node, submission, status):
-                last_waiting = submission
-        if last_waiting is not None:
-            awaited = last_waiting.versions[-1]
-            path = api_path("transactions", awaited.id, wait=WAIT_SECONDS)
-            status = read_verdict(node, node.get(path, WAIT_SECONDS + SUBMIT_SECONDS), awaited)
-            has_progress = not self._apply(node, last_waiting, status)
-        else:
-            has_progress = any(submission.future.done() for submission in self._undecided)
+        waiting = [one for one, status in zip(self._undecided, statuses) if self._apply(node, one, status)]
+        has_progress = any(submission.future.done() for submission in self._undecided)
+        if has_progress and self._new:
+            return  # The window has room again.
+        if waiting:
+            has_progress = self._await_first(node, waiting)
         if not has_progress:
             raise Error("no_progress", f"{node.url} made no progress")
 
-    def _submit_undecided(self, node: Node) -> list[TransactionStatus]:
-        """Sends the last versions, and notes which of them a node may have now."""
-        held_before = [submission.may_be_held for submission in self._undecided]
+    def _await_first(self, node: Node, waiting: list[Submission]) -> bool:
+        """Waits for the block with the first transaction. Returns whether to stay with this node."""
+        first, awaited = waiting[0], waiting[0].versions[-1]
+        path = api_path("transactions", awaited.id, wait=WAIT_SECONDS)
+        try:
+            status = read_verdict(node, node.get(path, WAIT_SECONDS + SUBMIT_SECONDS), awaited)
+        except Error as error:
+            if not isinstance(error, UnreachableError):
+                self._forget_pending(node)
+            raise
+        if status.status == "pending":
+            self._vain_waits += 1
+            return self._vain_waits < WAITS_MAX + first.size // BYTES_PER_WAIT
+        if status.height is None:
+            self._forget_pending(node)
+        first.pending_at.clear()
+        if self._apply(node, first, status):
+            return False
+        if status.height is not None and len(waiting) > 1:
+            # The next request asks what became of those whose nonces are used.
+            next_unused = self._client.account(self._key.address).nonce
+            decided = [first, *(one for one in waiting[1:] if one.versions[-1].nonce < next_unused)]
+            for submission in decided:
+                submission.pending_at.clear()
+            self._window.record(sum(submission.size for submission in decided))
+        return True
+
+    def _forget_pending(self, node: Node) -> None:
+        """A node that has lost the first transaction may have lost the others, too."""
         for submission in self._undecided:
+            submission.pending_at.pop(node, None)
+
+    def _submit_undecided(self, node: Node) -> list[TransactionStatus]:
+        """Sends the last versions that do not wait at this node, and notes which of them a node may have now.
+
+        Returns the statuses of the undecided transactions, up to the first that did not fit into the request.
+        """
+        lacking = [submission for submission in self._undecided if node not in submission.pending_at]
+        held_before = [submission.may_be_held for submission in lacking]
+        for submission in lacking:
             submission.may_be_held = True
         try:
-            statuses = submit(node, [submission.versions[-1] for submission in self._undecided])
+            answers = submit(node, [submission.versions[-1] for submission in lacking]) if lacking else []
         except Error as error:
             # A node checks the token before it reads the request.
             if error.code in DENIED:
-                for submission, was_held in zip(self._undecided, held_before, strict=True):
+                for submission, was_held in zip(lacking, held_before, strict=True):
                     submission.may_be_held = was_held
             raise
-        for submission, was_held, status in zip_longest(self._undecided, held_before, statuses):
+        for submission, was_held, status in zip_longest(lacking, held_before, answers):
             if status is None or (status.status == "failed" and status.height is None):
                 submission.may_be_held = was_held
+            elif status.status == "pending":
+                submission.pending_at[node] = status
+        answered = dict(zip(lacking, answers, strict=False))
+        statuses = []
+        for submission in self._undecided:
+            known = answered.get(submission) or submission.pending_at.get(node)
+            if known is None:
+                break
+            statuses.append(known)
         return statuses
 
     def _give_up_unpaid(self, statuses: list[TransactionStatus]) -> None:
@@ -428,6 +520,8 @@ class Sender:
         status = self._client.confirm(status)
         self._client._floor.rise_to_commit(status, self._chain, node)
         self._height = max(self._height, status.height or 0)
+        self._advanced_at = time.monotonic()
+        self._vain_waits = 0
         if submission.error is not None and operations != submission.operations:
             self._first.fail(submission, submission.error)
         elif status.status == "committed":

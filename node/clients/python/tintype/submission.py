@@ -10,6 +10,7 @@ from .credentials import DENIED
 from .errors import Error, UndecidedError
 from .meaning import reference_in
 from .mix_ups import Bare
+from .node import Node
 from .transactions import Operation, Transaction
 
 Future = concurrent.futures.Future[TransactionStatus]
@@ -39,6 +40,10 @@ class Submission:
     """Whether a caller has got its id with an error."""
     is_resumed: bool = False
     """Whether an earlier run has signed it. That run may have gone on with another nonce."""
+    size: int = 0
+    """About how many bytes its transaction has."""
+    pending_at: dict[Node, TransactionStatus] = field(default_factory=dict)
+    """The nodes that have said that the last version waits there. They do not get it again."""
 
     @property
     def reference(self) -> str | None:
