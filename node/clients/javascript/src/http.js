@@ -6,7 +6,12 @@ import { toHex } from './hex.js';
 
 /** @typedef {import('./endpoint.js').Target} Target */
 
+/** How long a node may be silent. */
 const TIMEOUT_MS = 10_000;
+/** An answer may take as long as it needs at this rate. Thirty requests that share 2 Mbit/s reach it. */
+const DOWNLOAD_BYTES_PER_MS_MIN = 8;
+/** `fetch` does not show how far an upload is, so a silent node costs the whole time that this rate allows. */
+const UPLOAD_BYTES_PER_MS_MIN = 32;
 
 /** A text or a number in JSON. */
 const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|[-\d][\d.eE+-]*/g;
@@ -125,11 +130,55 @@ export async function open(node, path, options) {
  */
 export async function exchange(node, path, body, signal) {
   const post = { method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(body) };
-  const response = await open(node, path, { ...(body === undefined ? {} : post), signal: signal ?? AbortSignal.timeout(TIMEOUT_MS) });
-  const text = await response.text().catch((cause) => {
-    throw unreachable(node, cause);
-  });
-  return { answer: parseJson(text), redirected: response.redirected };
+  const pace = signal ? undefined : new Pace(post.body?.length ?? 0);
+  try {
+    const response = await open(node, path, { ...(body === undefined ? {} : post), signal: signal ?? pace?.signal });
+    const text = await (pace?.read(response) ?? response.text()).catch((cause) => {
+      throw unreachable(node, cause);
+    });
+    return { answer: parseJson(text), redirected: response.redirected };
+  } finally {
+    pace?.stop();
+  }
+}
+
+/** Aborts a request that falls below a minimum rate, however long it takes as a whole. */
+class Pace {
+  #controller = new AbortController();
+  signal = this.#controller.signal;
+  #deadline = 0;
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #timer;
+
+  /** @param {number} uploadBytes */
+  constructor(uploadBytes) {
+    this.#abortAt(performance.now() + TIMEOUT_MS + uploadBytes / UPLOAD_BYTES_PER_MS_MIN);
+  }
+
+  /** Reads the body as text. Each byte moves the deadline back. @param {Response} response */
+  async read(response) {
+    const reader = response.body?.getReader();
+    const decoder = new TextDecoder();
+    let text = '';
+    for (let part = await reader?.read(); part?.value; part = await reader?.read()) {
+      text += decoder.decode(part.value, { stream: true });
+      // The reserve is limited, so that a node that falls silent is noticed after a fast start, too.
+      this.#abortAt(Math.min(this.#deadline + part.value.length / DOWNLOAD_BYTES_PER_MS_MIN, performance.now() + TIMEOUT_MS));
+    }
+    return text + decoder.decode();
+  }
+
+  stop() {
+    clearTimeout(this.#timer);
+  }
+
+  /** @param {number} deadline */
+  #abortAt(deadline) {
+    this.stop();
+    this.#deadline = deadline;
+    const abort = () => this.#controller.abort(new DOMException('it is silent or too slow', 'TimeoutError'));
+    this.#timer = setTimeout(abort, deadline - performance.now());
+  }
 }
 
 /**

@@ -26,6 +26,7 @@ import { checkOperations, inOperation } from './operations.js';
 import { programFailure } from './programs.js';
 import { signTransaction } from './transaction.js';
 import { errorOf, INVALID, isVerdict, post, unclear } from './verdicts.js';
+import { SendWindow } from './window.js';
 
 /** @typedef {import('./once.js').CommittedOnce} CommittedOnce */
 /** @typedef {{ timeout_ms?: number | string, reference?: string | null, memo?: string | null }} SendOptions */
@@ -33,7 +34,8 @@ import { errorOf, INVALID, isVerdict, post, unclear } from './verdicts.js';
 /** @typedef {import('./formats.js').GivenOperation} GivenOperation */
 /** @typedef {{ id: string, height: number, index: number, block_hash: string, verified: boolean, repeated: boolean }} Committed where it is in the chain */
 /**
- * A transaction without an outcome. `sent` says whether any node may have it, and `node` is the one that has accepted it. `isLate` says
+ * A transaction without an outcome. `sent` says whether any node may have it, and `holders` are the nodes that have accepted it.
+ * `waits` counts the requests that have waited for its block in vain. `isLate` says
  * that the caller waits no longer, and knows its id. `failure` is the error of one that has failed
  * in a block. `lacking` are the nodes without the block that used its nonce. `unpaid` counts the
  * refusals for its fee or its key. `isFiller` says that it only uses a nonce for which later ones wait,
@@ -41,7 +43,7 @@ import { errorOf, INVALID, isVerdict, post, unclear } from './verdicts.js';
  * @typedef {{ operations: Operation[], bare: import('./operations.js').Bare[], resolve: (committed:
  *   Committed) => void, reject: (error:
  *   TintypeError) => void, nonce: number, signed?: import('./transaction.js').Signed, sent: boolean,
- *   node?: string, isLate?: boolean, lacking?: Set<string>, first?: FirstResult,
+ *   bytes?: number, holders?: Set<string>, waits?: number, isLate?: boolean, lacking?: Set<string>, first?: FirstResult,
  *   failure?: TintypeError, last_valid?: number, unpaid?: number, isFiller?: boolean, isAwaited?: boolean }} Pending
  */
 
@@ -58,7 +60,11 @@ const LASTING_FAILURES_MAX = 8;
 const DENIALS_MAX = 35;
 
 /** Transactions on their way at the same time. Nodes accept 4096 of one account. */
-const WINDOW = 2000;
+const IN_FLIGHT_MAX = 2000;
+/** The bytes of a signed transaction without operations. */
+const FRAME_BYTES = 152;
+/** A large transaction needs time on slow links. For each so many bytes, its node gets 5 s more before the next one is tried. */
+const BYTES_PER_WAIT = 80_000;
 /** References that are looked up at the same time. Each takes a connection. */
 const LOOKUPS_MAX = 16;
 /** Hex digits in one request, before its last transaction. By default, nginx passes on 1 MiB. */
@@ -70,6 +76,7 @@ const TRANSACTION_DIGITS_MAX = 2 ** 21;
  * only that number tells two equal payments of a device apart. This covers all steps of a long transaction.
  */
 const VALID_BLOCKS = 300;
+/** Without a `timeout_ms`, a call ends when no transaction of the sender has got into a block for this long. */
 const TIMEOUT_MS = 60_000;
 /** A timer for a longer time fires at once. */
 const TIMER_MAX_MS = 2 ** 31 - 1;
@@ -92,6 +99,9 @@ export class Sender {
   /** @type {Pending[]} oldest first */
   #pending = [];
   #running = false;
+  #window = new SendWindow();
+  /** When a transaction was last found in a block. */
+  #advancedAt = -Infinity;
   #mixUps;
   /** How many transactions were given up before a node had them. */
   #givenUp = 0;
@@ -129,9 +139,10 @@ export class Sender {
    * @returns {Promise<CommittedOnce>}
    */
   async send(operations, options = {}) {
-    const timeout_ms = isMapped(arguments) ? TIMEOUT_MS : timeoutOf(options, arguments.length);
+    const timeout_ms = isMapped(arguments) ? undefined : timeoutOf(options, arguments.length);
     const checked = checkOperations(operations, this.#key.seed, options);
-    if (checked.operations.map(operation.write).join('').length > TRANSACTION_DIGITS_MAX) {
+    const digits = checked.operations.map(operation.write).join('').length;
+    if (digits > TRANSACTION_DIGITS_MAX) {
       throw new TintypeError('too_large', 'a transaction has at most 1 MiB', 'split it into smaller transactions');
     }
     const first = referenceIn(checked.operations) ? new FirstResult(this.#client, this.#key.address, checked.operations) : undefined;
@@ -139,16 +150,22 @@ export class Sender {
     let timer;
     return new Promise((resolve, reject) => {
       /** @type {Pending} */
-      const item = { ...checked, first, resolve, reject, nonce: -1, sent: false };
+      const item = { ...checked, first, resolve, reject, nonce: -1, sent: false, bytes: FRAME_BYTES + digits / 2 };
       /** @type {TintypeError | undefined} */
       let failure;
       if (first) item.reject = (error) => failure ?? first.after((failure = error), this.#chain).then(resolve, reject);
       // Nodes that do not answer must not keep the caller waiting for longer.
       const timeOut = () => {
+        const left_ms = this.#advancedAt + TIMEOUT_MS - performance.now();
+        if (timeout_ms === undefined && left_ms > 0 && !failure) {
+          timer = setTimeout(timeOut, left_ms);
+          return;
+        }
         if (!failure) this.#timeOut(item);
         if (failure) reject(unknownResult(failure));
       };
-      if (timeout_ms <= TIMER_MAX_MS) timer = setTimeout(timeOut, timeout_ms);
+      const limit_ms = timeout_ms ?? TIMEOUT_MS;
+      if (limit_ms <= TIMER_MAX_MS) timer = setTimeout(timeOut, limit_ms);
       this.#pending.push(item);
       this.#run();
     }).finally(() => clearTimeout(timer));
@@ -173,6 +190,7 @@ export class Sender {
   async #run() {
     if (this.#running) return;
     this.#running = true;
+    this.#window = new SendWindow();
     for (let failures = 0; this.#pending.length > 0;) {
       try {
         await this.#client.ask((node) => this.#advance(node));
@@ -203,22 +221,39 @@ export class Sender {
   async #advance(node) {
     await this.#sign();
     await this.#submit(node);
-    const oldest = this.#pending.find((item) => item.node === node);
+    const oldest = this.#pending.find((item) => item.signed && item.holders?.has(node));
     // It may wait for a nonce that is not signed yet.
     if (!oldest || this.#pending.some((item) => item.isFiller && !item.signed)) return;
-    // If it does not get into a block now, the node gets it again, and then says why.
-    oldest.node = undefined;
-    const answer = await request(this.#client.endpoint(node), `/v1/transactions/${oldest.signed?.id}?wait=5`);
-    if (!isVerdict(answer, oldest.signed?.id)) throw unclear(node);
-    const { height, status } = answer;
-    if (height) await this.#settle(node, height);
-    else if (status === 'pending') throw new TintypeError('unreachable', `${node} has no new block with the transaction`);
+    const id = oldest.signed?.id;
+    // A node that has lost this one may have lost the later ones, too. It gets them again, and then says why.
+    const forget = () => this.#pending.forEach((item) => item.holders?.delete(node));
+    const answer = await request(this.#client.endpoint(node), `/v1/transactions/${id}?wait=5`).catch((error) => {
+      if (error.code !== 'unreachable') forget();
+      throw error;
+    });
+    const isPending = answer?.id === id && answer.status === 'pending';
+    if (!isPending && !answer?.height) forget();
+    if (!isVerdict(answer, id)) throw unclear(node);
+    if (answer.height) return this.#settle(node, answer.height);
+    if (!isPending) return;
+    oldest.waits = (oldest.waits ?? 0) + 1;
+    if (oldest.waits * BYTES_PER_WAIT > Number(oldest.bytes)) throw new TintypeError('unreachable', `${node} has no new block with the transaction`);
+  }
+
+  /** The transactions that may be in flight: the oldest few seconds of work, and those that have had a nonce. */
+  #inWindow() {
+    let room = this.#window.limit;
+    return this.#pending.slice(0, IN_FLIGHT_MAX).filter(({ nonce, bytes = 0 }) => {
+      const fits = room > 0 || nonce >= 0;
+      room -= bytes;
+      return fits;
+    });
   }
 
   /** Signs the transactions that no node has, with the lowest free nonces. */
   async #sign() {
     this.#pending = this.#pending.filter((item) => !item.isFiller || item.signed || item.isAwaited || this.#sentAfter(item).length > 0);
-    if (this.#pending.slice(0, WINDOW).every((item) => item.signed)) return;
+    if (this.#inWindow().every((item) => item.signed)) return;
     const { address } = this.#key;
     // The client reads its own writes, so this nonce is after those of all settled transactions.
     const account = await this.#client.account(address).catch((error) => {
@@ -249,7 +284,7 @@ export class Sender {
     const count = this.#givenUp;
     const signed = await Promise.all(unsigned.map(sign));
     // One that has timed out meanwhile would leave a gap in the nonces.
-    if (count === this.#givenUp) unsigned.forEach((item, index) => (item.signed = signed[index]));
+    if (count === this.#givenUp) unsigned.forEach((item, index) => Object.assign(item, { signed: signed[index], holders: new Set(), waits: 0 }));
   }
 
   /**
@@ -257,7 +292,7 @@ export class Sender {
    * others.
    */
   async #refuseMixUps() {
-    const items = new Set(this.#pending.slice(0, WINDOW).filter((item) => !item.signed));
+    const items = new Set(this.#inWindow().filter((item) => !item.signed));
     const errors = await this.#mixUps.find([...items].flatMap(({ bare }) => bare));
     for (const item of items) {
       const wrong = item.bare.find((bare) => errors.has(bare));
@@ -285,7 +320,7 @@ export class Sender {
   async #submit(node) {
     let digits = 0;
     const batch = this.#pending.filter((item) => {
-      if (!item.signed || item.node === node || digits > REQUEST_DIGITS_MAX) return false;
+      if (!item.signed || item.holders?.has(node) || digits > REQUEST_DIGITS_MAX) return false;
       digits += item.signed.transaction.length;
       return true;
     });
@@ -305,7 +340,7 @@ export class Sender {
     batch.forEach((item, index) => {
       const { status, height } = answers[index];
       if (height) heights.add(height);
-      else if (status === 'pending') item.node = node;
+      else if (status === 'pending') item.holders?.add(node);
       else if (!this.#refused(item, node, answers[index], isNew[index] && status === 'failed')) refusal = answers[index];
     });
     for (const height of heights) await this.#settle(node, height);
@@ -376,6 +411,8 @@ export class Sender {
     const settled = this.#pending.filter((item) => item.signed && positions.has(item.signed.id));
     if (settled.length === 0) throw invalid('the transaction is not in this block');
     this.#client.noteWrite({ chain: this.#chain, height, hash, time });
+    this.#window.record(settled.reduce((sum, { bytes = 0 }) => sum + bytes, 0));
+    this.#advancedAt = performance.now();
     for (const item of settled) {
       const id = /** @type {string} */ (item.signed?.id);
       const index = /** @type {number} */ (positions.get(id));
@@ -460,7 +497,7 @@ export function checkKey(key) {
 
 /**
  * Checks the arguments of `send` after the first one.
- * @type {(options: any, count: number) => number}
+ * @type {(options: any, count: number) => number | undefined}
  */
 function timeoutOf(options, count) {
   if (count > 2 || Array.isArray(options) || options?.kind !== undefined) {
@@ -469,7 +506,8 @@ function timeoutOf(options, count) {
   // Released programs pass further options, but a misspelt reference must not be ignored.
   const isMisspelt = Object.keys(options ?? {}).some((name) => name !== 'reference' && /^ref\w*[cs]e$/i.test(name));
   if (isMisspelt || !hasAll(options, ['timeout_ms'])) checkFields('the options', options, ['timeout_ms', 'reference', 'memo']);
-  const { timeout_ms = TIMEOUT_MS } = options;
+  const { timeout_ms } = options;
+  if (timeout_ms === undefined) return undefined;
   const time = typeof timeout_ms === 'string' && timeout_ms.trim() ? Number(timeout_ms) : timeout_ms;
   // What is left until a deadline may be negative.
   if (typeof time === 'number' && !Number.isNaN(time)) return Math.max(time, 0);

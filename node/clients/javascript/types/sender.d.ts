@@ -24,7 +24,9 @@ export type Pending = {
     nonce: number;
     signed?: import('./transaction.js').Signed;
     sent: boolean;
-    node?: string;
+    bytes?: number;
+    holders?: Set<string>;
+    waits?: number;
     isLate?: boolean;
     lacking?: Set<string>;
     first?: FirstResult;
