@@ -13,18 +13,24 @@ use super::{
     slots::{Client, Slot, SlotPool},
 };
 use axum::{
+    body::Body,
     extract::{Request, State},
     http::{HeaderMap, HeaderValue, StatusCode, header, uri::Authority},
     middleware::Next,
     response::{IntoResponse, Response},
 };
+use futures_util::TryStreamExt;
 use std::{
     collections::HashMap,
     net::IpAddr,
+    pin::pin,
     sync::{Arc, Mutex, PoisonError, Weak},
     time::Duration,
 };
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::{
+    sync::{OwnedSemaphorePermit, Semaphore, watch},
+    time::{Instant, timeout_at},
+};
 
 /// Most requests answered at once, without waiting clients and event streams. Further requests queue.
 pub(super) const REQUESTS_MAX: usize = 256;
@@ -54,6 +60,9 @@ const SLOW_AFTER: Duration = Duration::from_secs(2);
 const SHORT_SLOW_AFTER: Duration = Duration::from_millis(250);
 /// Longest time from a request's head to its answer, without waiting clients and event streams.
 const REQUEST_TIME_MAX: Duration = Duration::from_secs(30);
+/// Each byte of a body adds this to the time of its request. So a body may take as long as it needs
+/// at 8 kB/s, which thirty requests reach when they share 2 Mbit/s.
+const TIME_PER_BODY_BYTE: Duration = Duration::from_micros(125);
 
 /// How the page that sends a request is related to its target. Scripts cannot set this header.
 const FETCH_SITE: header::HeaderName = header::HeaderName::from_static("sec-fetch-site");
@@ -286,22 +295,41 @@ pub(super) async fn limit_probes(State(api): State<Api>, request: Request, next:
     .await
 }
 
-/// Limits only the time of a request. Its handler limits the number.
+/// Limits only the time of a request, which grows while its body arrives. Its handler limits the number.
 pub(super) async fn limit_time(request: Request, next: Next) -> Response {
-    with_timeout(next.run(request)).await
+    let (extend, deadline) = watch::channel(Instant::now() + REQUEST_TIME_MAX);
+    let request = request.map(|body| {
+        Body::from_stream(body.into_data_stream().inspect_ok(move |part| {
+            let earned = TIME_PER_BODY_BYTE * u32::try_from(part.len()).unwrap_or(u32::MAX);
+            // A fast start must not save up time for a long silence.
+            let latest = Instant::now() + REQUEST_TIME_MAX;
+            extend.send_modify(|deadline| *deadline = latest.min(*deadline + earned));
+        }))
+    });
+    let mut answer = pin!(next.run(request));
+    loop {
+        let due = *deadline.borrow();
+        match timeout_at(due, &mut answer).await {
+            Ok(response) => return response,
+            Err(_) if *deadline.borrow() == due => return timed_out(),
+            Err(_) => {}
+        }
+    }
 }
 
 async fn with_timeout(answer: impl Future<Output = Response>) -> Response {
     tokio::time::timeout(REQUEST_TIME_MAX, answer)
         .await
-        .unwrap_or_else(|_| {
-            let seconds = REQUEST_TIME_MAX.as_secs();
-            ApiError::new(
-                StatusCode::GATEWAY_TIMEOUT,
-                "timeout",
-                format!("the request took longer than {seconds} s"),
-                "send less at once, or try again when the node is less busy",
-            )
-            .into_response()
-        })
+        .unwrap_or_else(|_| timed_out())
+}
+
+fn timed_out() -> Response {
+    let seconds = REQUEST_TIME_MAX.as_secs();
+    ApiError::new(
+        StatusCode::GATEWAY_TIMEOUT,
+        "timeout",
+        format!("the request took longer than {seconds} s"),
+        "send less at once, or try again when the node is less busy",
+    )
+    .into_response()
 }

@@ -96,6 +96,20 @@ async fn endless_bodies_block_nobody() {
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_body_may_take_long_if_it_keeps_a_minimum_rate() {
+    let api = test_api();
+    for (bytes_per_second, expected) in [(10_000, 200), (100, 504)] {
+        let spaces = iter::repeat_n(" ".repeat(bytes_per_second), 100);
+        let parts = stream::iter(spaces.chain(["[]".to_owned()])).then(async |part| {
+            tokio::time::sleep(Duration::from_secs(1)).await;
+            Ok::<_, Infallible>(part)
+        });
+        let request = submission(100 * bytes_per_second + 2).body(Body::from_stream(parts));
+        assert_eq!(api.send(request.unwrap()).await.0, expected);
+    }
+}
+
 /// Regression: the memory of a body was freed once the body was read, so 2 GiB of bodies could wait for their answers.
 #[tokio::test(start_paused = true)]
 async fn a_body_uses_memory_until_it_is_answered() {
