@@ -20,6 +20,8 @@ mod joined_history;
 mod key_range;
 mod node_address;
 mod not_connected;
+#[doc(hidden)]
+pub mod pace;
 pub mod paths;
 mod pictures;
 mod prices;

@@ -20,6 +20,7 @@ use std::{
     time::Duration,
 };
 
+/// How long a node may be silent.
 const PAGE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The first node's answer. If all fail, the first failure.
@@ -80,7 +81,7 @@ pub fn fetch_header_or_later(nodes: &[Client], height: Height) -> Result<LightBl
 
 /// Requests an encoded list.
 pub fn fetch_page<T: DeserializeOwned>(node: &Client, path: &str) -> Result<Vec<T>> {
-    match node.fetch(path, PAGE_TIMEOUT)? {
+    match node.download(path, PAGE_TIMEOUT)? {
         (200, bytes) => codec::decode_unchecked(&bytes, usize::MAX)
             .map_err(|error| invalid_snapshot(&format!("{path} from {}", node.name()), &error)),
         (status, bytes) => Err(node.error_from(path, status, &bytes)),

@@ -1,7 +1,7 @@
 //! A bucket on an S3 server. It lists, downloads and uploads objects, and knows nothing about snapshots.
 //!
 //! All asynchronous code is in this module. Its runtime has one thread and runs only during the calls below. The server and the credentials
-//! come from the environment and from `~/.aws` (`s3_settings`). Requests have timeouts and
+//! come from the environment and from `~/.aws` (`s3_settings`). Requests fail when they are too slow, and
 //! are retried a few times. At most [`IN_FLIGHT_MAX`] run at the same time.
 //!
 //! Callers must verify all data from a bucket. This module only limits the size of objects.
@@ -11,12 +11,15 @@ use crate::{
     location::Location,
     s3_settings,
 };
-use client::{BAD_CERTIFICATE_CODE, CaFile, Error, ErrorKind, Result};
+use client::{
+    BAD_CERTIFICATE_CODE, CaFile, Error, ErrorKind, Result,
+    pace::{self, Pace},
+};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use object_store::{
     Certificate, ClientOptions, ObjectStore, ObjectStoreExt, RetryConfig,
     aws::{AmazonS3, AmazonS3Builder},
-    client::HttpError,
+    client::{HttpError, HttpErrorKind},
     path::Path,
 };
 use std::{
@@ -30,9 +33,9 @@ const IN_FLIGHT_MAX: usize = 8;
 /// How often, and for how long, a request is retried. An unreachable server is reported after about 20 s.
 const RETRIES_MAX: usize = 3;
 const RETRY_TIMEOUT: Duration = Duration::from_secs(20);
-/// The longest time for one attempt, unless `AWS_TIMEOUT` gives another.
+/// How long a server may be silent. `AWS_TIMEOUT` replaces this with a limit for each attempt.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
-// A silent server gets no second attempt, which would double the time until it is reported.
+// The last error of the retries says more than a timeout.
 const _: () = assert!(RETRY_TIMEOUT.as_secs() < REQUEST_TIMEOUT.as_secs());
 /// The largest file with profiles. One profile has some hundred bytes.
 const PROFILES_BYTES_MAX: u64 = 4 << 20;
@@ -48,6 +51,7 @@ pub struct Bucket {
     store: AmazonS3,
     name: String,
     folder: Path,
+    has_explicit_timeout: bool,
 }
 
 impl Bucket {
@@ -80,6 +84,7 @@ impl Bucket {
             store,
             name: location.bucket.clone(),
             folder,
+            has_explicit_timeout: std::env::var_os("AWS_TIMEOUT").is_some(),
         })
     }
 
@@ -90,7 +95,7 @@ impl Bucket {
         let after = folder.clone().join("");
         let listed = async {
             let mut objects = self.store.list_with_offset(Some(&folder), &after);
-            while let Some(object) = objects.try_next().await? {
+            while let Some(object) = self.within(REQUEST_TIMEOUT, objects.try_next()).await? {
                 on_object(object.location.filename().unwrap_or_default(), object.size);
             }
             Ok(())
@@ -106,7 +111,8 @@ impl Bucket {
             let path = self.path(name);
             async move {
                 let failed = |error| self.failed("get", &path, &error);
-                let found = self.store.get(&path).await.map_err(failed)?;
+                let found = self.within(REQUEST_TIMEOUT, self.store.get(&path));
+                let found = found.await.map_err(failed)?;
                 if found.meta.size > bytes_max as u64 {
                     let message = format!(
                         "{path} has {} bytes, but the maximum is {bytes_max}",
@@ -114,7 +120,17 @@ impl Bucket {
                     );
                     return Err(not_verified(message));
                 }
-                Ok(Vec::from(found.bytes().await.map_err(failed)?))
+                let mut parts = found.into_stream();
+                let mut pace = Pace::new(REQUEST_TIMEOUT);
+                let mut bytes = Vec::new();
+                loop {
+                    let part = self.within(pace.time_left(), parts.try_next()).await;
+                    let Some(part) = part.map_err(failed)? else {
+                        return Ok(bytes);
+                    };
+                    pace.received(part.len());
+                    bytes.extend_from_slice(&part);
+                }
             }
         };
         let mut all = stream::iter(names.iter().map(get)).buffered(IN_FLIGHT_MAX);
@@ -137,7 +153,11 @@ impl Bucket {
         let put = |(name, bytes): (String, Vec<u8>)| {
             let path = self.path(&name);
             async move {
-                let done = self.store.put(&path, bytes.into()).await;
+                // The library does not show how far an upload is.
+                let limit = REQUEST_TIMEOUT + pace::time_for(bytes.len());
+                let done = self
+                    .within(limit, self.store.put(&path, bytes.into()))
+                    .await;
                 done.map(drop).map_err(|e| self.failed("put", &path, &e))
             }
         };
@@ -150,7 +170,7 @@ impl Bucket {
         let delete = |name: &String| {
             let path = self.path(name);
             async move {
-                match self.store.delete(&path).await {
+                match self.within(REQUEST_TIMEOUT, self.store.delete(&path)).await {
                     Ok(()) | Err(object_store::Error::NotFound { .. }) => Ok(()),
                     Err(error) => Err(self.failed("delete", &path, &error)),
                 }
@@ -158,6 +178,24 @@ impl Bucket {
         };
         let all = stream::iter(names.iter().map(delete)).buffer_unordered(IN_FLIGHT_MAX);
         self.runtime.block_on(all.try_collect())
+    }
+
+    /// The library's own timeout would cover a whole transfer, however large it is.
+    async fn within<T>(
+        &self,
+        limit: Duration,
+        step: impl Future<Output = object_store::Result<T>>,
+    ) -> object_store::Result<T> {
+        if self.has_explicit_timeout {
+            return step.await;
+        }
+        tokio::time::timeout(limit, step).await.map_err(|_| {
+            let cause = io::Error::from(io::ErrorKind::TimedOut);
+            object_store::Error::Generic {
+                store: "S3",
+                source: Box::new(HttpError::new(HttpErrorKind::Timeout, cause)),
+            }
+        })?
     }
 
     fn path(&self, name: &str) -> Path {
@@ -203,7 +241,7 @@ fn configured_builder() -> Result<AmazonS3Builder> {
         .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
     let variables = s3_settings::resolve(variables.collect(), read_profiles)?;
     let bundle = variables.get("AWS_CA_BUNDLE").map(CaFile::read).transpose();
-    let mut options = ClientOptions::new().with_timeout(REQUEST_TIMEOUT);
+    let mut options = ClientOptions::new().with_timeout_disabled();
     for ca_file in [bundle, CaFile::of_process()] {
         let ca_file = ca_file.map_err(|error| usage(error.message).help(error.help))?;
         for der in ca_file.iter().flat_map(CaFile::certificates) {

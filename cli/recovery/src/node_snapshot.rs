@@ -23,6 +23,7 @@ use std::{
 const REPORT_TIMEOUT: Duration = Duration::from_secs(5);
 const REPORT_POLL: Duration = Duration::from_millis(50);
 
+/// How long a node may be silent.
 const CHUNK_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A snapshot on a node, with a verified manifest.
@@ -93,7 +94,7 @@ impl NodeSnapshot {
     pub fn fetch(&self, chunk: &Part) -> Result<(VerifiedChunk, Vec<u8>)> {
         let height = self.manifest.height();
         let path = paths::chunk(&height, &ChunkId(chunk.hash));
-        let (status, bytes) = self.client.fetch(&path, CHUNK_TIMEOUT)?;
+        let (status, bytes) = self.client.download(&path, CHUNK_TIMEOUT)?;
         if status != 200 {
             return Err(self.client.error_from(&path, status, &bytes));
         }

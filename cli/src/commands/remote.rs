@@ -295,7 +295,7 @@ fn check_chain(name: &str, found: ChainId, expected: Option<ChainId>, whose: &st
 
 /// The chain id is the hash of the genesis, so the node need not be trusted.
 fn fetch_genesis(client: &Client, chain: ChainId) -> Result<Vec<u8>> {
-    let (status, bytes) = client.fetch(paths::GENESIS, GENESIS_TIMEOUT)?;
+    let (status, bytes) = client.download(paths::GENESIS, GENESIS_TIMEOUT)?;
     if status != 200 {
         return Err(client.error_from(paths::GENESIS, status, &bytes).into());
     }

@@ -1,6 +1,9 @@
 //! Opens the connections of a client: directly or through a proxy, with or without TLS.
 
-use super::{ca_file::CaFile, forwarded::Forwarded, proxy_variables::proxy_for, tls::TlsConnector};
+use super::{
+    ca_file::CaFile, forwarded::Forwarded, paced::PacedTransport, proxy_variables::proxy_for,
+    tls::TlsConnector,
+};
 use crate::{Result, not_connected::NotConnected, resolver::AddressResolver};
 use std::{sync::Arc, time::Duration};
 use ureq::{
@@ -93,6 +96,7 @@ impl Connector for NodeConnector {
         details: &ConnectionDetails,
         _: Option<()>,
     ) -> std::result::Result<Option<Self::Out>, ureq::Error> {
-        self.open(details).map(Some).map_err(NotConnected::mark)
+        let opened = self.open(details).map_err(NotConnected::mark)?;
+        Ok(Some(Box::new(PacedTransport::new(opened))))
     }
 }

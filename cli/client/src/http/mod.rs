@@ -6,6 +6,7 @@ mod credentials;
 mod failures;
 mod forwarded;
 mod own_writes;
+mod paced;
 mod proxy_variables;
 mod redirect;
 mod seen_block;
@@ -27,9 +28,9 @@ use std::{
     sync::{Arc, Mutex},
     time::{Duration, Instant},
 };
-use ureq::{Agent, Body, SendBody, http::Response};
+use ureq::{Agent, Body, RequestBuilder, SendBody, http::Response};
 
-/// The default timeout of a request.
+/// How long a node may be silent by default.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// What a request gets at or near the deadline, so that a very short timeout still sends.
 const REQUEST_TIMEOUT_MIN: Duration = Duration::from_millis(500);
@@ -82,6 +83,9 @@ pub(crate) enum PostFailure {
 /// It reads its own writes: once a [`Sender`](crate::Sender) has had a transaction committed
 /// through this client or a clone, reads without an explicit height never answer from an older
 /// state. They wait up to [`CATCH_UP_TIMEOUT`], and then fail with the code `behind`.
+///
+/// A request without an explicit timeout or deadline may take as long as it needs. It fails if the
+/// node is silent for 10 s, or slower than 8 kB/s.
 ///
 /// For `https://` it trusts the authorities of the system and a [`CaFile`]. It obeys `HTTPS_PROXY`,
 /// `HTTP_PROXY`, `ALL_PROXY` and `NO_PROXY`, except for loopback addresses. Reads follow a redirect
@@ -174,10 +178,32 @@ impl Client {
         self.deadline.is_some_and(|deadline| time >= deadline)
     }
 
-    fn timeout(&self, limit: Duration) -> Duration {
-        let left = |deadline: Instant| deadline.saturating_duration_since(Instant::now());
-        let left = self.deadline.map_or(limit, left);
-        limit.min(left.max(REQUEST_TIMEOUT_MIN))
+    /// `limit`, or less if the deadline is near.
+    pub(crate) fn timeout(&self, limit: Duration) -> Duration {
+        self.time_left().map_or(limit, |left| left.min(limit))
+    }
+
+    fn time_left(&self) -> Option<Duration> {
+        let left = self.deadline?.saturating_duration_since(Instant::now());
+        Some(left.max(REQUEST_TIMEOUT_MIN))
+    }
+
+    /// Ends a request at the deadline, or when it is silent for `patience` or too slow.
+    fn paced<B>(
+        &self,
+        agent: &Agent,
+        request: RequestBuilder<B>,
+        patience: Duration,
+    ) -> RequestBuilder<B> {
+        // A busy link loses packets, so a patient request also tries longer to connect.
+        let to_connect = agent.config().timeouts().connect.unwrap_or_default();
+        request
+            .config()
+            .timeout_global(self.time_left())
+            .timeout_resolve(Some(patience))
+            .timeout_connect(Some(to_connect.clamp(patience / 5, patience)))
+            .timeout_per_write(Some(patience))
+            .build()
     }
 
     /// The node's name, or its URL if it has no name here.
@@ -192,7 +218,8 @@ impl Client {
     /// # Errors
     /// [`ErrorKind::Unreachable`], or the error that the node returned.
     pub fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T> {
-        self.get_within(path, REQUEST_TIMEOUT)
+        let (status, body) = self.fetch_recent(path, REQUEST_TIMEOUT)?;
+        self.decode(path, status, &body)
     }
 
     /// Like [`Client::get`], but "not found" is a result and no error.
@@ -209,9 +236,9 @@ impl Client {
         }
     }
 
-    /// Like [`Client::get`], with its own timeout.
+    /// Like [`Client::get`], with a timeout for the whole request.
     pub fn get_within<T: DeserializeOwned>(&self, path: &str, limit: Duration) -> Result<T> {
-        let (status, body) = self.fetch_recent(path, limit)?;
+        let (status, body) = self.within(limit).fetch_recent(path, limit)?;
         self.decode(path, status, &body)
     }
 
@@ -230,7 +257,7 @@ impl Client {
 
     /// Like [`Client::get`], but also from a node that is behind.
     pub(crate) fn get_any_state<T: DeserializeOwned>(&self, path: &str) -> Result<T> {
-        let (status, body) = self.fetch(path, REQUEST_TIMEOUT)?;
+        let (status, body) = self.download(path, REQUEST_TIMEOUT)?;
         self.decode(path, status, &body)
     }
 
@@ -239,25 +266,33 @@ impl Client {
     /// # Errors
     /// [`ErrorKind::Unreachable`].
     pub fn fetch(&self, path: &str, limit: Duration) -> Result<(u16, Vec<u8>)> {
-        self.read_response(path, self.open(path, Some(self.timeout(limit)))?)
+        self.within(limit).download(path, limit)
     }
 
-    /// Sends a `GET`, and follows redirects. An answer without a `limit` may last for ever, as long
+    /// Like [`Client::fetch`], for a large answer. It may take as long as it needs, unless the node
+    /// is silent for `patience`, or slower than 8 kB/s.
+    pub fn download(&self, path: &str, patience: Duration) -> Result<(u16, Vec<u8>)> {
+        self.read_response(path, self.open(path, Some(patience))?)
+    }
+
+    /// Sends a `GET`, and follows redirects. An answer without `patience` may last for ever, as long
     /// as it does not fall silent.
-    fn open(&self, path: &str, limit: Option<Duration>) -> Result<Response<Body>> {
+    fn open(&self, path: &str, patience: Option<Duration>) -> Result<Response<Body>> {
         let (mut agent, mut url) = (self.agent.clone()?, format!("{}{path}", self.url));
-        let (started, mut redirects, mut is_repeated) = (Instant::now(), 0, false);
+        let (mut redirects, mut is_repeated) = (0, false);
         loop {
             let request = match url.starts_with(&format!("{}/", self.url)) {
                 true => self.credentials.add_to(agent.get(&url)),
                 false => agent.get(&url),
             };
-            let response = request
-                .config()
-                .timeout_global(limit.map(|limit| limit.saturating_sub(started.elapsed())))
-                .timeout_per_read(limit.is_none().then_some(STREAM_SILENCE_MAX))
-                .build()
-                .call();
+            let request = match patience {
+                Some(patience) => self.paced(&agent, request, patience),
+                None => request
+                    .config()
+                    .timeout_per_read(Some(STREAM_SILENCE_MAX))
+                    .build(),
+            };
+            let response = request.call();
             // A node that starts over closes its idle connections, and a request may cross that.
             if !is_repeated && response.as_ref().is_err_and(failures::is_closed) {
                 is_repeated = true;
@@ -282,13 +317,23 @@ impl Client {
         body: &B,
         limit: Duration,
     ) -> Result<T> {
-        self.try_post(path, body, limit)
+        self.within(limit).upload(path, body, limit)
+    }
+
+    /// Like [`Client::post`], with the timeouts of [`Client::download`].
+    pub(crate) fn upload<B: Serialize, T: DeserializeOwned>(
+        &self,
+        path: &str,
+        body: &B,
+        patience: Duration,
+    ) -> Result<T> {
+        self.try_post(path, body, patience)
             .map_err(|failure| match failure {
                 PostFailure::NotSent(e) | PostFailure::Refused(e) | PostFailure::Unclear(e) => e,
             })
     }
 
-    /// Like [`Client::post`], but says whether a failed request may have had an effect.
+    /// Like [`Client::upload`], but says whether a failed request may have had an effect.
     pub(crate) fn try_post<B: Serialize, T: DeserializeOwned>(
         &self,
         path: &str,
@@ -313,13 +358,13 @@ impl Client {
         let agent = self.agent.clone().map_err(PostFailure::NotSent)?;
         let url = format!("{}{path}", self.url);
         let request = self.credentials.add_to(agent.post(&url));
-        let request = request.config().timeout_global(Some(self.timeout(limit)));
-        let response = body
-            .and_then(|body| request.build().send(body))
-            .map_err(|error| match failures::is_before_connection(&error) {
+        let request = self.paced(&agent, request, limit);
+        let response = body.and_then(|body| request.send(body)).map_err(|error| {
+            match failures::is_before_connection(&error) {
                 true => PostFailure::NotSent(self.unanswered(&agent, &error)),
                 false => PostFailure::Unclear(self.unanswered(&agent, &error)),
-            })?;
+            }
+        })?;
         // After a redirect, a refused connection would look as if nothing had been sent.
         if let Some(redirect) = Redirect::of(&url, &response) {
             let error = failures::redirected(&self.label(), &redirect);

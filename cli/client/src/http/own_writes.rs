@@ -118,19 +118,18 @@ impl Client {
         self.written.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Like [`Client::fetch`], but waits until the answer is recent enough.
+    /// Like [`Client::download`], but waits until the answer is recent enough.
     pub(super) fn fetch_recent(&self, path: &str, limit: Duration) -> Result<(u16, Vec<u8>)> {
         let subject = Subject::of(path);
         if subject == Subject::Other || self.min_height().is_none() {
-            return self.fetch(path, limit);
+            return self.download(path, limit);
         }
-        let node = self.within(limit);
-        let patience = node.within(CATCH_UP_TIMEOUT);
+        let patience = self.within(limit.min(CATCH_UP_TIMEOUT));
         // The node's height before the request.
         let mut head = None;
         let mut path = path.to_owned();
         loop {
-            let (status, body) = node.fetch(&path, limit)?;
+            let (status, body) = self.download(&path, limit)?;
             let height = match subject.age(status, &body) {
                 Age::Timeless => return Ok((status, body)),
                 Age::At(height) => Some(height),
@@ -143,16 +142,16 @@ impl Client {
                 }
                 Age::Unknown => head,
             };
-            let Some(needed) = node.min_height().filter(|needed| height < Some(*needed)) else {
+            let Some(needed) = self.min_height().filter(|needed| height < Some(*needed)) else {
                 return Ok((status, body));
             };
             if let Some(height) = height {
                 if patience.is_late(Instant::now() + CATCH_UP_POLL) {
-                    return Err(node.behind(height, needed));
+                    return Err(self.behind(height, needed));
                 }
                 std::thread::sleep(CATCH_UP_POLL);
             }
-            head = Some(node.head_unless_set_back()?);
+            head = Some(self.head_unless_set_back()?);
         }
     }
 

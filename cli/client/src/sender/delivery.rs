@@ -182,8 +182,11 @@ impl<'a> Delivery<'a> {
 
     fn post(&self) -> Attempt {
         let (node, body) = (self.nodes.node(), [hex::encode(codec::encode(self.signed))]);
+        // The node's share of the time limits its silence, but not an upload that advances.
+        let patience = node.timeout(SUBMIT_TIMEOUT);
         let verdicts: Vec<Verdict> = node
-            .try_post(paths::TRANSACTIONS, &body, SUBMIT_TIMEOUT)
+            .with_deadline(self.nodes.deadline)
+            .try_post(paths::TRANSACTIONS, &body, patience)
             .map_err(|failure| match failure {
                 PostFailure::Refused(error) => match self.nodes.unless_replaced(error) {
                     error if error.kind == ErrorKind::Unreachable => PostFailure::NotSent(error),

@@ -303,7 +303,7 @@ impl Sender {
         let signed = sign_with_nonce(&nodes, key, operations, nonce, options)?;
         let path = format!("{}?dry_run=true", paths::TRANSACTIONS);
         let body = hex::encode(codec::encode(&signed));
-        nodes.node().post(&path, &body, SUBMIT_TIMEOUT)
+        nodes.node().upload(&path, &body, SUBMIT_TIMEOUT)
     }
 
     /// Signs a transaction without sending it.

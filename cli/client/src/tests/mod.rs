@@ -3,6 +3,7 @@
 mod following;
 mod reading;
 mod sending;
+mod slow_links;
 
 use crate::Client;
 use serde_json::{Value, json};

@@ -1,14 +1,28 @@
 //! The requests with which `tintype bench` and lists send many transactions at once.
 
-use crate::{Client, Result, api::TransactionAnswer, paths};
+mod window;
+
+pub use window::SendWindow;
+
+use crate::{
+    Client, Result,
+    api::{DryRun, TransactionAnswer},
+    paths,
+};
 use ledger::{block::Header, hash::TxId, units::Height};
 use serde::Deserialize;
 use std::time::Duration;
 
-/// Submits encoded transactions, and does not wait for a block.
+/// Submits encoded transactions, and does not wait for a block. The node may be silent for `limit`.
 pub fn submit(node: &Client, all: &[&[u8]], limit: Duration) -> Result<Vec<TransactionAnswer>> {
     let all: Vec<String> = all.iter().map(const_hex::encode).collect();
-    node.post(paths::TRANSACTIONS, &all, limit)
+    node.upload(paths::TRANSACTIONS, &all, limit)
+}
+
+/// Asks what an encoded transaction would do in the next block.
+pub fn dry_run(node: &Client, transaction: &[u8], limit: Duration) -> Result<DryRun> {
+    let path = format!("{}?dry_run=true", paths::TRANSACTIONS);
+    node.upload(&path, &const_hex::encode(transaction), limit)
 }
 
 /// A block as the node shows it. Nothing is verified.
