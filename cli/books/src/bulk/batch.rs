@@ -12,6 +12,10 @@ use ledger::{
 /// The bytes of a signed transaction without operations.
 pub(super) const FRAME_BYTES: u64 = 152;
 
+/// A transaction takes no further row beyond this size, unless the links have proven to be fast.
+/// It then needs a second on a link that carries 80 kB/s.
+pub(super) const SLOW_LINK_BYTES: u64 = 80_000;
+
 pub(super) fn bytes_of(operation: &Operation) -> u64 {
     codec::encode(operation).len() as u64
 }
@@ -27,7 +31,8 @@ pub(super) struct Batch {
 }
 
 impl Batch {
-    /// As many of the first open rows as fit into a transaction after `head`.
+    /// As many of the first open rows as fit into a transaction after `head`. Only a single row
+    /// may make it larger than `bytes_wanted`.
     ///
     /// # Errors
     /// Why the first one does not fit.
@@ -37,7 +42,12 @@ impl Batch {
         rows: &[ListRow],
         open: RowSet,
         limits: &Parameters,
+        bytes_wanted: u64,
     ) -> Result<Self, String> {
+        let bytes_wanted = match key.try_seed() {
+            Some(_) => bytes_wanted,
+            None => bytes_wanted.min(DEVICE_MESSAGE_BYTES_MAX as u64),
+        };
         let signs_for = key
             .signs_for()
             .map(|account| Meaning::SignFor { account }.operation());
@@ -87,8 +97,7 @@ impl Batch {
             .enumerate()
             .filter(|(at, _)| open >> at & 1 == 1)
         {
-            let is_long = batch.bytes + row_bytes(row) > DEVICE_MESSAGE_BYTES_MAX as u64;
-            if is_long && batch.rows != 0 && key.try_seed().is_none() {
+            if batch.rows != 0 && batch.bytes + row_bytes(row) > bytes_wanted {
                 break;
             }
             match add(&mut batch, &row.operation, row_bytes(row), 1 << at) {

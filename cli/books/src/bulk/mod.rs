@@ -13,6 +13,7 @@
 
 mod batch;
 mod earlier;
+mod flight;
 mod list;
 mod markers;
 mod payments;

@@ -2,7 +2,7 @@
 
 use super::{
     Bulk, GROUP_ROWS, RowSet,
-    batch::{Batch, FRAME_BYTES, bytes_of},
+    batch::{Batch, FRAME_BYTES, SLOW_LINK_BYTES, bytes_of},
     list::ListRow,
     markers::{Markers, get_account, get_space},
 };
@@ -239,6 +239,7 @@ impl Bulk<'_> {
                     &operations,
                     open,
                     limits,
+                    SLOW_LINK_BYTES,
                 );
                 let batch = batch.map_err(|why| {
                     let message = format!("{}: {why}", places[open.trailing_zeros() as usize]);

@@ -1,44 +1,47 @@
-//! Sends the open rows of a list in rounds.
+//! Sends the open rows of a list, with a few seconds of work in flight.
 //!
-//! A round reads the markers of some groups, sends one transaction for each, and waits for them.
-//! After any trouble the next round reads the markers again, so nothing else must be remembered.
+//! A round reads the markers of the groups for which there is room, and sends one transaction for
+//! each. Then it waits for the next block with some of them (`flight`). A group is sent again only
+//! after its marker was read again, so no trouble can apply a row twice.
 
 use super::{
     Bulk, GROUP_ROWS, MESSAGES_MAX, RETRY_PAUSE, RowSet, Summary,
-    batch::{Batch, row_bytes},
+    batch::{Batch, SLOW_LINK_BYTES, row_bytes},
+    flight::{Flight, SentBatch},
     list::ListRow,
     markers::{Markers, get_account},
 };
 use client::{
     Client, Error, ErrorKind, Result,
-    api::{self, DryRun, TransactionAnswer, TransactionStatusKind},
+    api::{self, DryRun, TransactionStatusKind},
     get_prices, paths,
 };
 use ledger::{
     codec,
     genesis::Parameters,
-    hash::TxId,
     transaction::{Operation, SignedTransaction, Transaction},
     units::{Height, Nonce, Version},
 };
 use rand_core::{OsRng, RngCore};
 use std::time::{Duration, Instant};
 
-/// A round takes no further group once it has one of these. A request may have 4 MiB of hex.
-const ROUND_GROUPS_MAX: usize = 128;
+/// The most groups in flight. If all their transactions fail, each costs its fee.
+const OPEN_GROUPS_MAX: usize = 128;
+/// A round takes no further group once it has this many bytes. A request may have 4 MiB of hex.
 const ROUND_BYTES_MAX: u64 = 768 << 10;
 /// What a killed run has sent can be committed for so many blocks.
 const VALID_BLOCKS: u64 = 1_000;
-/// How long a round lets other transactions of the account go first. Those of another run would
-/// make its own fail, which costs their fees.
+/// How long a round lets other transactions of the account go first while none of them is
+/// committed. Those of another run would make its own fail, which costs their fees.
 const YIELD_TIMEOUT: Duration = Duration::from_secs(2);
-const WAIT_SECONDS: u64 = 3;
+/// How long a node may be silent.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// A group with open rows.
 struct OpenGroup {
     number: usize,
     rows: Vec<ListRow>,
+    bytes: u64,
 }
 
 /// What a round knows of its node.
@@ -47,6 +50,12 @@ struct Round {
     markers: Markers,
     limits: Parameters,
     last_valid: Height,
+    batch_bytes: u64,
+}
+
+/// How large a transaction should be: several of them are in flight.
+fn batch_bytes(flight: &Flight) -> u64 {
+    SLOW_LINK_BYTES.max(flight.bytes_max() / 4)
 }
 
 impl Bulk<'_> {
@@ -59,55 +68,57 @@ impl Bulk<'_> {
         let markers = self.retrying(Self::claim)?;
         let is_short = summary.check_balance().is_err();
         let (mut rows, mut next) = (self.list.rows()?, 0..self.groups.len());
-        let (mut open, mut is_careful) = (Vec::<OpenGroup>::new(), is_short);
-        let (mut settled, mut deadline) = (None, Instant::now());
+        let mut open = Vec::<OpenGroup>::new();
+        let mut flight = Flight::new();
+        let mut settled = None;
         loop {
             open.retain(|group| self.open_rows(group) != 0);
-            // After a failure the next rows are likely to fail, too, and each attempt costs a fee.
-            let groups_max = if is_careful { 1 } else { ROUND_GROUPS_MAX };
-            let mut bytes: u64 = open
-                .iter()
-                .flat_map(|group| &group.rows)
-                .map(row_bytes)
-                .sum();
+            let is_careful = is_short || flight.expects_failures;
+            let groups_max = if is_careful { 1 } else { OPEN_GROUPS_MAX };
+            // A group has one transaction in flight at a time.
+            let share = |group: &OpenGroup| group.bytes.min(batch_bytes(&flight));
+            let mut bytes: u64 = open.iter().map(share).sum();
             while open.len() < groups_max
-                && bytes < ROUND_BYTES_MAX
+                && bytes < flight.bytes_max()
                 && let Some(number) = next.next()
             {
-                let rows = rows
+                let rows: Vec<ListRow> = rows
                     .by_ref()
                     .take(GROUP_ROWS)
                     .map(|row| Ok(row?.1))
                     .collect::<Result<_>>()?;
-                let group =
-                    Some(OpenGroup { number, rows }).filter(|group| self.open_rows(group) != 0);
-                bytes += group
-                    .iter()
-                    .flat_map(|group| &group.rows)
-                    .map(row_bytes)
-                    .sum::<u64>();
-                open.extend(group);
+                let group = OpenGroup {
+                    number,
+                    bytes: rows.iter().map(row_bytes).sum(),
+                    rows,
+                };
+                if self.open_rows(&group) != 0 {
+                    bytes += share(&group);
+                    open.push(group);
+                }
             }
             let count =
                 |group: &super::Group| u64::from((group.done | group.failed()).count_ones());
             let now = self.groups.iter().map(count).sum();
             if settled.replace(now) != Some(now) {
-                deadline = Instant::now() + self.payer.patience;
+                flight.advanced_at = Instant::now();
                 progress(now);
             }
             if open.is_empty() {
                 return Ok(());
             }
-            if Instant::now() > deadline {
+            if flight.advanced_at.elapsed() > self.payer.patience {
                 let message = format!(
                     "no row was committed for {} s",
                     self.payer.patience.as_secs()
                 );
                 return Err(Error::failed("timeout", message));
             }
-            match self.round(&markers, &open[..open.len().min(groups_max)], is_careful) {
-                Ok(has_failures) => is_careful = has_failures || is_short,
-                Err(error) => self.payer.recover_from(error, deadline)?,
+            let open = &open[..open.len().min(groups_max)];
+            if let Err(error) = self.round(&markers, open, &mut flight, is_careful) {
+                flight.is_draining = true;
+                let deadline = flight.advanced_at + self.payer.patience;
+                self.payer.recover_from(error, deadline)?;
             }
         }
     }
@@ -117,22 +128,60 @@ impl Bulk<'_> {
         !(group.done | group.failed()) & ((1 << open.rows.len()) - 1)
     }
 
-    /// Returns whether a row has failed. A careful round tries its transactions before it sends them.
-    fn round(&mut self, markers: &Markers, open: &[OpenGroup], is_careful: bool) -> Result<bool> {
+    /// A careful round waits until nothing is pending, and tries its transactions before it sends them.
+    fn round(
+        &mut self,
+        markers: &Markers,
+        open: &[OpenGroup],
+        flight: &mut Flight,
+        is_careful: bool,
+    ) -> Result {
         let node = self.payer.node();
-        let checker = self.payer.checker.asking(&node);
-        let signer = self.await_turn(&node)?;
+        if flight.pending.is_empty() {
+            flight.is_draining = false;
+            flight.has_failures = false;
+        }
+        let may_send = flight.pending.is_empty() || !(flight.is_draining || is_careful);
+        let unsent = open.iter().filter(|group| !flight.has_group(group.number));
+        let unsent: Vec<&OpenGroup> = unsent.collect();
+        if may_send && flight.room() > 0 && !unsent.is_empty() {
+            let batches = self.sign_batches(&node, markers, &unsent, flight, is_careful)?;
+            self.submit(&node, batches, flight)?;
+        }
+        self.await_block(&node, flight)
+    }
+
+    /// Signs and encodes the next transaction of each group, as far as there is room.
+    fn sign_batches(
+        &mut self,
+        node: &Client,
+        markers: &Markers,
+        groups: &[&OpenGroup],
+        flight: &mut Flight,
+        is_careful: bool,
+    ) -> Result<Vec<(SentBatch, RowSet, Vec<u8>)>> {
+        let checker = self.payer.checker.asking(node);
+        let signer = match flight.pending.is_empty() {
+            true => self.await_turn(node, flight)?,
+            false => get_account(&checker, &self.payer.key.address())?,
+        };
+        flight.account_nonce = signer.account.nonce;
         let round = Round {
             markers: markers.clone(),
-            limits: get_prices(&checker, &node)?.parameters,
+            limits: get_prices(&checker, node)?.parameters,
             last_valid: signer.state_proof.height.after(VALID_BLOCKS),
             node: node.clone(),
+            batch_bytes: batch_bytes(flight),
         };
-        let (mut sent, mut encoded, mut has_failures) = (Vec::new(), Vec::new(), false);
-        for group in open {
+        let mut room = flight.room().min(ROUND_BYTES_MAX);
+        let mut batches = Vec::new();
+        for group in groups {
+            if room == 0 {
+                break;
+            }
             let (done, version) = round.markers.read(&checker, group.number)?;
             self.groups[group.number].done |= done;
-            self.look_up_earlier(&node, group.number);
+            self.look_up_earlier(node, group.number);
             // This node has not seen a transaction that another one has committed.
             if self.groups[group.number].done != done {
                 return Err(Error::new(
@@ -143,43 +192,72 @@ impl Bulk<'_> {
             }
             while let Some((rows, operations)) = self.next_batch(&round, group, version)? {
                 if is_careful && self.fails(&round, group, rows, &operations)? {
-                    has_failures = true;
+                    flight.note_failure();
                     continue;
                 }
-                let signed = self.sign(
-                    &round,
-                    Nonce(signer.next_nonce.0 + sent.len() as u64),
-                    operations,
-                )?;
-                sent.push((group.number, rows, signed.id()));
-                encoded.push(codec::encode(&signed));
+                let nonce = Nonce(signer.next_nonce.0 + batches.len() as u64);
+                let signed = self.sign(&round, nonce, operations)?;
+                let encoded = codec::encode(&signed);
+                let batch = SentBatch {
+                    group: group.number,
+                    id: signed.id(),
+                    nonce,
+                    bytes: encoded.len() as u64,
+                };
+                room = room.saturating_sub(batch.bytes);
+                batches.push((batch, rows, encoded));
                 break;
             }
         }
-        for (number, rows, id) in &sent {
-            self.groups[*number].sent.push((*rows, *id, None));
-        }
-        let encoded: Vec<&[u8]> = encoded.iter().map(Vec::as_slice).collect();
-        let answers = match encoded.is_empty() {
-            true => Vec::new(),
-            false => client::bulk::submit(&node, &encoded, REQUEST_TIMEOUT)?,
-        };
-        Ok(self.await_outcomes(&node, &sent, answers)? || has_failures)
+        Ok(batches)
     }
 
-    /// Reads the signer's account, after its waiting transactions if they do not take long.
-    fn await_turn(&self, node: &Client) -> Result<api::Account> {
-        let (checker, deadline) = (
-            self.payer.checker.asking(node),
-            Instant::now() + YIELD_TIMEOUT,
-        );
-        loop {
-            let signer = get_account(&checker, &self.payer.key.address())?;
-            if signer.next_nonce <= signer.account.nonce || Instant::now() > deadline {
-                return Ok(signer);
-            }
-            std::thread::sleep(RETRY_PAUSE / 5);
+    fn submit(
+        &mut self,
+        node: &Client,
+        batches: Vec<(SentBatch, RowSet, Vec<u8>)>,
+        flight: &mut Flight,
+    ) -> Result {
+        if batches.is_empty() {
+            return Ok(());
         }
+        for (batch, rows, _) in &batches {
+            self.groups[batch.group].sent.push((*rows, batch.id, None));
+        }
+        let encoded: Vec<&[u8]> = batches.iter().map(|(.., bytes)| bytes.as_slice()).collect();
+        let answers = client::bulk::submit(node, &encoded, REQUEST_TIMEOUT)?;
+        flight.sent_at = Some(Instant::now());
+        let mut outcome = Ok(());
+        for ((batch, ..), answer) in batches.into_iter().zip(answers) {
+            if answer.status == TransactionStatusKind::Pending {
+                flight.pending.push_back(batch);
+            } else {
+                let noted = self.note_outcome(node, flight, &batch, &answer);
+                outcome = outcome.and(noted);
+            }
+        }
+        outcome
+    }
+
+    /// Reads the signer's account, after the transactions that wait now, for as long as they advance.
+    fn await_turn(&self, node: &Client, flight: &mut Flight) -> Result<api::Account> {
+        let checker = self.payer.checker.asking(node);
+        let mut signer = get_account(&checker, &self.payer.key.address())?;
+        let first_new = signer.next_nonce;
+        let mut deadline = Instant::now() + YIELD_TIMEOUT;
+        while signer.next_nonce > signer.account.nonce && Instant::now() < deadline {
+            std::thread::sleep(RETRY_PAUSE / 5);
+            let before = signer.account.nonce;
+            signer = get_account(&checker, &self.payer.key.address())?;
+            if before < signer.account.nonce && before < first_new {
+                deadline = Instant::now() + YIELD_TIMEOUT;
+                // Later on, a busy account could keep a run alive that never gets a turn.
+                if flight.sent_at.is_none() {
+                    flight.advanced_at = Instant::now();
+                }
+            }
+        }
+        Ok(signer)
     }
 
     /// The next transaction of a group. `None` if no row is left.
@@ -197,15 +275,22 @@ impl Bulk<'_> {
             self.prefix()
                 .chain([round.markers.write(group.number, done | rows, version)])
         };
-        let batch = Batch::fitting(self.payer.key, head(0), &group.rows, open, &round.limits)
-            .map_err(|why| {
-                let row = group.number * GROUP_ROWS + open.trailing_zeros() as usize + 1;
-                Error::new(
-                    ErrorKind::Refused,
-                    "out_of_bounds",
-                    format!("row {row}: {why}"),
-                )
-            })?;
+        let batch = Batch::fitting(
+            self.payer.key,
+            head(0),
+            &group.rows,
+            open,
+            &round.limits,
+            round.batch_bytes,
+        )
+        .map_err(|why| {
+            let row = group.number * GROUP_ROWS + open.trailing_zeros() as usize + 1;
+            Error::new(
+                ErrorKind::Refused,
+                "out_of_bounds",
+                format!("row {row}: {why}"),
+            )
+        })?;
         let rows = group
             .rows
             .iter()
@@ -255,9 +340,7 @@ impl Bulk<'_> {
         let signer: api::Account = round.node.get(&paths::account(&self.payer.key.address()))?;
         let dry_run = |count: usize| {
             let signed = self.sign(round, signer.account.nonce, steps[..count].concat())?;
-            let path = format!("{}?dry_run=true", paths::TRANSACTIONS);
-            let body = const_hex::encode(codec::encode(&signed));
-            round.node.post::<_, DryRun>(&path, &body, REQUEST_TIMEOUT)
+            client::bulk::dry_run(&round.node, &codec::encode(&signed), REQUEST_TIMEOUT)
         };
         let mut tried = dry_run(steps.len())?;
         if tried.code.is_none() {
@@ -309,67 +392,5 @@ impl Bulk<'_> {
             None => failed.push((1 << at, code)),
         }
         Ok(true)
-    }
-
-    /// Returns whether a transaction has failed because of a row.
-    fn await_outcomes(
-        &mut self,
-        node: &Client,
-        sent: &[(usize, RowSet, TxId)],
-        answers: Vec<TransactionAnswer>,
-    ) -> Result<bool> {
-        let (mut has_failures, mut trouble) = (false, None);
-        for ((number, _, id), mut answer) in sent.iter().zip(answers) {
-            // The transactions after one that is stuck cannot be committed either.
-            if answer.status == TransactionStatusKind::Pending && trouble.is_none() {
-                let path = format!("{}?wait={WAIT_SECONDS}", paths::transaction(id));
-                answer = node.get_within(&path, REQUEST_TIMEOUT)?;
-            }
-            self.settle(*number, id, &answer);
-            match (answer.status, answer.code.as_deref()) {
-                (TransactionStatusKind::Committed, _) | (_, Some("version_mismatch")) => {}
-                (TransactionStatusKind::Failed, Some(code))
-                    if answer.height.is_some() || code == "insufficient_for_fee" =>
-                {
-                    has_failures = true;
-                }
-                (_, code) => {
-                    let (code, name) = (code.unwrap_or("timeout").to_owned(), node.name());
-                    trouble.get_or_insert(Error::new(
-                        ErrorKind::Unreachable,
-                        code,
-                        format!("{name} says: {}", answer.message),
-                    ));
-                }
-            }
-        }
-        trouble
-            .filter(|_| !has_failures)
-            .map_or(Ok(has_failures), Err)
-    }
-
-    /// Finds out what became of the transactions that an interrupted round has sent.
-    fn look_up_earlier(&mut self, node: &Client, number: usize) {
-        for (_, id, _) in self.groups[number]
-            .sent
-            .clone()
-            .into_iter()
-            .filter(|(.., height)| height.is_none())
-        {
-            if let Ok(answer) = node.get(&format!("{}?wait=0", paths::transaction(&id))) {
-                self.settle(number, &id, &answer);
-            }
-        }
-    }
-
-    fn settle(&mut self, number: usize, id: &TxId, answer: &TransactionAnswer) {
-        let group = &mut self.groups[number];
-        group.sent.retain_mut(|(rows, other, height)| {
-            let is_its = other == id && answer.id == Some(*id);
-            if is_its && answer.status == TransactionStatusKind::Committed {
-                (*height, group.done) = (answer.height, group.done | *rows);
-            }
-            !is_its || answer.status != TransactionStatusKind::Failed
-        });
     }
 }
